@@ -2,7 +2,7 @@
 # scripts/bootstrap.sh. CARGO_TARGET_DIR and all other variables of cargo work as usual.
 
 .DEFAULT_GOAL := help
-.PHONY: help bootstrap tools build sdk run cluster test verify fix bench bench-quick bench-instructions bench-micro bench-load bench-peers fuzz sim faults
+.PHONY: help bootstrap tools build sdk run cluster test verify fix bench bench-quick bench-instructions bench-micro bench-load bench-peers fuzz sim faults abuse
 MAKEFLAGS += --no-print-directory
 
 help: ## Show this list
@@ -61,3 +61,6 @@ sim: ## Simulate a cluster under faults: RUNS=300 STEPS=12000 FAULTS=all; SEED=7
 
 faults: bootstrap ## Inject faults into three real nodes: FAULTS_SECONDS=600 FAULTS=F1,F22 SEED=1
 	@FAULTS_SECONDS="$(FAULTS_SECONDS)" FAULTS="$(FAULTS)" SEED="$(SEED)" scripts/faults.sh
+
+abuse: bootstrap ## Attack a server while ten people use it: ATTACK_SECONDS=10 ATTACKS=idle,posts
+	@ATTACK_SECONDS="$(ATTACK_SECONDS)" ATTACKS="$(ATTACKS)" scripts/abuse.sh

@@ -11,6 +11,8 @@ tests:
       - {series: 'rove_node_ready{job="rove", instance="a"}', values: '1x20 _x2 0 1x300'}
       - {series: 'rove_node_draining{job="rove", instance="a"}', values: '0x18 1x1 _x2 0x300'}
       - {series: 'rove_sessions_told_to_go_total{job="rove", instance="a"}', values: '0x17 0+500x2 _x2 0x300'}
+      - {series: 'rove_refused_total{job="rove", instance="a", limit="tcp_connections"}', values: '0x20 3x300'}
+      - {series: 'rove_refused_total{job="rove", instance="a", limit="tcp_connections_per_network"}', values: '0+9x320'}
       - {series: 'rove_disk_free_bytes{job="rove", instance="a"}', values: '900000000000-1000000x320'}
       - {series: 'rove_disk_low{job="rove", instance="a"}', values: '0x320'}
       - {series: 'rove_partitions_restoring{job="rove", instance="a"}', values: '0x320'}
@@ -52,6 +54,7 @@ tests:
       - {series: 'rove_sessions_told_to_go_total{job="rove", instance="draining"}', values: '0+5x320'}
       - {series: 'rove_sessions_told_to_go_total{job="rove", instance="minority"}', values: '0+5x320'}
       - {series: 'rove_node_draining{job="rove", instance="minority"}', values: '0x320'}
+      - {series: 'rove_refused_total{job="rove", instance="crowded", limit="quic_connections"}', values: '0+5x320'}
       # 57.6 GB, of which 10 MB are used every 15 s: full after one day.
       - {series: 'rove_disk_free_bytes{job="rove", instance="filling"}', values: '57600000000-10000000x480'}
       - {series: 'rove_disk_low{job="rove", instance="full"}', values: '1x320'}
@@ -84,6 +87,7 @@ tests:
           - {labels: '{alertname="RoveNodeNotReady", instance="unready"}', value: 1}
           - {labels: '{alertname="RoveNodeDraining", instance="draining"}', value: 1}
           - {labels: '{alertname="RoveSessionsToldToGo", instance="minority"}', value: 1}
+          - {labels: '{alertname="RoveNodeFull", instance="crowded"}', value: 1}
           - {labels: '{alertname="RoveDiskFills", instance="filling"}', value: 1}
           - {labels: '{alertname="RoveDiskLow", instance="full"}', value: 1}
           - {labels: '{alertname="RoveStateRestoring", instance="rotten"}', value: 1}

@@ -39,6 +39,15 @@ groups:
           summary: "{{ $labels.instance }} reaches no majority and asks its sessions to reconnect to other nodes"
           action: Repair the network between the nodes, or start the other nodes.
 
+      - alert: RoveNodeFull
+        # The limits of the whole node. A single network or account cannot reach them.
+        expr: sum by (instance) (increase(rove_refused_total{limit=~"quic_connections|tcp_connections|http_requests|passwords"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is full and refuses clients"
+          action: Add a node, or raise the limit in docs/limits.md that has a setting.
+
       - alert: RoveDiskFills
         expr: predict_linear(rove_disk_free_bytes[6h], 3 * 86400) < 0
         for: 1h

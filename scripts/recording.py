@@ -88,9 +88,9 @@ class Chat:
                 now = self.frames.pop()[0]
             self.frames.append((now, [self.row(y) for y in range(ROWS)]))
 
-    def type(self, text):
+    def type(self, text, end="\r"):
         """Types a line as a person does, and sends it."""
-        for character in text + "\r":
+        for character in text + end:
             os.write(self.terminal, character.encode())
             self.watch(0.06)
 
@@ -158,7 +158,7 @@ def play(chat):
         chat.run(profile, command, profile.partition("s-")[0], "--server", chat.address)
     chat.run("carla", "new-group", "Boat trip", "alice", "bob")
     chat.run("carla", "send", "#Boat trip", "Who brings the coffee?")
-    chat.run("bob", "send", "#Boat trip", "I do. And the map!")
+    chat.run("bob", "send", "#Boat trip", "--format", "I do. And **the map**: https://lake.example/map")
     chat.run("bob", "send", "alice", "Good morning! Are we still on for lunch?")
     chat.run("alice", "send", "bob", "Yes. Half past twelve, at the station?")
     phone = chat.start("bobs-phone", "tail", "alice")
@@ -177,6 +177,14 @@ def play(chat):
     chat.watch(0.8)
     chat.run("bob", "send", "alice", "Not a word.")
     chat.watch(1)
+    for key in "\x07t":  # Ctrl-G goes to the mention, and t opens its thread
+        chat.type(key, end="")
+        chat.watch(1.8)
+    chat.type("Yes, the **big** one")
+    for key in "\x1b/":
+        chat.watch(1.5)
+        chat.type(key, end="")
+    chat.watch(0.5)
     phone.terminate()
     phone.wait()
 

@@ -17,7 +17,7 @@ sudo=()
 
 # `package NAME PROGRAM` installs a package of the distribution, unless the program exists.
 package() {
-    command -v "$2" >/dev/null && return
+    type -P "$2" >/dev/null && return
     command -v apt-get >/dev/null || return 1
     install "$1" || { "${sudo[@]}" apt-get update -qq </dev/null >/dev/null 2>&1 && install "$1"; }
 }

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use rove_benches::work::Partition;
-use rove_core::raft::{LogEntry, Persist, Truncated};
+use rove_core::raft::{LogEntry, Persist, Truncated, Truncation};
 use rove_core::store::MemoryStore;
 use rove_protocol::ids::PartitionId;
 use rove_server::storage::raft_log::{LogWrite, RaftLog};
@@ -69,7 +69,8 @@ fn raft_log(c: &mut Criterion) {
 fn cut(log: &RaftLog, index: u64) {
     if index.is_multiple_of(CUT_EVERY) {
         let mut changes = LogWrite::default();
-        changes.truncate(PARTITION, Truncated { index, term: 1 }).unwrap();
+        let begins = Truncated { index, term: 1 };
+        changes.truncate(PARTITION, Truncation { begins, delete_to: index }).unwrap();
         log.write(changes).unwrap();
         log.purge().unwrap();
     }

@@ -107,7 +107,11 @@ def python(code: Code) -> None:
     # name.
     optional = r"typing\.Union\[object, (typing\.Optional\[\w+\])\] = _DEFAULT"
     code.replace(optional, r"\1 = None", len(re.findall(optional, code.text)))
-    code.replace(r"(:typing\.Optional\[\w+\]) = _DEFAULT", r"\1 = None", 3)
+    code.replace(r"(:typing\.Optional\[\w+\]) = _DEFAULT", r"\1 = None", 4)
+    # A comparison of a record with `None` would raise an error.
+    equal = r"(    def __eq__\(self, other\):\n)(        if self\.)"
+    guarded = r"\1        if not isinstance(other, type(self)):\n            return NotImplemented\n\2"
+    code.replace(equal, guarded, len(re.findall(equal, code.text)))
     # The path of a store may be a `pathlib.Path`.
     code.complete("*, store:str,", "*, store:typing.Union[str, os.PathLike],")
     code.complete("        self.store = store\n", "        self.store = os.fspath(store)\n")

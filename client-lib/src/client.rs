@@ -1,7 +1,10 @@
 //! The client: how it starts and ends, its connection state and its devices. The submodules add
 //! more calls.
 
+mod account;
+mod consent;
 mod preferences;
+mod profile;
 mod push;
 mod requests;
 mod search;
@@ -22,7 +25,7 @@ use crate::store::Store;
 use crate::system::{random_bytes, wall_ms};
 use crate::{Conversation, Error, Feed, Options, ServerAddress, SharedEndpoint, net};
 pub use push::{PushRegistration, PushTarget};
-use rove_client_core::client::{Answer, Command, Credentials, Filter, Shows, TraceEntry};
+use rove_client_core::client::{Answer, Command, Filter, Shows, TraceEntry};
 use rove_client_core::store::Loaded;
 use rove_client_core::types::{ClientStats, ConnectionState, ConversationSummary, DeviceInfo, PresenceMap, Version};
 
@@ -100,66 +103,6 @@ impl Client {
     /// Opens a UDP socket that several clients of this process can share, see [`SharedEndpoint`].
     pub fn shared_endpoint() -> Result<SharedEndpoint, Error> {
         net::endpoint().map(SharedEndpoint)
-    }
-
-    /// Creates an account with this device as its first one, and connects.
-    ///
-    /// # Errors
-    /// - [`Error::Server`] with `NameTaken` if another account has the handle, or with
-    ///   `InvalidArgument` for an invalid handle or password.
-    /// - [`Error::AlreadyLoggedIn`] if an account is logged in with this store.
-    /// - The errors of the store and of the network.
-    pub async fn sign_up(
-        server: &ServerAddress,
-        handle: &str,
-        password: &str,
-        options: Options,
-    ) -> Result<Self, Error> {
-        Self::enter(server, Command::SignUp, handle, password, options).await
-    }
-
-    /// Adds this device to an existing account, and connects.
-    ///
-    /// # Errors
-    /// - [`Error::Server`] with `Unauthenticated` for a wrong handle or password.
-    /// - [`Error::AlreadyLoggedIn`] if an account is logged in with this store.
-    /// - The errors of the store and of the network.
-    pub async fn log_in(server: &ServerAddress, handle: &str, password: &str, options: Options) -> Result<Self, Error> {
-        Self::enter(server, Command::LogIn, handle, password, options).await
-    }
-
-    async fn enter(
-        server: &ServerAddress,
-        command: impl FnOnce(Credentials) -> Command,
-        handle: &str,
-        password: &str,
-        options: Options,
-    ) -> Result<Self, Error> {
-        let (mut store, mut loaded) = open_store(&options).await?;
-        if loaded.account.as_ref().is_some_and(|account| !account.is_revoked()) {
-            return Err(Error::AlreadyLoggedIn);
-        }
-        if loaded.account.is_some() || !loaded.conversations.is_empty() {
-            // The conversations belong to a device that was logged out, or whose secrets are lost.
-            store.wipe().await?;
-            (store, loaded) = open_store(&options).await?;
-        }
-        let network = Network::new(&server.trust, options.endpoint.as_ref())?;
-        let credentials = Credentials {
-            server: server.to_string(),
-            handle: handle.to_owned(),
-            password: password.to_owned(),
-            device_name: options.device_name.clone().unwrap_or_else(|| options.name.clone()),
-        };
-        let client = Self::new(store, loaded, handle.to_owned(), server.clone(), network, options);
-        if let Err(error) = client.inner.call(command(credentials)).await {
-            // Release the store for the next attempt, and delete the data of this one.
-            client.inner.end().await;
-            client.inner.store.wipe().await?;
-            return Err(error);
-        }
-        client.inner.submit(Command::Start);
-        Ok(client)
     }
 
     /// Opens the store of a device that is logged in, and connects in the background. Works
@@ -253,17 +196,28 @@ impl Client {
         }
     }
 
-    /// Returns the list of conversations as a feed, newest message first. The list starts with 100
-    /// conversations; [`Feed::older`] adds more.
+    /// Returns the list of conversations as a feed: favourites first, then by the newest message.
+    /// The list starts with 100 conversations; [`Feed::older`] adds more.
     pub fn conversations(&self, filter: Filter) -> Feed<ConversationSummary> {
         Feed::conversations(self, Shows::Conversations(filter, FIRST_CONVERSATIONS))
     }
 
-    /// Returns all conversations as they are now, newest message first.
+    /// Returns the conversations of [`Filter::All`] as they are now, in the order of the feed.
     pub fn conversation_list(&self) -> Vec<ConversationSummary> {
+        self.conversation_list_of(Filter::All)
+    }
+
+    /// Returns the entry of one conversation, if this device knows it.
+    pub fn summary(&self, id: ConversationId) -> Option<ConversationSummary> {
         let client = self.inner.client();
-        let mut list: Vec<_> = client.conversations().collect();
-        list.sort_by_key(|conv| std::cmp::Reverse((conv.row.last_message_id, conv.row.id)));
+        client.conversation(id).map(|conv| client.summary(conv, wall_ms()))
+    }
+
+    /// Returns the conversations that match a filter as they are now, in the order of the feed.
+    pub fn conversation_list_of(&self, filter: Filter) -> Vec<ConversationSummary> {
+        let client = self.inner.client();
+        let mut list: Vec<_> = client.conversations().filter(|conv| client.belongs(filter, conv)).collect();
+        list.sort_by_key(|conv| std::cmp::Reverse((conv.rank(), conv.row.id)));
         list.into_iter().map(|conv| client.summary(conv, wall_ms())).collect()
     }
 
@@ -330,7 +284,7 @@ impl Client {
         self.inner.run_to_completion(async move { inner.resume().await }).await
     }
 
-    /// Replaces the set of accounts whose presence the client watches.
+    /// Replaces the set of accounts whose presence, name and status the client watches.
     ///
     /// # Errors
     /// [`Error::InvalidArgument`] for more than 256 accounts.

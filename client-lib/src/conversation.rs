@@ -1,23 +1,21 @@
 //! A conversation that the app has open.
 
+mod compose;
+mod threads;
+
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
-use rove_client_core::client::{self as core, Answer, Command, ItemChange};
-use rove_client_core::mention;
+use rove_client_core::client::{self as core, Answer, Command, ItemChange, Shows};
 use rove_client_core::outbox::{Cancel, Draft, Outcome};
 use rove_client_core::timeline::{ItemId, TimelineItem};
-use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::{ErrorCode, EventKind};
 use tokio::sync::{oneshot, watch};
 
 use crate::{Client, Error, Feed};
+pub use compose::PostOptions;
 use rove_client_core::types::{ConnectionState, Person, StoredEvent, Version};
-
-/// Time-out for finding the accounts that a message mentions, because the message waits. 1 s is
-/// several round trips.
-const LOOK_UP: Duration = Duration::from_secs(1);
 
 /// A conversation that the app has open. Clones share the same conversation. The client keeps it up
 /// to date while one exists.
@@ -64,7 +62,7 @@ impl Conversation {
         self.id
     }
 
-    /// Queues a text message. `@handle` in the text mentions that account.
+    /// Queues a text message. `@handle` in the text mentions that account, `@everyone` all members.
     ///
     /// When this returns, the message is in the outbox on disk. The client sends it as soon as
     /// there is a connection, in the order of the calls. If the future is dropped, the message may
@@ -73,61 +71,38 @@ impl Conversation {
     /// # Errors
     /// After an error, nothing was queued:
     ///
+    /// - [`Error::Server`] with `Forbidden` if the user has blocked the other account, or has not
+    ///   accepted the invitation to the group.
     /// - [`Error::OutboxFull`] if too many posts are queued.
     /// - [`Error::TooLong`] if the text is too long, [`Error::InvalidArgument`] if it is empty.
     /// - [`Error::Store`] if the store fails, [`Error::Closed`] if the client is closed.
     pub async fn post(&self, text: &str) -> Result<PostHandle, Error> {
-        self.message(None, text).await
+        self.post_with(text, PostOptions::default()).await
     }
 
-    /// Queues a reply to another message.
+    /// Queues a reply to another message. See [`PostOptions::reply_to`].
     ///
     /// # Errors
     /// The errors of [`Conversation::post`] and [`Conversation::edit`].
     pub async fn reply(&self, to: impl Into<ItemId>, text: &str) -> Result<PostHandle, Error> {
-        self.message(Some(to.into()), text).await
+        self.post_with(text, PostOptions { reply_to: Some(to.into()), ..PostOptions::default() }).await
     }
 
-    async fn message(&self, to: Option<ItemId>, text: &str) -> Result<PostHandle, Error> {
-        let id = self.id;
-        self.mentioning(text, move |draft| match to {
-            None => Command::Post(id, draft),
-            Some(to) => Command::Change(id, to, ItemChange::Reply(draft)),
-        })
-        .await
-    }
-
-    /// Queues a text with the accounts that it mentions. If there is a connection, the client first
-    /// looks up unknown accounts at the server. Later messages wait until then.
-    async fn mentioning(
-        &self,
-        text: &str,
-        command: impl FnOnce(Draft) -> Command + Send + 'static,
-    ) -> Result<PostHandle, Error> {
-        let draft = Draft::text(EventKind::Message, Seq(0), not_empty(text)?);
-        let handles = mention::handles(text);
-        let (client, inner) = (self.client.clone(), &self.client.inner);
-        let turn = inner.turn(self.id).await;
-        let unknown = client.unknown(&handles);
-        if unknown.is_empty() || !matches!(*inner.connection.borrow(), ConnectionState::Connected { .. }) {
-            let queued = queue(&client, command(Draft { mentions: client.known(&handles), ..draft }));
-            drop(turn);
-            return queued.await;
-        }
-        let look_up = async move {
-            let unknown: Vec<&str> = unknown.iter().map(String::as_str).collect();
-            // Accounts that are not found in time are not mentioned: a delayed message would be
-            // worse.
-            _ = tokio::time::timeout(LOOK_UP, client.find_accounts(&unknown)).await;
-            let queued = queue(&client, command(Draft { mentions: client.known(&handles), ..draft }));
-            drop(turn);
-            queued.await
-        };
-        inner.run_to_completion(look_up).await
+    /// Queues the text of another message in this conversation, marked as forwarded. The copy does
+    /// not name the original author, and `@handle` in it mentions nobody.
+    ///
+    /// # Errors
+    /// The errors of [`Conversation::post`].
+    pub async fn forward(&self, text: &str) -> Result<PostHandle, Error> {
+        let draft = Draft { forwarded: true, ..Draft::text(EventKind::Message, Seq(0), not_empty(text)?) };
+        let turn = self.client.inner.turn(self.id).await;
+        let queued = queue(&self.client, Command::Post(self.id, draft));
+        drop(turn);
+        queued.await
     }
 
     /// Replaces the text of an own message. If the message was not sent yet, it is sent with the
-    /// new text.
+    /// new text. A formatted message stays formatted.
     ///
     /// # Errors
     /// The errors of [`Conversation::post`], and:
@@ -136,7 +111,11 @@ impl Conversation {
     /// - [`Error::InvalidArgument`] if the message was sent but is not posted yet.
     pub async fn edit(&self, item: impl Into<ItemId>, text: &str) -> Result<PostHandle, Error> {
         let (id, item) = (self.id, item.into());
-        self.mentioning(text, move |draft| Command::Change(id, item, ItemChange::Edit(draft))).await
+        let formatted = self.is_queued_with_format(item);
+        self.compose(text, PostOptions { formatted, ..PostOptions::default() }, move |draft| {
+            Command::Change(id, item, ItemChange::Edit(draft))
+        })
+        .await
     }
 
     /// Deletes an own message for all members. If it is not posted yet, it is
@@ -180,9 +159,11 @@ impl Conversation {
     /// Returns the timeline of the conversation as a feed, with the oldest item first.
     ///
     /// It starts with the last `items` items in the store; [`Feed::older`] loads more. Own posts
-    /// that are not in the log yet are at the end.
+    /// that are not in the log yet are at the end. Replies in threads are left out.
     pub async fn timeline(&self, items: usize) -> Result<Feed<TimelineItem>, Error> {
-        Feed::timeline(self, items).await
+        let feed = Feed::timeline(self, Shows::Timeline(self.id));
+        feed.older(items).await?;
+        Ok(feed)
     }
 
     /// Returns the other members as a feed: how far they have received and read, and whether they
@@ -249,7 +230,7 @@ impl Conversation {
     }
 
     /// Marks all messages up to `item` as read. Messages that are not stored on this device stay
-    /// unread.
+    /// unread. Each call also removes [`Flag::MarkedUnread`](crate::Flag::MarkedUnread).
     ///
     /// # Errors
     /// [`Error::NotFound`] for an unknown message.
@@ -297,13 +278,29 @@ impl Conversation {
         self.client.inner.submit(Command::Typing(self.id, typing));
     }
 
+    /// Explains to the user why the server has refused a message with this code.
+    pub fn explain_refusal(&self, code: ErrorCode) -> String {
+        self.client.inner.client().explain_refusal(self.id, code)
+    }
+
+    /// Returns an error with the wait, while a limit delays queued posts for more than a minute.
+    pub fn post_limit(&self) -> Option<Error> {
+        self.client.inner.client().post_limit(self.id)
+    }
+
+    /// Returns whether the messages of `author` are hidden here because of a block. Timelines hide
+    /// them by themselves; [`Conversation::events_after`] does not.
+    pub fn hides(&self, author: AccountId) -> bool {
+        self.client.inner.client().hides(self.id, author)
+    }
+
     /// Returns the number of posts in the outbox.
     pub fn queued(&self) -> usize {
         self.look(|conv| conv.outbox.queued())
     }
 
     /// Reads the state of this conversation. The core has it while the conversation is open.
-    fn look<T: Default>(&self, look: impl FnOnce(&core::Conversation) -> T) -> T {
+    pub(crate) fn look<T: Default>(&self, look: impl FnOnce(&core::Conversation) -> T) -> T {
         self.client.inner.client().conversation(self.id).map(look).unwrap_or_default()
     }
 }
@@ -312,7 +309,7 @@ impl Conversation {
 #[derive(Debug)]
 pub struct PostHandle {
     item: ItemId,
-    outcome: oneshot::Receiver<Result<Outcome, ErrorCode>>,
+    outcome: oneshot::Receiver<Result<Outcome, Error>>,
 }
 
 impl PostHandle {
@@ -325,9 +322,13 @@ impl PostHandle {
     /// Waits for the final answer of the server, across any number of reconnects.
     ///
     /// # Errors
-    /// [`Error::Closed`] if the client is closed first. The post stays in the outbox.
+    /// After an error the post stays in the outbox, so do not post it again:
+    ///
+    /// - [`Error::Closed`] if the client is closed first.
+    /// - [`Error::Server`] with `RateLimited` and the wait, if a limit delays the post for more
+    ///   than a minute.
     pub async fn outcome(self) -> Result<Outcome, Error> {
-        self.outcome.await.unwrap_or(Err(ErrorCode::None)).map_err(Error::Closed)
+        self.outcome.await.unwrap_or(Err(Error::Closed(ErrorCode::None)))
     }
 }
 

@@ -159,17 +159,14 @@ impl Feed<ConversationSummary> {
 }
 
 impl Feed<TimelineItem> {
-    pub(crate) async fn timeline(conversation: &Conversation, items: usize) -> Result<Self, Error> {
-        let (client, id) = (&conversation.client, conversation.id());
-        let feed = Self::open(
-            client,
-            Shows::Timeline(id),
+    pub(crate) fn timeline(conversation: &Conversation, shows: Shows) -> Self {
+        Self::open(
+            &conversation.client,
+            shows,
             conversation.updates(),
             Some(conversation.clone()),
             Core::timeline_changes,
-        );
-        feed.older(items).await?;
-        Ok(feed)
+        )
     }
 
     /// Loads up to `items` older items from the store and the server. Returns whether the list
@@ -186,7 +183,7 @@ impl Feed<TimelineItem> {
         self.more(End::Older, items)
     }
 
-    /// Loads up to `items` newer items that were removed by [`Feed::older`]. Returns whether the
+    /// Loads up to `items` newer items, after a jump or [`Feed::older`]. Returns whether the
     /// list contains the newest item. If it does, new items appear automatically.
     pub fn newer(&self, items: usize) -> impl Future<Output = Result<bool, Error>> + Send + use<> {
         self.more(End::Newer, items)

@@ -33,6 +33,7 @@ mod api;
 mod client;
 mod conversation;
 mod feed;
+mod group;
 mod inner;
 mod net;
 mod notices;
@@ -51,22 +52,27 @@ struct Guide;
 
 pub use address::{DEFAULT_PORT, ServerAddress, Trust};
 pub use client::{Client, PushRegistration, PushTarget};
-pub use conversation::{Conversation, PostHandle};
+pub use conversation::{Conversation, PostHandle, PostOptions};
 pub use feed::Feed;
 pub use notices::{ConversationNotice, Notice, Notifications};
 pub use notification::{Notification, NotificationAccess, NotificationSource, NotifiedMessage, read_notification};
 pub use options::{Options, SharedEndpoint, StoreLocation};
-pub use rove_client_core::client::{Filter, TRACE_ENTRIES, TraceEntry, TraceEvent};
-pub use rove_client_core::error::{Error, describe};
+pub use rove_client_core::client::{Filter, PasswordChange, Proof, TRACE_ENTRIES, TraceEntry, TraceEvent};
+pub use rove_client_core::consent::{Report, Standing};
+pub use rove_client_core::error::{Error, describe, describe_wait};
 pub use rove_client_core::feed::Change;
+pub use rove_client_core::format::{Span, SpanKind, Style, spans};
+pub use rove_client_core::join::{GroupLink, Joined, LinkOptions};
 pub use rove_client_core::outbox::{Cancel, Outcome};
+pub use rove_client_core::preference::Flag;
 pub use rove_client_core::search::{Found, Part, Wanted};
-pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, TimelineItem};
+pub use rove_client_core::settings::{SettingChange, describe_seconds};
+pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, Replies, TimelineItem};
 pub use rove_client_core::types::{
-    AccountInfo, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DeviceInfo, NotifyPreference,
-    Person, PresenceInfo, PresenceMap, StoredEvent, Version,
+    AccountInfo, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DELETED_ACCOUNT, DeviceInfo,
+    ExportPage, NotifyPreference, Person, PresenceInfo, PresenceMap, Profile, StoredEvent, Version,
 };
 pub use rove_protocol::ids;
-pub use rove_protocol::message::Event;
+pub use rove_protocol::message::{Event, JoinLink, Right, SetPrivacy as Privacy, Settings, Status, UnreadMention};
 pub use rove_protocol::registry;
 pub use store::SecretStore;

@@ -55,6 +55,8 @@ pub struct Options {
     pub secrets: Option<Arc<dyn SecretStore>>,
     /// The name of this device in the account's list of devices.
     pub device_name: Option<String>,
+    /// An invitation for [`Client::sign_up`](crate::Client::sign_up), if the server requires one.
+    pub invitation: Option<String>,
     /// A shared socket. `None` opens a separate one for this client.
     pub endpoint: Option<SharedEndpoint>,
     /// Whether the app is on screen, see [`Client::set_foreground`](crate::Client::set_foreground).
@@ -77,6 +79,7 @@ impl Options {
             store,
             secrets: None,
             device_name: None,
+            invitation: None,
             endpoint: None,
             foreground: true,
             outbox_posts: OUTBOX_POSTS,

@@ -135,6 +135,23 @@ bytes_id! {
     /// copy.
     WriterId
 }
+
+impl WriterId {
+    /// The beginning of writers that a server derives, for example from an idempotency key. Members
+    /// can guess such a writer, so clients must not be able to take it first.
+    const DERIVED: [u8; 6] = *b"server";
+
+    /// Returns the writer for a digest, of which the first 10 bytes count.
+    pub fn derived(digest: &[u8]) -> Self {
+        let mut bytes = Self::DERIVED.iter().chain(digest).copied();
+        Self(std::array::from_fn(|_| bytes.next().unwrap_or(0)))
+    }
+
+    pub fn is_derived(self) -> bool {
+        self.0.starts_with(&Self::DERIVED)
+    }
+}
+
 bytes_id! {
     /// Identifies a post under any writer and post number. Random, created when the post is queued,
     /// and never changed. A client whose store was restored from an old copy uses it to find its

@@ -41,7 +41,7 @@ pub const WATCHED_ACCOUNTS: usize = 256;
 /// overhead.
 pub const DATAGRAM: usize = 1_162;
 pub const HANDLE: usize = 64;
-/// Length of a display name or of a conversation's title.
+/// Length of a display name, of a status, or of a conversation's title.
 pub const TITLE: usize = 256;
 pub const PASSWORD: usize = 256;
 pub const PASSWORD_MIN: usize = 8;
@@ -70,3 +70,30 @@ pub const UNREAD_MENTIONS: usize = 32;
 pub const NOTIFY_ALL_MEMBERS: u32 = 100;
 /// Address of a device at a push service. URLs of Web Push have a few hundred bytes.
 pub const PUSH_ADDRESS: usize = 2_048;
+/// Events of a request for a direct conversation, until it is accepted: enough to say who one is.
+/// As many deletions are accepted in addition.
+pub const REQUEST_EVENTS: u64 = 10;
+/// Events that one report contains.
+pub const REPORTED_EVENTS: usize = 20;
+/// Length of the comment of a report.
+pub const REPORT_COMMENT: usize = 1_000;
+/// Profiles that one request looks up. With the longest texts, they still fit into a frame.
+pub const PROFILES_PER_REQUEST: usize = 50;
+/// Settings of a conversation that differ from the default, and changes in one request.
+pub const SETTINGS: usize = 32;
+/// Settings of a conversation for which the server has no rule.
+pub const OTHER_SETTINGS: usize = 16;
+/// The values of these settings together. Each inbox entry contains them.
+pub const OTHER_SETTINGS_BYTES: usize = 512;
+/// Length of a group's topic.
+pub const TOPIC: usize = 512;
+/// Pinned messages of a conversation.
+pub const PINS: usize = 50;
+/// Accounts that wait for approval in one group. Each inbox entry of an admin lists them.
+pub const ASKING: usize = 100;
+/// Messages with `@everyone` that count as unread mentions: the newest of a group.
+pub const UNREAD_EVERYONE: usize = 8;
+/// Followers of a thread. A reply may change the row of each, like a mention.
+pub const THREAD_FOLLOWERS: usize = 64;
+/// Seqs for which one fetch requests the related events. Each costs the server a seek.
+pub const RELATED_TARGETS: u64 = 128;

@@ -16,8 +16,8 @@ use crate::wire::{Reader, Wire};
 pub const ALPN: &[u8] = b"rove/1";
 
 /// The highest minor version of `rove/1` that this library supports. Since 1, servers answer
-/// [`FrameType::Confirm`].
-pub const MINOR: u16 = 1;
+/// [`FrameType::Confirm`]; since 2, [`FrameType::FetchRelated`].
+pub const MINOR: u16 = 2;
 
 /// Returns whether `value` is grease: reserved, and without a meaning.
 pub const fn is_grease(value: u64) -> bool {
@@ -108,6 +108,8 @@ registry! {
         GoAway = 0x05,
         /// Client, control: the app is in the foreground, in the background, or leaving.
         Suspend = 0x06,
+        /// Server, control: the profiles of these accounts may have changed.
+        ProfilesChanged = 0x08,
         /// Client, inbox: subscribes to the changes after these cursors.
         InboxOpen = 0x10,
         /// Server, inbox: the newest state of one conversation.
@@ -138,10 +140,14 @@ registry! {
         Confirm = 0x2a,
         /// Server, conversation: the head, from a linearizable read.
         Confirmed = 0x2c,
+        /// Both, conversation: the account's fence, which stops posts of earlier runs of a client.
+        Fence = 0x2e,
         /// Client, fetch: requests a page.
         Fetch = 0x30,
         /// Server, fetch: the end of a page.
         Page = 0x31,
+        /// Client, fetch: requests the edits, reactions and threads of some messages.
+        FetchRelated = 0x32,
         /// Client, datagram: keeps the device online, and names the newest versions that it has
         /// seen.
         Heartbeat = 0x40,
@@ -172,10 +178,30 @@ registry! {
         GetAccounts = 0x06,
         /// Replaces the set of accounts whose presence the session receives.
         Watch = 0x07,
+        /// Changes settings of a conversation, such as its title, its rights or its pins.
+        ChangeSettings = 0x08,
         /// Sets the account's preferences for a conversation, such as muting it.
         SetPreferences = 0x09,
+        /// Sets the display name or the status of the account.
+        SetProfile = 0x0a,
+        /// Joins a group with the secret of its link, or asks to join.
+        Join = 0x0b,
         /// Registers the push service and the address of the device.
         RegisterPush = 0x0c,
+        /// Accepts or declines a request for a direct conversation, or an invitation to a group.
+        AnswerRequest = 0x0d,
+        /// Blocks an account, or ends the block.
+        Block = 0x0e,
+        /// Reports an account to the operators of the server.
+        Report = 0x0f,
+        /// Sets what the account shows of itself.
+        SetPrivacy = 0x10,
+        /// Returns what the account shows of itself.
+        GetPrivacy = 0x11,
+        /// Returns the names and the status of accounts.
+        GetProfiles = 0x12,
+        /// Marks a thread as read, and starts or stops following it.
+        MarkThread = 0x13,
     }
 }
 
@@ -237,8 +263,9 @@ registry! {
         BodyTooLarge = 0x2a,
         /// The group would have too many members.
         TooManyMembers = 0x2b,
-        /// The log was rebuilt; read it again from the first event.
-        EpochChanged = 0x2c,
+        /// The log does not contain the client's events, because the cluster was restored from a
+        /// backup; delete them and read the log again.
+        LogReplaced = 0x2c,
         /// The writer cancelled the post.
         Cancelled = 0x2d,
         /// Too many requests; retry after the given time.
@@ -281,6 +308,44 @@ registry! {
         /// 16 random bytes that identify the post. They stay the same if it is sent again under
         /// another writer or number.
         Tag = 0x02,
+        /// Only in `Message`: the message is a reply in the thread of this seq.
+        Thread = 0x04,
+        /// The syntax of the text: 1 for marks such as `**bold**`.
+        Format = 0x06,
+        /// Only in `Message`: the message mentions all members. Empty.
+        Everyone = 0x08,
+        /// Only in `Message`: the author has copied the text from another message. Empty.
+        Forwarded = 0x0a,
+        /// A program has written the message, and bots do not answer it. Empty.
+        Automatic = 0x0c,
+        /// Only in `Message` and `Edit`: the text disappears after this many seconds.
+        Expires = 0x0e,
+        /// Only in `MembersChanged`: the author's account was erased, with its messages. Empty.
+        AccountErased = 0x10,
+        /// Only in `SettingsChanged`: the changes, if more than the title has changed: a
+        /// `Settings`.
+        Settings = 0x11,
+        /// Only in `MembersChanged`: roles have changed, and no account has joined. Empty.
+        RolesChanged = 0x12,
+    }
+}
+
+registry! {
+    /// The extensions of `Open`. A receiver skips unknown ids, and treats a value that does not
+    /// decode as absent.
+    OpenExtension(u32) {
+        /// The newest event that the client has from this log: a `KnownEvent`.
+        KnownEvent = 0x02,
+        /// The newest fence that the client has received: a `Fence`.
+        Fence = 0x04,
+    }
+}
+
+registry! {
+    /// The extensions of a `Profile`.
+    ProfileExtension(u32) {
+        /// The account is a bot. The value is empty.
+        Bot = 0x02,
     }
 }
 
@@ -294,9 +359,70 @@ registry! {
         LastMessage = 0x04,
         /// The account's preferences for the conversation: a `Preferences`.
         Preferences = 0x06,
+        /// The settings that differ from the default: a `Settings`.
+        Settings = 0x08,
+        /// Only for admins: the accounts that ask to join: an `Asking`.
+        Asking = 0x0a,
         /// The message id of the last change of the account's own state in the conversation, such
         /// as its read position: a `MessageId`.
         Changed = 0x0c,
+        /// The relation of the account to the conversation, if it is not simply a member: a
+        /// `LineStanding`.
+        Standing = 0x0e,
+    }
+}
+
+registry! {
+    /// The relation of an account to a conversation. An unknown value is treated as absent.
+    Standing(u32) {
+        /// Another account asks for a direct conversation, or invites the account to a group. The
+        /// account has not answered.
+        Invited = 0x01,
+        /// The account has declined the request or the invitation.
+        Declined = 0x02,
+        /// The account has blocked the other account of a direct conversation.
+        Blocked = 0x03,
+        /// The account has used a join link, and waits for the approval of an admin.
+        Asked = 0x04,
+    }
+}
+
+registry! {
+    /// The answer to a request or an invitation. Unknown values are rejected with
+    /// [`ErrorCode::InvalidArgument`].
+    RequestAnswer(u32) {
+        /// Take part in the conversation.
+        Accept = 0x01,
+        /// Do not take part. The other account is not told.
+        Decline = 0x02,
+    }
+}
+
+registry! {
+    /// Who sees whether an account is online. Unknown values are treated as [`Audience::Nobody`].
+    Audience(u32) {
+        /// All accounts that share a conversation with it.
+        Conversations = 0x01,
+        /// Accounts with which it has a direct conversation that both sides want.
+        Contacts = 0x02,
+        /// No other account.
+        Nobody = 0x03,
+    }
+}
+
+registry! {
+    /// Why an account is reported. Unknown reasons are treated as [`ReportReason::Other`].
+    ReportReason(u32) {
+        /// See the comment.
+        Other = 0x00,
+        /// Unwanted advertising, or the same message to many accounts.
+        Spam = 0x01,
+        /// Insults, threats or stalking.
+        Harassment = 0x02,
+        /// Content that is against the law.
+        Illegal = 0x03,
+        /// The account pretends to be somebody else.
+        Impersonation = 0x04,
     }
 }
 
@@ -306,6 +432,38 @@ registry! {
     Preference(u32) {
         /// Which messages notify: a `Notify`.
         Notify = 0x01,
+        /// The conversation was archived when this seq was its head.
+        Archived = 0x02,
+        /// The conversation is a favourite: the byte 1.
+        Favourite = 0x03,
+        /// The user has marked the conversation as unread: the byte 1.
+        MarkedUnread = 0x04,
+    }
+}
+
+registry! {
+    /// The settings of a conversation. Unknown ids are stored and sent like all others.
+    Setting(u32) {
+        /// The title of a group: UTF-8.
+        Title = 0x01,
+        /// The subject of a group: UTF-8.
+        Topic = 0x02,
+        /// The lowest role that may post messages.
+        MayPost = 0x04,
+        /// The lowest role that may add members, and sees the join link.
+        MayAdd = 0x05,
+        /// The lowest role that may change the settings, except rights and the link.
+        MayEdit = 0x06,
+        /// The lowest role that may mention all members.
+        MayMentionAll = 0x07,
+        /// In a change, the seq of a message to pin. In an inbox entry, all pinned seqs.
+        Pin = 0x08,
+        /// Only in a change: the seq of a message to unpin.
+        Unpin = 0x09,
+        /// The join link of a group: a `JoinLink`.
+        Link = 0x0a,
+        /// The seconds after which new messages disappear.
+        Keep = 0x0b,
     }
 }
 
@@ -352,6 +510,8 @@ registry! {
         System = 0x02,
         /// An MLS message (RFC 9420), opaque to the server.
         Mls = 0x03,
+        /// No body: the message was deleted, or an edit was replaced by a later one.
+        Erased = 0x04,
     }
 }
 
@@ -400,7 +560,7 @@ registry! {
         Retention = 0x01,
         /// The account was not a member at that time.
         NotMember = 0x02,
-        /// An operator removed the events.
+        /// The events are hidden from the account, for example because it had blocked their author.
         Hidden = 0x03,
     }
 }
@@ -479,6 +639,7 @@ mod tests {
         check(&mut StreamType::ALL.iter().map(|(value, ..)| u64::from(value.0)).collect());
         check(&mut PostExtension::ALL.iter().map(|(value, ..)| u64::from(value.0)).collect());
         check(&mut LineExtension::ALL.iter().map(|(value, ..)| u64::from(value.0)).collect());
+        check(&mut Standing::ALL.iter().map(|(value, ..)| u64::from(value.0)).collect());
     }
 
     #[test]

@@ -125,6 +125,19 @@ pub trait Wire: Sized {
 
     /// Reads the value. After an error, the position of the reader is undefined.
     fn take(reader: &mut Reader) -> Result<Self, DecodeError>;
+
+    /// Encodes the value of an extension or a field.
+    fn to_bytes(&self) -> Bytes {
+        let mut out = Vec::new();
+        self.put(&mut out);
+        out.into()
+    }
+
+    /// Decodes the value of an extension or a field. `None` unless the bytes are exactly one value.
+    fn from_bytes(bytes: &Bytes) -> Option<Self> {
+        let mut reader = Reader::new(bytes.clone());
+        Self::take(&mut reader).ok().filter(|_| reader.remaining() == 0)
+    }
 }
 
 macro_rules! wire_uint {
@@ -226,6 +239,16 @@ impl<T> List<T> {
     /// Iterates over the items without their extensions.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &T> {
         self.items.iter().map(|(item, _)| item)
+    }
+
+    /// Creates a list whose items have extensions.
+    pub fn extended(items: Vec<(T, Extensions)>) -> Self {
+        Self { items }
+    }
+
+    /// Returns the items with their extensions.
+    pub fn into_extended(self) -> Vec<(T, Extensions)> {
+        self.items
     }
 
     pub fn into_vec(self) -> Vec<T> {

@@ -151,7 +151,8 @@ fn every_frame_and_method_lists_its_errors() {
 }
 
 /// The documents with requirements, in order.
-const DOCUMENTS: [&str; 6] = ["framing.md", "streams.md", "messages.md", "errors.md", "conversations.md", "http.md"];
+const DOCUMENTS: [&str; 7] =
+    ["framing.md", "streams.md", "messages.md", "errors.md", "conversations.md", "http.md", "groups.md"];
 
 /// Returns the ids of all requirements, in the order of the documents.
 fn requirements() -> Vec<String> {

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use rove_protocol::frame::put_frame;
-use rove_protocol::registry::{FrameType, LineExtension, PostExtension};
+use rove_protocol::registry::{FrameType, LineExtension, OpenExtension, PostExtension};
 use rove_protocol::wire::{put_varint, varint_prefix};
 use serde_json::Value;
 
@@ -91,7 +91,11 @@ impl Example {
     fn extensions(&mut self, indent: usize, message: &str, extensions: &[Value]) {
         for extension in extensions {
             let (id, value) = (u32::try_from(extension["id"].as_u64().unwrap()).unwrap(), text(&extension["value"]));
-            let name = if message == "InboxLine" { LineExtension(id).name() } else { PostExtension(id).name() };
+            let name = match message {
+                "InboxLine" => LineExtension(id).name(),
+                "Open" => OpenExtension(id).name(),
+                _ => PostExtension(id).name(),
+            };
             let name = name.map_or_else(|| format!("{id:#04x}"), str::to_owned);
             let length = value.len() / 2;
             let hex = [varint(id as usize), varint(length), value.to_owned()].concat();
@@ -104,7 +108,7 @@ impl Example {
             0..=LONGEST => hex.to_owned(),
             length => format!("{}…{}", &hex[..12], &hex[length - 4..]),
         };
-        let width = self.0.iter().map(|(hex, _)| short(hex).chars().count()).max().unwrap();
+        let width = self.0.iter().map(|(hex, _)| short(hex).chars().count()).max().unwrap_or(0);
         let lines = self.0.iter().map(|(hex, meaning)| format!("{:width$}  {meaning}\n", short(hex)));
         lines.collect::<Vec<_>>().concat()
     }

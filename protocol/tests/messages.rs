@@ -8,7 +8,9 @@ use rove_protocol::extension::{Extension, Extensions};
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, PostTag, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::*;
-use rove_protocol::registry::{ConversationKind, LineExtension, NotifyLevel, PresenceStatus, PushService, Role};
+use rove_protocol::registry::{
+    ConversationKind, LineExtension, NotifyLevel, PresenceStatus, PushService, Role, Standing,
+};
 use rove_protocol::wire::List;
 
 /// Encodes and decodes a value.
@@ -240,7 +242,10 @@ fn details() -> LineDetails {
         unread: Some(Unread { messages: 2, mentions: vec![mention].into() }),
         last_message: Some(LastMessage { seq: Seq(8), event: None }),
         preferences: Some(Preferences { preferences: vec![Field { id: 1, value: notify.into() }].into() }),
+        settings: Some(Settings::default()),
+        asking: Some(Asking { accounts: Vec::new().into() }),
         changed: Some(MessageId(1 << 41)),
+        standing: Some(LineStanding { standing: Standing::Invited, by: AccountId(43) }),
     }
 }
 
@@ -264,7 +269,10 @@ fn rove_4_9_2_an_invalid_extension_of_an_inbox_entry_is_ignored() {
                 LineExtension::Unread => LineDetails { unread: None, ..details() },
                 LineExtension::LastMessage => LineDetails { last_message: None, ..details() },
                 LineExtension::Preferences => LineDetails { preferences: None, ..details() },
-                _ => LineDetails { changed: None, ..details() },
+                LineExtension::Settings => LineDetails { settings: None, ..details() },
+                LineExtension::Asking => LineDetails { asking: None, ..details() },
+                LineExtension::Changed => LineDetails { changed: None, ..details() },
+                _ => LineDetails { standing: None, ..details() },
             };
             assert_eq!(read, expected, "{known:?} {damage:?}");
         }

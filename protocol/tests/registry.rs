@@ -37,8 +37,11 @@ fn registries_of_code() -> BTreeMap<String, Entries> {
         ErrorCode,
         EventKind,
         PostExtension,
+        OpenExtension,
+        ProfileExtension,
         LineExtension,
         Preference,
+        Setting,
         NotifyLevel,
         PushService,
         ContentType,
@@ -48,7 +51,11 @@ fn registries_of_code() -> BTreeMap<String, Entries> {
         UnavailableReason,
         PresenceStatus,
         ClientState,
-        Anchor
+        Anchor,
+        Standing,
+        RequestAnswer,
+        Audience,
+        ReportReason
     )
 }
 
@@ -130,6 +137,19 @@ fn limits_of_code() -> BTreeMap<String, u64> {
         UNREAD_MENTIONS,
         NOTIFY_ALL_MEMBERS,
         PUSH_ADDRESS,
+        REQUEST_EVENTS,
+        REPORTED_EVENTS,
+        REPORT_COMMENT,
+        PROFILES_PER_REQUEST,
+        SETTINGS,
+        OTHER_SETTINGS,
+        OTHER_SETTINGS_BYTES,
+        TOPIC,
+        PINS,
+        ASKING,
+        UNREAD_EVERYONE,
+        THREAD_FOLLOWERS,
+        RELATED_TARGETS,
     )
 }
 
@@ -170,7 +190,8 @@ fn extensions_of_messages_have_a_registry() {
     let file = file();
     let registries = file["registries"].as_table().unwrap();
     for (message, registry) in file["extensions"].as_table().unwrap() {
-        assert!(FrameType::ALL.iter().any(|(_, name, _)| name == message), "{message}");
+        // `Profile` is an item of a list.
+        assert!(message == "Profile" || FrameType::ALL.iter().any(|(_, name, _)| name == message), "{message}");
         assert!(registries.contains_key(registry.as_str().unwrap()), "{message}");
     }
     // An event keeps the extensions of its post.

@@ -339,3 +339,16 @@ fn rove_3_7_2_until_welcome_a_client_obeys_the_default_limits() {
         control.sent(RequestId(id)).unwrap();
     }
 }
+
+#[test]
+fn related_events_have_gaps_but_ascend_within_their_page() {
+    let accepts = |seqs: &[u64], end| {
+        let mut stream = Fetch::new();
+        stream.sent_related(&fetch_related(9)).unwrap();
+        seqs.iter().map(|seq| event(*seq).into()).chain([end]).all(|frame| stream.on_frame(frame).is_ok())
+    };
+    assert!(accepts(&[12, 40], page(10, 100).into()) && accepts(&[], page(0, 0).into()));
+    for (seqs, first, last) in [([9, 12], 10, 100), ([40, 12], 10, 100), ([12, 40], 10, 39), ([12, 40], 12, 40)] {
+        assert!(!accepts(&seqs, page(first, last).into()), "{seqs:?} {first} {last}");
+    }
+}

@@ -12,6 +12,7 @@
 //!   [`interconnect`] is the transport between nodes.
 //! - [`storage`] keeps the Raft log, the conversation state and the directory on disk.
 //! - [`admin`] answers the operator's commands on this machine.
+//! - [`oidc`] checks the ID tokens of an OpenID provider.
 //! - [`tls`] loads the certificate for clients. [`release`] describes how releases differ within
 //!   one cluster.
 
@@ -21,9 +22,12 @@ pub mod cluster;
 pub mod config;
 pub mod edge;
 pub mod engine;
+mod erasure;
 mod expiry;
 pub mod http;
 pub mod interconnect;
+mod limits;
+pub mod oidc;
 mod output;
 mod panics;
 pub mod push;

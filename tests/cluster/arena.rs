@@ -28,13 +28,13 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::api::Api;
 use crate::client::{Client, Phase, World, conversation_of, full_read};
 use crate::nodes::{NODES, Nodes};
 use crate::recorder::{Counts, PARTITIONS, Recorder, Recovery};
 use crate::relay::Mesh;
-use crate::session::Session;
 use crate::watch::Watch;
+use rove_tests::api::Api;
+use rove_tests::session::Session;
 
 /// Each conversation has some of these accounts as members.
 const ACCOUNTS: usize = 4;
@@ -119,6 +119,7 @@ impl Arena {
         let (watch, watching) = Watch::start(&nodes, &recorder);
         let (phase, phases) = watch::channel(Phase::Load);
         let world = Arc::new(World {
+            skipped_s: 0.into(),
             nodes: NODES.map(|node| nodes.home(node).clients).into(),
             tls: World::tls(&nodes.trust),
             recorder: Arc::clone(&recorder),

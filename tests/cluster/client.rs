@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,7 +19,7 @@ use rove_client_core::timeline::LocalId;
 use rove_protocol::ids::{ConversationId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    Body as _, Confirm, ControlDown, ConversationDown, Event, Heartbeat, Mark, Message as _, Open, Refused,
+    Body as _, Confirm, ControlDown, ConversationDown, Event, Heartbeat, KnownEvent, Mark, Message as _, Open, Refused,
 };
 use rove_protocol::registry::{ALPN, ErrorCode, EventKind};
 use rove_protocol::transport::{Connection as _, SendStream as _};
@@ -33,12 +33,14 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use crate::nodes::NODES;
 use crate::recorder::Recorder;
-use crate::session::{Lost, Session, Stream};
 use crate::watch::Watch;
+use rove_tests::session::{Lost, Session, Stream};
 
 /// Limit of queued posts. Higher than the limit of unanswered posts, so that this one is reached
 /// too when nothing is answered for long.
 const MAX_QUEUED: usize = limits::UNANSWERED_POSTS + 16;
+/// How far the time of a post may be ahead of the true time.
+const CLOCK_BOUND: Duration = Duration::from_secs(2);
 /// The silence after which a client that waits for an answer tries another node.
 const PATIENCE: Duration = Duration::from_secs(3);
 /// The longest time between two attempts to connect.
@@ -63,6 +65,8 @@ pub(crate) struct World {
     pub(crate) pace: Duration,
     /// The number of clients that may still get an acknowledgement.
     pub(crate) unanswered: AtomicUsize,
+    /// The time that a fault has let pass on all nodes together, in seconds.
+    pub(crate) skipped_s: AtomicU64,
 }
 
 impl World {
@@ -201,8 +205,8 @@ impl Client {
         self.outbox.stream_opening(limits::UNANSWERED_POSTS);
         let after = self.held.cursor;
         self.world.recorder.record(&Record::Opened { client: self.id, after });
-        let (conversation, epoch, writer) = (self.conversation, self.held.epoch, self.outbox.open_writer());
-        let mut stream = session.open(&Open { conversation, after, seen, epoch, writer }).await?;
+        let open = Open::new(self.conversation, after, seen, self.outbox.open_writer());
+        let mut stream = session.open(&open.with_known(self.held.known)).await?;
         let mut read = read.map(|(call, _)| call);
         let mut post = interval(self.world.pace);
         post.set_missed_tick_behavior(MissedTickBehavior::Skip);
@@ -308,13 +312,15 @@ impl Client {
                 if let Some(call) = read.take() {
                     self.world.recorder.record(&Record::ReadEnded { call, head: Some(opened.head) });
                 }
-                self.held.opened(opened.head, opened.epoch);
+                self.held.raise_head(opened.head);
             }
             ConversationDown::Confirmed(confirmed) => {
                 self.held.raise_head(confirmed.head);
                 self.outbox.confirmed(confirmed.last_post_no, confirmed.head, &mut effects);
                 self.outbox.caught_up(self.held.cursor, &mut effects);
             }
+            // This client does not use fences.
+            ConversationDown::Fence(_) => {}
             ConversationDown::Event(event) => self.event(&event, &mut effects),
             ConversationDown::Unavailable(range) => {
                 let (from, to) = (range.from, range.to);
@@ -323,6 +329,12 @@ impl Client {
                 self.outbox.caught_up(self.held.cursor, &mut effects);
             }
             ConversationDown::Posted(posted) => {
+                let ahead = Duration::from_millis(posted.time_ms)
+                    .saturating_sub(std::time::UNIX_EPOCH.elapsed().unwrap_or_default());
+                if ahead > CLOCK_BOUND + Duration::from_secs(self.world.skipped_s.load(Ordering::Relaxed)) {
+                    let what = format!("seq {} is dated {ahead:?} ahead", posted.seq);
+                    self.world.recorder.record(&Record::Wrong { what });
+                }
                 self.world.recorder.answered(node, ErrorCode::None);
                 self.outbox.posted(&posted, &mut effects);
             }
@@ -359,6 +371,7 @@ impl Client {
             let what = format!("client {} received seq {seq} after seq {}", client.0, self.held.cursor);
             self.world.recorder.record(&Record::Wrong { what });
         }
+        self.held.remember(KnownEvent { seq, message_id: event.message_id }, true);
         if event.device == self.credentials.device {
             self.outbox.own_event(event, effects);
         }
@@ -408,7 +421,7 @@ pub(crate) async fn full_read(
     head: Seq,
 ) -> Result<Vec<(Seq, rove_sim::history::Message)>, String> {
     let session = Session::welcomed(node, tls, who).await?;
-    let open = Open { conversation, after: Seq(0), seen: head, epoch: 0, writer: WriterId([0xff; 16]) };
+    let open = Open::new(conversation, Seq(0), head, WriterId([0xff; 16]));
     let mut stream = session.open(&open).await?;
     let mut messages = Vec::new();
     let mut end = head;

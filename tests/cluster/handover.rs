@@ -13,11 +13,11 @@ use rove_tests::within_patience;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::api::Api;
 use crate::arena::credentials;
 use crate::client::{World, full_read};
 use crate::nodes::{ASK_EVERY, NODES, Nodes};
 use crate::relay::Rule;
+use rove_tests::api::Api;
 
 async fn sign_up(nodes: &Nodes, node: u64, handle: &str) -> Client {
     let place = nodes.home(node).clients;

@@ -1,7 +1,7 @@
 //! Tests with three real nodes, real clients and real faults.
 //!
 //! - [`nodes`] starts, stops and kills the processes. [`relay`] is the network between them.
-//! - [`client`]s post and read through any node. Each of them uses one [`session`] after the other.
+//! - [`client`]s post and read through any node. Each of them uses one session after the other.
 //! - [`recorder`] records what the clients do. The checker of the simulation (`rove_sim::checker`)
 //!   examines this history.
 //! - [`watch`] reads the state of the replicas from the metrics of each node.
@@ -18,7 +18,6 @@
     reason = "a test fails if something that it needs is missing, and the long run prints its progress"
 )]
 
-mod api;
 mod arena;
 mod client;
 mod faults;
@@ -27,7 +26,6 @@ mod nodes;
 mod recorder;
 mod relay;
 mod run;
-mod session;
 mod watch;
 
 use std::time::Duration;

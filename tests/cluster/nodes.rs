@@ -247,7 +247,7 @@ fn configure(home: &Path, node: u64, listen: SocketAddr, mesh: &Mesh) {
     // Some file systems in these tests are small.
     config = config.replacen("# disk_reserve = 512", "disk_reserve = 128", 1);
     // Many accounts sign up from one address.
-    config.push_str("\n[accounts]\nrate_limits = false\n");
+    config.push_str("\n[accounts]\nrate_limits = false\nconsent = \"open\"\n");
     write!(
         config,
         "[cluster]\nname = \"faults\"\nlisten = \"{listen}\"\nca = \"ca.pem\"\ncertificate = \"node-{node}.pem\"\nkey = \

@@ -13,9 +13,9 @@ use rove_sim::history::Record;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::api::Api;
 use crate::nodes::{NODES, Nodes};
 use crate::recorder::Recorder;
+use rove_tests::api::Api;
 
 /// A third of the shortest election time-out, so that the answers are recent.
 const ASK_EVERY: Duration = Duration::from_millis(80);

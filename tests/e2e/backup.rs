@@ -37,7 +37,21 @@ async fn a_cluster_is_restored_from_copies_of_two_nodes() {
         for node in [1, 2] {
             copy(&data(node), &kept(node));
         }
-        // All data is lost.
+        let starting = [1, 2, 3].map(|node| (node, cluster.node(node).begin()));
+        for (node, starting) in starting {
+            cluster.wait_for_node(node, starting);
+        }
+    });
+    // Two messages that the backup does not contain.
+    say(&at_alice, "lost").await;
+    let lost = say(&at_bob, "lost, too").await;
+    wait_for_events(&at_alice, lost).await;
+    within_patience("Alice's device going offline", alice.pause()).await.unwrap();
+
+    tokio::task::block_in_place(|| {
+        for node in cluster.ids() {
+            assert!(cluster.node_mut(node).terminate().success(), "{}", cluster.node(node).log());
+        }
         for node in cluster.ids() {
             std::fs::remove_dir_all(data(node)).unwrap();
         }
@@ -50,7 +64,14 @@ async fn a_cluster_is_restored_from_copies_of_two_nodes() {
         }
     });
     cluster.status_until(1, "two of three being ready", |status| ready(status) == 2).await;
-    let last = say(&at_alice, "from the copies").await;
+    // The log grows past the messages that Alice's device knows, before it connects again.
+    for text in ["one", "two"] {
+        say(&at_bob, text).await;
+    }
+    let seq = say(&at_bob, "three").await;
+    assert!(seq > lost);
+    within_patience("Alice's device connecting", alice.resume()).await.unwrap();
+    let last = say(&at_alice, "from Alice").await;
 
     let starting = cluster.node(3).begin();
     let waits = |status: &Value| status["warnings"].to_string().contains("rove-server cluster replace 3");
@@ -62,7 +83,11 @@ async fn a_cluster_is_restored_from_copies_of_two_nodes() {
         let whole = |status: &Value| ready(status) == 3 && status["warnings"] == serde_json::json!([]);
         cluster.status_until(node, "the cluster being whole again", whole).await;
     }
-    wait_for_events(&at_bob, last).await;
-    assert_eq!(texts(&at_bob).await, ["before", "from the copies"]);
+    for conversation in [&at_alice, &at_bob] {
+        wait_for_events(conversation, last).await;
+        assert_eq!(texts(conversation).await, ["before", "one", "two", "three", "from Alice"]);
+    }
+    let devices = within_patience("a request with a token", alice.devices()).await.unwrap();
+    assert_eq!(devices.len(), 1);
     drop((alice, bob));
 }

@@ -188,7 +188,7 @@ async fn a_missing_conversation_closes_its_stream_only() {
     with_server(|server| async move {
         let (raw, _control, mut stream, _) = in_conversation(&server).await;
         let conversation = ConversationId([0xab; 16]);
-        let open = Open { conversation, after: Seq(0), seen: Seq(0), epoch: 0, writer: WRITER };
+        let open = Open::new(conversation, Seq(0), Seq(0), WRITER);
         let mut missing = raw.stream(StreamType::Conversation, &open.to_frame()).await;
         let ConversationDown::Closed(closed) = missing.next_of_conversation().await else { panic!("opened") };
         assert_eq!(closed.code, ErrorCode::NotFound);

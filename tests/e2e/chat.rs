@@ -15,7 +15,7 @@ use std::process::{Child, Command, Stdio};
 
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::Role;
-use rove_client::{Client, Conversation, Options, Outcome, StoreLocation};
+use rove_client::{Client, Content, Conversation, Options, Outcome, StoreLocation, Wanted};
 use rove_tests::people::{self, alice_and_bob};
 use rove_tests::server::binary;
 use rove_tests::talk::{say, texts, wait_for_events};
@@ -134,6 +134,46 @@ async fn a_store_restored_from_an_old_copy_loses_and_duplicates_nothing() {
     wait_for_events(&at_alice, last).await;
     assert_eq!(texts(&at_bob).await, ["one", "two", "three"]);
     assert_eq!(texts(&at_alice).await, ["one", "two", "three"]);
+}
+
+#[tokio::test]
+async fn a_deleted_message_is_gone_from_the_files_of_clients() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let file = |name: &str| StoreLocation::File(dir.path().join(name));
+    let alice = people::sign_up_with(&server, "alice", file("alice.db")).await;
+    let bob = people::sign_up_with(&server, "bob", file("bob.db")).await;
+    let id = alice.create_direct("bob").await.unwrap();
+    let (at_alice, at_bob) = both_open(&alice, &bob, id).await;
+    let seq = say(&at_alice, "the word is xylophone").await;
+    say(&at_bob, "which word?").await;
+    let edit = at_alice.edit(seq, "the word is glockenspiel").await.unwrap();
+    within_patience("the edit", edit.outcome()).await.unwrap();
+    wait_for_events(&at_bob, seq.next().next()).await;
+    assert_eq!(bob.search(Wanted::new("glockenspiel")).await.unwrap().len(), 1);
+
+    let deletion = at_alice.delete(seq).await.unwrap();
+    within_patience("the deletion", deletion.outcome()).await.unwrap();
+    let last = say(&at_alice, "never mind").await;
+    wait_for_events(&at_bob, last).await;
+    // A new device receives the log without the texts.
+    let phone =
+        Client::log_in(&server.address(), "bob", people::PASSWORD, Options::new(file("phone.db"))).await.unwrap();
+    let at_phone = phone.open_conversation(id).await.unwrap();
+    wait_for_events(&at_phone, last).await;
+    for conversation in [&at_alice, &at_bob, &at_phone] {
+        let items = conversation.items_before(last.next(), 10).await.unwrap();
+        assert!(items.iter().any(|item| item.seq == Some(seq) && item.content == Content::Deleted), "{items:?}");
+    }
+    drop((at_alice, at_bob, at_phone));
+    for client in [alice, bob, phone] {
+        client.close().await;
+    }
+    for name in ["alice.db", "bob.db", "phone.db"] {
+        let bytes = std::fs::read(dir.path().join(name)).unwrap();
+        let has = |word: &str| bytes.windows(word.len()).any(|part| part == word.as_bytes());
+        assert!(has("never mind") && !has("xylophone") && !has("glockenspiel"), "{name}");
+    }
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
-//! Compares `spec/conformance.md` with the tests of all test programs. It lists the tests that
-//! prove each requirement.
+//! Compares `spec/conformance.md` and `docs/security.md` with the tests of all test programs. They
+//! list the tests that prove each requirement, and each protection.
 
 #![allow(clippy::expect_used, clippy::unwrap_used, reason = "a test fails if something that it needs is missing")]
 
@@ -82,6 +82,21 @@ fn every_test_in_the_conformance_list_exists() {
     none(
         missing.map(|(id, name)| format!("spec/conformance.md lists {name} for ROVE-{id}, but there is no such test")),
     );
+}
+
+#[test]
+fn each_protection_in_the_security_page_has_a_test_or_a_reason() {
+    let page = std::fs::read_to_string(rove_tests::folder().join("../docs/security.md")).unwrap();
+    let tests: BTreeSet<String> = tests().into_values().flatten().collect();
+    let rows = page.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |")?.split_once(" | "));
+    let rows: Vec<_> = rows.filter(|(what, _)| *what != "what is ensured").collect();
+    assert!(rows.len() > 30, "{rows:?}");
+    let wrong = rows.into_iter().filter(|(_, proof)| {
+        let mut names = proof.split('`').skip(1).step_by(2).peekable();
+        let has_reason = ["none: ", "not yet: ", "not yet, "].iter().any(|reason| proof.starts_with(reason));
+        !has_reason && (names.peek().is_none() || !names.all(|name| tests.contains(name)))
+    });
+    none(wrong.map(|(what, proof)| format!("docs/security.md: {what} There is no such test: {proof}")));
 }
 
 #[test]

@@ -143,3 +143,44 @@ fn an_independent_client_can_use_http_3_and_rove_1() {
     assert!(output.status.success(), "{text}{}", String::from_utf8_lossy(&output.stderr));
     assert!(text.contains("Hello was answered with Welcome"), "{text}");
 }
+
+#[test]
+fn other_machines_reach_the_admin_interface_with_the_token() {
+    const TOKEN: &str = "0123456789abcdef0123456789abcdef";
+    if !available("other_machines_reach_the_admin_interface_with_the_token", "curl", &["--version"]) {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("admin-token"), format!("{TOKEN}\n")).unwrap();
+    let table = "admin = { listen = \"127.0.0.1:0\", token_file = \"admin-token\", public_metrics = false }\n";
+    let server = Server::start_with(dir.path(), table);
+    let log = server.log();
+    let line = log.lines().find(|line| line.contains("the admin interface accepts")).expect("the log has the address");
+    let address = line.rsplit_once("address=").expect("an address").1.trim();
+    let ask = |token: &str, path: &str| {
+        let output = Command::new("curl")
+            .args(["--silent", "--insecure", "--max-time", "10", "--write-out", "\n%{http_code}"])
+            .args(["--header", &format!("authorization: Bearer {token}"), &format!("https://{address}{path}")])
+            .output()
+            .expect("curl runs");
+        let text = String::from_utf8(output.stdout).expect("curl prints text");
+        let (answer, status) = text.rsplit_once('\n').expect("a status");
+        (status.to_owned(), answer.to_owned())
+    };
+    let (status, metrics) = ask(TOKEN, "/metrics");
+    assert!(status == "200" && metrics.contains("rove_node_ready"), "{status}: {metrics}");
+    let (status, answer) = ask(TOKEN, "/v1/status");
+    assert!(status == "200" && answer.contains("partitions"), "{status}: {answer}");
+    for wrong in ["", "0123456789abcdef0123456789abcdee", &TOKEN[1..]] {
+        for path in ["/metrics", "/v1/status", "/v1/accounts/alice", "/unknown"] {
+            let (status, answer) = ask(wrong, path);
+            assert!(status == "401" && answer.contains("admin.token_file"), "{path}: {status}, {answer}");
+        }
+    }
+    assert_eq!(curl_get(&server, "/metrics").0, 404, "public_metrics = false");
+
+    // A new token counts at once.
+    std::fs::write(dir.path().join("admin-token"), TOKEN.replace('0', "f")).unwrap();
+    assert_eq!(ask(TOKEN, "/v1/status").0, "401");
+    assert_eq!(ask(&TOKEN.replace('0', "f"), "/v1/status").0, "200");
+}

@@ -186,9 +186,9 @@ fn every_example_of_the_http_document_runs_as_written() {
             assert_eq!(status, Some(table[row].2), "{method} {path}");
             used_rows.insert(row);
         }
-        // Only `/v1/notification` has no example: it needs a conversation, and the HTTP API cannot
-        // create one.
-        assert_eq!(used_rows.len(), table.len() - 1, "each line of the table has an example");
+        // `/v1/notification` and posting have no example: they need a conversation, and the HTTP
+        // API cannot create one. `/v1/log-in/oidc` needs a provider.
+        assert_eq!(used_rows.len(), table.len() - 3, "each line of the table has an example");
     }
 }
 

@@ -17,6 +17,11 @@ use rove_tests::{Cluster, http3};
 const IN_TESTS: &[(&str, &str, &str)] = &[
     ("cluster replace --address", "members.rs", "a_node_is_rebuilt_on_an_empty_disk_and_its_old_disk_is_refused"),
     ("cluster add --address", "members.rs", "a_node_is_added_and_another_one_removed"),
+    ("admin account", "accounts.rs", "an_owner_changes_a_password_and_recovers_a_forgotten_one"),
+    ("admin set", "accounts.rs", "an_operator_closes_sign_up_with_one_command_and_for_good"),
+    ("admin account --search --state", "accounts.rs", "an_operator_lists_and_shows_accounts"),
+    ("admin report", "consent.rs", "a_block_survives_a_restart_and_a_report_reaches_the_operator"),
+    ("admin invite", "accounts.rs", "sign_up_can_need_an_invitation_or_be_closed"),
     ("cluster trust", "old_disk.rs", "an_operator_can_trust_a_disk_that_no_other_node_confirms"),
 ];
 /// `--force` appears only in the text of the page.
@@ -40,7 +45,7 @@ fn command(line: &str) -> Option<String> {
     let arguments = line.trim_start().strip_prefix("rove-server ")?;
     let ends = |word: &&str| !word.starts_with(['|', '&', '>', '<', ';']) && !word.starts_with("2>");
     let words: Vec<&str> = arguments.split_whitespace().take_while(ends).collect();
-    let depth = if ["cluster", "pki"].contains(words.first()?) { 2 } else { 1 };
+    let depth = if ["admin", "cluster", "pki"].contains(words.first()?) { 2 } else { 1 };
     let flags: BTreeSet<&str> =
         words.iter().copied().filter(|word| word.starts_with("--") && !WHERE.contains(word)).collect();
     Some(words.into_iter().take(depth).chain(flags).collect::<Vec<_>>().join(" "))
@@ -86,9 +91,10 @@ fn every_command_of_the_page_is_run_by_a_script_or_a_test() {
         let body = body(&source, test);
         assert!(arguments.clone().all(|argument| body.contains(&argument)), "{test} does not run {command}");
     }
-    // The page calls no other programs than this.
+    // The page calls no other programs than these.
     for line in on_page.iter().filter(|line| command(line).is_none()) {
-        assert!(line.starts_with("curl ") && line.ends_with("/readyz"), "{line}");
+        let for_admin = line.contains("openssl rand -hex 32 > admin-token") || line.contains("cat admin-token");
+        assert!(for_admin || line.starts_with("curl ") && line.ends_with("/readyz"), "{line}");
         assert!(script.contains("curl ") && script.contains("/readyz"));
     }
 }

@@ -68,3 +68,31 @@ async fn a_handle_in_a_message_mentions_its_account_and_no_other() {
         assert_eq!(summary.mentions, mentions);
     }
 }
+
+#[tokio::test]
+async fn a_new_device_shows_the_same_numbers_as_one_with_all_events() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let (alice, bob, id) = alice_and_bob(&server).await;
+    let (at_alice, at_bob) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
+    // This changes nothing, but waits until the partition has raised its apply version.
+    bob.unblock(alice.account()).await.unwrap();
+    // Bob's messages have the seqs 2, 4, 6 and 8.
+    for _ in 0..4 {
+        say(&at_bob, "are you there, @alice?").await;
+        say(&at_alice, "written without reading").await;
+    }
+    wait_for_events(&at_bob, Seq(9)).await;
+    at_bob.react(Seq(3), "👍").await.unwrap();
+    at_bob.edit(Seq(6), "still there, @alice?").await.unwrap();
+    at_bob.delete(Seq(8)).await.unwrap();
+    wait_for_events(&at_alice, Seq(12)).await;
+    at_alice.mark_read(Seq(3)).await.unwrap();
+    within_patience("the mark", at_alice.read_acknowledged()).await.unwrap();
+
+    let options = Options::new(StoreLocation::Memory);
+    let phone = Client::log_in(&server.address(), "alice", people::PASSWORD, options).await.unwrap();
+    within_patience("the list", phone.synced()).await.unwrap();
+    assert_eq!((summary(&phone).unread, summary(&phone).mentions), (3, 2));
+    assert_eq!(summary(&alice).unread, 3);
+}

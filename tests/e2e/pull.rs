@@ -79,7 +79,7 @@ async fn log(conversation: &Conversation) -> BTreeMap<Seq, Vec<u8>> {
 
 /// Opens a stream. Returns its mode and the stream.
 async fn mode(raw: &Raw, conversation: ConversationId) -> (StreamMode, RawStream) {
-    let open = Open { conversation, after: Seq(0), seen: Seq(0), epoch: 0, writer: WriterId([9; 16]) };
+    let open = Open::new(conversation, Seq(0), Seq(0), WriterId([9; 16]));
     let mut stream = raw.stream(StreamType::Conversation, &open.to_frame()).await;
     match stream.next_of_conversation().await {
         ConversationDown::Opened(opened) => (opened.mode, stream),

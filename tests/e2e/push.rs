@@ -10,8 +10,8 @@
 mod browser;
 mod extension;
 mod leaders;
-mod people;
-mod world;
+pub(crate) mod people;
+pub(crate) mod world;
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -27,7 +27,7 @@ use rove_tests::{Server, http3, until};
 use serde_json::{Value, json};
 
 use people::{Person, is_read, notification};
-use world::{World, admin, config, status};
+use world::{World, config, status};
 
 /// Returns the time in milliseconds between the acceptance of the message and the sending of its
 /// push.
@@ -300,18 +300,18 @@ async fn an_operator_can_send_a_test_notification_to_a_device() {
     let world = World::start("").await;
     let (bob, _) = world.with_phone("bob").await;
     let device = bob.credentials.device.0.to_string();
-    let (code, out, error) = admin(&world.server, &["push", "test", &device]);
+    let (code, out, error) = world.server.admin(&["push", "test", &device]);
     assert_eq!((code, out.as_str()), (Some(0), "webhook accepted the notification\n"), "{error}");
     assert_eq!(world.pushed().await.1["content"], json!({ "test": true }));
     world.hook.server.next(Fault::Status(400, None, String::new()));
-    let (code, _, error) = admin(&world.server, &["push", "test", &device]);
+    let (code, _, error) = world.server.admin(&["push", "test", &device]);
     assert!(
         code == Some(1) && error.contains("webhook did not accept the notification") && error.contains("400"),
         "{error}"
     );
-    let (code, _, error) = admin(&world.server, &["push", "test", "7"]);
+    let (code, _, error) = world.server.admin(&["push", "test", "7"]);
     assert!(code == Some(1) && error.contains("has not registered"), "{error}");
-    let (_, out, _) = admin(&world.server, &["push"]);
+    let (_, out, _) = world.server.admin(&["push"]);
     assert!(out.contains("webhook") && out.contains("delivered"), "{out}");
 }
 

@@ -11,10 +11,10 @@
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, ChildStderr, Command, Stdio};
 
-use rove_tests::Server;
-use rove_tests::server::binary;
+use rove_tests::server::{binary, run};
+use rove_tests::{Server, http3};
 use serde_json::Value;
 
 /// Starts `rove replay` of `files` against `server`, faster than the original by `speed`. The
@@ -29,6 +29,43 @@ fn replay(server: &Server, files: &[PathBuf], speed: &str) -> Child {
         .stderr(Stdio::piped())
         .spawn()
         .expect("rove replay starts")
+}
+
+/// Reads the progress of a replay until `found` accepts a line.
+fn wait_for<T>(progress: &mut BufReader<ChildStderr>, found: impl Fn(&str) -> Option<T>) -> T {
+    loop {
+        let mut line = String::new();
+        assert!(progress.read_line(&mut line).expect("text") > 0, "the replay ended too early");
+        if let Some(found) = found(&line) {
+            return found;
+        }
+    }
+}
+
+/// Switches the rate limits on when everybody has signed up. The limit for sign-ups is for people,
+/// not for thousands of them in one test.
+fn limit_after_sign_ups(server: &Server, replay: &mut Child) -> BufReader<ChildStderr> {
+    let mut progress = BufReader::new(replay.stderr.take().expect("piped"));
+    wait_for(&mut progress, |line| line.starts_with("rove: creating groups").then_some(()));
+    let config = server.dir().join("rove.toml");
+    let text = std::fs::read_to_string(&config).expect("the configuration");
+    assert!(text.contains("rate_limits = false"));
+    std::fs::write(&config, text.replace("rate_limits = false", "rate_limits = true")).expect("a file");
+    run(&["reload", "--config", config.to_str().expect("the path is UTF-8")]);
+    progress
+}
+
+/// Reads the rest of the output, so that the pipe never fills.
+fn ignore(mut progress: BufReader<ChildStderr>) {
+    std::thread::spawn(move || std::io::copy(&mut progress, &mut std::io::sink()));
+}
+
+/// Checks that the server has refused nothing because of a limit since its start.
+fn no_limit_was_met(server: &Server) {
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    let (_, metrics) = runtime.block_on(http3::get_text(server, "/metrics"));
+    let refused: Vec<_> = metrics.lines().filter(|line| line.starts_with("rove_refused_total{")).collect();
+    assert!(refused.len() > 10 && refused.iter().all(|line| line.ends_with(" 0")), "{refused:#?}");
 }
 
 /// Waits for the end of a replay. Checks that no message was lost or changed, and returns the
@@ -63,27 +100,18 @@ fn small_talk(dir: &Path, nicks: usize, lines: usize) -> PathBuf {
     path
 }
 
-/// Replays `files`, and restarts the server with SIGKILL after a third of the posts. Checks and
-/// returns the report.
-fn replayed_through_a_kill(server: &mut Server, files: &[PathBuf], speed: &str) -> Value {
-    let mut child = replay(server, files, speed);
-    let mut stderr = BufReader::new(child.stderr.take().expect("piped"));
-    let (posted, lines) = loop {
-        let mut line = String::new();
-        assert!(stderr.read_line(&mut line).expect("text") > 0, "the replay ended before a third was posted");
-        if let Some((posted, lines)) = posting(&line)
-            && posted >= lines / 3
-        {
-            break (posted, lines);
-        }
-    };
+/// Restarts the server with SIGKILL after a third of the posts of a replay. Checks and returns the
+/// report.
+fn replayed_through_a_kill(server: &mut Server, replay: Child, mut progress: BufReader<ChildStderr>) -> Value {
+    let third = |line: &str| posting(line).filter(|(posted, lines)| *posted >= lines / 3);
+    let (posted, lines) = wait_for(&mut progress, third);
     server.kill();
     assert!(posted < lines, "the replay ended before the kill: {posted} posts");
-    // Reads the rest of the output, so that the pipe never fills.
-    std::thread::spawn(move || std::io::copy(&mut stderr, &mut std::io::sink()));
+    ignore(progress);
     server.restart();
-    let report = wait_for_report(child);
+    let report = wait_for_report(replay);
     assert_eq!(report["lines"], lines);
+    no_limit_was_met(server);
     report
 }
 
@@ -98,7 +126,9 @@ fn all_clients_receive_the_same_although_the_server_is_killed() {
     let dir = tempfile::tempdir().unwrap();
     let talk = small_talk(dir.path(), 12, 6_000);
     let mut server = Server::start(dir.path());
-    let report = replayed_through_a_kill(&mut server, &[talk], "max");
+    let mut replay = replay(&server, &[talk], "max");
+    let progress = BufReader::new(replay.stderr.take().unwrap());
+    let report = replayed_through_a_kill(&mut server, replay, progress);
     assert!(report["reconnects"].as_u64() >= Some(12), "every client reconnected: {report}");
 }
 
@@ -194,7 +224,9 @@ fn ten_replayed_channels_arrive_although_the_server_is_killed() {
     let files = ten_channels(&logs);
     // Five hours in nine seconds: the kill happens while people talk.
     let mut server = Server::start(dir.path());
-    let report = replayed_through_a_kill(&mut server, &files, "2000");
+    let mut replay = replay(&server, &files, "2000");
+    let progress = limit_after_sign_ups(&server, &mut replay);
+    let report = replayed_through_a_kill(&mut server, replay, progress);
     assert_eq!(report["nicks"], NICKS * FORMATS.len(), "{report}");
     assert!(report["reconnects"].as_u64() >= Some(NICKS as u64), "clients reconnected after the kill: {report}");
     let of_files = report["files"].as_array().expect("a list");
@@ -210,25 +242,36 @@ fn ten_replayed_channels_arrive_although_the_server_is_killed() {
     assert_eq!((input["notices"].as_u64(), input["malformed"].as_u64()), (Some(2 * n), Some(3 * n)), "{report}");
 }
 
-/// Uses ten hours of IRC logs, if they are beside the repository.
-#[test]
-fn ten_hours_of_irc_arrive_whole_and_in_one_order() {
+/// Replays ten hours of IRC logs, if they are beside the repository. With all limits, except the
+/// one for sign-ups: people who chat must not meet them.
+fn ten_hours_of_irc(test: &str, speed: &str) {
     let logs = rove_tests::folder().join("../../shared/data/irc");
     let Ok(entries) = std::fs::read_dir(&logs) else {
-        rove_tests::skipped(
-            "ten_hours_of_irc_arrive_whole_and_in_one_order",
-            "there are no IRC logs beside the repository",
-        );
+        rove_tests::skipped(test, "there are no IRC logs beside the repository");
         return;
     };
     let mut files: Vec<_> = entries.map(|entry| entry.expect("a directory reads").path()).collect();
     files.sort();
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
-    let report = wait_for_report(replay(&server, &files, "max"));
+    let mut replay = replay(&server, &files, speed);
+    ignore(limit_after_sign_ups(&server, &mut replay));
+    let report = wait_for_report(replay);
+    no_limit_was_met(&server);
     assert!(report["nicks"].as_u64() > Some(1_000), "{report}");
     eprintln!(
         "{} lines by {} nicks, {} deliveries, {} s",
         report["lines"], report["nicks"], report["deliveries"], report["delivered_in_s"]
     );
+}
+
+#[test]
+fn ten_hours_of_irc_arrive_whole_and_in_one_order() {
+    ten_hours_of_irc("ten_hours_of_irc_arrive_whole_and_in_one_order", "max");
+}
+
+#[test]
+#[ignore = "takes 18 minutes: cargo nextest run --workspace --run-ignored only people_who_chat"]
+fn people_who_chat_60_times_as_fast_meet_no_limit() {
+    ten_hours_of_irc("people_who_chat_60_times_as_fast_meet_no_limit", "60");
 }

@@ -5,9 +5,9 @@
 use rove_client::Conversation;
 use rove_client::ids::{AccountId, ConversationId, PostNo, Seq, WriterId};
 use rove_client::registry::Role;
-use rove_protocol::message::{Confirm, Confirmed, ConversationDown, Message as _, Open};
-use rove_protocol::registry::StreamType;
-use rove_tests::people::{credentials, sign_up};
+use rove_protocol::message::{Confirm, Confirmed, ConversationDown, Fence, Message as _, Open};
+use rove_protocol::registry::{ErrorCode, StreamType};
+use rove_tests::people::{credentials, logged_in, sign_up};
 use rove_tests::raw::{Credentials, Raw, RawStream, text_post};
 use rove_tests::talk::say;
 use rove_tests::{Cluster, within_patience};
@@ -44,7 +44,7 @@ fn resume_others(cluster: &Cluster) {
 }
 
 async fn open(session: &Raw, conversation: ConversationId) -> (RawStream, rove_protocol::message::Opened) {
-    let open = Open { conversation, after: Seq(0), seen: Seq(0), epoch: 0, writer: WRITER };
+    let open = Open::new(conversation, Seq(0), Seq(0), WRITER);
     let mut stream = session.stream(StreamType::Conversation, &open.to_frame()).await;
     match stream.next_of_conversation().await {
         ConversationDown::Opened(opened) => (stream, opened),
@@ -103,8 +103,8 @@ async fn rove_3_4_11_a_member_that_was_added_again_is_not_sent_away() {
     let at_alice = alice.open_conversation(id).await.unwrap();
     within_patience("the removal", alice.change_members(id, &[(bob.account, Role::None)])).await.unwrap();
     let (at_lagging, _control) = Raw::welcomed(cluster.node(1), &bob).await;
-    let (mut stream, opened) = open(&at_lagging, id).await;
-    let removed = opened.head;
+    let (mut stream, _) = open(&at_lagging, id).await;
+    let removed = Seq(2);
     while !matches!(stream.next_of_conversation().await, ConversationDown::Closed(_)) {}
 
     cluster.node(1).pause();
@@ -119,6 +119,48 @@ async fn rove_3_4_11_a_member_that_was_added_again_is_not_sent_away() {
         match stream.next_of_conversation().await {
             ConversationDown::Event(event) if event.seq == last => break,
             ConversationDown::Closed(closed) => panic!("{closed:?}"),
+            _ => {}
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rove_6_3_8_a_post_in_a_paused_node_does_not_pass_a_fence() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start(dir.path());
+    cluster.raised().await;
+    let alice = sign_up(cluster.node(2), "alice").await;
+    let old_phone = credentials(cluster.node(1), "bob").await;
+    let new_phone = logged_in(cluster.node(2), "bob").await.0;
+    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let open = |writer| Open::new(id, Seq(1), Seq(1), writer).with_fence(0).to_frame();
+    let (before, _control) = Raw::welcomed(cluster.node(1), &old_phone).await;
+    let mut late = before.stream(StreamType::Conversation, &open(WRITER)).await;
+    assert!(matches!(late.next_of_conversation().await, ConversationDown::Opened(_)));
+
+    cluster.node(1).pause();
+    let (restored, _other_control) = Raw::welcomed(cluster.node(2), &new_phone).await;
+    let mut stream = restored.stream(StreamType::Conversation, &open(WriterId([8; 16]))).await;
+    stream.write([Fence { number: 0, raise: true }.to_frame(), Confirm {}.to_frame()].concat()).await;
+    let fence = next_fence(&mut stream).await;
+    // Not earlier: a process runs for a moment after the signal to pause.
+    late.write(text_post(1, "in the backup").to_frame()).await;
+    stream.write([fence.to_frame(), text_post(1, "in the backup").to_frame()].concat()).await;
+    while !matches!(stream.next_of_conversation().await, ConversationDown::Posted(_)) {}
+
+    cluster.node(1).resume();
+    assert_eq!(next_fence(&mut late).await, fence);
+    let ConversationDown::Refused(refused) = late.next_answer().await else { panic!("the late post was accepted") };
+    assert_eq!((refused.code, refused.consumed), (ErrorCode::Unavailable, false));
+}
+
+/// Waits for a fence. Repeats the first post if the node had no leader for it.
+async fn next_fence(stream: &mut RawStream) -> Fence {
+    loop {
+        match stream.next_of_conversation().await {
+            ConversationDown::Fence(fence) => return fence,
+            ConversationDown::Refused(_) => stream.write(text_post(1, "in the backup").to_frame()).await,
+            frame @ (ConversationDown::Posted(_) | ConversationDown::Confirmed(_)) => panic!("no fence: {frame:?}"),
             _ => {}
         }
     }

@@ -9,11 +9,12 @@
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 use rove_client::ServerAddress;
 
-use crate::server::{configure, run};
+use crate::server::{binary, configure, run};
 use crate::{PATIENCE, Server, Starting};
 
 /// The first port of the first cluster.
@@ -93,16 +94,30 @@ impl Cluster {
     /// Like [`Cluster::start_with`]. Calls `change` with the directory of each node before the
     /// nodes start.
     pub fn start_after(dir: &Path, nodes: u16, keys: &str, change: impl Fn(&Path)) -> Self {
+        Self::start_program(&binary("rove-server"), dir, nodes, keys, change)
+    }
+
+    /// Like [`Cluster::start_after`], with another server. A restart uses the usual one.
+    pub fn start_program(program: &Path, dir: &Path, nodes: u16, keys: &str, change: impl Fn(&Path)) -> Self {
         let address = address();
         run(&["pki", "ca", "--cluster", "test", "--out", &text(&dir.join("ca"))]);
         for node in 1..=nodes {
             prepare(dir, address, node, nodes, keys);
             change(&dir.join(format!("node-{node}")));
         }
-        let starting: Vec<_> =
-            (1..=nodes).map(|node| Starting::spawn(dir.join(format!("node-{node}")), None)).collect();
+        let starting: Vec<_> = (1..=nodes)
+            .map(|node| Starting::spawn_as(Command::new(program), dir.join(format!("node-{node}")), None))
+            .collect();
         let nodes = starting.into_iter().map(Starting::listening).collect();
         Self { dir: dir.to_owned(), address, nodes }
+    }
+
+    /// Waits until every node knows that the newest apply version is in force.
+    pub async fn raised(&self) {
+        let newest = rove_core::apply_version::ApplyVersions::THIS.highest;
+        for node in self.ids() {
+            self.status_until(node, "the newest apply version", |status| status["apply_version"] == newest).await;
+        }
     }
 
     pub fn ids(&self) -> std::ops::RangeInclusive<u64> {

@@ -1,6 +1,6 @@
-//! Copies directories.
+//! Copies and searches directories.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Copies the files and directories in `from` to `to`, and creates `to` if needed. Skips sockets.
 pub fn copy(from: &Path, to: &Path) {
@@ -14,4 +14,17 @@ pub fn copy(from: &Path, to: &Path) {
             std::fs::copy(entry.path(), to).expect("a file can be copied");
         }
     }
+}
+
+/// Returns the files in `dir` that contain `text`. Skips files that disappear during the search.
+pub fn containing(dir: &Path, text: &str) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for path in std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path()) {
+        if path.is_dir() {
+            found.extend(containing(&path, text));
+        } else if std::fs::read(&path).is_ok_and(|bytes| String::from_utf8_lossy(&bytes).contains(text)) {
+            found.push(path);
+        }
+    }
+    found
 }

@@ -76,7 +76,7 @@ impl Metrics {
 }
 
 async fn connect(server: &Server) -> (Endpoint, quinn::Connection) {
-    let endpoint = Endpoint::client("127.0.0.1:0".parse().expect("an address")).expect("a socket");
+    let endpoint = Endpoint::client("0.0.0.0:0".parse().expect("an address")).expect("a socket");
     let config = client_tls(&server.address().trust, b"h3").expect("the pins are valid");
     let connecting = endpoint.connect_with(config, server.quic, "localhost").expect("a valid name");
     let connection = connecting.await.expect("the server accepts");

@@ -9,6 +9,7 @@
     reason = "a helper fails the test if something that it needs is missing"
 )]
 
+pub mod api;
 pub mod certificates;
 pub mod cluster;
 pub mod files;
@@ -16,6 +17,7 @@ pub mod http3;
 pub mod people;
 pub mod raw;
 pub mod server;
+pub mod session;
 pub mod skips;
 pub mod talk;
 

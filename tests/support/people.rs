@@ -39,8 +39,17 @@ pub async fn credentials(server: &Server, handle: &str) -> Credentials {
 /// Signs up `handle` over HTTP/3. Returns what a device needs for `Hello`, and the access token for
 /// the HTTP API.
 pub async fn signed_up(server: &Server, handle: &str) -> (Credentials, String) {
-    let (status, answer) = http3::post(server, "/v1/sign-up", &json!({ "handle": handle, "password": PASSWORD })).await;
-    assert_eq!(status, 201, "{answer}");
+    signed_in(server, handle, "/v1/sign-up").await
+}
+
+/// Logs in another device of `handle` over HTTP/3. Returns the same as [`signed_up`].
+pub async fn logged_in(server: &Server, handle: &str) -> (Credentials, String) {
+    signed_in(server, handle, "/v1/log-in").await
+}
+
+async fn signed_in(server: &Server, handle: &str, path: &str) -> (Credentials, String) {
+    let (status, answer) = http3::post(server, path, &json!({ "handle": handle, "password": PASSWORD })).await;
+    assert!([200, 201].contains(&status), "{answer}");
     let number = |name: &str| number(&answer[name]).unwrap_or_else(|| panic!("no {name} in {answer}"));
     let secret = answer["device_secret"].as_str().expect("a secret");
     let credentials = Credentials {

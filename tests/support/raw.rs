@@ -49,7 +49,7 @@ pub struct RawStream {
 impl Raw {
     /// Connects, but sends nothing.
     pub async fn connect(server: &Server) -> Self {
-        let endpoint = Endpoint::client("127.0.0.1:0".parse().expect("an address")).expect("a socket");
+        let endpoint = Endpoint::client("0.0.0.0:0".parse().expect("an address")).expect("a socket");
         let config = client_tls(&server.address().trust, ALPN).expect("the pins are valid");
         let connecting = endpoint.connect_with(config, server.quic, "localhost").expect("a valid name");
         let connection = within_patience("the handshake", connecting).await.expect("the server accepts");
@@ -77,7 +77,7 @@ impl Raw {
 
     /// Opens a conversation, and waits for `Opened`.
     pub async fn open(&self, conversation: ConversationId, writer: WriterId) -> RawStream {
-        let open = Open { conversation, after: Seq(0), seen: Seq(0), epoch: 0, writer };
+        let open = Open::new(conversation, Seq(0), Seq(0), writer);
         let mut stream = self.stream(StreamType::Conversation, &open.to_frame()).await;
         let opened = stream.next_of_conversation().await;
         assert!(matches!(opened, ConversationDown::Opened(_)), "{opened:?}");

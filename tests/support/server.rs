@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc;
@@ -70,7 +70,7 @@ impl Starting {
     }
 
     /// Starts a server with another program or environment.
-    fn spawn_as(mut command: Command, dir: PathBuf, ports: Option<(SocketAddr, SocketAddr)>) -> Self {
+    pub(crate) fn spawn_as(mut command: Command, dir: PathBuf, ports: Option<(SocketAddr, SocketAddr)>) -> Self {
         let log = File::options().create(true).append(true).open(dir.join("log")).expect("a log file");
         command.arg("serve");
         let config = dir.join("rove.toml");
@@ -143,8 +143,8 @@ pub(crate) fn configure(dir: &Path, node: u16, listen: &str, keys: &str, tables:
     let mut text = std::fs::read_to_string(&config).expect("init wrote the configuration");
     text = text.replace("\nnode_id = 1\n", &format!("\nnode_id = {node}\n"));
     text.push_str(keys);
-    // Tests sign up many accounts from one address.
-    text.push_str("\n[accounts]\nrate_limits = false\n");
+    // Tests sign up many accounts from one address, and most need no requests between strangers.
+    text.push_str("\n[accounts]\nrate_limits = false\nconsent = \"open\"\n");
     text.push_str(tables);
     std::fs::write(&config, text).expect("the configuration can be changed");
 }
@@ -169,6 +169,12 @@ impl Server {
     /// table.
     pub fn start_with(dir: &Path, keys: &str) -> Self {
         configure(dir, 1, "127.0.0.1:0", keys, "");
+        Self::spawn(dir.to_owned(), None)
+    }
+
+    /// Like [`Server::start`], on this address of the machine.
+    pub fn start_at(dir: &Path, address: IpAddr) -> Self {
+        configure(dir, 1, &SocketAddr::new(address, 0).to_string(), "", "");
         Self::spawn(dir.to_owned(), None)
     }
 
@@ -277,6 +283,19 @@ impl Server {
     pub fn begin_too_new(&self) -> Starting {
         let newer = Command::new(binary("examples/rove-server-far"));
         Starting::spawn_as(newer, self.dir.clone(), Some((self.quic, self.https)))
+    }
+
+    /// Runs `rove-server admin …` against this server. Returns the exit code, standard output and
+    /// standard error.
+    ///
+    /// # Panics
+    /// If the program cannot be started.
+    pub fn admin(&self, arguments: &[&str]) -> (Option<i32>, String, String) {
+        let mut command = Command::new(binary("rove-server"));
+        command.arg("admin").args(arguments).arg("--config").arg(self.dir.join("rove.toml"));
+        let output = command.output().expect("rove-server runs");
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        (output.status.code(), text(&output.stdout), text(&output.stderr))
     }
 
     /// Waits until the log contains these words.

@@ -77,7 +77,7 @@ impl Server {
         let text = std::fs::read_to_string(&config).map_err(io("reading the configuration"))?;
         // The load signs up many accounts from one address. Hashing may use all cores.
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let accounts = format!("[accounts]\nrate_limits = false\nhash_concurrency = {cores}");
+        let accounts = format!("[accounts]\nrate_limits = false\nconsent = \"open\"\nhash_concurrency = {cores}");
         let text = format!("{keys}\n{text}\n{accounts}\n{tables}");
         std::fs::write(&config, text).map_err(io("writing the configuration"))
     }

@@ -214,7 +214,9 @@ async fn hello(connection: Connection, credentials: &Credentials) -> Result<Sess
     let welcome = match control.next(ControlDown::decode, "the control stream").await? {
         ControlDown::Welcome(welcome) => welcome,
         ControlDown::Closed(closed) => return Err(LoadError::Refused { what: "Hello", code: closed.code }),
-        ControlDown::Response(_) | ControlDown::GoAway(_) => return Err(LoadError::Ended("the session")),
+        ControlDown::Response(_) | ControlDown::GoAway(_) | ControlDown::ProfilesChanged(_) => {
+            return Err(LoadError::Ended("the session"));
+        }
     };
     Ok(Session { connection, control, heartbeats: 0, requests: 0, welcome })
 }
@@ -272,7 +274,7 @@ impl Session {
             match self.control.next(ControlDown::decode, "the control stream").await? {
                 ControlDown::Response(response) if response.code == ErrorCode::None => return Ok(response.body),
                 ControlDown::Response(response) => return Err(LoadError::Refused { what, code: response.code }),
-                ControlDown::Welcome(_) | ControlDown::GoAway(_) => {}
+                ControlDown::Welcome(_) | ControlDown::GoAway(_) | ControlDown::ProfilesChanged(_) => {}
                 ControlDown::Closed(closed) => {
                     return Err(LoadError::Refused { what: "the session", code: closed.code });
                 }
@@ -294,7 +296,7 @@ impl Session {
         after: Seq,
         seen: Seq,
     ) -> Result<Conversation, LoadError> {
-        let open = Open { conversation, after, seen, epoch: 0, writer };
+        let open = Open::new(conversation, after, seen, writer);
         let mut stream = Stream::open(&self.connection, StreamType::Conversation, &open.to_frame()).await?;
         match stream.next(ConversationDown::decode, "the conversation").await? {
             ConversationDown::Opened(opened) => Ok(Conversation { stream, last_post_no: opened.last_post_no }),

@@ -159,6 +159,15 @@ pub fn describe(code: ErrorCode) -> String {
     words.to_owned()
 }
 
+/// Describes a wait to a user, rounded up: "40 s", "5 min", "3 h".
+pub fn describe_wait(ms: u32) -> String {
+    match ms.div_ceil(1_000) {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds @ 120..7_200 => format!("{} min", seconds.div_ceil(60)),
+        seconds => format!("{} h", seconds.div_ceil(3_600)),
+    }
+}
+
 /// Returns the code of the registry for a lost connection.
 pub fn transport_code(error: &TransportError) -> ErrorCode {
     match error {

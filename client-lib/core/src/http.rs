@@ -9,6 +9,9 @@ use crate::error::Error;
 /// Attempts at a call, if the server is busy or the connection is lost. The waits take about a
 /// second.
 const ATTEMPTS: u32 = 5;
+/// The longest wait of a rate limit after which the client repeats the call by itself. The pages of
+/// an export have such waits. After a failed log-in, the user must know of the wait.
+const SHORT_MS: u32 = 1_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpRequest {
@@ -38,9 +41,9 @@ pub struct Attempts {
 impl Attempts {
     /// Returns the wait before the next attempt, in milliseconds. `None` if a retry is useless.
     ///
-    /// The call is repeated if the server is busy, or if the connection was lost before the answer:
-    /// another node may have it. A server that cannot be reached is not tried again. `random` is
-    /// any uniformly distributed number.
+    /// The call is repeated if the server is busy, if a rate limit ends soon, or if the connection
+    /// was lost before the answer: another node may have it. A server that cannot be reached is not
+    /// tried again. `random` is any uniformly distributed number.
     pub fn again_after_ms(&mut self, failure: &HttpFailure, random: u64) -> Option<u64> {
         self.failed += 1;
         if self.failed >= ATTEMPTS {
@@ -48,6 +51,9 @@ impl Attempts {
         }
         match &failure.error {
             Error::Transport(_) if failure.was_reached => Some(random % 200),
+            Error::Server { code: ErrorCode::RateLimited, retry_after_ms, .. } if *retry_after_ms <= SHORT_MS => {
+                Some(u64::from(*retry_after_ms) + random % 100)
+            }
             Error::Server { code: ErrorCode::Busy | ErrorCode::Unavailable, retry_after_ms, .. } => {
                 Some(u64::from(*retry_after_ms).clamp(100, 5_000) + random % 500)
             }
@@ -96,5 +102,19 @@ pub fn refused(status: u16, answer: &[u8]) -> Error {
             message: format!("HTTP status {status}"),
             retry_after_ms: 0,
         },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_is_repeated_after_the_short_wait_of_a_rate_limit() {
+        let again = |retry_after_ms| {
+            let error = Error::Server { code: ErrorCode::RateLimited, message: String::new(), retry_after_ms };
+            Attempts::default().again_after_ms(&HttpFailure { error, was_reached: true }, 7)
+        };
+        assert_eq!((again(500), again(60_000)), (Some(507), None));
     }
 }

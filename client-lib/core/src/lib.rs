@@ -15,21 +15,28 @@
 //! | [`places`], [`reconnect`] | the next node to connect to, and the backoff |
 //! | [`heartbeat`], [`failover`] | when a connection is dead, and when to try another node early |
 //! | [`timeline`], [`unread`] | the messages that a user sees, and the number of unread ones |
+//! | [`consent`] | requests, invitations, blocks and reports |
+//! | [`settings`], [`join`] | changes of settings, and join links |
 //! | [`feed`] | lists that an app receives as changes |
 //! | [`search`], [`mention`] | messages by their words, and the accounts that a text mentions |
+//! | [`mod@format`] | the styles, links and mentions of a text |
 //! | [`receipts`], [`presence`], [`preference`] | small states of which the newest value wins |
 //! | [`http`], [`event_stream`] | the HTTP API, and server-sent events for notifications |
 //! | [`store`] | the rows on disk |
 //! | [`types`], [`error`] | types that an app receives |
 
 pub mod client;
+pub mod consent;
 pub mod error;
 pub mod event_stream;
 pub mod failover;
 pub mod feed;
+pub mod format;
 pub mod heartbeat;
 pub mod http;
 pub mod inbox;
+pub mod join;
+mod look_alike;
 pub mod mention;
 pub mod outbox;
 pub mod places;
@@ -38,6 +45,7 @@ pub mod presence;
 pub mod receipts;
 pub mod reconnect;
 pub mod search;
+pub mod settings;
 pub mod store;
 pub mod streams;
 pub mod sync;

@@ -1,23 +1,34 @@
 //! Finds the handles that a text mentions.
 
+use std::ops::Range;
+
 use rove_protocol::limits;
 
-/// Returns the handles that follow an `@` in a text: in lower case, without duplicates, at most
-/// [`limits::MENTIONS`].
+use crate::format::{Span, SpanKind};
+
+/// Returns the place of each `@handle` in a text.
 ///
 /// An `@` after a letter or digit belongs to an address such as `bob@example.org`. Punctuation at
 /// the end of a handle belongs to the sentence.
-pub fn handles(text: &str) -> Vec<String> {
+pub(crate) fn find(text: &str) -> impl Iterator<Item = Range<usize>> {
+    text.match_indices('@').filter(|(at, _)| !text[..*at].ends_with(char::is_alphanumeric)).filter_map(|(at, _)| {
+        let word = text[at + 1..].split(|letter: char| letter.is_whitespace() || "@:,".contains(letter)).next()?;
+        let handle = word.trim_end_matches(|letter: char| ".;!?()[]{}'\"".contains(letter));
+        (1..=limits::HANDLE).contains(&handle.len()).then_some(at..at + 1 + handle.len())
+    })
+}
+
+/// Returns the handle of a mention, in lower case.
+pub(crate) fn handle(span: &Span) -> Option<String> {
+    span.text.strip_prefix('@').filter(|_| matches!(span.kind, SpanKind::Mention(_))).map(str::to_lowercase)
+}
+
+/// Returns the handles that the spans of a text mention: in lower case, without duplicates, at most
+/// [`limits::MENTIONS`].
+pub fn handles(spans: &[Span]) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
-    for (at, _) in text.match_indices('@') {
-        if text[..at].chars().next_back().is_some_and(char::is_alphanumeric) {
-            continue;
-        }
-        let rest = &text[at + 1..];
-        let end = rest.find(|letter: char| letter.is_whitespace() || "@:,".contains(letter)).unwrap_or(rest.len());
-        let handle = rest[..end].trim_end_matches(|letter: char| ".;!?()[]{}'\"".contains(letter)).to_lowercase();
-        let fits = (1..=limits::HANDLE).contains(&handle.len()) && found.len() < limits::MENTIONS;
-        if fits && !found.contains(&handle) {
+    for handle in spans.iter().filter_map(handle) {
+        if found.len() < limits::MENTIONS && !found.contains(&handle) {
             found.push(handle);
         }
     }
@@ -26,7 +37,9 @@ pub fn handles(text: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    fn handles(text: &str) -> Vec<String> {
+        super::handles(&crate::format::spans(text, true))
+    }
 
     #[test]
     fn punctuation_and_email_addresses_are_not_handles() {
@@ -36,6 +49,7 @@ mod tests {
             ("@bob: @bob?", vec!["bob"]),
             ("@bobby @snake_case.", vec!["bobby", "snake_case"]),
             ("write to bob@example.org", vec![]),
+            ("**@bob** `@code` https://a.org/@link @everyone", vec!["bob"]),
             ("@ @@ 5 @ 3 €", vec![]),
         ] {
             assert_eq!(handles(text), expected, "{text}");

@@ -1,4 +1,4 @@
-//! Merges the notification preference of a conversation between the devices of an account.
+//! Merges the preferences of a conversation between the devices of an account.
 //!
 //! A preference that was set offline is sent after `InboxSynced`. If an inbox entry shows that
 //! another device has changed it in the meantime, the other device's value stays: the last writer
@@ -6,23 +6,25 @@
 
 use bytes::Bytes;
 use rove_protocol::error::DecodeError;
-use rove_protocol::message::Notify;
+use rove_protocol::ids::Seq;
+use rove_protocol::message::{Field, Notify, Preferences};
+use rove_protocol::registry;
 use rove_protocol::wire::{Reader, Wire};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Preference {
+pub struct Preference<T = Notify> {
     /// The server's value, from the last inbox entry or answer.
-    known: Notify,
+    known: T,
     /// The value set on this device that the server has not acknowledged.
-    wanted: Option<Notify>,
+    wanted: Option<T>,
     /// The last value that was sent and is unanswered. The server may have stored it.
-    sent: Option<Notify>,
+    sent: Option<T>,
     /// Whether `sent` was sent in this session. Not stored.
     in_flight: bool,
 }
 
-impl Preference {
-    pub fn current(&self) -> &Notify {
+impl<T: Wire + Clone + Default + PartialEq> Preference<T> {
+    pub fn current(&self) -> &T {
         self.wanted.as_ref().unwrap_or(&self.known)
     }
 
@@ -31,18 +33,18 @@ impl Preference {
     }
 
     /// Sets the preference on this device. Returns whether this changes anything.
-    pub fn set(&mut self, notify: Notify) -> bool {
-        if *self.current() == notify {
+    pub fn set(&mut self, value: T) -> bool {
+        if *self.current() == value {
             return false;
         }
         // The server may have an earlier value of this device. Then the old one has to be sent
         // again.
-        self.wanted = (self.sent.is_some() || notify != self.known).then_some(notify);
+        self.wanted = (self.sent.is_some() || value != self.known).then_some(value);
         true
     }
 
     /// Returns the value to send now, and marks it as sent.
-    pub fn send(&mut self) -> Option<Notify> {
+    pub fn send(&mut self) -> Option<T> {
         if self.in_flight {
             return None;
         }
@@ -54,7 +56,10 @@ impl Preference {
 
     /// Handles the answer: the server has accepted the value, or refused it permanently.
     pub fn answered(&mut self, taken: bool) {
-        self.in_flight = false;
+        if !std::mem::take(&mut self.in_flight) {
+            // The request had only other preferences.
+            return;
+        }
         let sent = self.sent.take();
         if self.wanted == sent {
             self.wanted = None;
@@ -70,7 +75,7 @@ impl Preference {
     }
 
     /// Handles the value in an inbox entry. Returns whether it is new.
-    pub fn received(&mut self, received: Notify) -> bool {
+    pub fn received(&mut self, received: T) -> bool {
         if received == self.known {
             return false;
         }
@@ -86,22 +91,96 @@ impl Preference {
         true
     }
 
-    pub fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        self.known.put(&mut bytes);
-        self.wanted.put(&mut bytes);
-        self.sent.put(&mut bytes);
-        bytes
+    /// Returns the field to send now, and marks it as sent. The default has an empty value.
+    pub fn send_field(&mut self, id: registry::Preference) -> Option<Field> {
+        let value = self.send()?;
+        Some(Field { id: id.0, value: if value == T::default() { Bytes::new() } else { value.to_bytes() } })
+    }
+}
+
+/// The encoding in the store.
+impl<T: Wire> Wire for Preference<T> {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.known.put(out);
+        self.wanted.put(out);
+        self.sent.put(out);
     }
 
-    /// Decodes the result of [`Preference::to_bytes`]. Other bytes give the default.
-    pub fn from_bytes(bytes: Bytes) -> Self {
-        let mut reader = Reader::new(bytes);
-        let mut read = || {
-            let (known, wanted, sent) = (Wire::take(&mut reader)?, Wire::take(&mut reader)?, Wire::take(&mut reader)?);
-            Ok::<_, DecodeError>(Self { known, wanted, sent, in_flight: false })
-        };
-        read().unwrap_or_default()
+    fn take(reader: &mut Reader) -> Result<Self, DecodeError> {
+        Ok(Self {
+            known: Wire::take(reader)?,
+            wanted: Wire::take(reader)?,
+            sent: Wire::take(reader)?,
+            in_flight: false,
+        })
+    }
+}
+
+/// A mark that a user puts on a conversation. Other members do not see it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Flag {
+    /// Hides the conversation from the normal lists, until a newer message notifies.
+    Archived,
+    /// Puts the conversation at the top of all lists.
+    Favourite,
+    /// Shows the conversation as unread, until the user reads it again.
+    MarkedUnread,
+}
+
+/// The ids on the wire, in the order of [`Flag`].
+const FLAG_IDS: [registry::Preference; 3] =
+    [registry::Preference::Archived, registry::Preference::Favourite, registry::Preference::MarkedUnread];
+
+/// The flags of a conversation. Each is a [`Preference`] of its own, and 0 means "not set".
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Flags([Preference<u64>; 3]);
+
+impl Flags {
+    pub fn has(&self, flag: Flag) -> bool {
+        *self.0[flag as usize].current() > 0
+    }
+
+    /// Returns the head of the log at the time when the conversation was archived.
+    pub fn archived_at(&self) -> Option<Seq> {
+        self.has(Flag::Archived).then(|| Seq(*self.0[Flag::Archived as usize].current()))
+    }
+
+    pub fn is_unsent(&self) -> bool {
+        self.0.iter().any(Preference::is_unsent)
+    }
+
+    pub fn set(&mut self, flag: Flag, value: u64) -> bool {
+        self.0[flag as usize].set(value)
+    }
+
+    pub fn send_fields(&mut self) -> impl Iterator<Item = Field> {
+        self.0.iter_mut().zip(FLAG_IDS).filter_map(|(flag, id)| flag.send_field(id))
+    }
+
+    pub fn answered(&mut self, taken: bool) {
+        self.0.iter_mut().for_each(|flag| flag.answered(taken));
+    }
+
+    pub fn unanswered(&mut self) {
+        self.0.iter_mut().for_each(Preference::unanswered);
+    }
+
+    pub fn received(&mut self, all: Option<&Preferences>) {
+        for (flag, id) in self.0.iter_mut().zip(FLAG_IDS) {
+            let field = all.and_then(|all| all.preferences.iter().find(|field| field.id == id.0));
+            flag.received(field.and_then(|field| u64::from_bytes(&field.value)).unwrap_or(0));
+        }
+    }
+}
+
+/// The encoding in the store.
+impl Wire for Flags {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.0.iter().for_each(|flag| flag.put(out));
+    }
+
+    fn take(reader: &mut Reader) -> Result<Self, DecodeError> {
+        Ok(Self([Wire::take(reader)?, Wire::take(reader)?, Wire::take(reader)?]))
     }
 }
 
@@ -124,7 +203,7 @@ mod tests {
     }
 
     fn stored(preference: &Preference) -> Preference {
-        Preference::from_bytes(preference.to_bytes().into())
+        Preference::from_bytes(&preference.to_bytes()).unwrap()
     }
 
     #[test]
@@ -186,9 +265,9 @@ mod tests {
     }
 
     #[test]
-    fn invalid_bytes_give_the_default() {
+    fn invalid_bytes_are_rejected() {
         for bytes in [&b""[..], b"\xff", b"\x03\x00\x02"] {
-            assert_eq!(Preference::from_bytes(Bytes::copy_from_slice(bytes)), Preference::default());
+            assert_eq!(Preference::<Notify>::from_bytes(&Bytes::copy_from_slice(bytes)), None);
         }
     }
 }

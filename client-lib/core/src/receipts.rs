@@ -4,6 +4,9 @@
 use std::collections::BTreeMap;
 
 use rove_protocol::ids::{AccountId, Seq};
+use rove_protocol::message::Event;
+
+use crate::timeline::{Content, event_content};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Positions {
@@ -26,12 +29,29 @@ impl Receipts {
         changed
     }
 
+    /// Returns the members whose read position has reached a message. See also [`exclude`].
+    pub fn readers(&self, message: Seq) -> Vec<AccountId> {
+        self.iter().filter(|(_, marks)| marks.read >= message).map(|(account, _)| account).collect()
+    }
+
     pub fn clear(&mut self) {
         self.0.clear();
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (AccountId, Positions)> + '_ {
         self.0.iter().map(|(account, marks)| (*account, *marks))
+    }
+}
+
+/// Removes the author of a message from its readers, and the accounts that joined or left later.
+/// The read position of a new member begins after messages that the member never sees.
+///
+/// Call it with the message and with each later event.
+pub fn exclude(readers: &mut Vec<AccountId>, message: Seq, event: &Event) {
+    if event.seq == message {
+        readers.retain(|reader| *reader != event.author);
+    } else if let Content::MembersChanged(changes) = event_content(event) {
+        readers.retain(|reader| changes.iter().all(|(account, _)| account != reader));
     }
 }
 

@@ -5,14 +5,17 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::client::Expiring;
+use crate::consent::Standing;
 use crate::outbox::{self, Item};
-use crate::preference::Preference;
+use crate::preference::{Flags, Preference};
 use crate::sync::Held;
 use crate::timeline::UnavailableRange;
 use crate::unread::{ServerCount, Unread};
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
-use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
+use rove_protocol::message::{Event, Settings};
+use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Role};
 
 use crate::types::AccountInfo;
 
@@ -68,6 +71,11 @@ pub struct ConversationRow {
     pub server_count: ServerCount,
     pub notify: Preference,
     pub draft: String,
+    pub standing: Standing,
+    pub flags: Flags,
+    pub settings: Settings,
+    /// The accounts that ask to join.
+    pub asking: Vec<AccountId>,
 }
 
 impl ConversationRow {
@@ -88,6 +96,10 @@ impl ConversationRow {
             server_count: ServerCount::default(),
             notify: Preference::default(),
             draft: String::new(),
+            standing: Standing::Normal,
+            flags: Flags::default(),
+            settings: Settings::default(),
+            asking: Vec::new(),
         }
     }
 }
@@ -118,6 +130,7 @@ pub struct Loaded {
     pub nodes: Vec<String>,
     /// The highest local id that was ever assigned.
     pub last_local: u64,
+    pub expiring: Expiring,
 }
 
 #[derive(Debug, Clone)]
@@ -128,6 +141,7 @@ pub enum Change {
     Event {
         conversation: ConversationId,
         seq: Seq,
+        /// See [`target`](crate::timeline::target).
         refers_to: Seq,
         encoded: Bytes,
     },
@@ -135,7 +149,28 @@ pub enum Change {
         conversation: ConversationId,
         range: UnavailableRange,
     },
-    /// Deletes the events and ranges of a conversation, because its log was rebuilt.
+    /// Removes the texts of a message that was deleted or has expired, and of its edits.
+    Erase {
+        conversation: ConversationId,
+        seq: Seq,
+    },
+    /// Adds a message to [`Loaded::expiring`].
+    Expires {
+        conversation: ConversationId,
+        seq: Seq,
+        at_ms: u64,
+    },
+    /// Removes a message from [`Loaded::expiring`].
+    Expired {
+        conversation: ConversationId,
+        seq: Seq,
+    },
+    /// Removes the texts of all messages and edits of an account that was erased.
+    EraseAuthor {
+        conversation: ConversationId,
+        author: AccountId,
+    },
+    /// Deletes the events and ranges of a conversation, because its log was replaced.
     Forget(ConversationId),
     Outbox {
         conversation: ConversationId,
@@ -148,6 +183,16 @@ pub enum Change {
 }
 
 impl Change {
+    /// Returns whether this change removes the text of an event of its conversation.
+    pub fn erases(&self, event: &Event) -> bool {
+        match self {
+            // Replies refer to the message too, and keep their texts.
+            Self::Erase { seq, .. } => event.seq == *seq || (event.kind == EventKind::Edit && event.refers_to == *seq),
+            Self::EraseAuthor { author, .. } => event.author == *author,
+            _ => false,
+        }
+    }
+
     pub fn is_durable(&self) -> bool {
         match self {
             // These are rare, and still useful when the server that sent them is gone.

@@ -1,5 +1,6 @@
 //! Chooses the conversations that have a stream of their own, up to the server's limit. Those with
-//! unsent posts come first, then those that the app has open, the last used first.
+//! unsent posts come first, then those that the app has open. Of these, conversations with missing
+//! events come first, then the last used ones.
 
 use std::collections::BTreeMap;
 
@@ -9,6 +10,7 @@ use rove_protocol::ids::ConversationId;
 struct Want {
     handles: u32,
     unsent: bool,
+    behind: bool,
     used: u64,
 }
 
@@ -52,6 +54,11 @@ impl Streams {
         true
     }
 
+    /// Sets whether events of a conversation are missing. Returns whether the selection may change.
+    pub fn set_behind(&mut self, id: ConversationId, behind: bool) -> bool {
+        self.wants.get_mut(&id).is_some_and(|want| std::mem::replace(&mut want.behind, behind) != behind)
+    }
+
     fn forget_unwanted(&mut self, id: ConversationId) {
         if self.wants.get(&id).is_some_and(|want| want.handles == 0 && !want.unsent) {
             self.wants.remove(&id);
@@ -60,7 +67,7 @@ impl Streams {
 
     pub fn selection(&self, limit: usize) -> Vec<ConversationId> {
         let mut wanted: Vec<_> = self.wants.iter().collect();
-        wanted.sort_by_key(|(_, want)| std::cmp::Reverse((want.unsent, want.used)));
+        wanted.sort_by_key(|(_, want)| std::cmp::Reverse((want.unsent, want.behind, want.used)));
         wanted.into_iter().take(limit).map(|(id, _)| *id).collect()
     }
 }
@@ -96,6 +103,17 @@ mod tests {
         assert!(streams.selection(32).contains(&id(99)));
         streams.set_unsent(id(99), false);
         assert!(!streams.selection(32).contains(&id(99)));
+    }
+
+    #[test]
+    fn an_open_conversation_has_a_stream_while_events_are_missing() {
+        let mut streams = Streams::default();
+        streams.opened(id(1));
+        streams.opened(id(2));
+        assert!(streams.set_behind(id(1), true) && !streams.set_behind(id(3), true));
+        assert_eq!(streams.selection(1), [id(1)]);
+        assert!(streams.set_behind(id(1), false));
+        assert_eq!(streams.selection(1), [id(2)]);
     }
 
     #[test]

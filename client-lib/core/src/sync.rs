@@ -5,6 +5,7 @@
 //! these two numbers prove that nothing between them is missing.
 
 use rove_protocol::ids::Seq;
+use rove_protocol::message::KnownEvent;
 
 /// What to do with a received event or range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,14 +18,6 @@ pub enum Arrival {
     Gap { expected: Seq },
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Opening {
-    /// The log is the one that the device knows.
-    Same,
-    /// The log was rebuilt. Delete all events, and open the stream again from the beginning.
-    Rebuilt,
-}
-
 /// The range that the device has, and the known end of the log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Held {
@@ -33,7 +26,10 @@ pub struct Held {
     pub cursor: Seq,
     /// The last known seq of the log. Never below the cursor.
     pub head: Seq,
-    /// The epoch of the log; 0 until the log is opened for the first time.
+    /// The newest event of which the server has confirmed that it is in the same log as all
+    /// earlier ones. With it, the server detects that it was restored from a backup.
+    pub known: Option<KnownEvent>,
+    /// Counts how often the log was replaced.
     pub epoch: u64,
 }
 
@@ -67,21 +63,17 @@ impl Held {
         self.head = self.head.max(head);
     }
 
-    pub fn opened(&mut self, head: Seq, epoch: u64) -> Opening {
-        if self.epoch != 0 && self.epoch != epoch {
-            self.rebuilt();
-            self.head = head;
-            self.epoch = epoch;
-            return Opening::Rebuilt;
-        }
-        self.epoch = epoch;
-        self.raise_head(head);
-        Opening::Same
+    /// Clears the range, because the server has another log.
+    pub fn replaced(&mut self) {
+        *self = Self { epoch: self.epoch + 1, ..Self::default() };
     }
 
-    /// Clears the range, because the log was rebuilt.
-    pub fn rebuilt(&mut self) {
-        *self = Self::default();
+    /// Remembers an event that was appended. `is_compared`: whether the server has compared the
+    /// logs in this session.
+    pub fn remember(&mut self, event: KnownEvent, is_compared: bool) {
+        if is_compared || self.known.is_none() {
+            self.known = Some(event);
+        }
     }
 
     pub fn event(&mut self, seq: Seq) -> Arrival {
@@ -120,6 +112,7 @@ impl Held {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use rove_protocol::ids::MessageId;
 
     #[test]
     fn the_next_seq_is_appended_and_a_gap_is_reported() {
@@ -148,17 +141,22 @@ mod tests {
 
     #[test]
     fn missing_seqs_are_counted_on_both_sides_of_the_range() {
-        let held = Held { floor: Seq(10), cursor: Seq(20), head: Seq(25), epoch: 1 };
+        let held = Held { floor: Seq(10), cursor: Seq(20), head: Seq(25), ..Held::default() };
         assert_eq!([0, 8, 10, 15, 20, 23, 25, 30].map(|seq| held.missing_after(Seq(seq))), [15, 7, 5, 5, 5, 2, 0, 0]);
     }
 
     #[test]
-    fn a_rebuilt_log_clears_the_range() {
+    fn an_event_counts_as_known_only_after_the_logs_were_compared() {
+        let event = |seq| KnownEvent { seq: Seq(seq), message_id: MessageId(seq * 10) };
         let mut held = Held::default();
-        assert_eq!(held.opened(Seq(9), 1), Opening::Same);
-        held.event(Seq(1));
-        assert_eq!(held.opened(Seq(2), 2), Opening::Rebuilt);
-        assert_eq!(held, Held { head: Seq(2), epoch: 2, ..Held::default() });
+        held.remember(event(1), false);
+        assert_eq!(held.known, Some(event(1)), "there is nothing that it could contradict");
+        held.remember(event(2), false);
+        assert_eq!(held.known, Some(event(1)));
+        held.remember(event(3), true);
+        assert_eq!(held.known, Some(event(3)));
+        held.replaced();
+        assert_eq!(held, Held { epoch: 1, ..Held::default() });
     }
 
     proptest! {

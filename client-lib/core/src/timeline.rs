@@ -8,29 +8,43 @@ use std::fmt;
 use std::str::FromStr;
 
 use bytes::Bytes;
+use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PostTag, Seq};
 use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged, SettingsChanged};
-use rove_protocol::registry::{ContentType, EventKind, Role, UnavailableReason};
+use rove_protocol::registry::{ContentType, EventKind, PostExtension, Role, UnavailableReason};
 use rove_protocol::wire::List;
 
 use crate::error::Error;
+use crate::format::Span;
 use crate::outbox::Pending;
 pub use crate::outbox::{Delivery, LocalId};
+use crate::settings::SettingChange;
+
+/// Limit of the reactions of an item. Each new one is compared with the others, and a member can
+/// send any number. 1,000 are more than a feed keeps.
+pub const REACTIONS: usize = 1_000;
 
 /// The content of a timeline item.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Content {
-    /// A message, in its newest version.
+    /// A message, in its newest version and with its marks. [`TimelineItem::spans`] is for display.
     Text(String),
     Deleted,
+    /// A message of a blocked account in a group. It shows again when the block ends.
+    Blocked,
     Created {
         title: String,
         members: Vec<(AccountId, Role)>,
     },
     /// Members joined, left ([`Role::None`]) or changed their role.
     MembersChanged(Vec<(AccountId, Role)>),
+    /// Like [`Content::MembersChanged`], but all these accounts were members before.
+    RolesChanged(Vec<(AccountId, Role)>),
     TitleChanged(String),
-    /// Seqs that the server will never send (D3).
+    /// Settings changed, and not only the title. [`SettingChange::describe`] makes a text.
+    SettingsChanged(Vec<SettingChange>),
+    /// Seqs that the server will never send (D3). In a feed also the root of a thread that has
+    /// expired or is not visible: then the item has [`TimelineItem::replies`].
     Unavailable {
         /// The last of them. The item's seq is the first.
         to: Seq,
@@ -119,13 +133,97 @@ pub struct TimelineItem {
     pub refers_to: Seq,
     pub content: Content,
     pub edited: bool,
-    /// In the order of the log.
+    /// True for a forwarded message.
+    pub forwarded: bool,
+    /// The newest ones up to [`REACTIONS`], in the order of the log.
     pub reactions: Vec<(AccountId, String)>,
     /// Always [`Delivery::Posted`] for events of other accounts.
     pub delivery: Delivery,
+    /// The text to show, with its styles, links and mentions. Empty unless the content is a text.
+    pub spans: Vec<Span>,
+    /// True if marks such as `**bold**` count in the text and its edits.
+    pub formatted: bool,
+    /// The accounts that the message has notified. Edits do not change them.
+    pub mentions: Vec<AccountId>,
+    /// True if the message mentions all members.
+    pub everyone: bool,
+    /// True if another account mentions this one: by handle, by a reply or by `@everyone`.
+    pub mentions_me: bool,
+    /// True if a program has written the message. Bots must not answer it.
+    pub automatic: bool,
+    /// When the message disappears, in milliseconds of the Unix epoch.
+    pub expires_ms: Option<u64>,
+    /// The root, if the message is a reply in a thread.
+    pub thread: Option<Seq>,
+    /// The replies, if the message is the root of a thread.
+    pub replies: Option<Replies>,
+}
+
+/// The replies in the thread of a message.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Replies {
+    /// Includes deleted replies. A feed counts up to 1,000.
+    pub count: usize,
+    /// The time of the newest reply, in milliseconds of the Unix epoch.
+    pub last_ms: u64,
+    /// True if this account follows the thread and has not read all replies.
+    pub unread: bool,
 }
 
 impl TimelineItem {
+    /// Creates a posted item without a time, reactions or flags.
+    pub fn new(id: ItemId, seq: Option<Seq>, author: AccountId, content: Content) -> Self {
+        Self {
+            id,
+            seq,
+            local: None,
+            message_id: MessageId(0),
+            time_ms: 0,
+            author,
+            author_name: String::new(),
+            mine: false,
+            refers_to: Seq(0),
+            content,
+            edited: false,
+            forwarded: false,
+            reactions: Vec::new(),
+            delivery: Delivery::Posted,
+            spans: Vec::new(),
+            formatted: false,
+            mentions: Vec::new(),
+            everyone: false,
+            mentions_me: false,
+            automatic: false,
+            expires_ms: None,
+            thread: None,
+            replies: None,
+        }
+    }
+
+    /// Adds the mentions and the extensions of a message.
+    fn extended(mut self, me: AccountId, mentions: Vec<AccountId>, extensions: &Extensions) -> Self {
+        self.formatted = extensions.is_formatted();
+        self.everyone = extensions.has(PostExtension::Everyone);
+        self.mentions_me = !self.mine && (self.everyone || mentions.contains(&me));
+        self.mentions = mentions;
+        self.automatic = extensions.has(PostExtension::Automatic);
+        self.thread = extensions.thread();
+        if self.thread == Some(self.refers_to) {
+            // This reference is only for clients that do not know threads.
+            self.refers_to = Seq(0);
+        }
+        self
+    }
+
+    /// Replaces the content of a message that is deleted or hidden, and removes its details.
+    pub(crate) fn clear(&mut self, content: Content) {
+        (self.content, self.edited, self.forwarded) = (content, false, false);
+        (self.formatted, self.everyone, self.mentions_me, self.automatic) = (false, false, false, false);
+        self.mentions.clear();
+        self.reactions.clear();
+        self.spans.clear();
+    }
+
     pub fn text(&self) -> Option<&str> {
         match &self.content {
             Content::Text(text) => Some(text),
@@ -149,8 +247,8 @@ pub struct Source<'a> {
     pub me: AccountId,
     /// Ascending by seq.
     pub events: &'a [Event],
-    /// Edits, deletions and reactions that refer to `events`, and deletions of these reactions,
-    /// ascending by seq. Those that are in `events` may be left out.
+    /// Edits, deletions, reactions and thread replies that belong to `events`, and deletions of
+    /// these reactions. Those that are in `events` may be left out.
     pub references: &'a [Event],
     /// Ranges between the events, ascending.
     pub unavailable: &'a [UnavailableRange],
@@ -160,6 +258,34 @@ pub struct Source<'a> {
 /// Returns whether an event of this kind is an item of its own. The others change an item.
 pub fn is_line(kind: EventKind) -> bool {
     ![EventKind::Edit, EventKind::Deletion, EventKind::Reaction].contains(&kind)
+}
+
+/// Returns the root, if the event is a reply in a thread.
+pub fn thread_of(event: &Event) -> Option<Seq> {
+    event.extensions.thread().filter(|_| event.kind == EventKind::Message)
+}
+
+/// Returns whether an event is an item of the conversation's timeline, and not of a thread.
+pub fn is_in_timeline(event: &Event) -> bool {
+    is_line(event.kind) && thread_of(event).is_none()
+}
+
+/// Returns the seq under which the store finds an event: its thread, or else its `refers_to`.
+pub fn target(event: &Event) -> Seq {
+    thread_of(event).unwrap_or(event.refers_to)
+}
+
+pub fn has_expired(event: &Event, now_ms: u64) -> bool {
+    event.expires_ms().is_some_and(|at_ms| at_ms <= now_ms)
+}
+
+/// Returns whether this version knows all critical extensions of an event (ROVE-2.5-5).
+pub fn is_understood(event: &Event) -> bool {
+    event.extensions.iter().all(|extension| extension.id % 2 == 0 || PostExtension(extension.id).name().is_some())
+}
+
+fn not_understood(event: &Event) -> Content {
+    Content::Other { kind: event.kind, content_type: event.content_type, body: event.body.clone() }
 }
 
 /// Creates the items of a timeline: events and unavailable ranges by seq, then own pending posts in
@@ -178,20 +304,31 @@ pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
         lines.insert(event.seq, line);
     }
     let mut changes: BTreeMap<Seq, &Event> = BTreeMap::new();
-    for event in source.events.iter().chain(source.references).filter(|event| !is_line(event.kind)) {
+    for event in source.events.iter().chain(source.references).filter(|event| !is_in_timeline(event)) {
         changes.insert(event.seq, event);
+    }
+    for reply in changes.values() {
+        if let Some(root) = thread_of(reply).and_then(|root| lines.get_mut(&root)) {
+            let replies = root.replies.get_or_insert_default();
+            (replies.count, replies.last_ms) = (replies.count + 1, reply.time_ms);
+        }
     }
     let deletions = changes.values().filter(|event| event.kind == EventKind::Deletion);
     let deleted: BTreeSet<Seq> = deletions.map(|event| event.refers_to).collect();
-    // A deleted reaction is not shown.
-    for event in changes.into_values().filter(|event| !deleted.contains(&event.seq)) {
-        if let Some(target) = lines.get_mut(&event.refers_to) {
+    // A deleted reaction is not shown, and an edit without a text was replaced by a later one.
+    let counts = |event: &&Event| event.content_type != ContentType::Erased && !deleted.contains(&event.seq);
+    for event in changes.into_values().filter(counts) {
+        let Some(target) = lines.get_mut(&event.refers_to) else { continue };
+        if is_understood(event) || event.kind == EventKind::Deletion {
             apply(target, event.kind, event.author, &event.body);
+        } else if event.kind == EventKind::Edit && may_edit(target, event.author) {
+            (target.content, target.edited) = (not_understood(event), true);
         }
     }
-    for range in source.unavailable {
+    // Nothing reminds the user of messages that were sent during a block.
+    for range in source.unavailable.iter().filter(|range| range.reason != UnavailableReason::Hidden) {
         let content = Content::Unavailable { to: range.to, reason: range.reason };
-        lines.insert(range.from, bare(ItemId::Event(range.from), Some(range.from), AccountId(0), content));
+        lines.insert(range.from, TimelineItem::new(ItemId::Event(range.from), Some(range.from), AccountId(0), content));
     }
     let mut tail = Vec::new();
     for pending in source.pending {
@@ -211,35 +348,24 @@ pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
     lines.into_values().chain(tail).collect()
 }
 
-fn bare(id: ItemId, seq: Option<Seq>, author: AccountId, content: Content) -> TimelineItem {
-    TimelineItem {
-        id,
-        seq,
-        local: None,
-        message_id: MessageId(0),
-        time_ms: 0,
-        author,
-        author_name: String::new(),
-        mine: false,
-        refers_to: Seq(0),
-        content,
-        edited: false,
-        reactions: Vec::new(),
-        delivery: Delivery::Posted,
-    }
-}
-
 /// Creates the item of a single event.
 pub fn line(event: &Event, me: AccountId) -> TimelineItem {
     let tag = event.extensions.tag().filter(|_| event.author == me);
     let id = tag.map_or(ItemId::Event(event.seq), ItemId::Post);
-    TimelineItem {
+    let content = if is_understood(event) { event_content(event) } else { not_understood(event) };
+    let item = TimelineItem {
+        expires_ms: event.expires_ms(),
         message_id: event.message_id,
         time_ms: event.time_ms,
         mine: event.author == me,
         refers_to: event.refers_to,
-        ..bare(id, Some(event.seq), event.author, content(event.kind, event.content_type, &event.body))
+        forwarded: event.kind == EventKind::Message && event.extensions.is_forwarded(),
+        ..TimelineItem::new(id, Some(event.seq), event.author, content)
+    };
+    if event.kind != EventKind::Message {
+        return item;
     }
+    item.extended(me, event.mentions.iter().map(|mention| mention.account).collect(), &event.extensions)
 }
 
 fn pending_line(pending: &Pending<'_>, me: AccountId) -> TimelineItem {
@@ -250,9 +376,11 @@ fn pending_line(pending: &Pending<'_>, me: AccountId) -> TimelineItem {
         time_ms: pending.created_ms,
         mine: true,
         refers_to: draft.refers_to,
+        forwarded: draft.forwarded,
         delivery: pending.delivery,
-        ..bare(id, pending.seq, me, content(draft.kind, draft.content_type, &draft.body))
+        ..TimelineItem::new(id, pending.seq, me, content(draft.kind, draft.content_type, &draft.body))
     }
+    .extended(me, draft.mentions.clone(), &draft.extensions)
 }
 
 /// Returns the content of an event. If it cannot be decoded, that is [`Content::Other`].
@@ -262,7 +390,7 @@ fn content(kind: EventKind, content_type: ContentType, body: &Bytes) -> Content 
         (EventKind::Message, ContentType::Text) => {
             std::str::from_utf8(body).map_or_else(|_| other(), |text| Content::Text(text.to_owned()))
         }
-        (EventKind::Deletion, _) => Content::Deleted,
+        (EventKind::Deletion, _) | (EventKind::Message, ContentType::Erased) => Content::Deleted,
         (EventKind::Created, _) => Created::decode_body(body.clone()).map_or_else(
             |_| other(),
             |created| Content::Created { title: created.title, members: roles(&created.members) },
@@ -275,8 +403,28 @@ fn content(kind: EventKind, content_type: ContentType, body: &Bytes) -> Content 
     }
 }
 
+/// Returns the content of an event, with the details that the server puts into extensions.
+pub(crate) fn event_content(event: &Event) -> Content {
+    match content(event.kind, event.content_type, &event.body) {
+        Content::MembersChanged(roles) if event.extensions.has(PostExtension::RolesChanged) => {
+            Content::RolesChanged(roles)
+        }
+        title @ Content::TitleChanged(_) => event
+            .extensions
+            .changed_settings()
+            .map_or(title, |changed| Content::SettingsChanged(SettingChange::all(&changed))),
+        other => other,
+    }
+}
+
 fn roles(changes: &List<MemberChange>) -> Vec<(AccountId, Role)> {
     changes.iter().map(|change| (change.account, change.role)).collect()
+}
+
+/// Only the author may edit a message. The server checks this too, but an old log may contain other
+/// edits.
+fn may_edit(target: &TimelineItem, author: AccountId) -> bool {
+    author == target.author && (target.edited || target.text().is_some())
 }
 
 /// Applies an edit, deletion or reaction to an item. A deletion is final.
@@ -286,19 +434,14 @@ fn apply(target: &mut TimelineItem, kind: EventKind, author: AccountId, body: &B
     }
     let text = || std::str::from_utf8(body).ok().map(str::to_owned);
     match kind {
-        // Only the author may edit a message. The server checks this too, but an old log may
-        // contain other edits.
-        EventKind::Edit if author == target.author && matches!(target.content, Content::Text(_)) => {
+        EventKind::Edit if may_edit(target, author) => {
             if let Some(text) = text() {
                 target.content = Content::Text(text);
                 target.edited = true;
             }
         }
         // The server has checked that the author or an admin deletes it.
-        EventKind::Deletion => {
-            (target.content, target.edited) = (Content::Deleted, false);
-            target.reactions.clear();
-        }
+        EventKind::Deletion => target.clear(Content::Deleted),
         EventKind::Reaction => {
             if let Some(text) = text() {
                 // An empty reaction removes all reactions of its author.
@@ -306,6 +449,7 @@ fn apply(target: &mut TimelineItem, kind: EventKind, author: AccountId, body: &B
                     target.reactions.retain(|(account, _)| *account != author);
                 } else if !target.reactions.contains(&(author, text.clone())) {
                     target.reactions.push((author, text));
+                    target.reactions.drain(..target.reactions.len().saturating_sub(REACTIONS));
                 }
             }
         }
@@ -314,142 +458,4 @@ fn apply(target: &mut TimelineItem, kind: EventKind, author: AccountId, body: &B
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
-    use rove_protocol::extension::Extensions;
-    use rove_protocol::ids::{DeviceId, PostNo, WriterId};
-    use rove_protocol::registry::ErrorCode;
-
-    use super::*;
-    use crate::outbox::Draft;
-
-    const ME: AccountId = AccountId(1);
-    const BOB: AccountId = AccountId(2);
-
-    pub(crate) fn event(seq: u64, author: AccountId, kind: EventKind, refers_to: u64, text: &str) -> Event {
-        Event {
-            seq: Seq(seq),
-            message_id: MessageId(seq * 10),
-            time_ms: seq * 1_000,
-            kind,
-            author,
-            device: DeviceId(1),
-            writer: WriterId([1; 16]),
-            post_no: PostNo(seq),
-            refers_to: Seq(refers_to),
-            content_type: ContentType::Text,
-            crypto_epoch: 0,
-            mentions: List::default(),
-            body: Bytes::copy_from_slice(text.as_bytes()),
-            extensions: Extensions::default(),
-        }
-    }
-
-    fn texts(items: &[TimelineItem]) -> Vec<String> {
-        items.iter().map(|item| format!("{:?}", item.content)).collect()
-    }
-
-    #[test]
-    fn edits_reactions_and_deletions_change_their_message() {
-        let events = [
-            event(1, BOB, EventKind::Message, 0, "helo"),
-            event(2, BOB, EventKind::Message, 0, "secret"),
-            event(3, ME, EventKind::Edit, 1, "not his to edit"),
-            event(4, BOB, EventKind::Edit, 1, "hello"),
-        ];
-        let later = [event(9, ME, EventKind::Reaction, 1, "+1"), event(10, BOB, EventKind::Deletion, 2, "")];
-        let items = fold(&Source { me: ME, events: &events, references: &later, unavailable: &[], pending: &[] });
-        assert_eq!(items.len(), 2);
-        assert_eq!((items[0].text(), items[0].edited, items[0].mine), (Some("hello"), true, false));
-        assert_eq!(items[0].reactions, [(ME, "+1".to_owned())]);
-        assert_eq!(items[1].content, Content::Deleted);
-    }
-
-    #[test]
-    fn rove_6_8_3_nothing_changes_a_deleted_message() {
-        let events = [
-            event(1, BOB, EventKind::Message, 0, "secret"),
-            event(2, ME, EventKind::Reaction, 1, "+1"),
-            event(3, BOB, EventKind::Deletion, 1, ""),
-            event(4, BOB, EventKind::Edit, 1, "secret again"),
-            event(5, ME, EventKind::Reaction, 1, "-1"),
-        ];
-        let items = fold(&Source { me: ME, events: &events, references: &[], unavailable: &[], pending: &[] });
-        assert_eq!((items.len(), &items[0].content, items[0].edited), (1, &Content::Deleted, false));
-        assert!(items[0].reactions.is_empty());
-    }
-
-    #[test]
-    fn rove_6_8_4_empty_reactions_and_deletions_remove_reactions() {
-        let events = [
-            event(1, BOB, EventKind::Message, 0, "hello"),
-            event(2, ME, EventKind::Reaction, 1, "+1"),
-            event(3, ME, EventKind::Reaction, 1, "+1"),
-            event(4, BOB, EventKind::Reaction, 1, "rude"),
-            event(5, BOB, EventKind::Reaction, 1, "heart"),
-            event(6, ME, EventKind::Deletion, 4, ""),
-        ];
-        let reactions = |events: &[Event]| {
-            let source = Source { me: ME, events, references: &[], unavailable: &[], pending: &[] };
-            fold(&source)[0].reactions.clone()
-        };
-        assert_eq!(reactions(&events), [(ME, "+1".to_owned()), (BOB, "heart".to_owned())]);
-        let empty = [&events[..], &[event(7, ME, EventKind::Reaction, 1, "")]].concat();
-        assert_eq!(reactions(&empty), [(BOB, "heart".to_owned())]);
-        let again = [&empty[..], &[event(8, ME, EventKind::Reaction, 1, "-1")]].concat();
-        assert_eq!(reactions(&again), [(BOB, "heart".to_owned()), (ME, "-1".to_owned())]);
-    }
-
-    #[test]
-    fn own_pending_posts_come_last_and_unavailable_seqs_have_their_place() {
-        let draft = Draft::text(EventKind::Message, Seq(0), "soon");
-        let edit = Draft::text(EventKind::Edit, Seq(5), "mine, edited");
-        let refused = Draft::text(EventKind::Deletion, Seq(5), "");
-        let view = |local, draft, delivery| Pending {
-            local: LocalId(local),
-            tag: None,
-            draft,
-            created_ms: 7,
-            delivery,
-            seq: None,
-        };
-        let pending = [
-            view(1, &draft, Delivery::Queued),
-            view(2, &edit, Delivery::Sent),
-            view(3, &refused, Delivery::Refused(ErrorCode::Forbidden)),
-        ];
-        let range = UnavailableRange { from: Seq(1), to: Seq(4), reason: UnavailableReason::NotMember };
-        let events = [event(5, ME, EventKind::Message, 0, "mine")];
-        let items =
-            fold(&Source { me: ME, events: &events, references: &[], unavailable: &[range], pending: &pending });
-        assert_eq!(
-            texts(&items),
-            ["Unavailable { to: Seq(4), reason: NotMember }", "Text(\"mine, edited\")", "Text(\"soon\")"]
-        );
-        assert_eq!((items[2].local, items[2].seq, items[2].mine), (Some(LocalId(1)), None, true));
-    }
-
-    #[test]
-    fn a_post_and_its_event_are_shown_once() {
-        let draft = Draft::text(EventKind::Message, Seq(0), "x");
-        let pending = [Pending {
-            local: LocalId(1),
-            tag: None,
-            draft: &draft,
-            created_ms: 7,
-            delivery: Delivery::Posted,
-            seq: Some(Seq(5)),
-        }];
-        let events = [event(5, ME, EventKind::Message, 0, "x")];
-        let with = fold(&Source { me: ME, events: &events, references: &[], unavailable: &[], pending: &pending });
-        let without = fold(&Source { me: ME, events: &[], references: &[], unavailable: &[], pending: &pending });
-        assert_eq!((with.len(), without.len()), (1, 1));
-        assert_eq!(without[0].seq, Some(Seq(5)));
-    }
-
-    #[test]
-    fn an_event_of_an_unknown_kind_is_shown() {
-        let events = [event(1, BOB, EventKind(900), 0, "?")];
-        let items = fold(&Source { me: ME, events: &events, references: &[], unavailable: &[], pending: &[] });
-        assert!(matches!(&items[0].content, Content::Other { kind: EventKind(900), .. }));
-    }
-}
+pub(crate) mod tests;

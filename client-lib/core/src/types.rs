@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, Seq};
-use rove_protocol::message::Event;
+use rove_protocol::message::{self, Event, Right, Settings, Status, UnreadMention};
 use rove_protocol::registry::{ConversationKind, ErrorCode, NotifyLevel, PresenceStatus, Role};
 
+use crate::consent::Standing;
 use crate::timeline::TimelineItem;
 
 /// Counts the changes of a value. If it is higher than before, the value has changed.
@@ -38,6 +39,9 @@ pub enum ConnectionState {
     },
 }
 
+/// The name of an account that the server has erased.
+pub const DELETED_ACCOUNT: &str = "Deleted account";
+
 /// The public names of an account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AccountInfo {
@@ -47,10 +51,47 @@ pub struct AccountInfo {
     pub name: String,
 }
 
+impl From<message::AccountInfo> for AccountInfo {
+    fn from(message::AccountInfo { account, handle, name }: message::AccountInfo) -> Self {
+        if handle.is_empty() { Self::deleted(account) } else { Self { account, handle, name } }
+    }
+}
+
 impl AccountInfo {
+    pub(crate) fn deleted(account: AccountId) -> Self {
+        Self { account, handle: String::new(), name: DELETED_ACCOUNT.to_owned() }
+    }
+
+    /// Returns whether the server has erased the account. It then has the name [`DELETED_ACCOUNT`]
+    /// and no handle. An account that is not loaded yet has neither.
+    pub fn is_deleted(&self) -> bool {
+        self.handle.is_empty() && !self.name.is_empty()
+    }
+
     /// Returns the name, or the handle of an account without a name.
     pub fn shown_name(&self) -> &str {
         if self.name.is_empty() { &self.handle } else { &self.name }
+    }
+}
+
+/// The names and the status of an account.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Profile {
+    pub info: AccountInfo,
+    /// `None` also if the account hides its presence from this one.
+    pub status: Option<Status>,
+    /// True if the operator has created the account for a program.
+    pub is_bot: bool,
+}
+
+impl Profile {
+    /// Returns the profiles in a response.
+    pub fn all(profiles: message::Profiles) -> impl Iterator<Item = Self> {
+        profiles.into_bot_flags().map(|(message::Profile { account, handle, name, status }, is_bot)| Self {
+            info: message::AccountInfo { account, handle, name }.into(),
+            status,
+            is_bot,
+        })
     }
 }
 
@@ -66,25 +107,51 @@ pub struct ConversationSummary {
     /// The other account of a direct conversation. Its handle is empty until the server has sent
     /// it.
     pub peer: Option<AccountInfo>,
+    pub standing: Standing,
+    /// The account that has sent the request or invitation, until the user accepts.
+    pub asked_by: Option<AccountInfo>,
     /// The last known seq of the log.
     pub head: Seq,
     /// The last seq that this account has read, on any of its devices.
     pub read: Seq,
-    /// The number of unread messages from other accounts. Membership changes, edits, reactions and
-    /// this account's own messages do not count.
+    /// The number of unread messages from other accounts. Membership changes, edits, reactions,
+    /// replies in threads and this account's own messages do not count.
     ///
     /// Older servers do not send this number. Then each event that this device does not have counts
     /// as a message, so the number may be too high: offline, for some seconds after many events at
     /// once, and if more than 512 events are missing.
     pub unread: u64,
-    /// The number of unread messages that mention this account, up to 32. With older servers, only
-    /// messages on this device count.
+    /// The length of `unread_mentions`.
     pub mentions: u64,
+    /// The newest unread messages that mention this account, and the first unread reply of each
+    /// thread that it follows, ascending. With older servers, only messages on this device count.
+    pub unread_mentions: Vec<UnreadMention>,
     pub notify: NotifyPreference,
     pub last: Option<TimelineItem>,
     pub queued: usize,
     /// Text that the user has not sent yet. See `Conversation::save_draft`.
     pub draft: String,
+    /// The topic, the rights, the pins, the join link, and how long messages are kept.
+    pub settings: Settings,
+    /// The number of members when this device last opened the conversation; 0 if it never has.
+    pub member_count: u32,
+    /// The accounts that ask to join, oldest first. Only admins see them.
+    pub asking: Vec<AccountInfo>,
+    pub archived: bool,
+    pub favourite: bool,
+    pub marked_unread: bool,
+    /// True until the server has the three flags above as they were set on this device.
+    pub flags_unsent: bool,
+    /// True for the account's notes. See `Client::notes`.
+    pub is_notes: bool,
+}
+
+impl ConversationSummary {
+    /// Returns whether this account has a right. Use it to disable buttons: the server decides.
+    pub fn can(&self, right: Right) -> bool {
+        let is_excluded = matches!(self.standing, Standing::Blocked(_)) || (self.is_notes && right == Right::Add);
+        !is_excluded && self.settings.allows(right, self.role, self.kind, self.member_count)
+    }
 }
 
 /// Which messages of a conversation cause notifications. See `Client::set_notify`.
@@ -122,9 +189,11 @@ pub struct Person {
     pub is_typing: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PresenceInfo {
     pub status: PresenceStatus,
+    /// The status that the account has set, until it ends.
+    pub profile_status: Option<Status>,
     /// When the account was last online, in milliseconds of the Unix epoch; 0 if unknown, or online
     /// now.
     pub last_seen_ms: u64,
@@ -144,6 +213,15 @@ pub struct ConversationDetails {
     pub member_count: u32,
     /// One page, ascending by account.
     pub members: Vec<(AccountId, Role)>,
+}
+
+/// A part of everything that the server has about an account.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ExportPage {
+    /// One JSON object in each line.
+    pub lines: String,
+    /// The argument for the next page. `None` if this is the last one.
+    pub next: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Counts unread messages.
 //!
 //! A message is unread if another account has posted it after this account's read position.
-//! Membership changes, edits and reactions do not count.
+//! Membership changes, edits, reactions and replies in threads do not count.
 //!
 //! [`Unread`] counts the messages that the device has. The server counts the others
 //! ([`ServerCount`]).
@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{self, Event};
-use rove_protocol::registry::EventKind;
+use rove_protocol::registry::{EventKind, PostExtension};
 
 /// The messages of other accounts that the device has, as runs of consecutive seqs. Most
 /// conversations have few runs.
@@ -62,41 +62,52 @@ pub struct ServerCount {
     /// The number of unread messages that the device does not have. `None` if the server has not
     /// counted them.
     pub unheld: Option<u64>,
-    /// The newest unread messages that mention this account, ascending. At most
+    /// The newest unread messages that mention this account, with their authors, ascending. At most
     /// [`limits::UNREAD_MENTIONS`].
-    pub mentions: Vec<Seq>,
+    pub mentions: Vec<(Seq, AccountId)>,
+    /// The first unread reply of each followed thread. Only inbox entries change this list.
+    pub threads: Vec<message::UnreadMention>,
 }
 
 impl ServerCount {
     /// Handles an inbox entry. `head` is the last seq that it covers, and `held` the number of
-    /// unread messages that the device has.
+    /// unread messages up to there that the device has.
     pub fn line(&mut self, unread: &message::Unread, head: Seq, held: u64) {
         self.unheld = Some(unread.messages.saturating_sub(held));
-        let newer = self.mentions.iter().copied().filter(|seq| *seq > head);
-        self.mentions = unread.mentions.iter().map(|mention| mention.seq).chain(newer).collect();
+        let newer = self.mentions.iter().copied().filter(|(seq, _)| *seq > head);
+        let (threads, mentions): (Vec<_>, Vec<_>) =
+            unread.mentions.iter().cloned().partition(|one| one.thread > Seq(0));
+        self.threads = threads;
+        self.mentions = mentions.iter().map(|mention| (mention.seq, mention.author)).chain(newer).collect();
         self.keep_newest();
     }
 
     /// Handles a new event. `was_counted` is true if an inbox entry has counted it already.
     pub fn event(&mut self, event: &Event, me: AccountId, was_counted: bool) {
         if event.kind == EventKind::Deletion {
-            self.mentions.retain(|seq| *seq != event.refers_to);
+            self.mentions.retain(|(seq, _)| *seq != event.refers_to);
         }
         if !counts(event, me) {
             return;
         }
         if was_counted {
-            self.unheld = self.unheld.map(|unheld| unheld.saturating_sub(1));
+            self.received(1);
         }
-        let mentioned = event.mentions.iter().any(|mention| mention.account == me);
-        if mentioned && self.mentions.last().is_none_or(|last| *last < event.seq) {
-            self.mentions.push(event.seq);
+        let mentioned =
+            event.extensions.has(PostExtension::Everyone) || event.mentions.iter().any(|mention| mention.account == me);
+        if mentioned && self.mentions.last().is_none_or(|(last, _)| *last < event.seq) {
+            self.mentions.push((event.seq, event.author));
             self.keep_newest();
         }
     }
 
+    /// Records that the device now has this many more of the messages that the server has counted.
+    pub fn received(&mut self, messages: u64) {
+        self.unheld = self.unheld.map(|unheld| unheld.saturating_sub(messages));
+    }
+
     pub fn read(&mut self, read: Seq) {
-        self.mentions.retain(|seq| *seq > read);
+        self.mentions.retain(|(seq, _)| *seq > read);
     }
 
     /// Returns the number of unread messages, if the device has `held` of them and `missing` events
@@ -113,7 +124,7 @@ impl ServerCount {
 
 /// Returns whether an event after the read position of `me` is an unread message.
 pub fn counts(event: &Event, me: AccountId) -> bool {
-    event.kind == EventKind::Message && event.author != me
+    event.kind == EventKind::Message && event.author != me && event.extensions.thread().is_none()
 }
 
 #[cfg(test)]
@@ -197,15 +208,19 @@ mod tests {
         server.event(&mentioning(7), ME, false);
         server.event(&mentioning(12), ME, false);
         server.line(&line(4, &[3, 8]), Seq(10), 0);
-        assert_eq!(server.mentions, [3, 8, 12].map(Seq), "7 was deleted before the inbox entry was made");
+        assert_eq!(
+            server.mentions,
+            [3, 8, 12].map(|seq| (Seq(seq), BOB)),
+            "7 was deleted before the inbox entry was made"
+        );
         server.event(&Event { refers_to: Seq(8), ..event(13, BOB, EventKind::Deletion) }, ME, false);
-        assert_eq!(server.mentions, [3, 12].map(Seq));
+        assert_eq!(server.mentions, [3, 12].map(|seq| (Seq(seq), BOB)));
         server.read(Seq(3));
-        assert_eq!(server.mentions, [Seq(12)]);
+        assert_eq!(server.mentions, [(Seq(12), BOB)]);
         for seq in 14..60 {
             server.event(&mentioning(seq), ME, false);
         }
-        assert_eq!((server.mentions.len(), server.mentions.last()), (limits::UNREAD_MENTIONS, Some(&Seq(59))));
+        assert_eq!((server.mentions.len(), server.mentions.last()), (limits::UNREAD_MENTIONS, Some(&(Seq(59), BOB))));
     }
 
     proptest! {

@@ -298,7 +298,7 @@ impl Sim {
             return;
         }
         let (last, head) = self.server.state(writer, applied);
-        self.held.opened(head, 1);
+        self.held.raise_head(head);
         let mut effects = Effects::default();
         self.outbox.stream_opened(last, head);
         if self.trusts_opened {

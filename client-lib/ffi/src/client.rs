@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::TryFutureExt as _;
-use rove_client::{Client as RustClient, ConnectionState as RustState, Error, ServerAddress};
+use rove_client::{Client as RustClient, ConnectionState as RustState, Error, PasswordChange, Proof, ServerAddress};
 
 use crate::conversation::Conversation;
 use crate::error::RoveError;
@@ -68,6 +68,26 @@ impl Client {
         let (server, options) = (server.parse::<ServerAddress>()?, options.try_into()?);
         let address = server.nodes().join(", ");
         let client = async move { RustClient::log_in(&server, &handle, &password, options).await };
+        run(client.map_err(move |error| RoveError::entering(error, &address))).await.map(Self::new)
+    }
+
+    /// Logs in with an ID token of the server's OIDC issuer. The first log-in creates the account,
+    /// and only then `handle` is used.
+    ///
+    /// It fails with `ErrorCode::Unauthenticated` if the server rejects the token, and with
+    /// `RoveError::NotFound` if the server has no issuer. After `ErrorCode::NameTaken` or
+    /// `ErrorCode::InvalidArgument`, ask the user for another handle.
+    #[uniffi::constructor]
+    pub async fn log_in_with_id_token(
+        server: String,
+        id_token: String,
+        handle: Option<String>,
+        options: Options,
+    ) -> Result<Self, RoveError> {
+        let (server, options) = (server.parse::<ServerAddress>()?, options.try_into()?);
+        let address = server.nodes().join(", ");
+        let client =
+            async move { RustClient::log_in_with_id_token(&server, &id_token, handle.as_deref(), options).await };
         run(client.map_err(move |error| RoveError::entering(error, &address))).await.map(Self::new)
     }
 
@@ -201,6 +221,56 @@ impl Client {
         Ok(entries.map(TraceEntry::from).collect())
     }
 
+    /// Changes the password of the account, and logs out all other devices if you like. It fails
+    /// with `RoveError::Refused` and `ErrorCode::Forbidden` if the present password is wrong.
+    /// Earlier recovery codes no longer work afterwards.
+    #[uniffi::method(default(log_out_others = false))]
+    pub async fn change_password(
+        &self,
+        password: String,
+        new_password: String,
+        log_out_others: bool,
+    ) -> Result<(), RoveError> {
+        let client = self.get()?;
+        let change = PasswordChange { password, new_password, log_out_others };
+        run(async move { client.change_password(change).await }).await
+    }
+
+    /// Replaces the recovery codes of the account, and returns the new ones. With each of them,
+    /// `reset_password` works once. Show them to the user: they are not stored on the device.
+    pub async fn recovery_codes(&self, password: String) -> Result<Vec<String>, RoveError> {
+        let client = self.get()?;
+        run(async move { client.recovery_codes(&password).await }).await
+    }
+
+    /// Returns a part of everything that the server has about the account: its devices, its
+    /// conversations and its messages. Begin without `after`, and continue with `next` of the
+    /// previous page.
+    #[uniffi::method(default(after = None))]
+    pub async fn export_account(&self, after: Option<String>) -> Result<ExportPage, RoveError> {
+        let client = self.get()?;
+        let page = run(async move { client.export(after.as_deref()).await }).await?;
+        Ok(ExportPage { lines: page.lines, next: page.next })
+    }
+
+    /// Deletes the account: logs out all its devices, empties the store and closes the client. Pass
+    /// either the password or an ID token. A wrong one fails with `ErrorCode::Forbidden`.
+    ///
+    /// Returns when the server erases the account and its messages, in milliseconds of the Unix
+    /// epoch. A log-in before that time cancels the deletion.
+    #[uniffi::method(default(password = None, id_token = None))]
+    pub async fn delete_account(&self, password: Option<String>, id_token: Option<String>) -> Result<i64, RoveError> {
+        let proof = match (password, id_token) {
+            (Some(password), None) => Proof::Password(password),
+            (None, Some(id_token)) => Proof::IdToken(id_token),
+            _ => return Err(RoveError::invalid("pass either the password or an ID token")),
+        };
+        let client = self.get()?;
+        let erase_at_ms = run(async move { client.delete_account(proof).await }).await?;
+        self.slot.take();
+        Ok(signed(erase_at_ms))
+    }
+
     /// Logs this device out, empties the store and closes the client. Returns whether the server
     /// has logged the device out. Without a connection it returns false after 5 s.
     pub async fn log_out(&self) -> Result<bool, RoveError> {
@@ -222,4 +292,27 @@ impl Client {
         self.slot.take();
         Ok(())
     }
+}
+
+/// A part of everything that the server has about an account.
+#[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
+pub struct ExportPage {
+    /// One JSON object in each line.
+    pub lines: String,
+    /// The argument for the next page. Empty if this is the last one.
+    pub next: Option<String>,
+}
+
+/// Sets a new password for an owner who has forgotten the old one. `code` is one of the account's
+/// recovery codes, or a code from the operator of the server. All devices of the account are logged
+/// out. Returns the handle, for `Client::log_in`.
+///
+/// It fails with `RoveError::Refused` and `ErrorCode::Unauthenticated` if the code is wrong, used
+/// or expired.
+#[uniffi::export]
+pub async fn reset_password(server: String, code: String, new_password: String) -> Result<String, RoveError> {
+    let server = server.parse::<ServerAddress>()?;
+    let address = server.nodes().join(", ");
+    let reset = async move { RustClient::reset_password(&server, &code, &new_password).await };
+    run(reset.map_err(move |error| RoveError::entering(error, &address))).await
 }

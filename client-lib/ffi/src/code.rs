@@ -84,8 +84,8 @@ codes! {
     BodyTooLarge = 0x2a,
     /// The group is full.
     TooManyMembers = 0x2b,
-    /// The conversation was rebuilt on the server.
-    EpochChanged = 0x2c,
+    /// The server was restored from a backup. The conversation is loaded again.
+    LogReplaced = 0x2c,
     /// The message was cancelled.
     Cancelled = 0x2d,
     /// There were too many requests. Try again later.

@@ -5,19 +5,20 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 use rove_client::registry::{ErrorCode as Registered, Role as RustRole};
-use rove_client::{Cancel, Conversation as RustConversation, Error, Outcome, PostHandle, describe, ids};
+use rove_client::{Cancel, Conversation as RustConversation, Error, Outcome, PostHandle, PostOptions, describe, ids};
 
 use crate::error::RoveError;
 use crate::feed::{PeopleFeed, TimelineFeed};
 use crate::items::{TimelineItem, item_id};
 use crate::runtime::{run, wait};
 use crate::slot::Slot;
+use crate::threads::seq;
 use crate::types::{Member, account_id, count, signed};
 
 /// A conversation that the app has open. The client keeps it up to date until it is closed.
 #[derive(uniffi::Object)]
 pub struct Conversation {
-    slot: Slot<RustConversation>,
+    pub(crate) slot: Slot<RustConversation>,
 }
 
 impl Conversation {
@@ -56,17 +57,36 @@ impl Conversation {
     /// as there is a connection.
     ///
     /// To reply to a message, pass the `id` of its item as `reply_to`, not its position. `@handle`
-    /// in the text mentions that account. A message has 1 to 16,384 bytes.
-    #[uniffi::method(default(reply_to = None))]
-    pub async fn send(&self, text: String, reply_to: Option<String>) -> Result<Arc<Post>, RoveError> {
+    /// in the text mentions that account, `@everyone` all members. A message has 1 to 16,384 bytes.
+    ///
+    /// In a group, a reply mentions the author that it answers, unless `quiet_reply` is true.
+    /// `thread` is the position of a thread's root. With `formatted`, marks for bold text and code
+    /// count. Bots set `automatic`, so that other bots do not answer.
+    #[uniffi::method(default(
+        reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false
+    ))]
+    pub async fn send(
+        &self,
+        text: String,
+        reply_to: Option<String>,
+        thread: Option<i64>,
+        formatted: bool,
+        automatic: bool,
+        quiet_reply: bool,
+    ) -> Result<Arc<Post>, RoveError> {
         let conversation = self.slot.get()?;
-        let send = async move {
-            match reply_to {
-                None => conversation.post(&text).await,
-                Some(item) => conversation.reply(item_id(&item)?, &text).await,
-            }
-        };
-        run(send).await.map(|post| Post::new(post, Sent::Message))
+        let sent = Sent::Message { forbidden: conversation.explain_refusal(Registered::Forbidden) };
+        let (reply_to, thread) = (reply_to.as_deref().map(item_id).transpose()?, thread.map(seq).transpose()?);
+        let options = PostOptions { reply_to, quiet_reply, thread, formatted, automatic, expires_s: None };
+        run(async move { conversation.post_with(&text, options).await }).await.map(|post| Post::new(post, sent))
+    }
+
+    /// Sends the `text` of another message to this conversation, marked as forwarded. The copy does
+    /// not name the original author, and `@handle` in it mentions nobody.
+    pub async fn forward(&self, text: String) -> Result<Arc<Post>, RoveError> {
+        let conversation = self.slot.get()?;
+        let sent = Sent::Message { forbidden: conversation.explain_refusal(Registered::Forbidden) };
+        run(async move { conversation.forward(&text).await }).await.map(|post| Post::new(post, sent))
     }
 
     /// Replaces the text of an own message.
@@ -94,7 +114,8 @@ impl Conversation {
     /// Sends a refused message again, as the newest one.
     pub async fn retry(&self, item: String) -> Result<Arc<Post>, RoveError> {
         let conversation = self.slot.get()?;
-        run(async move { conversation.retry(item_id(&item)?).await }).await.map(|post| Post::new(post, Sent::Message))
+        let sent = Sent::Message { forbidden: conversation.explain_refusal(Registered::Forbidden) };
+        run(async move { conversation.retry(item_id(&item)?).await }).await.map(|post| Post::new(post, sent))
     }
 
     /// Cancels a message that is not posted yet, or removes a refused one from the timeline.
@@ -181,9 +202,11 @@ impl Conversation {
 }
 
 /// What a post does, for the text of its error.
-#[derive(Clone, Copy)]
 enum Sent {
-    Message,
+    /// With the meaning of `Forbidden` in its conversation.
+    Message {
+        forbidden: String,
+    },
     Edit,
     Deletion,
     Reaction,
@@ -191,15 +214,16 @@ enum Sent {
 
 impl Sent {
     /// Explains why the server refuses the post.
-    fn refusal(self, code: Registered) -> String {
+    fn refusal(&self, code: Registered) -> String {
         let what = match self {
-            Self::Message => "the message",
+            Self::Message { .. } => "the message",
             Self::Edit => "the edit",
             Self::Deletion => "the deletion",
             Self::Reaction => "the reaction",
         };
         let reason = match (self, code) {
-            (Self::Message | Self::Reaction, Registered::Forbidden) => {
+            (Self::Message { forbidden }, Registered::Forbidden) => forbidden.clone(),
+            (Self::Reaction, Registered::Forbidden) => {
                 "this account is not a member of the conversation, or may only read it".to_owned()
             }
             (Self::Edit, Registered::Forbidden) => "only its author can edit a message".to_owned(),
@@ -237,6 +261,9 @@ impl Post {
 
     /// Waits until the server has stored the message, and returns its position. There is no time
     /// limit. It fails with `RoveError::Refused` if the server refuses the message.
+    ///
+    /// With `ErrorCode::RateLimited`, the message stays queued and is sent after `retry_after_ms`.
+    /// Do not send it again.
     pub async fn posted(&self) -> Result<i64, RoveError> {
         let outcome = self.outcome.clone();
         match wait(async move { Ok(outcome.await?) }).await? {

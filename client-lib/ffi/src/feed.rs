@@ -211,7 +211,7 @@ impl TimelineFeed {
         run(self.open.feed.get()?.older(count(items))).await
     }
 
-    /// Loads up to `items` newer items that were removed by `older`. Returns whether the list
+    /// Loads up to `items` newer items, after `timeline_at` or `older`. Returns whether the list
     /// contains the newest item.
     pub async fn newer(&self, items: i32) -> Result<bool, RoveError> {
         run(self.open.feed.get()?.newer(count(items))).await

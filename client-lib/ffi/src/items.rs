@@ -1,8 +1,10 @@
 //! The items of a timeline.
 
-use rove_client::{Content, Delivery as RustDelivery, ItemId};
+use rove_client::{Content, Delivery as RustDelivery, ItemId, SettingChange};
 
 use crate::code::ErrorCode;
+use crate::spans::TextSpan;
+use crate::threads::Replies;
 use crate::types::{Member, signed};
 
 /// The type of an item.
@@ -12,12 +14,18 @@ pub enum ItemKind {
     Message,
     /// A deleted message.
     Deleted,
+    /// A message of a blocked account in a group, without its text. Fold it, or leave it out.
+    Blocked,
     /// The conversation was created with these members. The text is its title.
     Created,
     /// Members joined, left or got another role.
     MembersChanged,
     /// The group has a new title, which is the text.
     TitleChanged,
+    /// Members got another role or left, and nobody joined.
+    RolesChanged,
+    /// Settings changed. The text describes it in English, without the author: "pinned a message".
+    SettingsChanged,
     /// One or more messages that this account cannot see, such as those from before it joined.
     Missing,
     /// An item of a later version. Show a line that says so.
@@ -52,7 +60,7 @@ pub struct TimelineItem {
     /// the screen, and to reply, edit, delete, react and mark as read.
     pub id: String,
     pub kind: ItemKind,
-    /// The text of a message, or the title of a new or renamed group. Otherwise empty.
+    /// The text of a message, or the text that the kind describes. Otherwise empty.
     pub text: String,
     /// The position in the conversation, to compare with the position up to which a member has
     /// read. Own messages have none until they are posted.
@@ -71,6 +79,8 @@ pub struct TimelineItem {
     /// send a reply, use the `id` of an item instead, see `Conversation::send`.
     pub reply_to: Option<i64>,
     pub is_edited: bool,
+    /// True for a forwarded message.
+    pub is_forwarded: bool,
     pub reactions: Vec<Reaction>,
     /// The members that joined, left or got another role.
     pub members: Vec<Member>,
@@ -78,12 +88,27 @@ pub struct TimelineItem {
     pub delivery: Delivery,
     /// The reason why the server refused the message.
     pub refused: Option<ErrorCode>,
+    /// The text of a message to show: without marks, and with styles, links and mentions.
+    pub spans: Vec<TextSpan>,
+    /// True if marks count in the text, also after an edit.
+    pub is_formatted: bool,
+    /// True if another account mentions this one: by handle, by a reply or by `@everyone`.
+    pub mentions_me: bool,
+    /// True if a program has written the message. Bots must not answer it.
+    pub is_automatic: bool,
+    /// The time when the message disappears, in milliseconds of the Unix epoch.
+    pub expires_ms: Option<i64>,
+    /// The position of the root, if the message is a reply in a thread.
+    pub thread: Option<i64>,
+    /// The replies, if the message is the root of a thread.
+    pub replies: Option<Replies>,
 }
 
 fn content(content: Content) -> (ItemKind, String, Vec<Member>) {
     match content {
         Content::Text(text) => (ItemKind::Message, text, Vec::new()),
         Content::Deleted => (ItemKind::Deleted, String::new(), Vec::new()),
+        Content::Blocked => (ItemKind::Blocked, String::new(), Vec::new()),
         Content::Created { title, members } => {
             (ItemKind::Created, title, members.into_iter().map(Member::from).collect())
         }
@@ -91,6 +116,10 @@ fn content(content: Content) -> (ItemKind, String, Vec<Member>) {
             (ItemKind::MembersChanged, String::new(), members.into_iter().map(Member::from).collect())
         }
         Content::TitleChanged(title) => (ItemKind::TitleChanged, title, Vec::new()),
+        Content::RolesChanged(members) => {
+            (ItemKind::RolesChanged, String::new(), members.into_iter().map(Member::from).collect())
+        }
+        Content::SettingsChanged(changes) => (ItemKind::SettingsChanged, SettingChange::describe(&changes), Vec::new()),
         Content::Unavailable { .. } => (ItemKind::Missing, String::new(), Vec::new()),
         Content::Other { .. } => (ItemKind::Unknown, String::new(), Vec::new()),
     }
@@ -117,10 +146,18 @@ impl From<rove_client::TimelineItem> for TimelineItem {
             is_mine: item.mine,
             reply_to: Some(signed(item.refers_to.0)).filter(|position| *position > 0),
             is_edited: item.edited,
+            is_forwarded: item.forwarded,
             reactions: reactions.map(|(account, text)| Reaction { account: account.to_string(), text }).collect(),
             members,
             delivery,
             refused,
+            spans: item.spans.into_iter().map(TextSpan::from).collect(),
+            is_formatted: item.formatted,
+            mentions_me: item.mentions_me,
+            is_automatic: item.automatic,
+            expires_ms: item.expires_ms.map(signed),
+            thread: item.thread.map(|root| signed(root.0)),
+            replies: item.replies.map(Replies::from),
         }
     }
 }

@@ -18,17 +18,22 @@
 mod android;
 mod client;
 mod code;
+mod consent;
 mod conversation;
 mod error;
 mod feed;
+mod group;
 mod items;
 mod log;
 mod notification;
 mod options;
+mod profile;
 mod requests;
 mod runtime;
 mod slot;
+mod spans;
 mod state;
+mod threads;
 mod trace;
 mod types;
 

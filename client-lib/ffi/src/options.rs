@@ -23,6 +23,9 @@ pub struct Options {
     /// The name of this device in the account's list of devices.
     #[uniffi(default = None)]
     pub device_name: Option<String>,
+    /// An invitation for `Client::sign_up`, if the server requires one.
+    #[uniffi(default = None)]
+    pub invitation: Option<String>,
     /// Whether the app is on screen, so that the account appears online to others. Change it later
     /// with `Client::set_foreground`.
     #[uniffi(default = true)]
@@ -41,6 +44,7 @@ impl TryFrom<Options> for RustOptions {
             name: options.app.unwrap_or_else(|| defaults.name.clone()),
             secrets: options.secrets.map(|secrets| Arc::new(Secrets(secrets)) as Arc<dyn rove_client::SecretStore>),
             device_name: options.device_name,
+            invitation: options.invitation,
             foreground: options.foreground,
             ..defaults
         })

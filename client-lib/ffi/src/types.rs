@@ -3,8 +3,12 @@
 use rove_client::registry::{ConversationKind as RustKind, NotifyLevel as RustLevel, PresenceStatus, Role as RustRole};
 use rove_client::{AccountInfo, ids};
 
+use crate::consent::Standing;
 use crate::error::RoveError;
+use crate::group::ConversationSettings;
 use crate::items::TimelineItem;
+use crate::profile::Status;
+use crate::threads::UnreadMention;
 
 /// Converts a number to the signed form that other languages have.
 pub(crate) fn signed(number: u64) -> i64 {
@@ -34,14 +38,21 @@ pub struct Account {
     pub id: String,
     /// The unique name with which the account logs in and others find it.
     pub handle: String,
-    /// The name to show. It is the handle, unless the account was created with another name through
-    /// the HTTP API. Empty until the server has sent it.
+    /// The name to show. It is the handle, unless the account has set a name. Empty until the
+    /// server has sent it.
     pub name: String,
+    /// True for an erased account. Its name is then "Deleted account".
+    pub is_deleted: bool,
 }
 
 impl From<AccountInfo> for Account {
     fn from(info: AccountInfo) -> Self {
-        Self { id: info.account.to_string(), name: info.shown_name().to_owned(), handle: info.handle }
+        Self {
+            id: info.account.to_string(),
+            name: info.shown_name().to_owned(),
+            is_deleted: info.is_deleted(),
+            handle: info.handle,
+        }
     }
 }
 
@@ -174,10 +185,15 @@ pub struct ConversationSummary {
     pub title: String,
     /// The other account of a direct conversation. A group has none.
     pub peer: Option<Account>,
+    pub standing: Standing,
+    /// The account that has sent the request or invitation, until this account accepts.
+    pub asked_by: Option<Account>,
     /// The number of unread messages of other accounts.
     pub unread: i64,
-    /// The number of unread messages that mention this account.
+    /// The length of `unread_mentions`.
     pub mentions: i64,
+    /// The unread messages that mention this account, and one for each unread thread, oldest first.
+    pub unread_mentions: Vec<UnreadMention>,
     /// The position up to which this account has read, see [`TimelineItem::position`].
     pub read: i64,
     /// Which messages notify this account.
@@ -190,6 +206,14 @@ pub struct ConversationSummary {
     pub queued: i32,
     /// The unsent text that `save_draft` saved last.
     pub draft: String,
+    pub settings: ConversationSettings,
+    /// The accounts that ask to join, oldest first. Only admins see them.
+    pub asking: Vec<Account>,
+    pub is_archived: bool,
+    pub is_favourite: bool,
+    pub is_marked_unread: bool,
+    /// True for the account's notes, which cannot be left.
+    pub is_notes: bool,
 }
 
 impl From<rove_client::ConversationSummary> for ConversationSummary {
@@ -201,27 +225,45 @@ impl From<rove_client::ConversationSummary> for ConversationSummary {
             role: summary.role.into(),
             title: peer.as_ref().map_or(summary.title, |peer| peer.name.clone()),
             peer,
+            standing: summary.standing.into(),
+            asked_by: summary.asked_by.map(Account::from),
             unread: signed(summary.unread),
             mentions: signed(summary.mentions),
+            unread_mentions: summary.unread_mentions.into_iter().map(UnreadMention::from).collect(),
             read: signed(summary.read.0),
             notify: summary.notify.level.into(),
             notify_until_ms: summary.notify.until_ms.map(signed),
             last: summary.last.map(TimelineItem::from),
             queued: i32::try_from(summary.queued).unwrap_or(i32::MAX),
             draft: summary.draft,
+            settings: ConversationSettings::new(&summary.settings, summary.member_count),
+            asking: summary.asking.into_iter().map(Account::from).collect(),
+            is_archived: summary.archived,
+            is_favourite: summary.favourite,
+            is_marked_unread: summary.marked_unread,
+            is_notes: summary.is_notes,
         }
     }
 }
 
-/// Selects conversations for a list.
+/// Selects conversations for a list. The first four leave out requests, and declined, blocked and
+/// archived conversations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, uniffi::Enum)]
 pub enum Filter {
     All,
-    /// Conversations with unread messages.
+    /// Conversations that have unread messages, or are marked as unread.
     Unread,
     /// Conversations of two accounts.
     Direct,
     Groups,
+    /// Requests and invitations that wait for an answer.
+    Requests,
+    Declined,
+    /// Also requests, and declined, blocked and archived conversations.
+    AnyStanding,
+    Archived,
+    /// Also archived favourites.
+    Favourites,
 }
 
 impl From<Filter> for rove_client::Filter {
@@ -231,6 +273,11 @@ impl From<Filter> for rove_client::Filter {
             Filter::Unread => Self::Unread,
             Filter::Direct => Self::Direct,
             Filter::Groups => Self::Groups,
+            Filter::Requests => Self::Requests,
+            Filter::Declined => Self::Declined,
+            Filter::AnyStanding => Self::AnyStanding,
+            Filter::Archived => Self::Archived,
+            Filter::Favourites => Self::Favourites,
         }
     }
 }
@@ -267,6 +314,8 @@ pub struct Presence {
     /// The time when the account was last online, in milliseconds of the Unix epoch. 0 if it is
     /// online or the time is unknown.
     pub last_seen_ms: i64,
+    /// The status that the account has set, until it ends.
+    pub status: Option<Status>,
 }
 
 impl From<(&ids::AccountId, &rove_client::PresenceInfo)> for Presence {
@@ -275,6 +324,7 @@ impl From<(&ids::AccountId, &rove_client::PresenceInfo)> for Presence {
             account: account.to_string(),
             is_online: info.status == PresenceStatus::Online,
             last_seen_ms: signed(info.last_seen_ms),
+            status: info.profile_status.clone().map(Status::from),
         }
     }
 }

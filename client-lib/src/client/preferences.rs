@@ -1,4 +1,4 @@
-//! Notification preferences.
+//! The account's preferences for a conversation.
 
 use rove_client_core::client::Command;
 use rove_protocol::ids::ConversationId;
@@ -6,7 +6,7 @@ use rove_protocol::message::Notify;
 use rove_protocol::registry::NotifyLevel;
 
 use super::Client;
-use crate::Error;
+use crate::{Error, Flag};
 
 impl Client {
     /// Sets which messages of a conversation notify this account, on all its devices. The setting
@@ -28,5 +28,14 @@ impl Client {
         let until_ms = until_ms.filter(|_| level != NotifyLevel::Default).unwrap_or(0);
         self.inner.call(Command::SetNotify(conversation, Notify { level, until_ms })).await?;
         Ok(())
+    }
+
+    /// Sets or removes a flag of a conversation, on all devices of the account. Works offline, like
+    /// [`Client::set_notify`].
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if the conversation is not in the list.
+    pub async fn set_flag(&self, conversation: ConversationId, flag: Flag, is_set: bool) -> Result<(), Error> {
+        self.inner.call(Command::SetFlag(conversation, flag, is_set)).await.map(|_| ())
     }
 }

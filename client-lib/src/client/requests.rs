@@ -33,7 +33,7 @@ impl Client {
         let peers = self.known(&[handle.to_lowercase()]);
         let client = self.inner.client();
         let mut direct = client.conversations().filter(|conv| conv.row.kind == ConversationKind::Direct);
-        direct.find(|conv| peers.contains(&conv.row.peer)).map(|conv| conv.row.id)
+        direct.find(|conv| peers.contains(&conv.row.peer) && !conv.is_placeholder()).map(|conv| conv.row.id)
     }
 
     /// Returns the direct conversation with an account. Creates it if there is none.
@@ -65,8 +65,9 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::Server`] with `Forbidden` if this account may not do so, [`Error::InvalidArgument`]
-    /// for more than 500 changes.
+    /// for more than 500 changes, and for the [notes](Client::notes).
     pub async fn change_members(&self, id: ConversationId, changes: &[(AccountId, Role)]) -> Result<(), Error> {
+        self.refuse_notes(id)?;
         let change = ChangeMembers { conversation: id, changes: member_changes(changes)? };
         self.inner.request::<ConversationInfo>(Method::ChangeMembers, &change).await.map(|_| ())
     }
@@ -79,6 +80,30 @@ impl Client {
     pub async fn details(&self, id: ConversationId, after: AccountId) -> Result<ConversationDetails, Error> {
         let get = GetConversation { conversation: id, after };
         self.inner.request(Method::GetConversation, &get).await.map(details)
+    }
+
+    /// Returns all members of a conversation with their names, ascending by account.
+    ///
+    /// # Errors
+    /// The errors of [`Client::details`].
+    pub async fn members(&self, id: ConversationId) -> Result<Vec<(AccountInfo, Role)>, Error> {
+        let mut members = Vec::new();
+        loop {
+            let page = self.details(id, members.last().map_or(AccountId(0), |(account, _)| *account)).await?;
+            members.extend_from_slice(&page.members);
+            if page.members.is_empty() || members.len() >= page.member_count.min(limits::MEMBERS) as usize {
+                break;
+            }
+        }
+        let is_unknown = |account: &AccountId| !self.inner.client().names().contains_key(account);
+        let unknown: Vec<AccountId> = members.iter().map(|(account, _)| *account).filter(is_unknown).collect();
+        for chunk in unknown.chunks(limits::ACCOUNTS_PER_REQUEST) {
+            let accounts = chunk.iter().map(|account| AccountRef { account: *account }).collect();
+            // The core keeps the names of the response.
+            self.inner.request::<Accounts>(Method::GetAccounts, &GetAccounts { accounts }).await?;
+        }
+        let client = self.inner.client();
+        Ok(members.into_iter().map(|(account, role)| (client.account_info(account), role)).collect())
     }
 
     /// Finds accounts by handle. The result omits handles that no account has.
@@ -117,30 +142,33 @@ impl Client {
     /// Returns the handle and the name of an account. Works offline if the account is in the store.
     ///
     /// # Errors
-    /// [`Error::NotFound`] if there is no such account.
+    /// [`Error::NotFound`] if there is no such account, or this account may not see it.
     pub async fn account_info(&self, account: AccountId) -> Result<AccountInfo, Error> {
         if let Some(info) = self.inner.client().names().get(&account) {
             return Ok(info.clone());
         }
+        let not_found = || Error::NotFound(format!("an account with the id {account}"));
+        if self.inner.client().is_left_out(account) {
+            return Err(not_found());
+        }
         let references: List<AccountRef> = [AccountRef { account }].into_iter().collect();
         let answer = self.inner.request(Method::GetAccounts, &GetAccounts { accounts: references }).await?;
-        accounts(answer)
-            .find(|info| info.account == account)
-            .ok_or_else(|| Error::NotFound(format!("an account with the id {account}")))
+        accounts(answer).find(|info| info.account == account).ok_or_else(not_found)
     }
 
-    /// Returns the name of an account, or its handle if it has no name.
+    /// Returns the name of an account, or its handle if it has no name. A name that looks like
+    /// that of another account comes with the handle: "@alice2 (Alice)".
     ///
     /// # Errors
     /// The errors of [`Client::account_info`].
     pub async fn name_of(&self, account: AccountId) -> Result<String, Error> {
-        self.account_info(account).await.map(|info| info.shown_name().to_owned())
+        self.account_info(account).await.map(|info| self.inner.client().label(&info))
     }
 }
 
 fn accounts(accounts: Accounts) -> impl Iterator<Item = AccountInfo> {
     let accounts = accounts.accounts.into_vec().into_iter();
-    accounts.map(|info| AccountInfo { account: info.account, handle: info.handle, name: info.name })
+    accounts.map(AccountInfo::from)
 }
 
 fn details(info: ConversationInfo) -> ConversationDetails {

@@ -31,9 +31,28 @@ impl Client {
     /// accents are ignored, and the beginning of a word is enough. For the next page, set
     /// [`Wanted::before`] to the id of the last message.
     ///
+    /// Messages of blocked accounts in groups are left out. Declined and blocked conversations are
+    /// searched only if [`Wanted::conversation`] names them.
+    ///
     /// # Errors
     /// [`Error::InvalidArgument`] for a store in memory.
-    pub async fn search(&self, wanted: Wanted) -> Result<Vec<Found>, Error> {
+    pub async fn search(&self, mut wanted: Wanted) -> Result<Vec<Found>, Error> {
+        let mut all = Vec::new();
+        // An app takes a short page for the last one, so older matches replace hidden ones.
+        loop {
+            let page = self.search_store(&wanted).await?;
+            let next = page.last().filter(|_| page.len() == wanted.limit).map(|last| last.item.message_id);
+            all.extend(page.into_iter().filter_map(|found| self.inner.client().found(&wanted, found)));
+            match next {
+                Some(before) if all.len() < wanted.limit => wanted.before = before,
+                _ => break,
+            }
+        }
+        all.truncate(wanted.limit);
+        Ok(all)
+    }
+
+    async fn search_store(&self, wanted: &Wanted) -> Result<Vec<Found>, Error> {
         let mut state = self.state();
         loop {
             // A paused client has closed the store, so the search waits until it resumes.
@@ -42,9 +61,7 @@ impl Client {
             let searched = tokio::task::spawn_blocking(move || search(&store, me, &wanted)).await;
             let found = searched.map_err(|error| Error::Store(error.to_string()))?;
             if found.is_ok() || *state.borrow() != ConnectionState::Paused {
-                let client = self.inner.client();
-                let named = |found: Found| Found { item: client.with_author_name(found.item), ..found };
-                return found.map(|all| all.into_iter().map(named).collect());
+                return found;
             }
         }
     }

@@ -39,7 +39,7 @@ use crate::system::{instant, wall_ms};
 use crate::{Error, Options, ServerAddress};
 use connection::{ConnectionHandle, Outgoing, StreamHandle};
 
-type OutcomeSender = oneshot::Sender<Result<Outcome, ErrorCode>>;
+type OutcomeSender = oneshot::Sender<Result<Outcome, Error>>;
 
 pub(crate) struct Inner {
     state: Mutex<State>,
@@ -90,7 +90,7 @@ enum News {
     List,
     Conversation(watch::Sender<Version>),
     Done(oneshot::Sender<Result<Answer, Error>>, Result<Answer, Error>),
-    Ended(OutcomeSender, Result<Outcome, ErrorCode>),
+    Ended(OutcomeSender, Result<Outcome, Error>),
 }
 
 impl Inner {
@@ -440,7 +440,10 @@ impl Inner {
             Action::PresenceUpdated => {
                 let presence = state.core.presence().iter();
                 let map = presence
-                    .map(|(account, status, last_seen_ms)| (account, PresenceInfo { status, last_seen_ms }))
+                    .map(|(account, status, last_seen_ms)| {
+                        let profile_status = state.core.status(account).cloned();
+                        (account, PresenceInfo { status, profile_status, last_seen_ms })
+                    })
                     .collect();
                 state.news.push_back(News::Presence(map));
             }

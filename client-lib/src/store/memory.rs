@@ -11,6 +11,8 @@ use rove_protocol::ids::{ConversationId, Seq};
 
 use rove_client_core::store::Change;
 
+use super::erased;
+
 #[derive(Debug, Default)]
 struct Log {
     events: BTreeMap<Seq, Bytes>,
@@ -37,6 +39,25 @@ impl MemoryStore {
                 Change::Unavailable { conversation, range } => {
                     logs.entry(*conversation).or_default().unavailable.insert(range.from, *range);
                 }
+                Change::Erase { conversation, seq } => {
+                    let log = logs.entry(*conversation).or_default();
+                    let edits = log.references.range((*seq, Seq(0))..=(*seq, Seq(u64::MAX))).map(|(_, edit)| *edit);
+                    for seq in edits.chain([*seq]) {
+                        let event = log.events.get_mut(&seq);
+                        if let Some((event, stub)) =
+                            event.and_then(|event| erased(event, change).map(|stub| (event, stub)))
+                        {
+                            *event = stub;
+                        }
+                    }
+                }
+                Change::EraseAuthor { conversation, .. } => {
+                    for event in logs.entry(*conversation).or_default().events.values_mut() {
+                        if let Some(stub) = erased(event, change) {
+                            *event = stub;
+                        }
+                    }
+                }
                 Change::Forget(conversation) => {
                     logs.remove(conversation);
                 }
@@ -44,6 +65,8 @@ impl MemoryStore {
                 Change::Account(_)
                 | Change::Writer(_)
                 | Change::Conversation(_)
+                | Change::Expires { .. }
+                | Change::Expired { .. }
                 | Change::Outbox { .. }
                 | Change::Inbox(..)
                 | Change::Name(_)

@@ -36,6 +36,7 @@ impl World {
             last_message: None,
             preferences: (own.notify != Notify::default()).then(|| Preferences { preferences: vec![field].into() }),
             changed: own.changed,
+            ..LineDetails::default()
         }
     }
 

@@ -28,6 +28,9 @@ pub fn error(error: &Error) -> String {
         Error::Server { code: ErrorCode::NameTaken, .. } => {
             "choose another handle, or use `rove log-in` if the account is yours"
         }
+        Error::Server { code: ErrorCode::RateLimited, message, retry_after_ms: wait_ms @ 1_000.. } => {
+            return format!("{message}: try again in {}", rove_client::describe_wait(*wait_ms));
+        }
         Error::Server { code: ErrorCode::RateLimited | ErrorCode::Busy, .. } => "try again in a moment",
         Error::Closed(ErrorCode::Unauthenticated | ErrorCode::Revoked) => {
             return "this device was logged out: log in again with `rove log-in`".to_owned();

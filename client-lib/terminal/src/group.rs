@@ -1,31 +1,32 @@
-//! Creates groups of any size.
+//! Creates groups of any size and manages their members, for the commands and for the chat.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rove_client::ids::{AccountId, ConversationId};
-use rove_client::registry::Role;
-use rove_client::{Client, Error};
+use rove_client::registry::{ConversationKind, ErrorCode, Role};
+use rove_client::{AccountInfo, Client, Error};
 use rove_protocol::limits;
+
+use crate::consent;
 
 /// Creates a group with the accounts that have these handles.
 ///
 /// # Errors
 /// [`Error::NotFound`] with all unknown handles. No group is created then.
 pub async fn create(client: &Client, title: &str, handles: &[String]) -> Result<ConversationId, Error> {
-    let mut found = BTreeMap::new();
-    for chunk in handles.chunks(limits::ACCOUNTS_PER_REQUEST) {
-        let chunk_handles: Vec<&str> = chunk.iter().map(String::as_str).collect();
-        for account in client.find_accounts(&chunk_handles).await? {
-            found.insert(account.handle.to_lowercase(), account.account);
-        }
-    }
-    let missing: Vec<&str> =
-        handles.iter().filter(|handle| !found.contains_key(&handle.to_lowercase())).map(String::as_str).collect();
-    if !missing.is_empty() {
-        return Err(Error::NotFound(missing.join(", ")));
-    }
-    let members: Vec<AccountId> = found.into_values().filter(|account| *account != client.account()).collect();
+    let mut members: Vec<AccountId> = find(client, handles).await?.into_values().collect();
+    members.retain(|account| *account != client.account());
     Ok(create_with(client, title, &members).await?.0)
+}
+
+/// Returns the accounts by their handles in lower case, or an error with all unknown handles.
+async fn find(client: &Client, handles: &[String]) -> Result<BTreeMap<String, AccountId>, Error> {
+    let mut handles: Vec<&str> = handles.iter().map(|handle| handle.trim_start_matches('@')).collect();
+    let found = client.find_accounts(&handles).await?;
+    let found: BTreeMap<_, _> = found.iter().map(|info| (info.handle.to_lowercase(), info.account)).collect();
+    handles.retain(|handle| !found.contains_key(&handle.to_lowercase()));
+    if handles.is_empty() { Ok(found) } else { Err(Error::NotFound(handles.join(", "))) }
 }
 
 /// Creates a group with any number of members. Returns its id, and the number of requests that
@@ -47,4 +48,168 @@ pub async fn create_with(
         further += 1;
     }
     Ok((id, further))
+}
+
+/// A role that a member can get.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum NewRole {
+    Owner,
+    Admin,
+    Member,
+    ReadOnly,
+}
+
+impl From<NewRole> for Role {
+    fn from(role: NewRole) -> Self {
+        match role {
+            NewRole::Owner => Self::Owner,
+            NewRole::Admin => Self::Admin,
+            NewRole::Member => Self::Member,
+            NewRole::ReadOnly => Self::ReadOnly,
+        }
+    }
+}
+
+/// Returns the name of a role, as the user types it.
+pub fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Owner => "owner",
+        Role::Admin => "admin",
+        Role::Member => "member",
+        Role::ReadOnly => "read-only",
+        _ => "unknown",
+    }
+}
+
+/// Returns all members with the highest role first, and then by handle.
+pub async fn members(client: &Client, id: ConversationId) -> Result<Vec<(AccountInfo, Role)>, Error> {
+    let mut members = client.members(id).await?;
+    members.sort_by_cached_key(|(info, role)| (Reverse(role.0), info.handle.to_lowercase()));
+    Ok(members)
+}
+
+async fn member_ids(client: &Client, id: ConversationId) -> Result<BTreeSet<AccountId>, Error> {
+    Ok(client.members(id).await?.iter().map(|(info, _)| info.account).collect())
+}
+
+/// A change of the members of a group.
+#[derive(Debug, Clone, PartialEq, Eq, clap::Subcommand)]
+pub enum MemberAction {
+    /// Add members; strangers get an invitation
+    Add {
+        #[arg(required = true, value_name = "HANDLE")]
+        handles: Vec<String>,
+    },
+    /// Remove members, or withdraw their invitations
+    Remove {
+        #[arg(required = true, value_name = "HANDLE")]
+        handles: Vec<String>,
+    },
+    /// Let in accounts that ask to join
+    Approve {
+        #[arg(required = true, value_name = "HANDLE")]
+        handles: Vec<String>,
+    },
+    /// Refuse accounts that ask to join
+    Decline {
+        #[arg(required = true, value_name = "HANDLE")]
+        handles: Vec<String>,
+    },
+    /// Change the role of a member
+    Role { handle: String, role: NewRole },
+    /// Leave the group, and make another member an owner
+    #[command(skip)]
+    Leave { owner: Option<String> },
+}
+
+impl MemberAction {
+    /// Tells the server. Returns a confirmation for the user.
+    pub async fn carry_out(self, client: &Client, id: ConversationId) -> Result<String, Error> {
+        if client.summary(id).is_some_and(|summary| summary.kind == ConversationKind::Direct) {
+            return Err(Error::InvalidArgument("this works only in a group".to_owned()));
+        }
+        let (result, rule) = match self {
+            Self::Add { handles } => (add(client, id, &handles).await, "only admins and owners can add members"),
+            Self::Remove { handles } => (
+                remove(client, id, &handles).await,
+                "only admins remove members, only owners remove admins, and one owner must stay",
+            ),
+            Self::Approve { handles } => (answer(client, id, &handles, true).await, "only admins approve"),
+            Self::Decline { handles } => (answer(client, id, &handles, false).await, "only admins decline"),
+            Self::Role { handle, role } => (
+                set_role(client, id, &handle, role.into()).await,
+                "only admins change roles, only owners those of admins, and one owner must stay",
+            ),
+            Self::Leave { owner } => {
+                (leave(client, id, owner).await, "the last owner must name a new one, and only an owner can do so")
+            }
+        };
+        result.map_err(|error| match error {
+            Error::Server { code: code @ ErrorCode::Forbidden, retry_after_ms, .. } => {
+                Error::Server { code, message: rule.to_owned(), retry_after_ms }
+            }
+            error => error,
+        })
+    }
+}
+
+async fn add(client: &Client, id: ConversationId, handles: &[String]) -> Result<String, Error> {
+    let (accounts, before) = (find(client, handles).await?, member_ids(client, id).await?);
+    // An admin who is added again would lose the role.
+    let new = accounts.values().filter(|account| !before.contains(account));
+    let changes: Vec<_> = new.map(|account| (*account, Role::Member)).collect();
+    if !changes.is_empty() {
+        client.change_members(id, &changes).await?;
+    }
+    let after = member_ids(client, id).await?;
+    let results = accounts.iter().map(|(handle, account)| match (before.contains(account), after.contains(account)) {
+        (true, _) => format!("{handle} is already a member"),
+        (false, true) => format!("added {handle}"),
+        (false, false) => format!("invited {handle}"),
+    });
+    Ok(results.collect::<Vec<_>>().join(", "))
+}
+
+async fn remove(client: &Client, id: ConversationId, handles: &[String]) -> Result<String, Error> {
+    let (accounts, before) = (find(client, handles).await?, member_ids(client, id).await?);
+    let changes: Vec<_> = accounts.values().map(|account| (*account, Role::None)).collect();
+    client.change_members(id, &changes).await?;
+    let results = accounts.iter().map(|(handle, account)| {
+        if before.contains(account) { format!("removed {handle}") } else { format!("{handle} is not a member") }
+    });
+    Ok(results.collect::<Vec<_>>().join(", "))
+}
+
+async fn answer(client: &Client, id: ConversationId, handles: &[String], approves: bool) -> Result<String, Error> {
+    let (accounts, group) = (find(client, handles).await?, client.open_conversation(id).await?);
+    for account in accounts.values().copied() {
+        if approves {
+            group.approve(account).await?;
+        } else {
+            group.decline(account).await?;
+        }
+    }
+    let handles: Vec<String> = accounts.into_keys().collect();
+    Ok(format!("{} {}", if approves { "approved" } else { "declined" }, handles.join(", ")))
+}
+
+async fn set_role(client: &Client, id: ConversationId, handle: &str, role: Role) -> Result<String, Error> {
+    let member = consent::account(client, handle).await?;
+    let name = consent::name(&member);
+    // The server would add the account, so a typing error could make a stranger an owner.
+    if !member_ids(client, id).await?.contains(&member.account) {
+        return Err(Error::InvalidArgument(format!("{name} is not a member: add the account first")));
+    }
+    client.change_members(id, &[(member.account, role)]).await?;
+    Ok(format!("{name} is now {}", role_name(role)))
+}
+
+async fn leave(client: &Client, id: ConversationId, owner: Option<String>) -> Result<String, Error> {
+    let mut changes = Vec::new();
+    if let Some(handle) = owner {
+        changes.push((consent::account(client, &handle).await?.account, Role::Owner));
+    }
+    changes.push((client.account(), Role::None));
+    client.change_members(id, &changes).await?;
+    Ok("you have left the group".to_owned())
 }

@@ -4,11 +4,13 @@
 //! functions that are tested without a server:
 //!
 //! - [`ui::state`] and [`ui::layout`]: the contents of the screen
-//! - [`replay::irc`]: the parser of IRC logs
 //! - [`replay::verify`]: the check that all clients received the same messages
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command-line program writes to the standard streams")]
 
+pub mod about;
 pub mod cli;
+pub mod consent;
+pub mod date;
 pub mod demo;
 pub mod explain;
 pub mod group;

@@ -44,9 +44,24 @@ fn help_lists_all_commands_and_the_exit_codes() {
     ] {
         assert!(help.contains(word), "{word} is missing in\n{help}");
     }
-    for command in
-        ["sign-up", "open", "leave", "mute", "read", "send", "tail", "notifications", "trace", "history", "replay"]
-    {
+    for command in [
+        "sign-up",
+        "open",
+        "leave",
+        "mute",
+        "read",
+        "send",
+        "edit",
+        "delete",
+        "react",
+        "forward",
+        "members",
+        "tail",
+        "notifications",
+        "trace",
+        "history",
+        "replay",
+    ] {
         let output = rove(home.path(), &[command, "--help"]);
         assert!(String::from_utf8(output.stdout).unwrap().contains("Example"), "{command} has no example");
     }

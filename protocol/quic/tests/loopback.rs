@@ -3,11 +3,14 @@
 #![allow(clippy::unwrap_used, reason = "a test")]
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use quinn::Endpoint;
+use quinn::{ConnectionError, Endpoint, TransportConfig};
 use rove_protocol::registry::{ALPN, ErrorCode};
 use rove_protocol::transport::{Connection as _, RecvStream as _, SendStream as _, TransportError};
+use rove_quic::config::server_transport;
 use rove_quic::{Connection, Trust, client_tls, server_config, spki_pin};
 
 struct Server {
@@ -17,6 +20,10 @@ struct Server {
 }
 
 fn server() -> Server {
+    server_with(server_transport())
+}
+
+fn server_with(transport: TransportConfig) -> Server {
     let key = rcgen::generate_simple_self_signed(vec!["rove.test".to_owned()]).unwrap();
     let certificate = key.cert.der().clone();
     let private = rustls::pki_types::PrivateKeyDer::try_from(key.signing_key.serialize_der()).unwrap();
@@ -28,7 +35,9 @@ fn server() -> Server {
         .with_single_cert(vec![certificate.clone()], private)
         .unwrap();
     tls.alpn_protocols = vec![ALPN.to_vec(), b"h3".to_vec()];
-    let endpoint = Endpoint::server(server_config(tls).unwrap(), "127.0.0.1:0".parse().unwrap()).unwrap();
+    let mut config = server_config(tls).unwrap();
+    config.transport_config(Arc::new(transport));
+    let endpoint = Endpoint::server(config, "127.0.0.1:0".parse().unwrap()).unwrap();
     let address = endpoint.local_addr().unwrap();
     Server { endpoint, address, pin: spki_pin(&certificate).unwrap() }
 }
@@ -135,4 +144,29 @@ async fn an_unread_stream_does_not_block_another() {
 fn an_empty_pin_list_and_an_invalid_certificate_are_errors() {
     assert!(client_tls(&Trust::Pins(Vec::new()), ALPN).is_err());
     assert!(spki_pin(b"not a certificate").is_err());
+}
+
+/// An attacker can forge the address of a victim. The server must not flood the victim then.
+#[tokio::test]
+async fn a_silent_address_gets_three_times_what_it_sent_and_no_flood() {
+    // Long enough for three repetitions, which would exceed the limit.
+    let patience = Duration::from_secs(3);
+    let mut transport = server_transport();
+    transport.max_idle_timeout(Some(patience.try_into().unwrap()));
+    let (server, client) = (server_with(transport), client());
+    let victim = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let config = client_tls(&Trust::Pins(vec![server.pin]), ALPN).unwrap();
+    let _dial = client.connect_with(config, victim.local_addr().unwrap(), "rove.test").unwrap();
+    let mut datagram = [0; 2_048];
+    let (sent, _) = victim.recv_from(&mut datagram).await.unwrap();
+    victim.send_to(&datagram[..sent], server.address).await.unwrap();
+
+    let ended = server.endpoint.accept().await.unwrap().accept().unwrap().await;
+    assert_eq!(ended.err(), Some(ConnectionError::TimedOut));
+    let mut received = 0;
+    while let Ok((length, from)) = victim.try_recv_from(&mut datagram) {
+        received += if from == server.address { length } else { 0 };
+    }
+    // quinn completes a datagram that begins below the limit.
+    assert!(received > sent && received < 3 * sent + 1_200, "{received} bytes for {sent}");
 }

@@ -1,8 +1,10 @@
 //! The messages of a conversation stream, except posts and events.
 
-use super::message;
-use crate::ids::{AccountId, ConversationId, PostNo, Seq, WriterId};
-use crate::registry::{ErrorCode, Role, StreamMode, UnavailableReason};
+use super::{Body, Message, body, message};
+use crate::error::DecodeError;
+use crate::extension::Extensions;
+use crate::ids::{AccountId, ConversationId, MessageId, PostNo, Seq, WriterId};
+use crate::registry::{ErrorCode, FrameType, OpenExtension, Role, StreamMode, UnavailableReason};
 use crate::wire::wire_struct;
 
 wire_struct! {
@@ -14,13 +16,67 @@ wire_struct! {
         /// The highest seq that the client knows of. A replica that lags waits for it, or sends
         /// `Behind`.
         pub seen: Seq,
-        /// The epoch of the client's events; 0 if it has none.
+        /// Reserved: 0. Receivers ignore it.
         pub epoch: u64,
         /// The writer of the posts on this stream.
         pub writer: WriterId,
+        /// See [`OpenExtension`]. [`Open::known`] and [`Open::fence`] decode them.
+        #[serde(skip)]
+        pub extensions: Extensions,
     }
 }
-message!(Open);
+
+impl Body for Open {
+    fn check(&self) -> Result<(), DecodeError> {
+        self.extensions.refuse_critical(&[])
+    }
+}
+impl Message for Open {
+    const TYPE: FrameType = FrameType::Open;
+}
+
+impl Open {
+    pub fn new(conversation: ConversationId, after: Seq, seen: Seq, writer: WriterId) -> Self {
+        Self { conversation, after, seen, epoch: 0, writer, extensions: Extensions::default() }
+    }
+
+    /// Adds the newest event that the client has from this log, if any.
+    #[must_use]
+    pub fn with_known(self, known: Option<KnownEvent>) -> Self {
+        let Some(known) = known else { return self };
+        Self { extensions: self.extensions.with(OpenExtension::KnownEvent.0, known.encode_body().into()), ..self }
+    }
+
+    /// Adds the newest fence that the client has received, or 0.
+    #[must_use]
+    pub fn with_fence(self, number: u64) -> Self {
+        let value = Fence { number, raise: false }.encode_body().into();
+        Self { extensions: self.extensions.with(OpenExtension::Fence.0, value), ..self }
+    }
+
+    /// Returns the fence of the stream's first posts. `None` if the client does not use fences.
+    pub fn fence(&self) -> Option<u64> {
+        let fence = Fence::decode_body(self.extensions.get(OpenExtension::Fence.0)?.clone());
+        fence.ok().map(|fence| fence.number)
+    }
+
+    /// Returns the newest event that the client has from this log. A value that does not decode
+    /// counts as none.
+    pub fn known(&self) -> Option<KnownEvent> {
+        KnownEvent::decode_body(self.extensions.get(OpenExtension::KnownEvent.0)?.clone()).ok()
+    }
+}
+
+wire_struct! {
+    /// [`OpenExtension::KnownEvent`]: identifies an event of a log. After a restore from a backup,
+    /// another event may have the same seq, but never the same message id.
+    #[derive(Copy)]
+    pub struct KnownEvent {
+        pub seq: Seq,
+        pub message_id: MessageId,
+    }
+}
+body!(KnownEvent);
 
 wire_struct! {
     /// The conversation is open. The events after the cursor follow, then new events.
@@ -29,6 +85,7 @@ wire_struct! {
         /// The last post number that the writer of [`Open`] has used.
         pub last_post_no: PostNo,
         pub mode: StreamMode,
+        /// Reserved: 1. Receivers ignore it.
         pub epoch: u64,
         pub role: Role,
         /// The last seq that the account has read on any of its devices.
@@ -56,6 +113,17 @@ wire_struct! {
     }
 }
 message!(Confirmed);
+
+wire_struct! {
+    /// The fence of an account in a conversation. The log rejects posts that were sent with a lower
+    /// fence. The server announces a new fence, and the client repeats it for its following posts.
+    pub struct Fence {
+        pub number: u64,
+        /// Asks the server to raise the fence before it answers the next [`Confirm`].
+        pub raise: bool,
+    }
+}
+message!(Fence);
 
 wire_struct! {
     /// A range of seqs that will never be sent on this stream. The client's cursor skips it (D3).

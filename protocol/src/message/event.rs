@@ -14,12 +14,12 @@ wire_struct! {
     pub struct Event {
         pub seq: Seq,
         pub message_id: MessageId,
-        /// The leader's clock, in milliseconds of the Unix epoch. Never decreases within a
-        /// partition.
+        /// The leader's clock, or the original time of an imported event, in milliseconds of the
+        /// Unix epoch. Never decreases within a conversation.
         pub time_ms: u64,
         pub kind: EventKind,
         pub author: AccountId,
-        /// 0 if a request made the event.
+        /// 0 if a request or an import made the event.
         pub device: DeviceId,
         /// Zeros if a request made the event.
         pub writer: WriterId,
@@ -36,6 +36,32 @@ wire_struct! {
         /// Those of the post, unchanged.
         #[serde(skip)]
         pub extensions: Extensions,
+    }
+}
+impl Event {
+    /// Returns when a message or an edit disappears, in milliseconds of the Unix epoch.
+    pub fn expires_ms(&self) -> Option<u64> {
+        let seconds =
+            self.extensions.expires_s().filter(|_| [EventKind::Message, EventKind::Edit].contains(&self.kind))?;
+        Some(self.time_ms.saturating_add(seconds.saturating_mul(1_000)))
+    }
+
+    /// Returns the event without its text, as it stays in the log after a deletion. Its tag stays,
+    /// so that a restored client does not post it again. Its thread and its expiry stay too. `None`
+    /// if the event has no text to erase.
+    #[must_use]
+    pub fn erased(&self) -> Option<Self> {
+        let has_text = [EventKind::Message, EventKind::Edit].contains(&self.kind);
+        (has_text && self.content_type != ContentType::Erased).then(|| Self {
+            content_type: ContentType::Erased,
+            crypto_epoch: 0,
+            mentions: List::default(),
+            body: Bytes::new(),
+            extensions: Extensions::with_tag(self.extensions.tag())
+                .with_thread(self.extensions.thread())
+                .with_expiry(self.extensions.expires_s()),
+            ..self.clone()
+        })
     }
 }
 message!(Event);

@@ -7,9 +7,9 @@ use crate::error::DecodeError;
 use crate::extension::{Extension, Extensions};
 use crate::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use crate::limits;
-use crate::message::{Field, Notify};
+use crate::message::{Asking, Field, LineStanding, Notify, Settings};
 use crate::registry::{ConversationKind, FrameType, LineExtension, Preference, Role};
-use crate::wire::{List, Reader, Wire, wire_struct};
+use crate::wire::{List, Wire, wire_struct};
 
 wire_struct! {
     /// An inbox cursor: the message id up to which a device has received all inbox entries of one
@@ -70,7 +70,7 @@ impl Message for InboxLine {
 }
 
 wire_struct! {
-    /// An unread message that mentions the account.
+    /// An unread message that mentions the account, or the first unread reply of a followed thread.
     pub struct UnreadMention {
         pub seq: Seq,
         /// The first message of the thread; 0 if none.
@@ -83,8 +83,8 @@ body!(UnreadMention);
 wire_struct! {
     /// [`LineExtension::Unread`]: the unread messages of a conversation.
     pub struct Unread {
-        /// Counts messages of others, and own messages that were written while earlier ones were
-        /// unread. Edits, deletions, reactions and changes of members do not count.
+        /// Counts messages of other accounts, but no replies in threads, edits, deletions,
+        /// reactions or changes of members.
         pub messages: u64,
         /// The newest that mention the account, ascending, at most [`limits::UNREAD_MENTIONS`].
         pub mentions: List<UnreadMention>,
@@ -127,25 +127,30 @@ pub struct LineDetails {
     /// `None` if the event at the head is a message.
     pub last_message: Option<LastMessage>,
     pub preferences: Option<Preferences>,
+    /// `None` if all settings have their default.
+    pub settings: Option<Settings>,
+    /// `None` if nobody asks to join, or the account is not an admin.
+    pub asking: Option<Asking>,
     /// The id of the last change of the account's own state, such as its read position.
     pub changed: Option<MessageId>,
+    /// `None` if the account is simply a member, or has left.
+    pub standing: Option<LineStanding>,
 }
 
 impl LineDetails {
     pub fn extensions(&self) -> Extensions {
         let one =
             |id: LineExtension, value: Option<Vec<u8>>| value.map(|value| Extension { id: id.0, value: value.into() });
-        let changed = self.changed.map(|id| {
-            let mut value = Vec::new();
-            id.put(&mut value);
-            value
-        });
+        let changed = self.changed.map(|id| id.to_bytes().into());
         // Ascending ids.
         Extensions::ascending([
             one(LineExtension::Unread, self.unread.as_ref().map(Body::encode_body)),
             one(LineExtension::LastMessage, self.last_message.as_ref().map(Body::encode_body)),
             one(LineExtension::Preferences, self.preferences.as_ref().map(Body::encode_body)),
+            one(LineExtension::Settings, self.settings.as_ref().map(Body::encode_body)),
+            one(LineExtension::Asking, self.asking.as_ref().map(Body::encode_body)),
             one(LineExtension::Changed, changed),
+            one(LineExtension::Standing, self.standing.as_ref().map(Body::encode_body)),
         ])
     }
 
@@ -154,16 +159,15 @@ impl LineDetails {
         fn body<T: Body>(extensions: &Extensions, id: LineExtension) -> Option<T> {
             T::decode_body(extensions.get(id.0)?.clone()).ok()
         }
-        let changed = extensions.get(LineExtension::Changed.0).and_then(|value| {
-            let mut reader = Reader::new(value.clone());
-            let id = MessageId::take(&mut reader).ok()?;
-            reader.finish().is_ok().then_some(id)
-        });
+        let changed = extensions.get(LineExtension::Changed.0).and_then(MessageId::from_bytes);
         Self {
             unread: body(extensions, LineExtension::Unread),
             last_message: body(extensions, LineExtension::LastMessage),
             preferences: body(extensions, LineExtension::Preferences),
+            settings: body(extensions, LineExtension::Settings),
+            asking: body(extensions, LineExtension::Asking),
             changed,
+            standing: body(extensions, LineExtension::Standing),
         }
     }
 }

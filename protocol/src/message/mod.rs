@@ -9,9 +9,13 @@ mod event;
 mod fetch;
 mod hello;
 mod inbox;
+mod people;
 mod post;
+mod profile;
 mod push;
 mod request;
+mod settings;
+mod thread;
 
 use bytes::Bytes;
 
@@ -21,20 +25,24 @@ use crate::frame::{RawFrame, put_frame};
 use crate::registry::FrameType;
 use crate::wire::{Reader, Wire};
 
-pub use conversation::{Closed, Confirm, Confirmed, Mark, Open, Opened, Receipt, Unavailable};
+pub use conversation::{Closed, Confirm, Confirmed, Fence, KnownEvent, Mark, Open, Opened, Receipt, Unavailable};
 pub use datagram::{Heartbeat, HeartbeatAck, Presence, PresenceItem, Typing};
 pub use event::{Created, Event, MemberChange, MembersChanged, SettingsChanged};
-pub use fetch::{Fetch, Page};
+pub use fetch::{Fetch, FetchRelated, Page};
 pub use hello::{Alternative, GoAway, Hello, Limits, Suspend, Welcome};
 pub use inbox::{
     InboxLine, InboxOpen, InboxSynced, LastMessage, LineDetails, PartitionCursor, Preferences, Unread, UnreadMention,
 };
+pub use people::{AnswerRequest, Block, EventRef, GetPrivacy, LineStanding, Report, SetPrivacy};
 pub use post::{Post, Posted, Refused};
+pub use profile::{GetProfiles, Profile, Profiles, ProfilesChanged, SetProfile, Status};
 pub use push::{PushRegistered, QuietHours, RegisterPush};
 pub use request::{
     AccountInfo, AccountRef, Accounts, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup, Field, FindAccounts,
     GetAccounts, GetConversation, HandleRef, MemberInfo, Notify, Request, Response, SetPreferences, Watch,
 };
+pub use settings::{Asking, ChangeSettings, Join, JoinLink, Joined, Right, Settings};
+pub use thread::{MarkThread, ThreadState};
 
 /// Calls a macro with the names of all messages and their parts, for tests, fuzzing and benchmarks.
 /// Add new messages here; a test compares the list with the specification.
@@ -44,25 +52,27 @@ macro_rules! for_each_message {
         $call! {
             // Bodies of frames.
             frames {
-                Hello Welcome Request Response GoAway Suspend Closed InboxOpen InboxSynced Open
-                Opened Confirm Confirmed Unavailable Posted Refused Mark Receipt Fetch Page
-                Heartbeat HeartbeatAck Presence Typing
+                Hello Welcome Request Response GoAway Suspend Closed InboxOpen InboxSynced
+                Opened Confirm Confirmed Fence Unavailable Posted Refused Mark Receipt Fetch Page
+                Heartbeat HeartbeatAck Presence Typing ProfilesChanged FetchRelated
             }
             // Bodies of frames that keep unknown extensions.
-            extended { Event Post InboxLine }
+            extended { Event Post InboxLine Open }
             // Bodies of requests, responses, events and extensions.
             bodies {
                 CreateDirect CreateGroup ChangeMembers GetConversation FindAccounts GetAccounts
                 Watch SetPreferences RegisterPush ConversationInfo Accounts PushRegistered Created
-                MembersChanged SettingsChanged Unread LastMessage Preferences Notify
+                MembersChanged SettingsChanged Unread LastMessage Preferences Notify KnownEvent
+                AnswerRequest Block Report SetPrivacy GetPrivacy LineStanding SetProfile GetProfiles
+                Profiles ChangeSettings Settings JoinLink Join Joined Asking MarkThread ThreadState
             }
             // Items of lists.
             items {
                 Alternative PartitionCursor MemberChange MemberInfo AccountRef HandleRef
-                AccountInfo PresenceItem UnreadMention Field
+                AccountInfo PresenceItem UnreadMention Field EventRef Profile
             }
             // Fields that are structs. They have no extensions.
-            plain { Limits QuietHours }
+            plain { Limits QuietHours Status }
         }
     };
 }
@@ -161,7 +171,7 @@ carried! {
     ControlUp { Hello, Request, Suspend }
 }
 carried! {
-    ControlDown { Welcome, Response, GoAway, Closed }
+    ControlDown { Welcome, Response, GoAway, ProfilesChanged, Closed }
 }
 carried! {
     InboxUp { InboxOpen }
@@ -170,13 +180,13 @@ carried! {
     InboxDown { InboxLine, InboxSynced, Closed }
 }
 carried! {
-    ConversationUp { Open, Confirm, Post, Mark }
+    ConversationUp { Open, Confirm, Fence, Post, Mark }
 }
 carried! {
-    ConversationDown { Opened, Confirmed, Event, Unavailable, Posted, Refused, Receipt, Closed }
+    ConversationDown { Opened, Confirmed, Fence, Event, Unavailable, Posted, Refused, Receipt, Closed }
 }
 carried! {
-    FetchUp { Fetch }
+    FetchUp { Fetch, FetchRelated }
 }
 carried! {
     FetchDown { Event, Unavailable, Page, Closed }

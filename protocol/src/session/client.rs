@@ -69,13 +69,15 @@ impl Control {
                 self.welcomed = true;
                 self.requests.set_limit(usize::from(welcome.limits.requests));
             }
-            ControlDown::Response(_) if !self.welcomed => return out_of_state(FrameType::Response, "before Welcome"),
+            ControlDown::Response(_) | ControlDown::ProfilesChanged(_) if !self.welcomed => {
+                return out_of_state(frame.frame_type(), "before Welcome");
+            }
             ControlDown::Response(response) => {
                 if !self.requests.remove(response.id.0) {
                     return Err(Violation::Unsolicited { frame: FrameType::Response, number: response.id.0 });
                 }
             }
-            ControlDown::GoAway(_) => {}
+            ControlDown::GoAway(_) | ControlDown::ProfilesChanged(_) => {}
             ControlDown::Closed(_) => self.closed = true,
         }
         Ok(frame)
@@ -179,7 +181,7 @@ impl Conversation {
             ConversationDown::Unavailable(range) => advance(&mut self.cursor, range.from, range.to)?,
             ConversationDown::Posted(posted) => self.answered(FrameType::Posted, posted.post_no)?,
             ConversationDown::Refused(refused) => self.answered(FrameType::Refused, refused.post_no)?,
-            ConversationDown::Receipt(_) => {}
+            ConversationDown::Fence(_) | ConversationDown::Receipt(_) => {}
         }
         Ok(frame)
     }
@@ -248,6 +250,15 @@ impl Inbox {
     }
 }
 
+/// An unanswered fetch.
+#[derive(Debug, Clone, Copy)]
+struct Asked {
+    conversation: ConversationId,
+    limit: u32,
+    /// The start of a search for related events, whose page has gaps.
+    related_after: Option<Seq>,
+}
+
 /// The part of the current page that has arrived.
 #[derive(Debug, Clone, Default)]
 struct PageSoFar {
@@ -259,7 +270,7 @@ struct PageSoFar {
 /// A fetch stream: the pages arrive in the order of the fetches.
 #[derive(Debug, Clone, Default)]
 pub struct Fetch {
-    asked: VecDeque<(ConversationId, u32)>,
+    asked: VecDeque<Asked>,
     page: PageSoFar,
     closed: bool,
 }
@@ -274,13 +285,22 @@ impl Fetch {
     /// # Errors
     /// [`Misuse`] if the stream is closed, or too many fetches are unanswered.
     pub fn sent(&mut self, fetch: &message::Fetch) -> Result<(), Misuse> {
+        self.ask(Asked { conversation: fetch.conversation, limit: fetch.limit, related_after: None })
+    }
+
+    /// Like [`Fetch::sent`], for related events.
+    pub fn sent_related(&mut self, fetch: &message::FetchRelated) -> Result<(), Misuse> {
+        self.ask(Asked { conversation: fetch.conversation, limit: fetch.limit, related_after: Some(fetch.after) })
+    }
+
+    fn ask(&mut self, asked: Asked) -> Result<(), Misuse> {
         if self.closed {
             return Err(Misuse::OutOfState("closed"));
         }
         if self.asked.len() >= limits::FETCHES_IN_FLIGHT {
             return Err(Misuse::TooMany { what: "fetches", limit: limits::FETCHES_IN_FLIGHT });
         }
-        self.asked.push_back((fetch.conversation, fetch.limit));
+        self.asked.push_back(asked);
         Ok(())
     }
 
@@ -300,8 +320,11 @@ impl Fetch {
         match &frame {
             FetchDown::Closed(_) => self.closed = true,
             FetchDown::Event(event) => {
-                let limit = self.asked(FrameType::Event, event.seq)?;
-                self.extend(event.seq, event.seq)?;
+                let Asked { limit, related_after, .. } = self.asked(FrameType::Event, event.seq)?;
+                match related_after {
+                    Some(after) => self.skip(after, event.seq)?,
+                    None => self.extend(event.seq, event.seq)?,
+                }
                 self.page.events += 1;
                 if self.page.events > limit {
                     return Err(Violation::Limit { what: "events in a page", limit: u64::from(limit) });
@@ -312,9 +335,12 @@ impl Fetch {
                 self.extend(range.from, range.to)?;
             }
             FetchDown::Page(page) => {
-                let Some((conversation, _)) = self.asked.pop_front() else { return Err(unasked_page(page)) };
-                if conversation != page.conversation {
+                let Some(asked) = self.asked.pop_front() else { return Err(unasked_page(page)) };
+                if asked.conversation != page.conversation {
                     return Err(unasked_page(page));
+                }
+                if let Some(after) = asked.related_after.filter(|_| page.last > self.page.last) {
+                    self.skip(after, page.last)?;
                 }
                 let seen = std::mem::take(&mut self.page);
                 for (expected, got) in [(seen.first, page.first), (seen.last, page.last)] {
@@ -327,12 +353,22 @@ impl Fetch {
         Ok(frame)
     }
 
-    /// Returns the limit of the oldest unanswered fetch.
-    fn asked(&self, frame: FrameType, seq: Seq) -> Result<u32, Violation> {
+    /// Returns the oldest unanswered fetch.
+    fn asked(&self, frame: FrameType, seq: Seq) -> Result<Asked, Violation> {
         match self.asked.front() {
-            Some((_, limit)) => Ok(*limit),
+            Some(asked) => Ok(*asked),
             None => Err(Violation::Unsolicited { frame, number: seq.0 }),
         }
+    }
+
+    /// Extends a page with gaps, which begins after `after`, up to `to`.
+    fn skip(&mut self, after: Seq, to: Seq) -> Result<(), Violation> {
+        let last = self.page.last.max(after);
+        if to <= last {
+            return Err(Violation::SeqOrder { expected: last.next().0, got: to.0 });
+        }
+        (self.page.first, self.page.last) = (after.next(), to);
+        Ok(())
     }
 
     fn extend(&mut self, from: Seq, to: Seq) -> Result<(), Violation> {

@@ -229,7 +229,7 @@ impl Conversation {
                 }
                 self.posts.add(post.post_no.0);
             }
-            ConversationUp::Mark(_) => {}
+            ConversationUp::Fence(_) | ConversationUp::Mark(_) => {}
         }
         Ok(frame)
     }

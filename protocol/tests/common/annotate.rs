@@ -5,10 +5,10 @@ use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{
     AccountId, ConversationId, DeviceId, MessageId, NodeId, PartitionId, PostNo, RequestId, Seq, SessionId, WriterId,
 };
-use rove_protocol::message::{Limits, QuietHours};
+use rove_protocol::message::{Limits, QuietHours, Status};
 use rove_protocol::registry::{
-    Anchor, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, NotifyLevel, PresenceStatus,
-    PushService, Role, StreamMode, UnavailableReason,
+    Anchor, Audience, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, NotifyLevel,
+    PresenceStatus, PushService, ReportReason, RequestAnswer, Role, Standing, StreamMode, UnavailableReason,
 };
 use rove_protocol::wire::{List, Wire};
 use serde_json::{Value, json};
@@ -86,6 +86,7 @@ macro_rules! named {
 }
 named!(Anchor, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, PresenceStatus, Role);
 named!(NotifyLevel, PushService, StreamMode, UnavailableReason);
+named!(Audience, ReportReason, RequestAnswer, Standing);
 
 impl<T: Annotate> Annotate for Option<T> {
     fn value(&self) -> Value {
@@ -108,7 +109,7 @@ macro_rules! fields_of_fields {
         }
     )*};
 }
-fields_of_fields!(Limits, QuietHours);
+fields_of_fields!(Limits, QuietHours, Status);
 
 impl Annotate for Extensions {
     fn value(&self) -> Value {

@@ -13,8 +13,8 @@ use rove_protocol::ids::{
 use rove_protocol::limits;
 use rove_protocol::message::*;
 use rove_protocol::registry::{
-    Anchor, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, NotifyLevel, PresenceStatus,
-    PushService, Role, StreamMode, UnavailableReason,
+    Anchor, Audience, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, NotifyLevel,
+    PresenceStatus, PushService, ReportReason, RequestAnswer, Role, Standing, StreamMode, UnavailableReason,
 };
 use rove_protocol::wire::{List, Wire};
 
@@ -138,6 +138,7 @@ make_newtype!(AccountId, DeviceId, SessionId, NodeId, Seq, PostNo, PartitionId, 
 make_newtype!(ConversationId, WriterId);
 make_newtype!(Anchor, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, PresenceStatus, Role);
 make_newtype!(NotifyLevel, PushService, StreamMode, UnavailableReason);
+make_newtype!(Audience, ReportReason, RequestAnswer, Standing);
 
 macro_rules! fields {
     ($type:ident { $($field:ident),* }) => {
@@ -213,11 +214,42 @@ make_struct! {
         app = |e| e.text(limits::TITLE), sandbox, preview, quiet = |e| bool::make(e).then(|| Make::make(e)),
     }
     PushRegistered { reader = |e| e.text(80) }
+    AnswerRequest { conversation, answer }
+    Block { account, blocked }
+    EventRef { seq }
+    Report {
+        conversation, account, events = |e| e.list(limits::REPORTED_EVENTS), reason,
+        comment = |e| e.text(limits::REPORT_COMMENT),
+    }
+    SetPrivacy { presence, activity }
+    GetPrivacy {}
+    Status { text = |e| e.text(limits::TITLE), until_ms }
+    SetProfile {
+        name = |e| bool::make(e).then(|| e.text(limits::TITLE)), status = |e| bool::make(e).then(|| Make::make(e)),
+    }
+    GetProfiles { accounts = |e| e.list(limits::PROFILES_PER_REQUEST) }
+    Profile {
+        account, handle = |e| e.text(limits::HANDLE), name = |e| e.text(limits::TITLE),
+        status = |e| bool::make(e).then(|| Make::make(e)),
+    }
+    Profiles { profiles = |e| e.list(limits::PROFILES_PER_REQUEST) }
+    ProfilesChanged { accounts = |e| e.list(limits::WATCHED_ACCOUNTS) }
+    LineStanding { standing, by }
+    ChangeSettings { conversation, changes = |e| e.list(limits::SETTINGS) }
+    Settings { fields = |e| e.list(limits::SETTINGS) }
+    JoinLink { secret, until_ms, max_uses, used, approval }
+    Join { conversation, secret }
+    Joined { title = |e| e.text(limits::TITLE), asked }
+    Asking { accounts = |e| e.list(limits::ASKING) }
+    MarkThread { conversation, thread, read, follow = |e| bool::make(e).then(|| Make::make(e)) }
+    ThreadState { following }
     InboxSynced { version }
-    Open { conversation, after, seen, epoch, writer }
+    Open { conversation, after, seen, epoch, writer, extensions = |e| e.even_extensions() }
+    KnownEvent { seq, message_id }
     Opened { head, last_post_no, mode, epoch, role, read, member_count }
     Confirm {}
     Confirmed { head, last_post_no }
+    Fence { number, raise }
     Receipt { account, delivered, read }
     Closed { code, last_seq }
     Post {
@@ -236,6 +268,10 @@ make_struct! {
     SettingsChanged { title = |e| e.text(limits::TITLE) }
     Fetch {
         conversation, anchor, at, backward, limit = |e| e.int(1, u64::from(limits::PAGE_EVENTS)) as u32, seen,
+    }
+    FetchRelated {
+        conversation, first = |e| Seq::make(e), last = |e| Seq(e.int(0, limits::RELATED_TARGETS - 1).saturating_add(first.0)), after,
+        limit = |e| e.int(1, u64::from(limits::PAGE_EVENTS)) as u32, seen,
     }
     Page { conversation, first, last, head }
     Heartbeat { number, inbox_version, presence_version }

@@ -64,7 +64,7 @@ pub fn inbox_open() -> InboxOpen {
 }
 
 pub fn open() -> Open {
-    Open { conversation: CONVERSATION, after: Seq(0), seen: Seq(0), epoch: 0, writer: WriterId([0xa1; 16]) }
+    Open::new(CONVERSATION, Seq(0), Seq(0), WriterId([0xa1; 16]))
 }
 
 pub fn opened(head: u64) -> Opened {
@@ -147,4 +147,8 @@ pub fn fetch(limit: u32) -> Fetch {
 
 pub fn page(first: u64, last: u64) -> Page {
     Page { conversation: CONVERSATION, first: Seq(first), last: Seq(last), head: Seq(100) }
+}
+
+pub fn fetch_related(after: u64) -> FetchRelated {
+    FetchRelated { conversation: CONVERSATION, first: Seq(2), last: Seq(9), after: Seq(after), limit: 50, seen: Seq(0) }
 }

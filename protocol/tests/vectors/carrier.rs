@@ -76,12 +76,12 @@ macro_rules! carriers {
 
 carriers! {
     "control" "up" ControlUp { Hello, Request, Suspend }
-    "control" "down" ControlDown { Welcome, Response, GoAway, Closed }
+    "control" "down" ControlDown { Welcome, Response, GoAway, ProfilesChanged, Closed }
     "inbox" "up" InboxUp { InboxOpen }
     "inbox" "down" InboxDown { InboxLine, InboxSynced, Closed }
-    "conversation" "up" ConversationUp { Open, Confirm, Post, Mark }
-    "conversation" "down" ConversationDown { Opened, Confirmed, Event, Unavailable, Posted, Refused, Receipt, Closed }
-    "fetch" "up" FetchUp { Fetch }
+    "conversation" "up" ConversationUp { Open, Confirm, Fence, Post, Mark }
+    "conversation" "down" ConversationDown { Opened, Confirmed, Fence, Event, Unavailable, Posted, Refused, Receipt, Closed }
+    "fetch" "up" FetchUp { Fetch, FetchRelated }
     "fetch" "down" FetchDown { Event, Unavailable, Page, Closed }
     "datagram" "up" DatagramUp { Heartbeat, Typing }
     "datagram" "down" DatagramDown { HeartbeatAck, Presence, Typing }

@@ -60,6 +60,7 @@ fn control() -> Vec<Sample> {
             "Retry after 1.5 seconds.",
             Response { code: ErrorCode::Busy, retry_after_ms: 1_500, ..response(3) }.to_frame(),
         ),
+        ("ProfilesChanged", "One account.", ProfilesChanged { accounts: vec![account(43)].into() }.to_frame()),
         ("GoAway", "No alternatives: the client keeps the session.", go_away().to_frame()),
         ("GoAway with alternatives", "Best first.", GoAway { alternatives: alternatives(), ..go_away() }.to_frame()),
         (
@@ -111,6 +112,11 @@ fn inbox() -> Vec<Sample> {
             InboxLine { extensions: line_details().extensions(), ..line.clone() }.to_frame(),
         ),
         (
+            "InboxLine of a request",
+            "Account 43 asks for a direct conversation.",
+            InboxLine { extensions: invited().extensions(), ..line.clone() }.to_frame(),
+        ),
+        (
             "InboxLine with an extension that cannot be read",
             "The end of Unread is missing: the receiver treats the extension as absent.",
             InboxLine { extensions: extensions(&[(2, b"\x02\x01")]), ..line.clone() }.to_frame(),
@@ -123,6 +129,10 @@ fn inbox() -> Vec<Sample> {
         ("InboxSynced", "All earlier changes have been sent.", InboxSynced { version: 12 }.to_frame()),
         ("Closed", "The server ends the stream.", closed(ErrorCode::GoingAway).to_frame()),
     ]
+}
+
+fn known_event() -> KnownEvent {
+    KnownEvent { seq: Seq(300), message_id: MessageId(1 << 40 | 300 << 12) }
 }
 
 fn unread() -> Unread {
@@ -144,7 +154,13 @@ fn line_details() -> LineDetails {
         last_message: Some(LastMessage { seq: Seq(8), event: None }),
         preferences: Some(Preferences { preferences: preferences() }),
         changed: Some(MessageId(1 << 40 | 1 << 12)),
+        ..LineDetails::default()
     }
+}
+
+fn invited() -> LineDetails {
+    let standing = LineStanding { standing: Standing::Invited, by: AccountId(43) };
+    LineDetails { standing: Some(standing), ..LineDetails::default() }
 }
 
 pub fn register_push() -> RegisterPush {
@@ -168,14 +184,19 @@ fn extensions(all: &[(u32, &'static [u8])]) -> Extensions {
 const TAG: &[u8] = b"\xe1\x07\x5b\xd4\x9a\x30\xc8\x6f\x12\xb7\x44\xee\x03\x95\x7a\xd8";
 
 fn conversation() -> Vec<Sample> {
+    [conversation_up(), conversation_down()].concat()
+}
+
+fn conversation_up() -> Vec<Sample> {
     vec![
         ("Open of a new client", "The client has no events and knows of none.", open().to_frame()),
         (
             "Open that resumes",
-            "Events after 300. The client knows of 305, so a replica that lags must wait.",
-            Open { after: Seq(300), seen: Seq(305), epoch: 1, ..open() }.to_frame(),
+            "Events after 300. The client has the event 300 and knows of 305.",
+            Open { after: Seq(300), seen: Seq(305), ..open() }.with_known(Some(known_event())).to_frame(),
         ),
         ("Confirm", "A frame without fields.", Confirm {}.to_frame()),
+        ("Fence to raise", "The client has posts of an earlier run.", Fence { number: 0, raise: true }.to_frame()),
         ("Post", "A message of text.", post(1).to_frame()),
         (
             "Post that replies and mentions",
@@ -199,13 +220,24 @@ fn conversation() -> Vec<Sample> {
             Post { extensions: extensions(&[(2, TAG)]), ..post(5) }.to_frame(),
         ),
         (
+            "Post that is forwarded",
+            "The extension is empty: it does not name the original author.",
+            Post { extensions: extensions(&[(2, TAG), (10, b"")]), ..post(6) }.to_frame(),
+        ),
+        (
             "Post that is void",
             "A cancelled post uses up its number.",
             Post { kind: EventKind::Void, content_type: ContentType::None, body: Bytes::new(), ..post(4) }.to_frame(),
         ),
         ("Mark", "The client has stored 9, and its user has read 7.", mark(9, 7).to_frame()),
+    ]
+}
+
+fn conversation_down() -> Vec<Sample> {
+    vec![
         ("Opened", "The log has 300 events.", opened(300).to_frame()),
         ("Confirmed", "The log has 302 events: two more than the replica had at first.", confirmed(302).to_frame()),
+        ("Fence", "The fence was raised once.", Fence { number: 1, raise: false }.to_frame()),
         ("Event", "A message.", event(9).to_frame()),
         (
             "Event made by a request",
@@ -279,6 +311,7 @@ fn fetches() -> Vec<Sample> {
             Fetch { anchor: Anchor::Time, at: 1_795_000_000_000, backward: false, ..fetch(limits::PAGE_EVENTS) }
                 .to_frame(),
         ),
+        ("FetchRelated", "The later events about the messages 2 to 9.", fetch_related(9).to_frame()),
         ("Event", "The same bytes as on a conversation stream.", event(9).to_frame()),
         (
             "Unavailable",
@@ -414,7 +447,66 @@ pub fn bodies() -> Vec<Sample> {
     ]
     .into_iter()
     .chain(bodies_of_notifications())
+    .chain(bodies_of_consent())
+    .chain(bodies_of_profiles())
+    .chain(bodies_of_settings())
     .collect()
+}
+
+fn bodies_of_settings() -> Vec<Sample> {
+    let (conversation, secret) = (CONVERSATION, [0x5e; 16]);
+    let changes = vec![Setting::Topic.to_text("food"), Setting::Pin.to(&Seq(9))].into();
+    let mut settings = Settings { fields: vec![Setting::MayPost.to(&Role::Admin)].into() };
+    settings.set_pins(&[Seq(9), Seq(300)]);
+    let link = JoinLink { secret, until_ms: 0, max_uses: 10, used: 3, approval: true };
+    let mark = MarkThread { conversation, thread: Seq(2), read: Seq(9), follow: Some(true) };
+    vec![
+        ("ChangeSettings", "A topic and a pin.", ChangeSettings { conversation, changes }.encode_body()),
+        ("Settings", "Only admins post. The messages 9 and 300 are pinned.", settings.encode_body()),
+        ("JoinLink", "Seven uses are left.", link.encode_body()),
+        ("Join", "The two parts of a link.", Join { conversation, secret }.encode_body()),
+        ("Joined", "An admin must approve.", Joined { title: "Lunch".into(), asked: true }.encode_body()),
+        ("Asking", "One account.", Asking { accounts: vec![account(43)].into() }.encode_body()),
+        ("MarkThread", "Reads and follows a thread.", mark.encode_body()),
+        ("ThreadState", "The account follows the thread.", ThreadState { following: true }.encode_body()),
+    ]
+}
+
+fn bodies_of_profiles() -> Vec<Sample> {
+    let status = Some(Status { text: "away".into(), until_ms: 1_800_000_000_000 });
+    let bob = Profile { account: AccountId(43), handle: "bob".into(), name: "Bob".into(), status: status.clone() };
+    vec![
+        ("SetProfile", "A status with an end. The name stays.", SetProfile { name: None, status }.encode_body()),
+        ("GetProfiles", "One account.", GetProfiles { accounts: vec![account(43)].into() }.encode_body()),
+        ("Profiles", "Status is not length-prefixed.", Profiles { profiles: vec![bob].into() }.encode_body()),
+    ]
+}
+
+fn bodies_of_consent() -> Vec<Sample> {
+    let event = |seq| EventRef { seq: Seq(seq) };
+    let report = Report {
+        conversation: CONVERSATION,
+        account: AccountId(43),
+        events: vec![event(2), event(300)].into(),
+        reason: ReportReason::Spam,
+        comment: "again".to_owned(),
+    };
+    vec![
+        (
+            "AnswerRequest",
+            "Accepts.",
+            AnswerRequest { conversation: CONVERSATION, answer: RequestAnswer::Accept }.encode_body(),
+        ),
+        ("Block", "Blocks account 43.", Block { account: AccountId(43), blocked: true }.encode_body()),
+        ("Report", "Two events as evidence.", report.encode_body()),
+        ("SetPrivacy", "The settings of a new account.", SetPrivacy::default().encode_body()),
+        ("GetPrivacy", "It has no fields.", GetPrivacy {}.encode_body()),
+        (
+            "LineStanding",
+            "The value of an extension of InboxLine.",
+            invited().standing.map(|standing| standing.encode_body()).unwrap_or_default(),
+        ),
+    ]
 }
 
 fn bodies_of_notifications() -> Vec<Sample> {
@@ -432,6 +524,7 @@ fn bodies_of_notifications() -> Vec<Sample> {
             register_push().encode_body(),
         ),
         ("PushRegistered", "The token can read notifications.", PushRegistered { reader: "5e5e".into() }.encode_body()),
+        ("KnownEvent", "The value of an extension of Open.", known_event().encode_body()),
         ("Unread", "The value of an extension of InboxLine.", unread().encode_body()),
         (
             "LastMessage",

@@ -306,6 +306,12 @@ pub fn limits_of_fields() -> Vec<Wrong> {
         ),
         wrong("an unavailable range from 0", "Seqs begin at 1.", CONVERSATION_DOWN, unavailable(0, 4).to_frame()),
         wrong("a fetch of 0 seqs", "At least 1.", FETCH, fetch(0).to_frame()),
+        wrong(
+            "the related events of 129 seqs",
+            "At most 128.",
+            FETCH,
+            FetchRelated { last: rove_protocol::ids::Seq(130), ..fetch_related(9) }.to_frame(),
+        ),
         wrong("a fetch of 513 seqs", "At most 512.", FETCH, fetch(limits::PAGE_EVENTS + 1).to_frame()),
         wrong(
             "an inbox line with an event of 1,025 bytes",
@@ -383,7 +389,50 @@ pub fn bodies() -> Vec<(&'static str, Wrong)> {
     ]
     .into_iter()
     .chain(bodies_of_notifications())
+    .chain(bodies_of_consent())
+    .chain(bodies_of_profiles())
+    .chain(bodies_of_settings())
     .collect()
+}
+
+fn bodies_of_settings() -> Vec<(&'static str, Wrong)> {
+    let fields = || vec![Field { id: 2, value: Bytes::new() }; limits::SETTINGS + 1].into();
+    let change = ChangeSettings { conversation: CONVERSATION, changes: fields() };
+    let account = AccountRef { account: rove_protocol::ids::AccountId(43) };
+    let asking = Asking { accounts: vec![account; limits::ASKING + 1].into() };
+    vec![
+        ("ChangeSettings", wrong("33 changes", "At most 32.", ("body", "up"), change.encode_body())),
+        (
+            "Settings",
+            wrong("33 settings", "At most 32.", ("body", "down"), Settings { fields: fields() }.encode_body()),
+        ),
+        ("Asking", wrong("101 accounts", "At most 100.", ("body", "down"), asking.encode_body())),
+    ]
+}
+
+fn bodies_of_profiles() -> Vec<(&'static str, Wrong)> {
+    let set = SetProfile { name: Some("x".repeat(limits::TITLE + 1)), status: None };
+    let account = AccountRef { account: rove_protocol::ids::AccountId(43) };
+    let get = GetProfiles { accounts: vec![account; limits::PROFILES_PER_REQUEST + 1].into() };
+    vec![
+        ("SetProfile", wrong("a name of 257 bytes", "At most 256.", ("body", "up"), set.encode_body())),
+        ("GetProfiles", wrong("51 accounts", "At most 50.", ("body", "up"), get.encode_body())),
+    ]
+}
+
+fn bodies_of_consent() -> Vec<(&'static str, Wrong)> {
+    let report = |events: usize, comment: usize| Report {
+        conversation: CONVERSATION,
+        account: rove_protocol::ids::AccountId(43),
+        events: vec![EventRef { seq: rove_protocol::ids::Seq(2) }; events].into(),
+        reason: rove_protocol::registry::ReportReason::Spam,
+        comment: "x".repeat(comment),
+    };
+    let body = |name, why, report: Report| ("Report", wrong(name, why, ("body", "up"), report.encode_body()));
+    vec![
+        body("21 events", "At most 20.", report(limits::REPORTED_EVENTS + 1, 0)),
+        body("a comment of 1,001 bytes", "At most 1,000.", report(0, limits::REPORT_COMMENT + 1)),
+    ]
 }
 
 fn bodies_of_notifications() -> Vec<(&'static str, Wrong)> {

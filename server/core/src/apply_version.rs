@@ -22,6 +22,50 @@ pub const WITH_MESSAGE_COUNTS: u16 = 2;
 /// directory also derives the numbers of accounts and devices from the time.
 pub const WITH_ENTRY_TIME: u16 = 3;
 
+/// The first apply version with one-time codes: passwords can be changed and reset, and sign-ups
+/// can need an invitation. A log-in beyond the limit of devices revokes the oldest one.
+pub const WITH_CODES: u16 = 4;
+
+/// The first apply version that erases the text of deleted messages.
+pub const WITH_ERASURE: u16 = 4;
+
+/// The first apply version with consent: requests, invitations and blocks.
+pub const WITH_CONSENT: u16 = 5;
+
+/// The first apply version that rejects posts with a type of content that only servers create.
+pub const WITH_CHECKED_CONTENT: u16 = 5;
+
+/// The first apply version in which the directory counts what accounts post.
+pub const WITH_QUOTAS: u16 = 5;
+
+/// The first apply version with fences, which stop late posts of a client's earlier run.
+pub const WITH_FENCES: u16 = 5;
+
+/// The first apply version in which accounts can be deleted.
+pub const WITH_DELETION: u16 = 5;
+
+/// The first apply version in which the directory links identities and networks to accounts.
+pub const WITH_LINKS: u16 = 5;
+
+/// The first apply version in which own messages never count as unread, and in which messages from
+/// before a block stay unread.
+pub const WITH_EXACT_UNREAD: u16 = 6;
+
+/// The first apply version with bots.
+pub const WITH_BOTS: u16 = 7;
+
+/// The first apply version in which accounts can change their name and their status.
+pub const WITH_PROFILES: u16 = 6;
+
+/// The first apply version in which history can be imported from other chat systems.
+pub const WITH_IMPORT: u16 = 7;
+
+/// The first apply version with settings and join links.
+pub const WITH_SETTINGS: u16 = 7;
+
+/// The first apply version with threads, `@everyone` and disappearing messages.
+pub const WITH_THREADS: u16 = 7;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.
@@ -40,7 +84,7 @@ impl ApplyVersions {
     /// A version also fixes the limits that are checked and the extensions that are known. To
     /// change any of this, raise `highest`, and let the new behaviour depend on the version in the
     /// state.
-    pub const THIS: Self = Self { lowest: 1, highest: WITH_ENTRY_TIME };
+    pub const THIS: Self = Self { lowest: 1, highest: WITH_THREADS };
 
     pub const fn check(self, version: u16) -> Result<(), CannotApply> {
         if self.lowest <= version && version <= self.highest {

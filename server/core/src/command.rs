@@ -7,11 +7,14 @@
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, NodeId, PostNo, Seq, WriterId};
-use rove_protocol::registry::{ErrorCode, Role};
+use rove_protocol::registry::{Audience, ErrorCode, ReportReason, Role};
 use serde::{Deserialize, Serialize};
 
 #[cfg(doc)]
 use crate::apply_version::WITH_MESSAGE_COUNTS;
+use crate::apply_version::{FIRST, WITH_CONSENT, WITH_IMPORT, WITH_SETTINGS, WITH_THREADS};
+use crate::conversation::import::{Import, Imported, Readers};
+use crate::conversation::{Consent, PrivacyRow};
 use crate::versioned::RowField;
 use crate::versioned::{self, VersionedError};
 
@@ -60,6 +63,12 @@ pub struct Batch {
 impl Batch {
     pub fn encode(&self) -> Vec<u8> {
         versioned::encode(BATCH_VERSION, self)
+    }
+
+    /// Returns the time of an encoded batch, without decoding its commands.
+    pub(crate) fn time_of(bytes: &[u8]) -> Option<u64> {
+        let (time_ms, _) = postcard::take_from_bytes(bytes.strip_prefix(&[BATCH_VERSION])?).ok()?;
+        Some(time_ms)
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, CommandError> {
@@ -155,6 +164,73 @@ pub enum ConversationCommand {
     /// Records that a push service has nothing left to send up to a message id. The outcome is
     /// [`ConversationOutcome::Done`]. Proposed only from apply version [`WITH_MESSAGE_COUNTS`] on.
     PushSettled { service: u16, up_to: MessageId },
+    /// Like `CreateDirect`, `CreateGroup` or `ChangeMembers`, but asks these accounts before they
+    /// take part, and also accounts that have left the group by themselves. This command and the
+    /// following ones are proposed only from apply version [`WITH_CONSENT`] on.
+    Ask { strangers: Vec<AccountId>, command: Box<Self> },
+    /// Answers a request for a direct conversation or an invitation to a group. The outcome is
+    /// [`ConversationOutcome::Done`].
+    Answer { actor: Actor, conversation: ConversationId, accept: bool },
+    /// Blocks another account, or ends the block. The outcome is [`ConversationOutcome::Done`].
+    Block { actor: Actor, peer: AccountId, blocked: bool },
+    /// Reports an account to the operators, with copies of events. The outcome is
+    /// [`ConversationOutcome::Done`].
+    Report {
+        actor: Actor,
+        conversation: ConversationId,
+        account: AccountId,
+        seqs: Vec<Seq>,
+        reason: ReportReason,
+        comment: String,
+    },
+    /// Removes the evidence of a report. The outcome is [`ConversationOutcome::Done`].
+    CloseReport { report: MessageId },
+    /// Sets what an account shows of itself. The outcome is [`ConversationOutcome::Done`].
+    SetPrivacy {
+        actor: Actor,
+        presence: Audience,
+        /// Whether others see receipts and typing.
+        activity: bool,
+    },
+    /// Like `Post`, from a client that uses fences. The outcome is [`ConversationOutcome::Fenced`]
+    /// if the account's fence is higher.
+    FencedPost { conversation: ConversationId, actor: Actor, writer: WriterId, post: Bytes, fence: u64 },
+    /// Stops the account's posts that are on their way. The outcome is
+    /// [`ConversationOutcome::Done`].
+    RaiseFence { conversation: ConversationId, account: AccountId },
+    /// Erases the texts of those of these events that an erased account has posted. The outcome is
+    /// [`ConversationOutcome::Done`].
+    EraseEvents { conversation: ConversationId, account: AccountId, seqs: Vec<Seq> },
+    /// Removes an erased account from a conversation, and tells the members. The outcome is
+    /// [`ConversationOutcome::Done`], or [`ErrorCode::Unavailable`] if the group needs another
+    /// heir.
+    EraseMember {
+        conversation: ConversationId,
+        account: AccountId,
+        /// Becomes the owner if the account was the last one.
+        heir: Option<AccountId>,
+    },
+    /// Makes all of these changes or none. The outcome is [`ConversationOutcome::Done`].
+    ChangeSettings { actor: Actor, conversation: ConversationId, changes: Vec<RowField> },
+    /// Uses a join link. The outcome is [`ConversationOutcome::Done`].
+    Join { actor: Actor, conversation: ConversationId, secret: [u8; 16] },
+    /// Marks one thread as read, or all if `thread` is 0. The outcome is
+    /// [`ConversationOutcome::Done`].
+    MarkThread { conversation: ConversationId, account: AccountId, thread: Seq, read: Seq, follow: Option<bool> },
+    /// Erases expired messages. The outcome is [`ConversationOutcome::Done`], or
+    /// [`ErrorCode::Unavailable`] if the time of the log has not reached all of them.
+    Expire { due: Vec<Expiry> },
+    /// Adds history from another chat system. The outcome is [`ConversationOutcome::Imported`], or
+    /// [`ErrorCode::NameTaken`] if this import has not created the conversation.
+    Import { import: Box<Import>, readers: Readers },
+}
+
+/// A message, and the time when it disappears.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Expiry {
+    pub time_ms: u64,
+    pub conversation: ConversationId,
+    pub seq: Seq,
 }
 
 /// A decision of the directory that every other partition must follow (D9).
@@ -181,7 +257,33 @@ impl ConversationCommand {
     /// Returns whether the command is accepted while free disk space is below the reserve (see
     /// [`duties`](crate::cluster::duties)). The cluster's own commands are small and must not stop.
     pub fn may_use_reserve(&self) -> bool {
-        matches!(self, Self::Gate { .. } | Self::PushSettled { .. })
+        matches!(
+            self,
+            Self::Gate { .. }
+                | Self::PushSettled { .. }
+                | Self::Block { .. }
+                | Self::CloseReport { .. }
+                | Self::Expire { .. }
+        )
+    }
+
+    /// Returns the lowest apply version that applies the command. Lower ones answer `Unavailable`.
+    pub fn first_version(&self) -> u16 {
+        match self {
+            Self::Ask { .. }
+            | Self::Answer { .. }
+            | Self::Block { .. }
+            | Self::Report { .. }
+            | Self::CloseReport { .. }
+            | Self::SetPrivacy { .. }
+            | Self::RaiseFence { .. }
+            | Self::EraseEvents { .. }
+            | Self::EraseMember { .. } => WITH_CONSENT,
+            Self::ChangeSettings { .. } | Self::Join { .. } => WITH_SETTINGS,
+            Self::MarkThread { .. } | Self::Expire { .. } => WITH_THREADS,
+            Self::Import { .. } => WITH_IMPORT,
+            _ => FIRST,
+        }
     }
 
     /// Returns the conversation that the command is about, which determines the partition. `None`
@@ -189,14 +291,34 @@ impl ConversationCommand {
     pub fn conversation(&self) -> Option<ConversationId> {
         match self {
             Self::Post { conversation, .. }
+            | Self::FencedPost { conversation, .. }
+            | Self::RaiseFence { conversation, .. }
+            | Self::EraseEvents { conversation, .. }
+            | Self::EraseMember { conversation, .. }
             | Self::ChangeMembers { conversation, .. }
             | Self::MarkRead { conversation, .. }
-            | Self::SetPreferences { conversation, .. } => Some(*conversation),
-            Self::CreateDirect { actor, peer } => Some(ConversationId::direct(actor.account, *peer)),
+            | Self::SetPreferences { conversation, .. }
+            | Self::ChangeSettings { conversation, .. }
+            | Self::Join { conversation, .. }
+            | Self::MarkThread { conversation, .. }
+            | Self::Answer { conversation, .. }
+            | Self::Report { conversation, .. } => Some(*conversation),
+            Self::Ask { command, .. } => command.conversation(),
+            Self::Import { import, .. } => Some(import.conversation()),
+            Self::CreateDirect { actor, peer } | Self::Block { actor, peer, .. } => {
+                Some(ConversationId::direct(actor.account, *peer))
+            }
+            Self::SetPrivacy { actor, .. } => Some(privacy_home(actor.account)),
             Self::CreateGroup { actor, nonce, .. } => Some(ConversationId::group(actor.account, *nonce)),
-            Self::Gate { .. } | Self::PushSettled { .. } => None,
+            Self::Gate { .. } | Self::PushSettled { .. } | Self::CloseReport { .. } | Self::Expire { .. } => None,
         }
     }
+}
+
+/// Returns the conversation whose partition has the privacy settings of an account: its direct
+/// conversation with itself, which has no other use.
+pub fn privacy_home(account: AccountId) -> ConversationId {
+    ConversationId::direct(account, account)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -226,11 +348,14 @@ pub struct RefusedOutcome {
 pub enum ConversationOutcome {
     Posted(PostedOutcome),
     Refused(RefusedOutcome),
+    /// The post was sent with a lower fence than this one. Its number is still unused.
+    Fenced(u64),
     /// The conversation that was created, found or changed.
     Conversation(ConversationId),
     Done,
     /// Nothing was changed.
     Failed(ErrorCode),
+    Imported(Imported),
 }
 
 /// A result of applying an entry. Effects are in the order in which they happened.
@@ -256,6 +381,10 @@ pub enum Effect {
         /// The new roles. [`Role::None`] if the account is no longer a member.
         changes: Vec<(AccountId, Role)>,
     },
+    /// Events of the conversation have lost their text. Copies in memory must not be sent any more.
+    Erased {
+        conversation: ConversationId,
+    },
     /// A member's read position has advanced. The member has also received everything up to it.
     Read {
         conversation: ConversationId,
@@ -264,8 +393,30 @@ pub enum Effect {
         /// The message id of this change. 0 before apply version [`WITH_MESSAGE_COUNTS`].
         changed: MessageId,
     },
-    /// The preferences of a member have changed.
-    Preferences { conversation: ConversationId, account: AccountId, changed: MessageId },
+    /// The own state of an account in a conversation has changed, such as its preferences or an
+    /// invitation.
+    Own {
+        conversation: ConversationId,
+        account: AccountId,
+        changed: MessageId,
+        /// See [`MemberRow::hidden`](crate::conversation::MemberRow::hidden).
+        hidden: Vec<(Seq, Seq)>,
+    },
+    /// The state that the members share has changed without an event.
+    Shared {
+        conversation: ConversationId,
+        changed: MessageId,
+    },
+    /// The consent of the accounts of a direct conversation has changed.
+    Consent {
+        conversation: ConversationId,
+        peers: [AccountId; 2],
+        consent: Consent,
+    },
+    Privacy {
+        account: AccountId,
+        privacy: PrivacyRow,
+    },
 }
 
 #[cfg(test)]
@@ -287,6 +438,7 @@ mod tests {
         let batch = Batch { time_ms: 5, commands: vec![envelope.clone(), envelope] };
         let bytes = batch.encode();
         assert_eq!(Batch::decode(&bytes), Ok(batch.clone()));
+        assert_eq!((Batch::time_of(&bytes), Batch::time_of(&[])), (Some(5), None));
         assert_eq!(ConversationCommand::decode(&batch.commands[0].command), Ok(command()));
         let borrowed = BatchRef::decode(&bytes).unwrap();
         assert_eq!((borrowed.time_ms, borrowed.commands.len()), (5, 2));

@@ -3,6 +3,7 @@
 //! Later versions of this program must read these bytes, so the first byte tells how to decode the
 //! rest. A published version of a struct never changes. A change is a new version beside it.
 
+use rove_protocol::message::Field;
 use serde::{Deserialize, Serialize};
 
 /// An error while decoding versioned bytes.
@@ -46,6 +47,18 @@ pub struct RowField {
     /// Assigned in the registry of the list that contains the field.
     pub id: u32,
     pub value: Vec<u8>,
+}
+
+impl From<&Field> for RowField {
+    fn from(field: &Field) -> Self {
+        Self { id: field.id, value: field.value.to_vec() }
+    }
+}
+
+impl From<&RowField> for Field {
+    fn from(field: &RowField) -> Self {
+        Self { id: field.id, value: field.value.clone().into() }
+    }
 }
 
 #[cfg(test)]

@@ -89,8 +89,14 @@ impl Message {
         if length > MAX_CONTENT {
             return Err(TooLarge(length));
         }
+        Ok(Self { sound: true, ..Self::for_webhook(id, content) })
+    }
+
+    /// Returns a message without a sound. The caller limits the size of `content`, because only
+    /// webhooks accept more than [`MAX_CONTENT`].
+    pub fn for_webhook(id: [u8; 16], content: Value) -> Self {
         let ttl = Duration::from_secs(86_400);
-        Ok(Self { id, content, collapse: None, urgency: Urgency::Normal, ttl, sound: true, badge: None, preview: None })
+        Self { id, content, collapse: None, urgency: Urgency::Normal, ttl, sound: false, badge: None, preview: None }
     }
 
     pub fn id(&self) -> [u8; 16] {

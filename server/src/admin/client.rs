@@ -46,17 +46,24 @@ pub async fn ask<T: DeserializeOwned>(
     path: &str,
     body: Option<&impl Serialize>,
 ) -> Result<T, AdminError> {
+    let body = ask_for_bytes(data_dir, method, path, body).await?;
+    let body = if body.is_empty() { Bytes::from_static(b"null") } else { body };
+    serde_json::from_slice(&body).map_err(|error| AdminError::Strange(error.to_string()))
+}
+
+/// Like [`ask`], for an answer that is not JSON.
+pub async fn ask_for_bytes(
+    data_dir: &Path,
+    method: Method,
+    path: &str,
+    body: Option<&impl Serialize>,
+) -> Result<Bytes, AdminError> {
     tokio::time::timeout(TIMEOUT, once(data_dir, method, path, body))
         .await
         .unwrap_or_else(|_| Err(AdminError::Io(format!("no response within {} s", TIMEOUT.as_secs()))))
 }
 
-async fn once<T: DeserializeOwned>(
-    data_dir: &Path,
-    method: Method,
-    path: &str,
-    body: Option<&impl Serialize>,
-) -> Result<T, AdminError> {
+async fn once(data_dir: &Path, method: Method, path: &str, body: Option<&impl Serialize>) -> Result<Bytes, AdminError> {
     let socket = data_dir.join(SOCKET);
     let stream = UnixStream::connect(&socket).await.map_err(|error| match error.kind() {
         io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
@@ -95,6 +102,5 @@ async fn once<T: DeserializeOwned>(
         return Err(failure
             .map_or_else(|_| AdminError::Strange(status.to_string()), |failure| AdminError::Refused(failure.error)));
     }
-    let body = if body.is_empty() { Bytes::from_static(b"null") } else { body };
-    serde_json::from_slice(&body).map_err(|error| AdminError::Strange(error.to_string()))
+    Ok(body)
 }

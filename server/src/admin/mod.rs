@@ -1,19 +1,27 @@
-//! The admin interface: an HTTP API with JSON on a Unix socket in the data directory.
+//! The admin interface: an HTTP API with JSON on a Unix socket in the data directory and, if the
+//! configuration has `[admin]`, over HTTPS.
 //!
-//! `rove-server cluster`, `reload` and `admin` use it; `curl --unix-socket` works too. There is no
-//! password: only the owner of the data directory can open the socket, and that user can read all
-//! data anyway.
+//! `rove-server cluster`, `reload` and `admin` use it; `curl --unix-socket` works too. The
+//! socket has no password: only the owner of the data directory can open it, and that user can read
+//! all data anyway.
 
+pub mod accounts;
+pub mod bots;
 pub mod client;
+pub(crate) mod import;
 pub mod push;
 mod reload;
+mod remote;
+pub mod reports;
 mod server;
+pub mod size;
 pub mod status;
 
 use serde::{Deserialize, Serialize};
 
-pub use reload::{Reload, Reloaded};
-pub use server::{AdminServer, start};
+pub use reload::{Reload, Reloaded, Settings};
+pub use remote::Remote;
+pub use server::{Admin, AdminServer, start};
 
 /// The name of the socket in the data directory.
 pub const SOCKET: &str = "admin.sock";

@@ -1,5 +1,6 @@
 //! The result of a reload, as the operator sees it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -35,6 +36,9 @@ impl fmt::Display for Reloaded {
     }
 }
 
+/// The settings in force, by their keys: the answer to `GET /v1/settings`.
+pub type Settings = BTreeMap<String, toml::Value>;
+
 /// A node that can read its configuration again while it runs.
 pub trait Reload: Send + Sync {
     /// Reads and checks everything, then applies it.
@@ -42,6 +46,14 @@ pub trait Reload: Send + Sync {
     /// # Errors
     /// Something is wrong, and nothing has changed. The text is for the operator.
     fn reload(&self) -> Result<Reloaded, String>;
+
+    fn settings(&self) -> Settings;
+
+    /// Writes a value to the configuration file, and reloads.
+    ///
+    /// # Errors
+    /// The value is not in force. The text is for the operator.
+    fn set(&self, key: &str, value: &toml::Value) -> Result<Reloaded, String>;
 }
 
 #[cfg(test)]

@@ -5,66 +5,67 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use axum::extract::State;
+use ::http::StatusCode;
+use axum::extract::{self, State};
+use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
+use axum::routing::{get, post, put};
 use axum::{Json, Router};
-use http::StatusCode;
 use rove_protocol::ids::{DeviceId, NodeId, PartitionId};
 use tokio::net::UnixListener;
-use tokio::task::JoinHandle;
+use tokio::task::{AbortHandle, JoinHandle};
 use tokio_util::sync::CancellationToken;
 
+use super::accounts;
+use super::bots;
+use super::import;
 use super::push::{PushStatus, PushTested, TestPush};
+use super::reports;
 use super::status::Status;
-use super::{Drain, Failure, Reload, SOCKET, TransferLeader};
+use super::{Drain, Failure, Reload, Reloaded, Remote, SOCKET, Settings, TransferLeader};
 use crate::cluster::Roster;
 use crate::cluster::change::{Change, ChangeRefused};
 use crate::cluster::{DrainProgress, Drainer};
 use crate::cluster::{Nodes, TransferError};
+use crate::http::{self, Api};
 use crate::push::{Push, Tested};
 
-/// The state that all handlers share.
+/// The parts of the node that the handlers use.
 #[derive(Clone)]
-struct Admin {
-    nodes: Arc<Nodes>,
-    drainer: Arc<Drainer>,
-    roster: Option<Arc<Roster>>,
-    push: Option<Arc<Push>>,
-    reload: Arc<dyn Reload>,
+pub struct Admin {
+    pub nodes: Arc<Nodes>,
+    pub drainer: Arc<Drainer>,
+    pub roster: Option<Arc<Roster>>,
+    pub push: Option<Arc<Push>>,
+    pub reload: Arc<dyn Reload>,
+    pub api: Api,
 }
 
-/// The admin socket and the task that serves it.
+/// The admin socket, and the tasks that serve the interface.
 #[derive(Debug)]
 pub struct AdminServer {
     path: PathBuf,
-    task: JoinHandle<()>,
+    tasks: Vec<JoinHandle<()>>,
     stop: CancellationToken,
 }
 
-/// Serves the admin socket in `data_dir`.
+/// Serves the admin socket in `data_dir`, and `remote` if it is given.
 ///
 /// # Errors
 /// The socket cannot be created, for example because its path is too long.
-pub fn start(
-    data_dir: &Path,
-    nodes: Arc<Nodes>,
-    drainer: Arc<Drainer>,
-    roster: Option<Arc<Roster>>,
-    push: Option<Arc<Push>>,
-    reload: Arc<dyn Reload>,
-) -> io::Result<AdminServer> {
+pub fn start(data_dir: &Path, admin: Admin, remote: Option<Remote>) -> io::Result<AdminServer> {
+    let stop = CancellationToken::new();
+    let router = router(admin);
     let path = data_dir.join(SOCKET);
     let listener = bind(&path)?;
-    let stop = CancellationToken::new();
+    let remote = remote.map(|remote| remote.serve(router.clone(), stop.clone()));
     let stopped = stop.clone().cancelled_owned();
-    let router = router(Admin { nodes, drainer, roster, push, reload });
-    let task = tokio::spawn(async move {
+    let local = tokio::spawn(async move {
         if let Err(error) = axum::serve(listener, router).with_graceful_shutdown(stopped).await {
             tracing::error!(%error, "the admin socket failed");
         }
     });
-    Ok(AdminServer { path, task, stop })
+    Ok(AdminServer { path, tasks: remote.into_iter().chain([local]).collect(), stop })
 }
 
 /// Binds the socket so that no other user can connect at any moment: it gets its final name only
@@ -90,9 +91,10 @@ impl AdminServer {
     pub async fn stop(self) {
         self.stop.cancel();
         // A request that does not end must not delay the shutdown.
-        let abort = self.task.abort_handle();
-        if tokio::time::timeout(std::time::Duration::from_secs(1), self.task).await.is_err() {
-            abort.abort();
+        let aborts: Vec<_> = self.tasks.iter().map(JoinHandle::abort_handle).collect();
+        let ended = futures::future::join_all(self.tasks);
+        if tokio::time::timeout(std::time::Duration::from_secs(1), ended).await.is_err() {
+            aborts.iter().for_each(AbortHandle::abort);
         }
         // If this fails, the next start removes the socket.
         let _ = std::fs::remove_file(&self.path);
@@ -100,22 +102,56 @@ impl AdminServer {
 }
 
 fn router(admin: Admin) -> Router {
+    let accounts = accounts::router(admin.api.clone());
+    let reports = reports::router(admin.api.clone());
+    let metrics = http::metrics_router(admin.api.clone());
+    let import = import::router(admin.api.node().clone());
     Router::new()
         .route("/v1/status", get(status))
         .route("/v1/transfer-leader", post(transfer_leader))
         .route("/v1/drain", get(progress).post(drain))
         .route("/v1/members", get(members).post(change_members))
         .route("/v1/reload", post(reload))
+        .route("/v1/settings", get(settings))
+        .route("/v1/settings/{key}", put(set))
         .route("/v1/push", get(push))
         .route("/v1/push/test", post(test_push))
+        .merge(bots::router())
         .fallback(|| async {
             failure(StatusCode::NOT_FOUND, "unknown request; use the rove-server version that the node runs")
         })
         .with_state(admin)
+        .merge(accounts)
+        .merge(reports)
+        .merge(metrics)
+        .merge(import)
+        .layer(middleware::from_fn(log_change))
 }
 
-fn failure(status: StatusCode, error: impl Into<String>) -> Response {
+/// Records what operators change. Bodies are left out, because responses contain codes.
+async fn log_change(request: extract::Request, next: Next) -> Response {
+    let (method, path) = (request.method().clone(), request.uri().path().to_owned());
+    let response = next.run(request).await;
+    if !method.is_safe() {
+        tracing::info!(path, status = response.status().as_u16(), "request of an operator");
+    }
+    response
+}
+
+pub(super) fn failure(status: StatusCode, error: impl Into<String>) -> Response {
     (status, Json(Failure { error: error.into() })).into_response()
+}
+
+async fn settings(State(admin): State<Admin>) -> Json<Settings> {
+    Json(admin.reload.settings())
+}
+
+async fn set(
+    State(admin): State<Admin>,
+    extract::Path(key): extract::Path<String>,
+    Json(value): Json<toml::Value>,
+) -> Response {
+    reloaded(move || admin.reload.set(&key, &value)).await
 }
 
 async fn status(State(admin): State<Admin>) -> Json<Status> {
@@ -137,8 +173,12 @@ async fn transfer_leader(State(admin): State<Admin>, Json(body): Json<TransferLe
 }
 
 async fn reload(State(admin): State<Admin>) -> Response {
-    // A reload reads files, which would block the runtime.
-    match tokio::task::spawn_blocking(move || admin.reload.reload()).await {
+    reloaded(move || admin.reload.reload()).await
+}
+
+/// Runs a reload on a thread that may wait for files.
+async fn reloaded(reload: impl FnOnce() -> Result<Reloaded, String> + Send + 'static) -> Response {
+    match tokio::task::spawn_blocking(reload).await {
         Ok(Ok(reloaded)) => Json(reloaded).into_response(),
         Ok(Err(error)) => failure(StatusCode::UNPROCESSABLE_ENTITY, error),
         Err(error) => failure(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),

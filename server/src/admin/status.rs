@@ -109,7 +109,7 @@ impl Status {
             );
         }
         if nodes.node().stats().state_damaged.load(Ordering::Relaxed) {
-            let what = "files of the conversation state are damaged, and no other node has a copy";
+            let what = "files of the conversations or the directory are damaged, and no other node has a copy";
             warnings.insert(0, format!("{what}: check the disk, and restore a backup"));
         }
         if nodes.node().is_clock_far() {

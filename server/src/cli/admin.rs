@@ -1,4 +1,4 @@
-//! `rove-server admin`: shows push notifications of a running node, and sends test notifications.
+//! `rove-server admin`: manages accounts, reports, invitations and settings, and shows counters.
 
 use clap::{Args, Subcommand};
 use http::Method;
@@ -6,12 +6,25 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::ConfigArgs;
-use crate::admin::client::{AdminError, ask};
+use super::account::{self, AccountCommand};
+use super::bot::{self, BotCommand};
+use super::import::{self, ImportCommand, ImportError};
+use super::report::{self, ReportCommand};
+use crate::admin::accounts::{Codes, Invite};
+use crate::admin::client::{AdminError, ask, ask_for_bytes};
 use crate::admin::push::{PushStatus, PushTested, TestPush};
+use crate::admin::{Reloaded, Settings};
 use crate::config::ConfigError;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
+  rove-server admin invite 5 --config rove.toml        five invitations, for sign_up = \"invitation\"
+  rove-server admin account list --config rove.toml    all accounts
+  rove-server admin account show alice --config rove.toml
+  rove-server admin account reset-password alice --config rove.toml
+  rove-server admin bot create ci --config rove.toml   an account for a program
+  rove-server admin report list --config rove.toml     what users report about others
+  rove-server admin set accounts.sign_up closed --config rove.toml
   rove-server admin push --config rove.toml            what was sent, and what arrived
   rove-server admin push test 42 --config rove.toml    send a test notification to device 42
 
@@ -24,8 +37,56 @@ pub(super) struct AdminArgs {
 
 #[derive(Debug, Subcommand)]
 enum AdminCommand {
+    /// List accounts, show or change one, or let its owner set a new password
+    #[command(subcommand)]
+    Account(AccountCommand),
+    /// Create and manage accounts for programs
+    #[command(subcommand)]
+    Bot(BotCommand),
+    /// List reports that users have made about others, and close them
+    #[command(subcommand)]
+    Report(ReportCommand),
+    /// Create invitations. Each is a code with which one person can sign up
+    Invite(InviteArgs),
+    /// Import history from IRC logs, Mattermost or Slack
+    #[command(subcommand)]
+    Import(ImportCommand),
     /// Show counters of push notifications, or send a test notification
     Push(PushArgs),
+    /// Print the settings that are in force on this node
+    Settings {
+        #[command(flatten)]
+        config: ConfigArgs,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Change a setting of this node at once, and in its configuration file
+    Set {
+        /// Such as accounts.sign_up
+        key: String,
+        /// Such as closed
+        value: String,
+        #[command(flatten)]
+        config: ConfigArgs,
+    },
+    /// Print the metrics of this node
+    Metrics(ConfigArgs),
+}
+
+#[derive(Debug, Args)]
+struct InviteArgs {
+    /// The number of invitations
+    #[arg(default_value_t = 1)]
+    count: u32,
+    /// How long they are valid
+    #[arg(long, default_value_t = 14)]
+    days: u32,
+    #[command(flatten)]
+    config: ConfigArgs,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
 }
 
 #[derive(Debug, Args)]
@@ -68,6 +129,8 @@ pub(super) enum AdminCliError {
     Config(#[from] ConfigError),
     #[error(transparent)]
     Admin(#[from] AdminError),
+    #[error(transparent)]
+    Import(#[from] ImportError),
     #[error("the runtime cannot start: {0}")]
     Runtime(std::io::Error),
     #[error("{service} did not accept the notification: {answer}")]
@@ -75,7 +138,40 @@ pub(super) enum AdminCliError {
 }
 
 pub(super) fn command(args: &AdminArgs) -> Result<(), AdminCliError> {
-    let AdminCommand::Push(push) = &args.command;
+    match &args.command {
+        AdminCommand::Account(command) => account::manage(command),
+        AdminCommand::Bot(command) => bot::manage(command),
+        AdminCommand::Report(command) => report::manage(command),
+        AdminCommand::Invite(InviteArgs { count, days, config, json: as_json }) => {
+            let invite = Invite { count: *count, days: *days };
+            let codes: Codes = asked(config, Method::POST, "/v1/invitations", Some(&invite))?;
+            super::print(&if *as_json { json(&codes) } else { codes.codes.join("\n") });
+            Ok(())
+        }
+        AdminCommand::Import(command) => import::run(command),
+        AdminCommand::Push(push) => show_push(push),
+        AdminCommand::Settings { config, json: as_json } => {
+            let settings: Settings = asked(config, Method::GET, "/v1/settings", None::<&()>)?;
+            let lines: Vec<_> = settings.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+            super::print(&if *as_json { json(&settings) } else { lines.join("\n") });
+            Ok(())
+        }
+        AdminCommand::Set { key, value, config } => {
+            let value = value.parse().unwrap_or_else(|_| toml::Value::String(value.clone()));
+            let path = format!("/v1/settings/{}", account::escaped(key));
+            super::print(&asked::<Reloaded>(config, Method::PUT, &path, Some(&value))?.to_string());
+            Ok(())
+        }
+        AdminCommand::Metrics(config) => {
+            let data_dir = config.source().read()?.data_dir;
+            let metrics = wait_for(ask_for_bytes(&data_dir, Method::GET, "/metrics", None::<&()>))?;
+            super::print(String::from_utf8_lossy(&metrics).trim_end());
+            Ok(())
+        }
+    }
+}
+
+fn show_push(push: &PushArgs) -> Result<(), AdminCliError> {
     match &push.command {
         None => {
             let status: PushStatus = asked(&push.config, Method::GET, "/v1/push", None::<&()>)?;
@@ -101,17 +197,23 @@ pub(super) fn command(args: &AdminArgs) -> Result<(), AdminCliError> {
     }
 }
 
-fn json(value: &impl Serialize) -> String {
+pub(super) fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).unwrap_or_default()
 }
 
-fn asked<T: DeserializeOwned>(
+pub(super) fn asked<T: DeserializeOwned>(
     config: &ConfigArgs,
     method: Method,
     path: &str,
     body: Option<&impl Serialize>,
 ) -> Result<T, AdminCliError> {
-    let config = config.source().read()?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(AdminCliError::Runtime)?;
-    Ok(runtime.block_on(ask(&config.data_dir, method, path, body))?)
+    wait_for(ask(&config.source().read()?.data_dir, method, path, body))
+}
+
+fn wait_for<T>(answer: impl Future<Output = Result<T, AdminError>>) -> Result<T, AdminCliError> {
+    Ok(runtime()?.block_on(answer)?)
+}
+
+pub(super) fn runtime() -> Result<tokio::runtime::Runtime, AdminCliError> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(AdminCliError::Runtime)
 }

@@ -10,7 +10,8 @@ use clap::Args;
 
 use super::CliError;
 use super::init::{InitError, certificate};
-use crate::config::{Accounts, Config, DEFAULT_PORT, LogFormat};
+use crate::config::{Accounts, Config, DEFAULT_PORT, LogFormat, Source};
+use crate::edge::Consents;
 use crate::server::{self, Announce, Start};
 
 #[derive(Debug, Args)]
@@ -19,8 +20,8 @@ use crate::server::{self, Announce, Start};
   rove-server dev --temporary --listen 127.0.0.1:0    any free port, and no files left behind
   rove-server dev --data-dir /tmp/rove --listen 0.0.0.0:7683
 
-Not for production: the certificate is self-signed, and attempts to sign up or log in are not
-limited.")]
+Not for production: the certificate is self-signed, attempts to sign up or log in are not limited,
+and everybody can talk to everybody without asking first.")]
 pub(super) struct DevArgs {
     /// Address for both the UDP and the TCP port; port 0 picks a free port
     #[arg(long, value_name = "ADDRESS", default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT)))]
@@ -82,7 +83,7 @@ pub(super) fn run(args: &DevArgs) -> Result<(), CliError> {
         listen_https: args.listen,
         tls_cert: dir.join("cert.pem"),
         tls_key: dir.join("key.pem"),
-        accounts: Accounts { rate_limits: false, ..Accounts::default() },
+        accounts: Accounts { rate_limits: false, consent: Consents::Open, ..Accounts::default() },
         log_level: args.log_level.clone(),
         ..Config::default()
     };
@@ -90,7 +91,13 @@ pub(super) fn run(args: &DevArgs) -> Result<(), CliError> {
     let read_config = Box::new(move || Ok(same.clone()));
     server::run(
         &config,
-        Start { ready_file: args.ready_file.clone(), announce: Announce::LineAndAddress, log, read_config },
+        Start {
+            ready_file: args.ready_file.clone(),
+            announce: Announce::LineAndAddress,
+            log,
+            read_config,
+            source: Source::default(),
+        },
     )?;
     Ok(())
 }

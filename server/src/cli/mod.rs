@@ -11,12 +11,16 @@
 //! - 3: the node was removed from its cluster
 //! - 130: a second signal stopped the node before it was drained
 
+mod account;
 mod admin;
+mod bot;
 mod cluster;
 mod dev;
+mod import;
 mod init;
 mod pki;
 mod reload;
+mod report;
 
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
@@ -59,7 +63,7 @@ enum Command {
     Dev(dev::DevArgs),
     /// Make a running node read its configuration and certificates again
     Reload(reload::ReloadArgs),
-    /// Show push notifications of a running node, or send a test notification
+    /// Manage accounts, reports, invitations and settings of a running node
     Admin(admin::AdminArgs),
     /// Show the cluster, move a leader, drain, add, replace or remove a node
     Cluster(cluster::ClusterArgs),
@@ -142,7 +146,7 @@ impl CliError {
         use reload::ReloadCliError;
         match self {
             Self::Config(_)
-            | Self::Run(RunError::Tls(_) | RunError::Push(_))
+            | Self::Run(RunError::Tls(_) | RunError::Push(_) | RunError::Oidc(_))
             | Self::Admin(admin::AdminCliError::Config(_))
             | Self::Reload(ReloadCliError::Config(_) | ReloadCliError::Refused(_))
             | Self::Cluster(cluster::ClusterCliError::Config(_)) => 2,
@@ -200,8 +204,9 @@ fn serve(args: ServeArgs, release: Release) -> Result<(), CliError> {
         );
     }
     // `read` does not check the files of `[cluster]`: the reload checks them when it applies them.
-    let read_config = Box::new(move || source.read().map(&with_arguments));
-    let start = Start { ready_file, announce: Announce::Line, log, read_config };
+    let same = source.clone();
+    let read_config = Box::new(move || same.read().map(&with_arguments));
+    let start = Start { ready_file, announce: Announce::Line, log, read_config, source };
     server::run(&config, start).map_err(|error| match error {
         RunError::StartAgain(_) => start_again(error),
         error => error.into(),

@@ -30,6 +30,8 @@ use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
+use super::Nodes;
+use super::report::Report;
 use crate::cluster::Drainer;
 use crate::engine::Node;
 use crate::interconnect::{Interconnect, NotAllowed, PeerAddress};
@@ -39,6 +41,8 @@ use crate::storage::formation::FormationFile;
 pub(super) const LOG_EVERY: Duration = Duration::from_secs(5);
 /// The interval between two checks whether a leaving node has left every Raft group.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
+/// How long a removal waits for a remaining node that is silent: longer than a restart.
+const DOWN_AFTER: Duration = Duration::from_secs(10);
 
 /// Keeps the member map.
 pub struct Roster {
@@ -356,9 +360,11 @@ impl Roster {
 
     /// Runs until `stop` is cancelled. Adopts the maps of the directory, drains this node if it is
     /// to leave, and ends the removal of nodes that have left every Raft group.
-    pub async fn watch(self: Arc<Self>, node: Node, drainer: Arc<Drainer>, stop: CancellationToken) {
+    pub async fn watch(self: Arc<Self>, nodes: Arc<Nodes>, drainer: Arc<Drainer>, stop: CancellationToken) {
+        let node = nodes.node();
         let mut member_map = node.member_map();
         member_map.mark_changed();
+        let mut left_at = None;
         let mut check = tokio::time::interval(CHECK_EVERY);
         check.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -375,7 +381,7 @@ impl Roster {
                 }
                 _ = check.tick() => {
                     self.drain_if_leaving(&drainer);
-                    self.end_leaving(&node).await;
+                    self.end_leaving(&nodes, &mut left_at).await;
                 }
             }
         }
@@ -396,7 +402,11 @@ impl Roster {
     /// Marks leaving nodes as removed when they have left every Raft group. The leader of the
     /// directory does this. If two nodes do it at the same time, the directory accepts one of the
     /// changes.
-    async fn end_leaving(&self, node: &Node) {
+    ///
+    /// The other nodes must have applied the new groups first. Otherwise they could still need the
+    /// vote of the removed node. `left_at` has the log indexes from the previous check for this.
+    async fn end_leaving(&self, nodes: &Nodes, left_at: &mut Option<Vec<u64>>) {
+        let (node, earlier) = (nodes.node(), left_at.take());
         let next = self.formation.lock().map().and_then(|map| Some((map.without_leaving()?, map.clone())));
         let Some((next, map)) = next else { return };
         let leads = node.leader(PartitionId(0)) == Some(self.me);
@@ -405,7 +415,19 @@ impl Roster {
         let done = leads
             && !groups.is_empty()
             && (0..).map(PartitionId).zip(&groups).all(|(partition, group)| follows(&map, partition, group));
-        if done && let Err(error) = self.propose(node, next).await {
+        if !done {
+            return;
+        }
+        let indexes = left_at.insert(
+            earlier.unwrap_or_else(|| nodes.own().partitions.iter().map(|replica| replica.committed).collect()),
+        );
+        let knows =
+            |report: Report| report.partitions.iter().zip(&*indexes).all(|(replica, index)| replica.applied >= *index);
+        let remaining =
+            nodes.seen().into_iter().filter(|seen| next.present(seen.node).is_some() && seen.age < DOWN_AFTER);
+        if remaining.filter_map(|seen| seen.report).all(knows)
+            && let Err(error) = self.propose(node, next).await
+        {
             tracing::debug!(%error, "the end of a node's removal has to wait");
         }
     }

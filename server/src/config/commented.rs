@@ -5,6 +5,15 @@ use std::net::SocketAddr;
 use super::{Accounts, Config, DEFAULT_CLUSTER_PORT};
 use crate::engine::KEPT_FOR_PEERS;
 
+const ADMIN: &str = r#"# The admin interface for other machines, over HTTPS. Each request must name the token in
+# token_file. /metrics is here too; public_metrics = false removes it from listen_https.
+#   [admin]
+#   listen = "127.0.0.1:7685"
+#   token_file = "admin-token"
+#   public_metrics = true
+
+"#;
+
 const PUSH: &str = r#"# Push notifications. Use the same settings on every node. docs/push.md
 # describes all of them, and where the keys come from.
 #   [push]
@@ -59,6 +68,10 @@ data_dir = "data"
 listen_quic = "{listen_quic}"
 listen_https = "{listen_https}"
 
+# Networks of load balancers in front of listen_https, such as ["10.0.0.0/24"]. They must send the
+# address of the client first, with the PROXY protocol, version 2.
+# trusted_proxies = []
+
 # The host:port at which clients reach the QUIC port, if it differs from listen_quic.
 {advertise}
 
@@ -77,6 +90,10 @@ tls_key = "key.pem"
 
 # Seconds between two flushes to disk, at most. A restart replays the log since the last flush.
 # flush_s = {flush_s}
+
+# Seconds after which the text of a deleted message is in no file: a week. The node rewrites all its
+# files once or twice in this time. Use the same value on every node.
+# erase_within_s = {erase_within_s}
 
 # Free space to keep on the disk of data_dir, in MiB. Below it, new messages and requests are
 # answered with Busy; everything else continues.
@@ -112,8 +129,17 @@ tls_key = "key.pem"
 # Accounts. To change one of these keys, also remove the # before [accounts].
 # [accounts]
 
-# Limits on attempts to sign up, log in and refresh, per address and per account. Turn them off
-# only for load tests.
+# Who can create an account: "open" (everybody), "invitation" (see `rove-server admin invite`) or
+# "closed". Use the same value on every node.
+# sign_up = "open"
+
+# Whether strangers must ask first: "ask", or "open" if everybody knows each other, as in a company.
+# With "ask", direct messages of strangers are requests, and groups send invitations. Use the same
+# value on every node.
+# consent = "ask"
+
+# Limits on how often an address or an account may sign up, log in, refresh, post and request. Turn
+# them off only for load tests.
 # rate_limits = {rate_limits}
 
 # Password hashes in progress (each uses a core and 19 MiB; 0 means half of the cores), and how
@@ -125,7 +151,17 @@ tls_key = "key.pem"
 # access_token_minutes = {access_minutes}
 # refresh_token_days = {refresh_days}
 
-{PUSH}# The cluster, for several nodes. `rove-server pki` creates the files. The section is the same
+# Days until a deleted account and its messages are erased. Until then, the deletion can be undone.
+# erase_after_days = {erase_after_days}
+
+# Log-in with ID tokens of an OpenID provider. With sign_up = true, everybody who can log in at the
+# provider gets an account, whatever [accounts] says.
+#   [oidc]
+#   issuer = "https://id.example"
+#   client_ids = ["rove"]
+#   sign_up = true
+
+{ADMIN}{PUSH}# The cluster, for several nodes. `rove-server pki` creates the files. The section is the same
 # on every node, except listen, certificate and key.
 #   [cluster]
 #   name = "chat"
@@ -146,6 +182,7 @@ tls_key = "key.pem"
         node_id = defaults.node_id,
         partitions = defaults.partitions,
         flush_s = defaults.flush_s,
+        erase_within_s = defaults.erase_within_s,
         disk_reserve = defaults.disk_reserve,
         max_connections = defaults.max_connections,
         max_per_address = defaults.max_connections_per_address,
@@ -161,6 +198,7 @@ tls_key = "key.pem"
         hash_queue = accounts.hash_queue,
         access_minutes = accounts.access_token_minutes,
         refresh_days = accounts.refresh_token_days,
+        erase_after_days = accounts.erase_after_days,
     )
 }
 
@@ -188,8 +226,8 @@ mod tests {
         let all = uncommented(&text).replace("advertise = \"chat.example:7683\"", "advertise = \"\"");
         assert_eq!(load(&all).unwrap(), Config::default());
         let written: toml::Table = toml::from_str(&all).unwrap();
-        assert_eq!(written.len(), 23, "every key is written");
-        assert_eq!(written["accounts"].as_table().unwrap().len(), 5);
+        assert_eq!(written.len(), 25, "every key is written");
+        assert_eq!(written["accounts"].as_table().unwrap().len(), 8);
     }
 
     #[test]

@@ -4,28 +4,38 @@
 //! that works on a single machine. A wrong value stops the start, with an error that names the key
 //! and what to do. An unknown key is an error too, because it is probably misspelt.
 
+mod accounts;
+mod admin;
 mod cluster;
 mod commented;
+mod edit;
 mod environment;
 
 use std::net::{Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
+use ipnet::IpNet;
 use rove_core::fanout::PullThreshold;
 use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::engine::{DEFAULT_PARTITIONS, MAX_PARTITIONS};
-use crate::http::{HashLimits, Lifetimes, NotificationLimits};
+use crate::engine::{DEFAULT_PARTITIONS, EraseWithin, MAX_PARTITIONS};
+use crate::http::NotificationLimits;
 use crate::interconnect::TrustError;
+use crate::oidc::OidcSection;
 use crate::release::Release;
 
+pub use accounts::Accounts;
+pub use admin::{AdminSection, read_token};
 pub use cluster::{ClusterSection, DEFAULT_CLUSTER_PORT, PeerEntry};
 pub use commented::commented;
+pub(crate) use edit::set_value;
 pub use environment::{Environment, keys};
 
 /// The default port for clients, on UDP and TCP. IANA has not assigned it.
 pub const DEFAULT_PORT: u16 = 7_683;
+/// The port of the admin interface in examples. It has no default, because the interface is off.
+const DEFAULT_ADMIN_PORT: u16 = 7_685;
 /// The largest `disk_reserve`: 1 TiB. A larger value is probably in the wrong unit.
 const MAX_DISK_RESERVE: u64 = 1 << 20;
 /// The longest life of a refresh token: ten years. A larger value is probably in the wrong unit.
@@ -100,9 +110,12 @@ pub struct Config {
     pub tls_cert: PathBuf,
     pub tls_key: PathBuf,
     pub next_pins: Vec<String>,
+    /// Load balancers for `listen_https` that send the address of the client first.
+    pub trusted_proxies: Vec<IpNet>,
     /// The number of partitions for conversations. It never changes for a data directory.
     pub partitions: u16,
     pub flush_s: u64,
+    pub erase_within_s: u64,
     /// Free space on the disk of `data_dir`, in MiB, below which the node rejects new posts and
     /// requests. 0 disables the check.
     pub disk_reserve: u64,
@@ -121,6 +134,10 @@ pub struct Config {
     pub log_format: LogFormat,
     pub log_level: String,
     pub accounts: Accounts,
+    /// The admin interface for other machines; `None` disables it.
+    pub admin: Option<AdminSection>,
+    /// Log-in through an OpenID provider; `None` disables it.
+    pub oidc: Option<OidcSection>,
     /// Push notifications; `None` disables them.
     pub push: Option<rove_push::Config>,
     /// The other nodes; `None` on a single node.
@@ -128,19 +145,6 @@ pub struct Config {
     /// The release of the program. It is not a key of the file.
     #[serde(skip)]
     pub release: Release,
-}
-
-/// Limits for accounts and their tokens.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Accounts {
-    pub rate_limits: bool,
-    /// Limit of password hashes in progress. Each uses one core and 19 MiB. 0 means half of the
-    /// cores.
-    pub hash_concurrency: usize,
-    pub hash_queue: usize,
-    pub access_token_minutes: u64,
-    pub refresh_token_days: u64,
 }
 
 impl Default for Config {
@@ -158,8 +162,10 @@ impl Default for Config {
             tls_cert: "cert.pem".into(),
             tls_key: "key.pem".into(),
             next_pins: Vec::new(),
+            trusted_proxies: Vec::new(),
             partitions: DEFAULT_PARTITIONS,
             flush_s: 30,
+            erase_within_s: EraseWithin::default().0.as_secs(),
             // 512 MiB: logs of the other nodes and a compaction write about as much in a few busy
             // minutes.
             disk_reserve: 512,
@@ -179,22 +185,11 @@ impl Default for Config {
             log_format: LogFormat::Text,
             log_level: "info".to_owned(),
             accounts: Accounts::default(),
+            admin: None,
+            oidc: None,
             push: None,
             cluster: None,
             release: Release::THIS,
-        }
-    }
-}
-
-impl Default for Accounts {
-    fn default() -> Self {
-        let lifetimes = Lifetimes::default();
-        Self {
-            rate_limits: true,
-            hash_concurrency: 0,
-            hash_queue: HashLimits::default().queued,
-            access_token_minutes: lifetimes.access_ms / 60_000,
-            refresh_token_days: lifetimes.refresh_ms / 86_400_000,
         }
     }
 }
@@ -209,31 +204,38 @@ pub struct Source {
 }
 
 impl Source {
-    /// Reads and checks the configuration, including the files of `[cluster]`.
+    /// Reads and checks the configuration, including the files of `[cluster]` and `[admin]`.
     pub fn load(&self) -> Result<Config, ConfigError> {
         let config = self.read()?;
+        if let Some(admin) = &config.admin {
+            admin.check_files()?;
+        }
         if let Some(cluster) = &config.cluster {
             cluster.check_files(NodeId(config.node_id))?;
         }
         Ok(config)
     }
 
-    /// Reads and checks the configuration, without the files of `[cluster]`. So commands can still
+    /// Reads and checks the configuration, without these files. So commands can still
     /// reach a node whose certificate has expired.
     pub fn read(&self) -> Result<Config, ConfigError> {
         let text = self.file.as_ref().map_or(Ok(String::new()), |path| {
             std::fs::read_to_string(path).map_err(|source| ConfigError::Read { path: path.clone(), source })
         })?;
+        self.parse(&text)
+    }
+
+    fn parse(&self, text: &str) -> Result<Config, ConfigError> {
         let wrong = |source| {
             let path = self.file.clone().unwrap_or_else(|| "(environment)".into());
             ConfigError::Parse { path, source: Box::new(source) }
         };
-        let mut table: toml::Table = toml::from_str(&text).map_err(wrong)?;
+        let mut table: toml::Table = toml::from_str(text).map_err(wrong)?;
         self.environment.merge(&mut table)?;
         let mut config: Config = table.try_into().map_err(|error: toml::de::Error| {
             // If parsing the file alone gives the same error, use that one: it has the line.
             let same = |in_text: &toml::de::Error| in_text.message() == error.message();
-            wrong(toml::from_str::<Config>(&text).err().filter(same).unwrap_or(error))
+            wrong(toml::from_str::<Config>(text).err().filter(same).unwrap_or(error))
         })?;
         config.check().map_err(|error| self.environment.blamed(error))?;
         config.resolve(self.file.as_deref().and_then(Path::parent).unwrap_or(Path::new("")));
@@ -242,9 +244,15 @@ impl Source {
 }
 
 impl Config {
-    /// Returns a configuration that has a value for every key, including `[push]` and `[cluster]`.
+    /// Returns a configuration that has a value for every key, including the optional tables.
     fn with_every_key() -> Self {
-        Self { push: Some(rove_push::Config::example()), cluster: Some(ClusterSection::example()), ..Self::default() }
+        Self {
+            admin: Some(AdminSection::example()),
+            oidc: Some(OidcSection::example()),
+            push: Some(rove_push::Config::example()),
+            cluster: Some(ClusterSection::example()),
+            ..Self::default()
+        }
     }
 
     /// Makes relative paths relative to `dir`.
@@ -252,6 +260,12 @@ impl Config {
         for path in [&mut self.data_dir, &mut self.tls_cert, &mut self.tls_key] {
             // An absolute path is not changed by `join`.
             *path = dir.join(&path);
+        }
+        if let Some(admin) = &mut self.admin {
+            admin.token_file = dir.join(&admin.token_file);
+        }
+        if let Some(ca) = self.oidc.as_mut().and_then(|oidc| oidc.ca.as_mut()) {
+            *ca = dir.join(&ca);
         }
         if let Some(push) = &mut self.push {
             push.resolve(dir);
@@ -313,6 +327,10 @@ impl Config {
         if !(1..=600).contains(&self.flush_s) {
             return Err(wrong("flush_s", &self.flush_s, "use 1 to 600: a restart replays the log of that time"));
         }
+        if !(16 * self.flush_s..=LONGEST_DAYS * 86_400).contains(&self.erase_within_s) {
+            let advice = "use at least 16 times flush_s, and at most ten years; 86400 is a day";
+            return Err(wrong("erase_within_s", &self.erase_within_s, advice));
+        }
         if self.disk_reserve > MAX_DISK_RESERVE {
             return Err(wrong(
                 "disk_reserve",
@@ -323,7 +341,17 @@ impl Config {
         if let Some(cluster) = &self.cluster {
             cluster.check(self.node())?;
         }
+        self.check_oidc()?;
         self.accounts.check()
+    }
+
+    fn check_oidc(&self) -> Result<(), ConfigError> {
+        let Some(oidc) = &self.oidc else { return Ok(()) };
+        if oidc.client_ids.is_empty() {
+            return Err(wrong("oidc.client_ids", &"[]", "give the ids that your apps have at the provider"));
+        }
+        let issuer = rove_push::Endpoint::parse(&oidc.issuer);
+        issuer.map(drop).map_err(|error| wrong("oidc.issuer", &oidc.issuer, error.to_string()))
     }
 
     /// Returns the limits above which a conversation is fetched by clients instead of sent.
@@ -335,48 +363,12 @@ impl Config {
         NotificationLimits { streams: self.notification_streams, previews: self.notification_previews }
     }
 
+    pub fn erase_within(&self) -> EraseWithin {
+        EraseWithin(std::time::Duration::from_secs(self.erase_within_s))
+    }
+
     pub fn node(&self) -> NodeId {
         NodeId(self.node_id)
-    }
-}
-
-impl Accounts {
-    fn check(&self) -> Result<(), ConfigError> {
-        if self.hash_concurrency > 1_024 {
-            return Err(wrong(
-                "accounts.hash_concurrency",
-                &self.hash_concurrency,
-                "use 0 for half of the cores, or a number of cores",
-            ));
-        }
-        if self.hash_queue > 65_536 {
-            return Err(wrong(
-                "accounts.hash_queue",
-                &self.hash_queue,
-                "use at most 65536: clients do not wait for the end of a longer queue",
-            ));
-        }
-        if !(1..=24 * 60).contains(&self.access_token_minutes) {
-            return Err(wrong("accounts.access_token_minutes", &self.access_token_minutes, "use 1 to 1440"));
-        }
-        if !(1..=LONGEST_DAYS).contains(&self.refresh_token_days) {
-            return Err(wrong(
-                "accounts.refresh_token_days",
-                &self.refresh_token_days,
-                format!("use 1 to {LONGEST_DAYS}"),
-            ));
-        }
-        Ok(())
-    }
-
-    pub fn hashes(&self) -> HashLimits {
-        let defaults = HashLimits::default();
-        let concurrent = if self.hash_concurrency == 0 { defaults.concurrent } else { self.hash_concurrency };
-        HashLimits { concurrent, queued: self.hash_queue }
-    }
-
-    pub fn lifetimes(&self) -> Lifetimes {
-        Lifetimes { access_ms: self.access_token_minutes * 60_000, refresh_ms: self.refresh_token_days * 86_400_000 }
     }
 }
 

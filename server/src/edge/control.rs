@@ -1,32 +1,39 @@
 //! Answers the requests of a session. Each request gets exactly one response.
 
-use rove_core::apply_version::WITH_MESSAGE_COUNTS;
-use rove_core::versioned::RowField;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use rove_core::apply_version::WITH_MESSAGE_COUNTS;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::{ReadError, read};
-use rove_core::directory::{AccountRow, DirectoryError, HandleLookup};
+use rove_core::directory::{AccountRow, AccountState, DirectoryError, DirectoryRead, HandleLookup};
+use rove_core::versioned::RowField;
 use rove_protocol::error::DecodeError;
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    AccountInfo, Accounts, Body, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup, Event, Field,
-    FindAccounts, GetAccounts, GetConversation, MemberChange, MemberInfo, MembersChanged, PushRegistered, RegisterPush,
-    Request, Response, SetPreferences, Watch,
+    AccountInfo, Accounts, AnswerRequest, Block, Body, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup,
+    Event, FindAccounts, GetAccounts, GetConversation, GetPrivacy, GetProfiles, MemberChange, MemberInfo,
+    MembersChanged, PushRegistered, RegisterPush, Report, Request, Response, SetPreferences, SetPrivacy, SetProfile,
+    Watch,
 };
 use rove_protocol::registry::{ErrorCode, Method, Role};
 use rove_protocol::wire::List;
 
 use super::entitlement;
+use super::groups;
+use super::people;
+use super::profiles;
 use super::session::Session;
 use super::view::View;
 use crate::engine::{CallError, ProposeError};
+use crate::limits::TooOften;
+use crate::limits::table::CALL_BYTES;
 
 /// Time limit for a command. Normally the node answers or fails much sooner.
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// Retry delay in milliseconds, sent with `Busy` and `Unavailable`. An election usually takes less
 /// than 1 s.
 pub(super) const RETRY_AFTER_MS: u32 = 250;
@@ -35,20 +42,46 @@ const MEMBERS_PAGE: usize = 500;
 /// Size limit of a response body: a frame without the fields around the body.
 const ANSWER_BYTES: usize = limits::FRAME - 64;
 
-pub(super) async fn answer(session: Arc<Session>, request: Request) -> Response {
-    let id = request.id;
-    let (code, body) = match dispatch(&session, request).await {
-        Ok(body) if body.len() <= ANSWER_BYTES => (ErrorCode::None, body),
-        // Names can be so long that not all accounts fit. The client must request fewer.
-        Ok(_) => (ErrorCode::LimitExceeded, Vec::new()),
-        Err(code) => (code, Vec::new()),
-    };
-    let again = matches!(code, ErrorCode::Busy | ErrorCode::Unavailable);
-    Response { id, code, retry_after_ms: if again { RETRY_AFTER_MS } else { 0 }, body: body.into() }
+/// Why a request or a post has failed, and when it may succeed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Refusal {
+    pub(super) code: ErrorCode,
+    pub(super) retry_after_ms: u32,
 }
 
-async fn dispatch(session: &Arc<Session>, request: Request) -> Result<Vec<u8>, ErrorCode> {
+impl From<ErrorCode> for Refusal {
+    fn from(code: ErrorCode) -> Self {
+        let again = matches!(code, ErrorCode::Busy | ErrorCode::Unavailable | ErrorCode::GoingAway);
+        Self { code, retry_after_ms: if again { RETRY_AFTER_MS } else { 0 } }
+    }
+}
+
+impl From<TooOften> for Refusal {
+    fn from(TooOften(wait_ms): TooOften) -> Self {
+        Self { code: ErrorCode::RateLimited, retry_after_ms: u32::try_from(wait_ms).unwrap_or(u32::MAX) }
+    }
+}
+
+/// The body of a response.
+pub(super) type Reply = Result<Vec<u8>, Refusal>;
+
+pub(super) async fn answer(session: Arc<Session>, request: Request) -> Response {
+    let id = request.id;
+    let Refusal { code, retry_after_ms } = match dispatch(&session, request).await {
+        Ok(body) if body.len() <= ANSWER_BYTES => {
+            return Response { id, code: ErrorCode::None, retry_after_ms: 0, body: body.into() };
+        }
+        // Names can be so long that not all accounts fit. The client must request fewer.
+        Ok(_) => ErrorCode::LimitExceeded.into(),
+        Err(refusal) => refusal,
+    };
+    Response { id, code, retry_after_ms, body: Bytes::new() }
+}
+
+async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
     let body = request.body;
+    let calls = 1 + (body.len() / CALL_BYTES) as u64;
+    session.edge.hub.limits().call(session.account(), calls, session.node.now_ms())?;
     let code = |error: DecodeError| error.code();
     match request.method {
         Method::CreateDirect => create_direct(session, CreateDirect::decode_body(body).map_err(code)?).await,
@@ -58,41 +91,64 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Result<Vec<u8>, E
         Method::FindAccounts => find_accounts(session, FindAccounts::decode_body(body).map_err(code)?).await,
         Method::GetAccounts => get_accounts(session, GetAccounts::decode_body(body).map_err(code)?).await,
         Method::Watch => watch(session, Watch::decode_body(body).map_err(code)?).await,
+        Method::AnswerRequest => people::answer_request(session, AnswerRequest::decode_body(body).map_err(code)?).await,
+        Method::Block => people::block(session, Block::decode_body(body).map_err(code)?).await,
+        Method::Report => people::report(session, Report::decode_body(body).map_err(code)?).await,
+        Method::SetPrivacy => people::set_privacy(session, SetPrivacy::decode_body(body).map_err(code)?).await,
+        Method::GetPrivacy => {
+            GetPrivacy::decode_body(body).map_err(code)?;
+            people::get_privacy(session).await
+        }
+        Method::ChangeSettings => groups::change_settings(session, Body::decode_body(body).map_err(code)?).await,
+        Method::Join => groups::join(session, Body::decode_body(body).map_err(code)?).await,
+        Method::MarkThread => groups::mark_thread(session, Body::decode_body(body).map_err(code)?).await,
+        Method::SetProfile => profiles::set(session, SetProfile::decode_body(body).map_err(code)?).await,
+        Method::GetProfiles => profiles::get(session, GetProfiles::decode_body(body).map_err(code)?).await,
         Method::RegisterPush => register_push(session, RegisterPush::decode_body(body).map_err(code)?).await,
         Method::SetPreferences => set_preferences(session, SetPreferences::decode_body(body).map_err(code)?).await,
-        _ => Err(ErrorCode::Unsupported),
+        _ => Err(ErrorCode::Unsupported.into()),
     }
 }
 
-async fn create_direct(session: &Session, create: CreateDirect) -> Result<Vec<u8>, ErrorCode> {
+async fn create_direct(session: &Session, create: CreateDirect) -> Reply {
     must_exist(session, vec![create.peer]).await?;
     let command = ConversationCommand::CreateDirect { actor: session.actor(), peer: create.peer };
+    let command = people::asking(session, vec![create.peer], command).await?;
     propose(session, ConversationId::direct(session.account(), create.peer), &command).await
 }
 
-async fn create_group(session: &Session, create: CreateGroup) -> Result<Vec<u8>, ErrorCode> {
+async fn create_group(session: &Session, create: CreateGroup) -> Reply {
     let members = changes(&create.members);
-    must_exist(session, members.iter().map(|(account, _)| *account).collect()).await?;
+    session.edge.hub.limits().change(session.account(), members.len(), session.node.now_ms())?;
+    let accounts: Vec<AccountId> = members.iter().map(|(account, _)| *account).collect();
+    must_exist(session, accounts.clone()).await?;
     let id = ConversationId::group(session.account(), create.nonce);
     let command =
         ConversationCommand::CreateGroup { actor: session.actor(), nonce: create.nonce, title: create.title, members };
+    let command = people::asking(session, accounts, command).await?;
     match propose(session, id, &command).await {
         // The group exists, and its creator has left. Return the part that the creator may still
         // see.
-        Err(ErrorCode::Forbidden) => describe(session, id, AccountId(0)).await,
+        Err(Refusal { code: ErrorCode::Forbidden, .. }) => describe(session, id, AccountId(0)).await,
         answer => answer,
     }
 }
 
-async fn change_members(session: &Session, change: ChangeMembers) -> Result<Vec<u8>, ErrorCode> {
+async fn change_members(session: &Session, change: ChangeMembers) -> Reply {
     let changes = changes(&change.changes);
-    let coming = changes.iter().filter(|(_, role)| *role != Role::None).map(|(account, _)| *account).collect();
-    must_exist(session, coming).await?;
+    // An account can always leave.
+    if changes != [(session.account(), Role::None)] {
+        session.edge.hub.limits().change(session.account(), changes.len(), session.node.now_ms())?;
+    }
+    let coming: Vec<AccountId> =
+        changes.iter().filter(|(_, role)| *role != Role::None).map(|(account, _)| *account).collect();
+    must_exist(session, coming.clone()).await?;
     let conversation = change.conversation;
     let command = ConversationCommand::ChangeMembers { actor: session.actor(), conversation, changes: changes.clone() };
+    let command = people::asking(session, coming, command).await?;
     let answer = propose(session, conversation, &command).await;
     // The log rejects every command of an account that has left, even a repeat of its departure.
-    if answer == Err(ErrorCode::Forbidden) && left_by(session, conversation, changes).await? {
+    if answer == Err(ErrorCode::Forbidden.into()) && left_by(session, conversation, changes).await? {
         return describe(session, conversation, AccountId(0)).await;
     }
     answer
@@ -101,9 +157,9 @@ async fn change_members(session: &Session, change: ChangeMembers) -> Result<Vec<
 /// Returns whether the account left the conversation with these changes. It may have been removed
 /// by anyone, but changes of other members must come from the same request of the account.
 async fn left_by(session: &Session, id: ConversationId, changes: Vec<(AccountId, Role)>) -> Result<bool, ErrorCode> {
-    let partition = session.edge.node.partition_of(id);
+    let partition = session.node.partition_of(id);
     let account = session.account();
-    let read = session.edge.node.read(move |state| -> Result<bool, ReadError> {
+    let read = session.node.read(move |state| -> Result<bool, ReadError> {
         let Some(left) = read::member(state, partition, id, account)?.and_then(|member| member.left) else {
             return Ok(false);
         };
@@ -124,54 +180,61 @@ fn changes(members: &List<MemberChange>) -> Vec<(AccountId, Role)> {
     members.iter().map(|change| (change.account, change.role)).collect()
 }
 
-async fn set_preferences(session: &Session, set: SetPreferences) -> Result<Vec<u8>, ErrorCode> {
+async fn set_preferences(session: &Session, set: SetPreferences) -> Reply {
     // Older nodes cannot decode this command.
-    if session.edge.node.apply_version() < WITH_MESSAGE_COUNTS {
-        return Err(ErrorCode::Unavailable);
+    if session.node.apply_version() < WITH_MESSAGE_COUNTS {
+        return Err(ErrorCode::Unavailable.into());
     }
-    let field = |field: &Field| RowField { id: field.id, value: field.value.to_vec() };
     let command = ConversationCommand::SetPreferences {
         conversation: set.conversation,
         account: session.account(),
-        preferences: set.preferences.iter().map(field).collect(),
+        preferences: set.preferences.iter().map(RowField::from).collect(),
     };
     propose(session, set.conversation, &command).await
 }
 
-async fn register_push(session: &Session, register: RegisterPush) -> Result<Vec<u8>, ErrorCode> {
+async fn register_push(session: &Session, register: RegisterPush) -> Reply {
     let push = session.edge.config.push.as_ref().ok_or(ErrorCode::Unsupported)?;
     let reader = push.handle_request(session.actor(), &register).await.map_err(|error| error.code)?;
     Ok(PushRegistered { reader }.encode_body())
 }
 
-async fn propose(session: &Session, id: ConversationId, command: &ConversationCommand) -> Result<Vec<u8>, ErrorCode> {
-    let node = &session.edge.node;
+/// Proposes a command, and returns the conversation if the outcome has one.
+pub(super) async fn propose(session: &Session, id: ConversationId, command: &ConversationCommand) -> Reply {
+    let node = &session.node;
+    // Older nodes cannot decode the command.
+    if node.apply_version() < command.first_version() {
+        return Err(ErrorCode::Unavailable.into());
+    }
     let answer = node.propose_conversation(node.partition_of(id), command).map_err(ProposeError::code)?;
     let Ok(Ok(outcome)) = tokio::time::timeout(ANSWER_WITHIN, answer).await else {
-        return Err(ErrorCode::Unavailable);
+        return Err(ErrorCode::Unavailable.into());
     };
     match outcome {
         ConversationOutcome::Conversation(_) => describe(session, id, AccountId(0)).await,
         ConversationOutcome::Done => Ok(Vec::new()),
-        ConversationOutcome::Failed(code) => Err(code),
+        ConversationOutcome::Failed(code) => Err(code.into()),
         // These commands never have such an outcome.
-        ConversationOutcome::Posted(_) | ConversationOutcome::Refused(_) => Err(ErrorCode::Internal),
+        ConversationOutcome::Posted(_)
+        | ConversationOutcome::Refused(_)
+        | ConversationOutcome::Fenced(_)
+        | ConversationOutcome::Imported(_) => Err(ErrorCode::Internal.into()),
     }
 }
 
-async fn get_conversation(session: &Session, get: GetConversation) -> Result<Vec<u8>, ErrorCode> {
+async fn get_conversation(session: &Session, get: GetConversation) -> Reply {
     describe(session, get.conversation, get.after).await
 }
 
 /// Returns a conversation with a page of its members. An account that has left gets the
 /// conversation as it was then, with only itself as a member.
-async fn describe(session: &Session, id: ConversationId, after: AccountId) -> Result<Vec<u8>, ErrorCode> {
-    let partition = session.edge.node.partition_of(id);
+async fn describe(session: &Session, id: ConversationId, after: AccountId) -> Reply {
+    let partition = session.node.partition_of(id);
     let account = session.account();
     let absent = |found: &Result<Option<ConversationInfo>, ReadError>| matches!(found, Ok(None));
-    let described = session.edge.node.read_linearizable(partition, absent, move |state| {
+    let described = session.node.read_linearizable(partition, absent, move |state| {
         let Some(view) = View::read(state, partition, id, account)? else { return Ok(None) };
-        let head = view.end();
+        let (head, title) = (view.end(), view.row.title_for(&view.member));
         let (member_count, members) = if view.member.is_member() {
             (view.row.member_count, read::members(state, partition, id, after, MEMBERS_PAGE)?)
         } else {
@@ -180,58 +243,77 @@ async fn describe(session: &Session, id: ConversationId, after: AccountId) -> Re
         Ok(Some(ConversationInfo {
             conversation: id,
             kind: view.row.kind,
-            title: view.row.title,
+            title,
             head,
             member_count,
             members: members.into_iter().map(|(account, row)| MemberInfo { account, role: row.role }).collect(),
         }))
     });
-    state(described.await)?.map(|info| info.encode_body()).ok_or(ErrorCode::NotFound)
+    state(described.await)?.map(|info| info.encode_body()).ok_or(ErrorCode::NotFound.into())
 }
 
-async fn find_accounts(session: &Session, find: FindAccounts) -> Result<Vec<u8>, ErrorCode> {
+async fn find_accounts(session: &Session, find: FindAccounts) -> Reply {
     // An invalid handle belongs to no account.
     let handles: Vec<HandleLookup> =
         find.handles.iter().filter_map(|one| HandleLookup::parse(&one.handle).ok()).collect();
-    let wanted = handles.len();
-    let absent =
-        |found: &Result<Vec<AccountRow>, DirectoryError>| found.as_ref().is_ok_and(|found| found.len() < wanted);
-    let found = session.edge.node.read_directory_linearizable(absent, move |directory| {
+    let found = search(session, handles.len(), move |directory| {
         handles.iter().filter_map(|handle| handle.find(directory).transpose()).collect()
     });
-    accounts(found.await)
+    Ok(accounts(found.await?))
 }
 
-async fn get_accounts(session: &Session, get: GetAccounts) -> Result<Vec<u8>, ErrorCode> {
+async fn get_accounts(session: &Session, get: GetAccounts) -> Reply {
     let ids: Vec<AccountId> = get.accounts.iter().map(|one| one.account).collect();
-    let wanted = ids.len();
+    Ok(accounts(search(session, ids.len(), move |directory| directory.accounts(&ids)).await?))
+}
+
+/// Looks for `wanted` accounts, and counts those that do not exist.
+pub(super) async fn search(
+    session: &Session,
+    wanted: usize,
+    find: impl FnOnce(&dyn DirectoryRead) -> Result<Vec<AccountRow>, DirectoryError> + Clone + Send + 'static,
+) -> Result<Vec<AccountRow>, Refusal> {
+    if wanted == 0 {
+        return Ok(Vec::new());
+    }
+    let count = |unknown| session.edge.hub.limits().search(session.account(), unknown, session.node.now_ms());
+    count(0)?;
     let absent =
         |found: &Result<Vec<AccountRow>, DirectoryError>| found.as_ref().is_ok_and(|found| found.len() < wanted);
-    accounts(session.edge.node.read_directory_linearizable(absent, move |directory| directory.accounts(&ids)).await)
+    let found = directory(session.node.read_directory_linearizable(absent, find).await)?;
+    count(wanted - found.len())?;
+    Ok(found)
 }
 
-fn accounts(found: Result<Result<Vec<AccountRow>, DirectoryError>, CallError>) -> Result<Vec<u8>, ErrorCode> {
+fn accounts(found: Vec<AccountRow>) -> Vec<u8> {
     let info = |row: AccountRow| AccountInfo { account: row.id, handle: row.handle, name: row.name };
-    let accounts = directory(found)?.into_iter().map(info).collect();
-    Ok(Accounts { accounts }.encode_body())
+    Accounts { accounts: found.into_iter().map(info).collect() }.encode_body()
 }
 
-async fn watch(session: &Arc<Session>, watch: Watch) -> Result<Vec<u8>, ErrorCode> {
+async fn watch(session: &Arc<Session>, watch: Watch) -> Reply {
     let wanted: BTreeSet<AccountId> = watch.accounts.iter().map(|one| one.account).collect();
-    let entitled = entitlement::shares_conversation(session, wanted).await?;
-    session.edge.hub.watch(&session.subscriber, &entitled);
+    let mut watched = session.subscriber.watched.lock().await;
+    let shown = entitlement::shown(session, wanted.clone()).await?;
+    session.edge.hub.watch(&session.subscriber, &wanted, &wanted - &shown);
+    *watched = wanted;
     Ok(Vec::new())
 }
 
-/// Returns `NotFound` unless all of these accounts exist.
-async fn must_exist(session: &Session, accounts: Vec<AccountId>) -> Result<(), ErrorCode> {
-    let all: BTreeSet<AccountId> = accounts.iter().copied().collect();
-    let count = all.len();
-    let ids: Vec<AccountId> = all.into_iter().collect();
-    let absent =
-        |found: &Result<Vec<AccountRow>, DirectoryError>| found.as_ref().is_ok_and(|found| found.len() < count);
-    let found = session.edge.node.read_directory_linearizable(absent, move |directory| directory.accounts(&ids));
-    if directory(found.await)?.len() == count { Ok(()) } else { Err(ErrorCode::NotFound) }
+/// Finds out who shows their presence to the session now. While this fails, all accounts are
+/// hidden.
+pub(super) async fn watch_again(session: Arc<Session>) {
+    let watched = session.subscriber.watched.lock().await;
+    let shown = entitlement::shown(&session, watched.clone()).await;
+    let shown = shown.inspect_err(|_| session.subscriber.watch_again.notify_one()).unwrap_or_default();
+    session.edge.hub.hide(&session.subscriber, &watched, &*watched - &shown);
+}
+
+/// Returns `NotFound` unless all of these accounts exist, and none is erased.
+pub(super) async fn must_exist(session: &Session, accounts: Vec<AccountId>) -> Result<(), Refusal> {
+    let wanted = accounts.len();
+    let found = search(session, wanted, move |directory| directory.accounts(&accounts)).await?;
+    let exist = found.iter().filter(|row| row.state != AccountState::Erased).count();
+    if exist == wanted { Ok(()) } else { Err(ErrorCode::NotFound.into()) }
 }
 
 /// Logs a failed read of the directory and returns its error code.

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt as _;
+use rove_core::apply_version::WITH_FENCES;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::{MemberRow, read};
 use rove_core::fanout::Held;
@@ -24,37 +25,24 @@ use rove_protocol::error::Violation;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
-use rove_protocol::message::{
-    Closed, Confirmed, ConversationUp, Mark, Message as _, Open, Opened, Posted, Receipt, Refused,
-};
+use rove_protocol::message::{Closed, Confirmed, ConversationUp, Fence, Mark, Message as _, Open, Opened, Receipt};
 use rove_protocol::registry::{ErrorCode, StreamMode};
 use rove_protocol::session::server::Conversation as Machine;
 use rove_protocol::transport::ReadError;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-use super::control;
+use super::control::{self, Refusal};
 use super::frames::{Duplex, Incoming, Outgoing};
 use super::hub::OpenLive;
+use super::pending::{Answer, Outcome, Pending, answered, frame_of};
 use super::session::{Session, until};
 use super::stats::EdgeStats;
-use super::view::{self, EPOCH, Next, Page, View};
+use super::view::{self, Next, Page, View};
+use crate::limits::Limit;
 
 /// Minimum interval for replicating a member's read position (D13), to merge quick reads.
 const READ_EVERY: Duration = Duration::from_millis(200);
-
-struct Pending {
-    post_no: PostNo,
-    answer: Answer,
-}
-
-enum Answer {
-    Waiting(oneshot::Receiver<ConversationOutcome>),
-    Refused(ErrorCode),
-}
-
-/// The outcome of a post. After an error code, the number of the post is still unused.
-type Outcome = Result<ConversationOutcome, ErrorCode>;
 
 /// A linearizable read of the view and of the writer's last post number.
 type Confirmation = Pin<Box<dyn Future<Output = Result<(View, PostNo), ErrorCode>> + Send>>;
@@ -70,7 +58,7 @@ pub(super) async fn serve(session: Arc<Session>, duplex: Box<Duplex>) -> Result<
         match machine.on_frame(frame)? {
             ConversationUp::Open(open) => break open,
             // The protocol machine rejects all other frames here.
-            ConversationUp::Confirm(_) | ConversationUp::Post(_) | ConversationUp::Mark(_) => return Ok(()),
+            _ => return Ok(()),
         }
     };
     match Box::pin(Stream::open(&session, &open)).await {
@@ -98,6 +86,10 @@ struct Stream {
     id: ConversationId,
     partition: PartitionId,
     writer: WriterId,
+    /// The fence of the next posts, as the client has named it.
+    fence: Option<u64>,
+    /// Whether the fence is to be raised for the next `Confirm`.
+    raises_fence: bool,
     member: MemberRow,
     mode: StreamMode,
     /// The last seq sent, as an event or as unavailable.
@@ -108,6 +100,9 @@ struct Stream {
     /// `member.left`, once a linearizable read has confirmed it.
     left: Option<Seq>,
     pending: VecDeque<Pending>,
+    /// The post that was refused by a rate limit. Later ones are refused until it comes again:
+    /// the log would reject them as a gap.
+    limited: Option<PostNo>,
     /// Whether the client gets the receipts of other members, and the newest version that it got.
     receipts: bool,
     receipts_version: u64,
@@ -134,9 +129,11 @@ impl Stream {
         let (id, writer) = (open.conversation, open.writer);
         // Subscribe before reading the store, so that no event is missed in between.
         let live = session.edge.hub.open(id);
-        let mut changed = live.subscribe();
+        let changed = live.subscribe();
         let hub = session.edge.hub.clone();
+        let known = open.known();
         let read_more = move |state: &crate::storage::state::StateDb, partition, view: &View| {
+            let has_known = known.map_or(Ok(true), |known| view::has_event(state, partition, id, &known))?;
             // An account that has left gets its events sent even in a large group: its log has an
             // end.
             let is_member = view.member.is_member();
@@ -147,14 +144,15 @@ impl Stream {
             } else {
                 Vec::new()
             };
-            Ok((mode, last_post_no, members))
+            Ok((has_known, mode, last_post_no, members))
         };
         let seen = open.seen.max(open.after);
-        let (view, (mode, last_post_no, members)) = view::view_at(session, id, seen, &mut changed, read_more).await?;
-        if open.epoch != 0 && open.epoch != EPOCH {
-            return Err(ErrorCode::EpochChanged);
+        let (view, (has_known, mode, last_post_no, members)) = view::view_at(session, id, seen, read_more).await?;
+        if !has_known {
+            return Err(ErrorCode::LogReplaced);
         }
-        let partition = session.edge.node.partition_of(id);
+        let partition = session.node.partition_of(id);
+        live.found_mutual(view.row.consent.is_mutual());
         let receipts = view.row.member_count <= limits::RECEIPT_MEMBERS && view.member.is_member();
         if receipts {
             live.want_receipts();
@@ -166,7 +164,7 @@ impl Stream {
             head: view.end().max(open.after),
             last_post_no,
             mode,
-            epoch: EPOCH,
+            epoch: 1,
             role: view.member.role,
             read: view.member.read,
             member_count: view.row.member_count,
@@ -181,11 +179,14 @@ impl Stream {
             writer,
             mode,
             cursor: open.after,
+            fence: open.fence(),
+            raises_fence: false,
             head: view.row.head,
             page: None,
             confirmation: None,
             left: None,
             pending: VecDeque::new(),
+            limited: None,
             receipts,
             receipts_version: 0,
             read_sent: view.member.read,
@@ -251,8 +252,15 @@ impl Stream {
         let Some(frame) = ConversationUp::decode(frame).map_err(Violation::from)? else { return Ok(()) };
         match machine.on_frame(frame)? {
             // A read that has already begun does not count.
-            ConversationUp::Confirm(_) => self.confirm(),
-            ConversationUp::Post(post) => self.post(post.post_no, body),
+            ConversationUp::Confirm(_) => {
+                let raises_fence = std::mem::take(&mut self.raises_fence);
+                self.confirm(raises_fence);
+            }
+            ConversationUp::Fence(fence) => {
+                self.fence = Some(fence.number);
+                self.raises_fence |= fence.raise;
+            }
+            ConversationUp::Post(post) => self.post(post.post_no, post.mentions.len(), body),
             ConversationUp::Mark(mark) => self.mark(&mark),
             // The protocol machine rejects a second `Open`.
             ConversationUp::Open(_) => {}
@@ -260,12 +268,16 @@ impl Stream {
         Ok(())
     }
 
-    fn confirm(&mut self) {
-        self.confirmation = Some(Box::pin(view::confirmed(self.session.clone(), self.id, self.writer)));
+    fn confirm(&mut self, raises_fence: bool) {
+        self.confirmation = Some(Box::pin(view::confirmed(self.session.clone(), self.id, self.writer, raises_fence)));
     }
 
     fn confirmed(&mut self, machine: &mut Machine, outgoing: &mut Outgoing, (view, last_post_no): (View, PostNo)) {
         if machine.confirmed() {
+            let number = view.member.fence();
+            if self.fence.is_some_and(|known| known != number) {
+                outgoing.answer(Fence { number, raise: false }.to_frame());
+            }
             let head = view.end().max(self.cursor);
             outgoing.answer(Confirmed { head, last_post_no }.to_frame());
         }
@@ -273,19 +285,37 @@ impl Stream {
         self.member = view.member;
     }
 
-    fn post(&mut self, post_no: PostNo, body: Bytes) {
+    fn post(&mut self, post_no: PostNo, mentions: usize, body: Bytes) {
         EdgeStats::add(&self.session.edge.stats().posts, 1);
-        let command = ConversationCommand::Post {
-            conversation: self.id,
-            actor: self.session.actor(),
-            writer: self.writer,
-            post: body,
-        };
-        let answer = match self.session.edge.node.propose_conversation(self.partition, &command) {
-            Ok(answer) => Answer::Waiting(answer),
-            Err(error) => Answer::Refused(error.code()),
-        };
+        let answer = self.propose(post_no, body).map_or_else(Answer::Refused, Answer::Waiting);
+        if mentions > 0 && matches!(answer, Answer::Waiting(_)) {
+            self.session.edge.hub.limits().mentioned(self.session.account(), mentions, self.session.node.now_ms());
+        }
         self.pending.push_back(Pending { post_no, answer });
+    }
+
+    fn propose(&mut self, post_no: PostNo, post: Bytes) -> Result<oneshot::Receiver<ConversationOutcome>, Refusal> {
+        if self.writer.is_derived() {
+            return Err(ErrorCode::WriterTaken.into());
+        }
+        let edge = &self.session.edge;
+        let limited = match self.limited {
+            Some(first) if post_no > first => {
+                edge.stats().refusals.unless_free(Limit::Posts, u64::from(control::RETRY_AFTER_MS))
+            }
+            _ => edge.hub.limits().post(self.session.account(), self.id, post.len(), edge.node.now_ms()),
+        };
+        if let Err(too_often) = limited {
+            self.limited.get_or_insert(post_no);
+            return Err(too_often.into());
+        }
+        self.limited = None;
+        let (conversation, actor, writer) = (self.id, self.session.actor(), self.writer);
+        let command = match self.fence.filter(|_| edge.node.apply_version() >= WITH_FENCES) {
+            Some(fence) => ConversationCommand::FencedPost { conversation, actor, writer, post, fence },
+            None => ConversationCommand::Post { conversation, actor, writer, post },
+        };
+        edge.node.propose_conversation(self.partition, &command).map_err(|error| error.code().into())
     }
 
     /// Queues an answer, and all following answers that are ready.
@@ -336,7 +366,7 @@ impl Stream {
         }
         let command =
             ConversationCommand::MarkRead { conversation: self.id, account: self.session.account(), read: self.read };
-        if self.session.edge.node.propose_conversation(self.partition, &command).is_ok() {
+        if self.session.node.propose_conversation(self.partition, &command).is_ok() {
             self.read_sent = self.read;
         }
         self.read_due = Some(Instant::now() + READ_EVERY);
@@ -356,15 +386,18 @@ impl Stream {
         if let Some(left) = self.live.gone(self.session.account()) {
             self.member.left = Some(left);
         }
+        if let Some(hidden) = self.live.hidden(self.session.account()) {
+            self.member.hidden = hidden;
+        }
         if self.mode == StreamMode::Pull {
             return self.check_left();
         }
-        let end = self.member.left.map_or(self.head, |left| left.min(self.head));
+        let end = self.member.end(self.head);
         while self.page.is_none() && outgoing.room() > 0 {
             match view::next(&self.member, self.cursor, end) {
                 Next::Nothing => break,
                 Next::Hidden(to) => {
-                    outgoing.event(view::unavailable(self.cursor.next(), to));
+                    outgoing.event(view::unavailable(&self.member, self.cursor.next(), to));
                     self.cursor = to;
                 }
                 Next::Visible(to) => self.events(outgoing, to),
@@ -373,10 +406,11 @@ impl Stream {
         if self.page.is_none() && self.cursor >= end && self.member.left.is_some() {
             return self.check_left();
         }
-        if self.receipts && outgoing.room() > 0 {
-            let (marks, version) = self.live.marks_since(self.receipts_version, self.session.account());
+        if self.receipts && outgoing.room() > 0 && self.live.is_mutual() {
+            let (hub, own) = (&self.session.edge.hub, self.session.account());
+            let (marks, version) = self.live.marks_since(self.receipts_version, own);
             self.receipts_version = version;
-            for (account, mark) in marks {
+            for (account, mark) in marks.into_iter().filter(|(account, _)| hub.shows_activity(*account, own)) {
                 outgoing.event(Receipt { account, delivered: mark.delivered, read: mark.read }.to_frame());
             }
         }
@@ -392,7 +426,7 @@ impl Stream {
         if self.left == self.member.left {
             self.end = End::Left;
         } else if self.confirmation.is_none() {
-            self.confirm();
+            self.confirm(false);
         }
     }
 
@@ -452,61 +486,10 @@ impl Drop for Stream {
     }
 }
 
-impl Pending {
-    fn try_outcome(&mut self) -> Option<Outcome> {
-        match &mut self.answer {
-            Answer::Refused(code) => Some(Err(*code)),
-            Answer::Waiting(receiver) => match receiver.try_recv() {
-                Ok(outcome) => Some(Ok(outcome)),
-                Err(oneshot::error::TryRecvError::Empty) => None,
-                Err(oneshot::error::TryRecvError::Closed) => Some(Err(ErrorCode::Unavailable)),
-            },
-        }
-    }
-}
-
-/// Waits for the outcome of the oldest post. Never returns if no post is pending. Cancel safe.
-async fn answered(pending: &mut VecDeque<Pending>) -> (PostNo, Outcome) {
-    let Some(front) = pending.front_mut() else { return std::future::pending().await };
-    let outcome = match &mut front.answer {
-        Answer::Refused(code) => Err(*code),
-        Answer::Waiting(receiver) => receiver.await.map_err(|_| ErrorCode::Unavailable),
-    };
-    let post_no = front.post_no;
-    pending.pop_front();
-    (post_no, outcome)
-}
-
 /// Waits for the result of a read. Never returns if there is none.
 async fn result_of<T>(read: &mut Option<Pin<Box<dyn Future<Output = T> + Send>>>) -> T {
     match read {
         Some(read) => read.await,
         None => std::future::pending().await,
     }
-}
-
-/// Returns the frame that answers a post. After an error code, the post may be sent again.
-fn frame_of(post_no: PostNo, outcome: &Outcome) -> Bytes {
-    let refused = |code, retry_after_ms| Refused { post_no, code, consumed: false, expected: post_no, retry_after_ms };
-    let frame = match outcome {
-        Ok(ConversationOutcome::Posted(posted)) => {
-            Posted { post_no: posted.post_no, seq: posted.seq, message_id: posted.message_id, time_ms: posted.time_ms }
-                .to_frame()
-        }
-        Ok(ConversationOutcome::Refused(outcome)) => Refused {
-            post_no: outcome.post_no,
-            code: outcome.code,
-            consumed: outcome.consumed,
-            expected: outcome.expected,
-            retry_after_ms: 0,
-        }
-        .to_frame(),
-        Ok(ConversationOutcome::Failed(code)) => refused(*code, 0).to_frame(),
-        // Posts never have such an outcome.
-        Ok(ConversationOutcome::Conversation(_) | ConversationOutcome::Done) => {
-            refused(ErrorCode::Internal, 0).to_frame()
-        }
-        Err(code) => refused(*code, control::RETRY_AFTER_MS).to_frame(),
-    };
-    frame.into()
 }

@@ -6,11 +6,9 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use rove_core::conversation::read;
 use rove_core::presence::Updates;
 use rove_protocol::error::Violation;
 use rove_protocol::frame::datagram_frames;
-use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
 use rove_protocol::message::{DatagramUp, Heartbeat, HeartbeatAck, Message as _, Presence, PresenceItem, Typing};
 use rove_protocol::registry::ClientState;
@@ -18,7 +16,7 @@ use rove_protocol::transport::Connection as _;
 use rove_protocol::wire::{List, Wire as _};
 use tokio::time::Instant;
 
-use super::hub::Members;
+use super::hub::{Group, Members};
 use super::session::Session;
 use super::stats::EdgeStats;
 
@@ -84,7 +82,11 @@ impl Datagrams {
         }
         EdgeStats::add(&stats.datagrams, 1);
         let mut later = None;
-        for frame in datagram_frames(datagram)? {
+        for (index, frame) in datagram_frames(datagram)?.into_iter().enumerate() {
+            // Each further frame costs as much as a datagram.
+            if index > 0 && !self.bucket.take(Instant::now()) {
+                break;
+            }
             match DatagramUp::decode(frame)? {
                 Some(DatagramUp::Heartbeat(heartbeat)) => self.heartbeat(&heartbeat, state),
                 Some(DatagramUp::Typing(typing)) => later = self.typing(&typing).or(later),
@@ -143,13 +145,12 @@ impl Datagrams {
             forward(&session, &members, &typing);
             return None;
         }
-        let partition = session.edge.node.partition_of(conversation);
+        let partition = session.node.partition_of(conversation);
         Some(Box::pin(async move {
-            let found = session.edge.node.read(move |state| {
-                read::members(state, partition, conversation, AccountId(0), limits::TYPING_MEMBERS as usize + 1)
-            });
-            if let Ok(Ok(members)) = found.await {
-                let members = members.into_iter().map(|(account, row)| (account, row.role)).collect();
+            let found = session
+                .node
+                .read(move |state| Group::read(state, partition, conversation, limits::TYPING_MEMBERS as usize + 1));
+            if let Ok(Ok(Some(members))) = found.await {
                 forward(&session, &Members::new(members), &typing);
             }
         }))
@@ -197,6 +198,8 @@ mod tests {
 
     use rove_protocol::message::DatagramDown;
     use rove_protocol::registry::PresenceStatus;
+
+    use rove_protocol::ids::AccountId;
 
     use super::*;
 

@@ -1,11 +1,12 @@
-//! Decides whose presence an account may see: that of accounts with which it shares a conversation.
+//! Decides whose presence an account may see: that of accounts with which it shares a conversation,
+//! unless they show it to fewer accounts, or one blocks the other.
 
 use std::collections::BTreeSet;
 
 use rove_core::conversation::{ReadError, read};
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
-use rove_protocol::registry::{ConversationKind, ErrorCode};
+use rove_protocol::registry::{Audience, ConversationKind, ErrorCode};
 
 use super::control;
 use super::session::Session;
@@ -15,36 +16,46 @@ const ROWS: usize = 20_000;
 /// Size up to which all members of a group are read at once, not one by one.
 const SMALL_GROUP: u32 = 64;
 
-/// Returns those of `wanted` that share a conversation with the session's account now.
-pub(super) async fn shares_conversation(
-    session: &Session,
-    wanted: BTreeSet<AccountId>,
-) -> Result<BTreeSet<AccountId>, ErrorCode> {
-    let (account, partitions) = (session.account(), session.edge.node.partitions());
-    let node = session.edge.node.clone();
+/// Returns those of `wanted` that show their presence to the session's account now.
+pub(super) async fn shown(session: &Session, wanted: BTreeSet<AccountId>) -> Result<BTreeSet<AccountId>, ErrorCode> {
+    let (account, partitions) = (session.account(), session.node.partitions());
+    let hub = session.edge.hub.clone();
+    let audience = move |other| match hub.privacy(other).presence {
+        audience @ (Audience::Conversations | Audience::Contacts) if !hub.are_apart(account, other) => audience,
+        _ => Audience::Nobody,
+    };
+    let node = session.node.clone();
     let place = move |id| node.partition_of(id);
-    let read = session.edge.node.read(move |state| shared(state, partitions, &place, account, wanted));
+    let read = session.node.read(move |state| shared(state, partitions, &place, account, wanted, &audience));
     control::state(read.await)
 }
 
 /// Checks direct conversations first, whose ids are known, and then the account's groups.
+/// `audience` tells to whom another account shows its presence.
 fn shared(
     store: &impl StateRead,
     partitions: u16,
     place: &impl Fn(ConversationId) -> PartitionId,
     account: AccountId,
     mut wanted: BTreeSet<AccountId>,
+    audience: &dyn Fn(AccountId) -> Audience,
 ) -> Result<BTreeSet<AccountId>, ReadError> {
     let mut found = BTreeSet::new();
     let is_member = |id, who| -> Result<bool, ReadError> {
         Ok(read::member(store, place(id), id, who)?.is_some_and(|row| row.is_member()))
     };
+    let is_contact = |other| -> Result<bool, ReadError> {
+        let id = ConversationId::direct(account, other);
+        let row = read::conversation(store, place(id), id)?;
+        Ok(row.is_some_and(|row| row.consent.is_mutual() && row.member_count > 0))
+    };
+    wanted.retain(|other| *other == account || audience(*other) != Audience::Nobody);
     for other in &wanted {
-        if *other == account || is_member(ConversationId::direct(account, *other), account)? {
+        if *other == account || is_contact(*other)? {
             found.insert(*other);
         }
     }
-    wanted.retain(|other| !found.contains(other));
+    wanted.retain(|other| !found.contains(other) && audience(*other) == Audience::Conversations);
     let mut budget = ROWS;
     for partition in (1..=partitions).map(PartitionId) {
         if wanted.is_empty() || budget == 0 {
@@ -118,7 +129,8 @@ mod tests {
 
     fn check(store: &MemoryStore, account: AccountId, wanted: &[u64]) -> Vec<u64> {
         let wanted = wanted.iter().map(|id| AccountId(*id)).collect();
-        let found = shared(store, 1, &|_| PartitionId(1), account, wanted).unwrap();
+        let audience = |of: AccountId| if of == AccountId(5) { Audience::Contacts } else { Audience::Conversations };
+        let found = shared(store, 1, &|_| PartitionId(1), account, wanted, &audience).unwrap();
         found.into_iter().map(|account| account.0).collect()
     }
 

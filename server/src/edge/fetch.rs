@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use rove_core::conversation::{MemberRow, ReadError as StateError, read};
 use rove_protocol::error::Violation;
-use rove_protocol::ids::Seq;
-use rove_protocol::message::{Closed, Fetch, FetchUp, Message as _, Page};
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::message::{Closed, Fetch, FetchRelated, FetchUp, Message as _, Page};
 use rove_protocol::registry::{Anchor, ErrorCode};
 use rove_protocol::session::server::Fetch as Machine;
 use rove_protocol::transport::ReadError;
@@ -19,7 +19,7 @@ use super::view::{self, Next, View};
 pub(super) async fn serve(session: Arc<Session>, duplex: Box<Duplex>) -> Result<(), ReadError> {
     let Duplex { mut incoming, mut outgoing, counted: _counted } = *duplex;
     let mut machine = Machine::new();
-    let mut asked: VecDeque<Fetch> = VecDeque::new();
+    let mut asked: VecDeque<FetchUp> = VecDeque::new();
     let mut ended = false;
     loop {
         let Some(fetch) = asked.pop_front() else {
@@ -30,7 +30,7 @@ pub(super) async fn serve(session: Arc<Session>, duplex: Box<Duplex>) -> Result<
             ended = !ask(&mut machine, &mut incoming, &mut asked).await?;
             continue;
         };
-        let mut page = Box::pin(page(&session, &fetch, &mut outgoing));
+        let mut page = Box::pin(answer(&session, &fetch, &mut outgoing));
         let result = loop {
             tokio::select! {
                 result = &mut page => break result,
@@ -54,11 +54,10 @@ pub(super) async fn serve(session: Arc<Session>, duplex: Box<Duplex>) -> Result<
 }
 
 /// Reads one fetch into the queue. Returns false at the end of the stream. Cancel safe.
-async fn ask(machine: &mut Machine, incoming: &mut Incoming, asked: &mut VecDeque<Fetch>) -> Result<bool, ReadError> {
+async fn ask(machine: &mut Machine, incoming: &mut Incoming, asked: &mut VecDeque<FetchUp>) -> Result<bool, ReadError> {
     let Some(frame) = incoming.next().await? else { return Ok(false) };
     if let Some(frame) = FetchUp::decode(frame).map_err(Violation::from)? {
-        let FetchUp::Fetch(fetch) = machine.on_frame(frame)?;
-        asked.push_back(fetch);
+        asked.push_back(machine.on_frame(frame)?);
     }
     Ok(true)
 }
@@ -74,29 +73,58 @@ impl From<ErrorCode> for Failed {
     }
 }
 
-async fn page(session: &Arc<Session>, fetch: &Fetch, outgoing: &mut Outgoing) -> Result<(), Failed> {
+async fn answer(session: &Arc<Session>, fetch: &FetchUp, outgoing: &mut Outgoing) -> Result<(), Failed> {
+    let page = match fetch {
+        FetchUp::Fetch(fetch) => page(session, fetch, outgoing).await?,
+        FetchUp::FetchRelated(fetch) => related(session, fetch, outgoing).await?,
+    };
+    let end = if page.first > page.last { Page { first: Seq(0), last: Seq(0), ..page } } else { page };
+    outgoing.event(end.to_frame());
+    EdgeStats::add(&session.edge.stats().pages, 1);
+    outgoing.flush().await.map_err(|_| Failed::Gone)
+}
+
+/// Writes the events that belong to some messages.
+async fn related(session: &Arc<Session>, fetch: &FetchRelated, outgoing: &mut Outgoing) -> Result<Page, Failed> {
+    let &FetchRelated { conversation, first, last, after, limit, seen } = fetch;
+    let found = view::view_at(session, conversation, seen, move |state, partition, view| {
+        // Only visible ranges are searched, so that the end of the page reveals no other events.
+        let mut seqs = Vec::new();
+        for (from, to) in read::visible(&view.member, view.end()).into_iter().filter(|(_, to)| *to > after) {
+            let within = (after.max(Seq(from.0 - 1)), to);
+            seqs.extend(read::related(
+                state,
+                (partition, conversation),
+                (first, last),
+                within,
+                limit as usize - seqs.len(),
+            )?);
+        }
+        Ok(seqs)
+    });
+    let (view, seqs) = found.await?;
+    for run in seqs.chunk_by(|one, next| one.next() == *next) {
+        write(session, conversation, &view.member, (run[0], run[run.len() - 1]), outgoing).await?;
+    }
+    let head = view.end();
+    let last = seqs.last().copied().filter(|_| seqs.len() == limit as usize).unwrap_or(head);
+    Ok(Page { conversation, first: after.next(), last, head })
+}
+
+/// Writes consecutive events.
+async fn page(session: &Arc<Session>, fetch: &Fetch, outgoing: &mut Outgoing) -> Result<Page, Failed> {
     if !matches!(fetch.anchor, Anchor::Seq | Anchor::MessageId | Anchor::Time | Anchor::Head) {
         return Err(ErrorCode::InvalidArgument.into());
     }
-    let live = session.edge.hub.open(fetch.conversation);
-    let mut changed = live.subscribe();
     let (id, anchor, at) = (fetch.conversation, fetch.anchor, fetch.at);
     let resolve = move |state: &crate::storage::state::StateDb, partition, _: &View| -> Result<Seq, StateError> {
         read::seq_at(state, partition, id, anchor, at)
     };
-    let (view, anchor) = view::view_at(session, fetch.conversation, fetch.seen, &mut changed, resolve).await?;
-    drop(live);
+    let (view, anchor) = view::view_at(session, fetch.conversation, fetch.seen, resolve).await?;
     let head = view.end();
     let (first, last) = range(fetch, anchor, head);
-    write(session, fetch, &view.member, (first, last), outgoing).await?;
-    let end = if first > last {
-        Page { conversation: id, first: Seq(0), last: Seq(0), head }
-    } else {
-        Page { conversation: id, first, last, head }
-    };
-    outgoing.event(end.to_frame());
-    EdgeStats::add(&session.edge.stats().pages, 1);
-    outgoing.flush().await.map_err(|_| Failed::Gone)
+    write(session, id, &view.member, (first, last), outgoing).await?;
+    Ok(Page { conversation: id, first, last, head })
 }
 
 /// Returns the first and the last seq of the page. It is empty if the first is greater.
@@ -114,7 +142,7 @@ fn range(fetch: &Fetch, anchor: Seq, head: Seq) -> (Seq, Seq) {
 /// Writes the events of a range. Reads from the store only what the stream has room for.
 async fn write(
     session: &Arc<Session>,
-    fetch: &Fetch,
+    id: ConversationId,
     member: &MemberRow,
     (first, last): (Seq, Seq),
     outgoing: &mut Outgoing,
@@ -124,12 +152,12 @@ async fn write(
         match view::next(member, after, last) {
             Next::Nothing => return Ok(()),
             Next::Hidden(to) => {
-                outgoing.event(view::unavailable(after.next(), to));
+                outgoing.event(view::unavailable(member, after.next(), to));
                 after = to;
             }
             Next::Visible(to) => {
                 let room = outgoing.room();
-                let page = view::page(session.clone(), fetch.conversation, after.next(), to, room).await?;
+                let page = view::page(session.clone(), id, after.next(), to, room).await?;
                 after = page.last;
                 outgoing.event(page.frames);
             }
@@ -142,8 +170,6 @@ async fn write(
 
 #[cfg(test)]
 mod tests {
-    use rove_protocol::ids::ConversationId;
-
     use super::*;
 
     fn pages(backward: bool, anchor: u64, limit: u32, head: u64) -> Option<(u64, u64)> {

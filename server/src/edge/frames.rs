@@ -1,7 +1,7 @@
 //! Reads and writes the frames of one stream.
 //!
-//! [`Incoming`] reads frames. It has a deadline only while a frame is incomplete, so an idle stream
-//! needs no timer and no buffer.
+//! [`Incoming`] reads frames. It has a deadline only while a frame or the type of the stream is
+//! incomplete, so an idle stream needs no timer and no buffer.
 //!
 //! [`Outgoing`] holds a small queue of frames to write; answers go before events. It can be used
 //! inside a `select!`: a cancelled write keeps its progress.
@@ -32,12 +32,14 @@ pub(super) struct Incoming {
     deadline: FrameDeadline,
     began: Instant,
     passage: Passage,
+    /// The type of the stream was read. It comes before the first frame.
+    has_type: bool,
 }
 
 impl Incoming {
     pub(super) fn new(stream: RecvStream, limit: usize, passage: Passage) -> Self {
         let (decoder, deadline) = (FrameDecoder::new(limit), FrameDeadline::default());
-        Self { stream, decoder, deadline, began: Instant::now(), passage }
+        Self { stream, decoder, deadline, began: Instant::now(), passage, has_type: false }
     }
 
     pub(super) fn set_limit(&mut self, limit: usize) {
@@ -51,6 +53,7 @@ impl Incoming {
     pub(super) async fn stream_type(&mut self) -> Result<Option<u64>, ReadError> {
         loop {
             if let Some(value) = self.decoder.next_varint()? {
+                self.has_type = true;
                 return Ok(Some(value));
             }
             if !self.more().await? {
@@ -83,7 +86,7 @@ impl Incoming {
     }
 
     async fn more(&mut self) -> Result<bool, ReadError> {
-        self.deadline.read(false, self.decoder.is_mid_frame(), self.now());
+        self.deadline.read(false, !self.has_type || self.decoder.is_mid_frame(), self.now());
         let read = match self.deadline.due_ms() {
             None => self.stream.read().await,
             // Boxed: a frame is seldom incomplete, and a timer is large.

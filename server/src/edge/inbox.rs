@@ -7,7 +7,6 @@
 //!
 //! [`super::hub`] explains the order of steps that keeps entries and inbox cursors exact.
 
-use rove_core::versioned::RowField;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,12 +15,13 @@ use bytes::Bytes;
 use rove_core::conversation::read::StoredEvent;
 use rove_core::conversation::{Mention, ReadError as StateError, read};
 use rove_core::fanout::{Held, inline};
+use rove_core::push::look::People as _;
 use rove_core::store::StateRead;
 use rove_protocol::error::Violation;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{
-    Closed, Field, InboxLine, InboxOpen, InboxSynced, InboxUp, LastMessage, LineDetails, Message as _, Preferences,
-    Unread, UnreadMention,
+    AccountRef, Asking, Closed, Field, InboxLine, InboxOpen, InboxSynced, InboxUp, LastMessage, LineDetails,
+    Message as _, Preferences, Unread, UnreadMention,
 };
 use rove_protocol::registry::{ErrorCode, Role};
 use rove_protocol::session::server::Inbox as Machine;
@@ -120,8 +120,9 @@ impl Inbox {
                 newer.append(&mut Box::pin(self.send_entries(outgoing, changed, &published, false)).await?);
             }
             all = false;
-            self.cursors.extend(published);
             if newer.is_empty() {
+                // Not earlier: a newer conversation may also have older, unsent changes.
+                self.cursors.extend(published);
                 outgoing.event(InboxSynced { version: dirty.version }.to_frame());
             }
             if outgoing.flush().await.is_err() {
@@ -140,7 +141,7 @@ impl Inbox {
 
     fn published(&self) -> BTreeMap<PartitionId, MessageId> {
         let hub = &self.session.edge.hub;
-        (1..=self.session.edge.node.partitions()).map(PartitionId).map(|id| (id, hub.published(id))).collect()
+        (1..=self.session.node.partitions()).map(PartitionId).map(|id| (id, hub.published(id))).collect()
     }
 
     async fn send_since_cursors(
@@ -152,7 +153,7 @@ impl Inbox {
         for partition in published.keys().copied() {
             let after = self.cursors.get(&partition).copied().unwrap_or_default();
             let account = self.session.account();
-            let read = self.session.edge.node.read(move |state| changed_since(state, partition, account, after));
+            let read = self.session.node.read(move |state| changed_since(state, partition, account, after));
             let changed = control::state(read.await)?;
             newer.append(&mut self.send_entries(outgoing, changed, published, true).await?);
         }
@@ -168,7 +169,7 @@ impl Inbox {
         sorted: bool,
     ) -> Result<Vec<ConversationId>, ErrorCode> {
         let mut newer = Vec::new();
-        let node = &self.session.edge.node;
+        let node = &self.session.node;
         if !sorted {
             changed.sort_by_key(|id| node.partition_of(*id));
         }
@@ -176,7 +177,9 @@ impl Inbox {
             let wanted: Vec<(PartitionId, ConversationId, Held)> =
                 chunk.iter().map(|id| (node.partition_of(*id), *id, self.session.subscriber.held(*id))).collect();
             let (account, published) = (self.session.account(), published.clone());
-            let read = node.read(move |state| lines(state, account, &wanted, &published));
+            let hub = self.session.edge.hub.clone();
+            let has_blocked = move |other| hub.has_blocked(account, other);
+            let read = node.read(move |state| lines(state, account, &wanted, &published, &has_blocked));
             let mut lines = control::state(read.await)?;
             newer.append(&mut lines.newer);
             EdgeStats::add(&self.session.edge.stats().lines_sent, lines.lines.len() as u64);
@@ -207,7 +210,7 @@ pub(super) fn changed_since(
     let mut changed = Vec::new();
     for id in ids {
         let Some(view) = View::read(store, partition, id, account)? else { continue };
-        if view.row.last_message_id.max(view.member.changed) > after {
+        if view.row.last_message_id.max(view.changed()) > after {
             let newest = view.newest(store, partition, id)?;
             changed.extend((newest > after).then_some((newest, id)));
         }
@@ -222,17 +225,18 @@ pub(super) fn lines(
     account: AccountId,
     wanted: &[(PartitionId, ConversationId, Held)],
     published: &BTreeMap<PartitionId, MessageId>,
+    has_blocked: &dyn Fn(AccountId) -> bool,
 ) -> Result<Lines, StateError> {
     let mut found = Vec::new();
     let mut newer = Vec::new();
     for (partition, id, held) in wanted {
         let Some(view) = View::read(store, *partition, *id, account)? else { continue };
-        let newest = view.row.last_message_id.max(view.member.changed);
+        let newest = view.row.last_message_id.max(view.changed());
         if newest > published.get(partition).copied().unwrap_or_default() {
             newer.push(*id);
             continue;
         }
-        found.push((*partition, newest, line(store, *partition, *id, view, account, *held)?));
+        found.push((*partition, newest, line(store, *partition, *id, &view, account, *held, has_blocked)?));
     }
     found.sort_by_key(|(partition, newest, _)| (*partition, *newest));
     Ok(Lines { lines: found.into_iter().map(|(_, _, line)| line).collect(), newer })
@@ -243,49 +247,56 @@ fn line(
     store: &impl StateRead,
     partition: PartitionId,
     id: ConversationId,
-    view: View,
+    view: &View,
     account: AccountId,
     held: Held,
+    has_blocked: &dyn Fn(AccountId) -> bool,
 ) -> Result<InboxLine, StateError> {
     let head = view.end();
     let event =
         if held == Held::Closed || head != view.row.head { read::event(store, partition, id, head)? } else { None };
     let last_message_id = match &event {
         Some(event) if head != view.row.head => read::EventPrefix::of(&event.body)?.message_id,
+        // The account was invited, and has seen nothing yet.
+        _ if head == Seq(0) => MessageId(0),
         _ => view.row.last_message_id,
     };
-    let extensions = details(store, partition, id, &view, held)?.extensions();
+    let standing = view.standing(account, has_blocked);
+    let changed = Some(view.changed()).filter(|changed| *changed > last_message_id);
+    let details = if view.member.is_member() {
+        LineDetails { changed, standing, ..details(store, partition, id, view, account, held, has_blocked)? }
+    } else {
+        // An account that has left gets only an invitation to return.
+        LineDetails { changed: changed.filter(|_| standing.is_some()), standing, ..LineDetails::default() }
+    };
     Ok(InboxLine {
         conversation: id,
         partition,
         kind: view.row.kind,
         role: if view.member.is_member() { view.member.role } else { Role::None },
         peer: view.row.peer_of(account),
-        title: view.row.title,
+        title: view.row.title_for(&view.member),
         head,
         last_message_id,
         read: view.member.read,
-        event: event.and_then(|event| inlined(event, held)),
-        extensions,
+        event: event.filter(|_| view.member.may_see(head)).and_then(|event| inlined(event, held)),
+        extensions: details.extensions(),
     })
 }
 
-/// Returns unread counts, the last message and preferences. Empty for an account that has left.
+/// Returns unread counts, the last message, preferences and settings for a member.
 fn details(
     store: &impl StateRead,
     partition: PartitionId,
     id: ConversationId,
     View { row, member }: &View,
+    account: AccountId,
     held: Held,
+    has_blocked: &dyn Fn(AccountId) -> bool,
 ) -> Result<LineDetails, StateError> {
-    if !member.is_member() {
-        return Ok(LineDetails::default());
-    }
     let mention = |one: &Mention| UnreadMention { seq: one.seq, thread: one.thread, author: one.author };
-    let unread = Unread {
-        messages: row.messages.saturating_sub(member.seen),
-        mentions: member.mentions.iter().map(mention).collect(),
-    };
+    let mentions = read::wanted_mentions(store, (partition, id), row, (account, member), has_blocked)?;
+    let unread = Unread { messages: row.unread(account, member), mentions: mentions.iter().map(mention).collect() };
     let last_message = match row.last_message {
         seq if seq == row.head || !member.may_see(seq) => None,
         seq => {
@@ -293,13 +304,16 @@ fn details(
             Some(LastMessage { seq, event: event.and_then(|event| inlined(event, held)) })
         }
     };
-    let field = |field: &RowField| Field { id: field.id, value: field.value.clone().into() };
-    let preferences = member.preferences.iter().map(field).collect();
+    let accounts = row.asking.iter().map(|account| AccountRef { account: *account });
+    let may_approve = member.role.may_manage() && !row.asking.is_empty();
+    let preferences = member.preferences.iter().map(Field::from).collect();
     Ok(LineDetails {
         unread: Some(unread),
         last_message,
+        settings: Some(row.settings_for(member)).filter(|settings| !settings.fields.is_empty()),
+        asking: may_approve.then(|| Asking { accounts: accounts.collect() }),
         preferences: (!member.preferences.is_empty()).then_some(Preferences { preferences }),
-        changed: (member.changed > row.last_message_id).then_some(member.changed),
+        ..LineDetails::default()
     })
 }
 

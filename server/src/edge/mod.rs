@@ -3,7 +3,7 @@
 //! One UDP port speaks `rove/1` and `h3`; the ALPN of a connection decides which. A connection
 //! passes these steps:
 //!
-//! 1. `admission` counts it against the limits of the node and of its address.
+//! 1. `limits` counts it against the limits of the node and of its network.
 //! 2. The TLS handshake runs. A returning client may start its session before the handshake is
 //!    complete (`early`). Until then only posts and reads take effect, because an attacker could
 //!    send a copy of this data. A repeated post does no harm: it is recognised by its number.
@@ -24,7 +24,6 @@
 //! its session, and each session to the task tracker of the edge: [`Edge::drained`] returns when
 //! all have ended.
 
-mod admission;
 mod control;
 mod conversation;
 mod datagrams;
@@ -33,12 +32,17 @@ mod entitlement;
 mod entry;
 mod fetch;
 mod frames;
+mod groups;
 mod hub;
 mod identity;
 mod inbox;
 mod notifications;
+mod pending;
+mod people;
+mod profiles;
 mod session;
 mod stats;
+mod usage;
 mod view;
 
 use std::net::SocketAddr;
@@ -50,7 +54,7 @@ use parking_lot::Mutex;
 use quinn::crypto::rustls::HandshakeData;
 use rove_core::cluster::discovery::NodeState;
 use rove_core::conversation::read;
-use rove_protocol::ids::{AccountId, MessageId, PartitionId};
+use rove_protocol::ids::{ConversationId, MessageId, PartitionId};
 use rove_protocol::limits;
 use rove_protocol::message::Alternative;
 use rove_protocol::registry::{ALPN, ErrorCode};
@@ -63,15 +67,16 @@ use tokio_util::task::TaskTracker;
 use crate::cluster::Nodes;
 use crate::cluster::{Leaving, Wave};
 use crate::engine::Node;
+use crate::limits::{Limit, Place, Places, Share};
 use crate::push::Push;
-use admission::{Full, Place};
-
-pub(crate) use admission::Admission;
+use hub::{Group, HubState, PeopleRows};
 use stats::Counted;
 
+pub use crate::limits::Refusals;
 pub use hub::{Hub, HubConfig, PresencePeers};
 pub use identity::EndpointSecret;
 pub(crate) use notifications::{Cursors, Feed, FeedItem, Notice, Person};
+pub use people::Consents;
 pub use stats::EdgeStats;
 
 const H3: &[u8] = b"h3";
@@ -94,9 +99,13 @@ pub struct EdgeConfig {
     /// Limit of connections from one IPv4 address or one IPv6 /64. Mobile carriers put thousands of
     /// people behind one address.
     pub max_per_address: usize,
+    pub consents: Consents,
     /// Number of unfinished handshakes at which clients must first prove their address (QUIC
     /// Retry).
     pub retry_above: usize,
+    /// Interval of the reports of what accounts have posted, which the node sends to the
+    /// directory.
+    pub report_every: Duration,
     /// How long all sessions together may take to move to other nodes when this node stops.
     pub drain: Duration,
     /// `None`: clients get no alternatives, and sessions are asked to leave only at a stop.
@@ -116,7 +125,9 @@ impl Default for EdgeConfig {
         Self {
             max_connections: 100_000,
             max_per_address: 10_000,
+            consents: Consents::default(),
             retry_above: 256,
+            report_every: Duration::from_secs(60),
             drain: Duration::from_secs(5),
             nodes: None,
             secret: None,
@@ -126,24 +137,31 @@ impl Default for EdgeConfig {
     }
 }
 
+fn share(total: usize, per_network: usize) -> Share {
+    Share { total, per_network, local: 0 }
+}
+
 /// Changes the limits of a running edge.
 #[derive(Clone)]
 pub struct EdgeLimits(Arc<Shared>);
 
 impl EdgeLimits {
-    /// Sets [`EdgeConfig::max_connections`], [`EdgeConfig::max_per_address`] and
-    /// [`EdgeConfig::drain`]. Existing connections stay open.
-    pub fn set(&self, max_connections: usize, max_per_address: usize, drain: Duration) {
-        self.0.admission.set_limits(max_connections, max_per_address);
-        *self.0.drain.lock() = drain;
+    /// Sets [`EdgeConfig::max_connections`], [`EdgeConfig::max_per_address`],
+    /// [`EdgeConfig::drain`] and [`EdgeConfig::consents`]. Existing connections stay open.
+    pub fn set(&self, config: &EdgeConfig) {
+        *self.0.consents.lock() = config.consents;
+        self.0.places.set_share(share(config.max_connections, config.max_per_address));
+        *self.0.drain.lock() = config.drain;
     }
 }
 
 pub(crate) struct Shared {
     config: EdgeConfig,
-    admission: Arc<Admission>,
+    places: Arc<Places>,
     /// The current value of [`EdgeConfig::drain`].
     drain: Mutex<Duration>,
+    /// The current value of [`EdgeConfig::consents`].
+    consents: Mutex<Consents>,
     hub: Arc<Hub>,
     node: Node,
     http: ServeHttp,
@@ -154,6 +172,10 @@ pub(crate) struct Shared {
 impl Shared {
     fn stats(&self) -> &Arc<EdgeStats> {
         self.hub.stats()
+    }
+
+    fn consents(&self) -> Consents {
+        *self.consents.lock()
     }
 
     /// Returns the other nodes that a client may connect to, best first.
@@ -201,14 +223,15 @@ impl Edge {
             hub.stats().count_sessions(sessions.clone());
         }
         attach(&hub, &node);
-        let admission = Arc::new(Admission::new(config.max_connections, config.max_per_address));
+        let places = Places::new(share(config.max_connections, config.max_per_address));
         let leaving = config.nodes.as_ref().map(|nodes| nodes.leaving().clone()).unwrap_or_default();
-        let drain = Mutex::new(config.drain);
-        let shared = Arc::new(Shared { config, admission, drain, hub, node, http, leaving, shutdown });
+        let (drain, consents) = (Mutex::new(config.drain), Mutex::new(config.consents));
+        let shared = Arc::new(Shared { config, places, drain, consents, hub, node, http, leaving, shutdown });
         let tasks = TaskTracker::new();
         tasks.spawn(accept(endpoint.clone(), shared.clone()));
         tasks.spawn(leases(shared.clone()));
         tasks.spawn(send_to_peers(shared.clone()));
+        tasks.spawn(usage::watch(shared.clone()));
         Ok(Self { endpoint, tasks, shared })
     }
 
@@ -242,21 +265,19 @@ pub(crate) fn attach(hub: &Hub, node: &Node) {
             hub.raise(partition, MessageId::last(row.last_hi));
         }
     }
-    let store = node.clone();
-    let shards = node.shards().clone();
-    hub.attach(
-        shards,
-        Box::new(move |partition, conversation| {
-            let members = read::members(store.state(), partition, conversation, AccountId(0), limits::MEMBERS as usize);
-            match members {
-                Ok(members) => Some(members.into_iter().map(|(account, row)| (account, row.role)).collect()),
-                Err(error) => {
-                    tracing::error!(%error, "members cannot be read");
-                    None
-                }
-            }
-        }),
-    );
+    hub.attach(node.shards().clone(), Box::new(node.clone()));
+}
+
+impl HubState for Node {
+    fn members(&self, partition: PartitionId, conversation: ConversationId) -> Option<Group> {
+        let members = Group::read(self.state(), partition, conversation, limits::MEMBERS as usize);
+        members.inspect_err(|error| tracing::error!(%error, "members cannot be read")).ok().flatten()
+    }
+
+    fn people(&self, partition: PartitionId) -> Option<PeopleRows> {
+        let rows = PeopleRows::read(self.state(), partition);
+        rows.inspect_err(|error| tracing::error!(%error, "blocks and privacy settings cannot be read")).ok()
+    }
 }
 
 /// Accepts connections until shutdown. Then refuses new ones until the existing ones have ended.
@@ -301,17 +322,13 @@ fn admit(incoming: quinn::Incoming, shared: &Arc<Shared>, tasks: &TaskTracker) {
         let _ = incoming.retry();
         return;
     }
-    match shared.admission.enter(incoming.remote_address().ip()) {
+    match shared.places.enter(incoming.remote_address().ip()) {
         Ok(place) => {
             EdgeStats::add(&stats.accepted, 1);
             tasks.spawn(Box::pin(connection(incoming, shared.clone(), place)));
         }
         Err(full) => {
-            let counter = match full {
-                Full::Total => &stats.refused_total,
-                Full::Address => &stats.refused_per_address,
-            };
-            EdgeStats::add(counter, 1);
+            stats.refusals.count_full(full, Limit::QuicConnectionsOfNetwork, Limit::QuicConnections);
             incoming.refuse();
         }
     }

@@ -41,9 +41,14 @@ use super::hub::{Link, Subscriber};
 use super::stats::{Counted, EdgeStats, Gauge};
 use super::{Shared, control, conversation, fetch, inbox};
 use crate::cluster::{Turn, Wave};
+use crate::engine::Node;
 
 /// The deadline in `GoAway` when there is none: a session may stay on a node without a majority.
 const STAY: Duration = Duration::from_secs(60);
+
+/// How long changes are collected before the session checks again whom it may watch. The check
+/// reads up to 20,000 rows, and changes of members can follow quickly.
+const WATCH_AGAIN: Duration = Duration::from_millis(500);
 
 /// Stream priorities on a slow connection (D6). Higher values go first.
 mod priority {
@@ -72,6 +77,8 @@ impl Link for Closer {
 
 pub(super) struct Session {
     pub(super) edge: Arc<Shared>,
+    /// The node, for the reads of this account.
+    pub(super) node: Node,
     pub(super) connection: Connection,
     pub(super) subscriber: Arc<Subscriber>,
     pub(super) limits: Limits,
@@ -195,8 +202,9 @@ async fn greet(edge: &Arc<Shared>, begun: &mut Begun, closer: &Closer, deadline:
     let mut outgoing = Outgoing::new(send);
     outgoing.set_priority(priority::CONTROL);
     outgoing.answer(welcome(edge, &subscriber, minor, &limits).to_frame());
+    let node = edge.node.for_account(account, edge.stats().refusals.clone());
     let session =
-        Session { edge: edge.clone(), connection, subscriber, limits, streams: Mutex::new(streams), confirmed };
+        Session { edge: edge.clone(), node, connection, subscriber, limits, streams: Mutex::new(streams), confirmed };
     Ok(Greeted { session: Arc::new(session), entry, confirm, control, incoming, outgoing, state })
 }
 
@@ -311,7 +319,15 @@ async fn serve(greeted: Box<Greeted>) {
                 Err(error) => break error,
             },
             () = main.datagrams.work() => {}
+            changed = session.subscriber.profiles.next(), if outgoing.is_empty() => outgoing.answer(changed.to_frame()),
             () = session.subscriber.presence_wake.notified() => main.datagrams.presence(),
+            () = session.subscriber.watch_again.notified(), if main.watch_again.is_none() => {
+                main.watch_again = Some(Instant::now() + WATCH_AGAIN);
+            }
+            () = until(main.watch_again), if main.watch_again.is_some() => {
+                main.watch_again = None;
+                tasks.spawn(Box::pin(control::watch_again(session.clone())));
+            }
             Ok(()) = wave.changed(), if main.drain.is_none() => main.queue_to_leave(wave.borrow_and_update().as_ref()),
             () = until(main.go.map(|turn| turn.at)), if main.go.is_some() => outgoing.answer(main.start_to_leave().to_frame()),
             () = until(main.drain), if main.drain.is_some() => {
@@ -321,8 +337,7 @@ async fn serve(greeted: Box<Greeted>) {
         }
     };
     // After a clean end, the account need not stay online until its lease expires.
-    let was_registered = registered.is_some();
-    if was_registered
+    if registered.is_some()
         && (main.state == ClientState::Leaving || matches!(ended, TransportError::Closed { code: ErrorCode::None, .. }))
     {
         edge.hub.goodbye(session.account(), session.subscriber.session);
@@ -357,6 +372,8 @@ struct Main {
     drain: Option<Instant>,
     /// When to send `GoAway`.
     go: Option<Turn>,
+    /// When to check again who shows their presence to the account.
+    watch_again: Option<Instant>,
 }
 
 impl Main {
@@ -369,6 +386,7 @@ impl Main {
             state: ClientState::Foreground,
             drain: None,
             go: None,
+            watch_again: None,
         }
     }
 

@@ -8,6 +8,8 @@ use parking_lot::Mutex;
 use rove_protocol::registry::ErrorCode;
 use rove_quic::SessionStore;
 
+use crate::limits::Refusals;
+
 #[derive(Debug, Default)]
 pub struct EdgeStats {
     /// Open connections, authenticated or not.
@@ -15,8 +17,7 @@ pub struct EdgeStats {
     pub handshakes: AtomicUsize,
     pub sessions: AtomicUsize,
     pub accepted: AtomicU64,
-    pub refused_total: AtomicU64,
-    pub refused_per_address: AtomicU64,
+    pub refusals: Arc<Refusals>,
     /// Connections that had to prove their address first (Retry).
     pub retried: AtomicU64,
     /// Sessions that started in accepted early data (0-RTT), before their handshake was complete.
@@ -49,6 +50,10 @@ pub struct EdgeStats {
 }
 
 impl EdgeStats {
+    pub(crate) fn new(refusals: Arc<Refusals>) -> Self {
+        Self { refusals, ..Self::default() }
+    }
+
     pub fn counts_sessions(self: &Arc<Self>) -> Arc<dyn Fn() -> usize + Send + Sync> {
         let stats = self.clone();
         Arc::new(move || stats.sessions.load(Ordering::Relaxed))

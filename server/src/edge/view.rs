@@ -4,22 +4,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use rove_core::conversation::{ConversationRow, MemberRow, ReadError, read};
+use rove_core::apply_version::WITH_FENCES;
+use rove_core::command::ConversationCommand;
+use rove_core::conversation::{ConversationRow, MemberRow, ReadError, Standing as MemberStanding, read};
 use rove_core::store::StateRead;
 use rove_protocol::frame::put_frame;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, PostNo, Seq, WriterId};
-use rove_protocol::message::{Message as _, Unavailable};
-use rove_protocol::registry::{ErrorCode, FrameType, UnavailableReason};
-use tokio::time::Instant;
+use rove_protocol::message::{KnownEvent, LineStanding, Message as _, Unavailable};
+use rove_protocol::registry::{ConversationKind, ErrorCode, FrameType, Standing, UnavailableReason};
 
 use super::control;
 use super::session::Session;
 use crate::engine::CallError;
 
-/// The epoch of every log that was never rebuilt.
-pub(super) const EPOCH: u64 = 1;
-/// How long to wait for a replica that lags behind the client (D11). Replication takes
-/// milliseconds. A client that gets `Behind` connects to another node.
+/// How long a replica that lags behind the client may take to catch up (D11). Usually it takes
+/// milliseconds.
 const BEHIND_WAIT: Duration = Duration::from_secs(2);
 
 /// The wait before a linearizable read is repeated. A partition has a new leader within a second.
@@ -46,7 +45,35 @@ impl View {
 
     /// Returns the last seq that this account may see.
     pub(super) fn end(&self) -> Seq {
-        self.member.left.map_or(self.row.head, |left| left.min(self.row.head))
+        self.member.end(self.row.head)
+    }
+
+    /// Returns the relation of the account to the conversation, unless it is simply a member.
+    /// `has_blocked` tells whether the account blocks another one, whose invitations have no
+    /// effect.
+    pub(super) fn standing(
+        &self,
+        account: AccountId,
+        has_blocked: impl FnOnce(AccountId) -> bool,
+    ) -> Option<LineStanding> {
+        let (row, peer) = (&self.row, self.row.peer_of(account));
+        let (standing, by) = match self.member.standing {
+            MemberStanding::Invited { by, .. } if !has_blocked(by) => (Standing::Invited, by),
+            MemberStanding::Invited { by, .. } | MemberStanding::Declined { by, .. } => (Standing::Declined, by),
+            MemberStanding::Asked => (Standing::Asked, peer),
+            MemberStanding::Joined if row.is_blocked_by(account) => (Standing::Blocked, peer),
+            _ if row.is_declined_by(account) => (Standing::Declined, peer),
+            _ if row.asker() == Some(peer) => (Standing::Invited, peer),
+            // The invitation was withdrawn.
+            _ if row.kind == ConversationKind::Group && self.member.left == Some(Seq(0)) => (Standing::Declined, peer),
+            MemberStanding::Joined => return None,
+        };
+        Some(LineStanding { standing, by })
+    }
+
+    /// Returns the id of the last change without an event that concerns this account.
+    pub(super) fn changed(&self) -> MessageId {
+        if self.member.is_member() { self.member.changed.max(self.row.changed) } else { self.member.changed }
     }
 
     /// Returns the id of the last event or change of state that concerns this account.
@@ -61,9 +88,10 @@ impl View {
         {
             // The account has left, and the log has newer events that it may not see.
             Some(event) => read::EventPrefix::of(&event.body)?.message_id,
+            None if head == Seq(0) => MessageId(0),
             None => self.row.last_message_id,
         };
-        Ok(last.max(self.member.changed))
+        Ok(last.max(self.changed()))
     }
 }
 
@@ -95,8 +123,10 @@ pub(super) fn next(member: &MemberRow, after: Seq, head: Seq) -> Next {
     Next::Hidden(head)
 }
 
-pub(super) fn unavailable(from: Seq, to: Seq) -> Bytes {
-    Unavailable { from, to, reason: UnavailableReason::NotMember }.to_frame().into()
+/// Returns the frame for a range that the member may not see.
+pub(super) fn unavailable(member: &MemberRow, from: Seq, to: Seq) -> Bytes {
+    let reason = if member.was_present(from) { UnavailableReason::Hidden } else { UnavailableReason::NotMember };
+    Unavailable { from, to, reason }.to_frame().into()
 }
 
 #[derive(Debug, Default)]
@@ -114,8 +144,8 @@ pub(super) async fn page(
     to: Seq,
     max_bytes: usize,
 ) -> Result<Page, ErrorCode> {
-    let partition = session.edge.node.partition_of(id);
-    let read = session.edge.node.read(move |state| -> Result<Page, ReadError> {
+    let partition = session.node.partition_of(id);
+    let read = session.node.read(move |state| -> Result<Page, ReadError> {
         let events = read::events(state, partition, id, from, to, max_bytes)?;
         let mut frames = Vec::with_capacity(events.iter().map(|event| event.body.len() + 8).sum());
         let mut last = Seq(0);
@@ -130,21 +160,19 @@ pub(super) async fn page(
     if page.last == Seq(0) { Err(ErrorCode::Internal) } else { Ok(page) }
 }
 
-/// Reads the view as soon as the replica has reached `seen`.
+/// Reads the view. If the replica lacks something that the client knows, it catches up first.
 ///
-/// Returns `Behind` if the replica does not get there within [`BEHIND_WAIT`], or if it lacks a
-/// conversation that the client knows. Returns `NotFound` only after a linearizable read (D11).
+/// If events are still missing then, the cluster was restored from a backup, and the client gets
+/// `LogReplaced`. It gets `NotFound` only after a linearizable read, too (D11).
 pub(super) async fn view_at<T: Send + 'static>(
     session: &Session,
     id: ConversationId,
     seen: Seq,
-    changed: &mut tokio::sync::watch::Receiver<u64>,
     read_more: impl Fn(&crate::storage::state::StateDb, PartitionId, &View) -> Result<T, ReadError> + Clone + Send + 'static,
 ) -> Result<(View, T), ErrorCode> {
-    let node = &session.edge.node;
+    let node = &session.node;
     let (account, partition) = (session.account(), node.partition_of(id));
-    let deadline = Instant::now() + BEHIND_WAIT;
-    let mut sure = false;
+    let mut has_caught_up = false;
     loop {
         let read_more = read_more.clone();
         let read = node.read(move |state| -> Result<Option<(View, T)>, ReadError> {
@@ -154,18 +182,36 @@ pub(super) async fn view_at<T: Send + 'static>(
         });
         match control::state(read.await)? {
             Some((view, more)) if view.row.head >= seen => return Ok((view, more)),
-            None if seen == Seq(0) && sure => return Err(ErrorCode::NotFound),
-            None if seen == Seq(0) => {
-                node.catch_up(partition).await.map_err(CallError::code)?;
-                sure = true;
-                continue;
-            }
+            Some(_) if has_caught_up => return Err(ErrorCode::LogReplaced),
+            None if has_caught_up => return Err(ErrorCode::NotFound),
             _ => {}
         }
-        match tokio::time::timeout_at(deadline, changed.changed()).await {
-            Ok(Ok(())) => {}
-            Ok(Err(_)) | Err(_) => return Err(ErrorCode::Behind),
-        }
+        let caught_up = tokio::time::timeout(BEHIND_WAIT, node.catch_up(partition)).await;
+        caught_up.map_err(|_| ErrorCode::Behind)?.map_err(CallError::code)?;
+        has_caught_up = true;
+    }
+}
+
+/// Returns whether the log contains an event.
+pub(super) fn has_event(
+    store: &impl StateRead,
+    partition: PartitionId,
+    id: ConversationId,
+    known: &KnownEvent,
+) -> Result<bool, ReadError> {
+    let Some(event) = read::event(store, partition, id, known.seq)? else { return Ok(false) };
+    Ok(read::EventPrefix::of(&event.body)?.message_id == known.message_id)
+}
+
+/// Raises the account's fence. Waits while no leader is reachable, or the account is over its limit
+/// of requests.
+async fn raise_fence(session: &Session, conversation: ConversationId) {
+    let (edge, account) = (&session.edge, session.account());
+    let command = ConversationCommand::RaiseFence { conversation, account };
+    while edge.hub.limits().call(account, 1, edge.node.now_ms()).is_err()
+        || control::propose(session, conversation, &command).await.is_err()
+    {
+        tokio::time::sleep(CONFIRM_EVERY).await;
     }
 }
 
@@ -175,8 +221,12 @@ pub(super) async fn confirmed(
     session: Arc<Session>,
     id: ConversationId,
     writer: WriterId,
+    raises_fence: bool,
 ) -> Result<(View, PostNo), ErrorCode> {
-    let node = &session.edge.node;
+    let node = &session.node;
+    if raises_fence && node.apply_version() >= WITH_FENCES {
+        raise_fence(&session, id).await;
+    }
     let (account, partition) = (session.account(), node.partition_of(id));
     while node.catch_up(partition).await.is_err() {
         tokio::time::sleep(CONFIRM_EVERY).await;

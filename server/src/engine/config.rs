@@ -46,6 +46,8 @@ pub struct NodeConfig {
     /// Log entries kept for lagging peers after the state has them durably. A peer that needs older
     /// ones is sent a snapshot.
     pub keep_for_peers: u64,
+    /// The time after which a deleted text is in no file.
+    pub erase_within: EraseWithin,
     /// How long a graceful stop waits for accepted commands.
     pub drain: Duration,
     /// The apply versions of this binary (D8). Only tests set other ones.
@@ -75,10 +77,38 @@ impl NodeConfig {
             // The log above the durable state is also held in memory.
             flush_log_bytes: 64 * 1024 * 1024,
             keep_for_peers: KEPT_FOR_PEERS,
+            erase_within: EraseWithin::default(),
             // Long enough to finish any queue on a working disk, and short enough for the time-out
             // of a service manager.
             drain: Duration::from_secs(5),
             applies: ApplyVersions::THIS,
         }
+    }
+}
+
+/// The time after which a deleted text is in no file. The three steps in `scrubber.rs` take 7/8
+/// of it at most, which leaves time for the rewriting itself.
+#[derive(Clone, Copy, Debug)]
+pub struct EraseWithin(pub Duration);
+
+impl Default for EraseWithin {
+    /// A week: rewriting all files more often wears out disks.
+    fn default() -> Self {
+        Self(Duration::from_secs(7 * 24 * 3_600))
+    }
+}
+
+impl EraseWithin {
+    /// The interval of step 1. It counts twice: step 2 follows a flush, which needs a new entry.
+    pub fn append_every(self) -> Duration {
+        self.0 / 16
+    }
+
+    pub(super) fn keep_log_for(self) -> Duration {
+        self.0 / 8
+    }
+
+    pub(super) fn scrub_every(self) -> Duration {
+        self.0 * 5 / 8
     }
 }

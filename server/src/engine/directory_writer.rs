@@ -170,6 +170,7 @@ impl DirectoryWriter {
                 self.shared.members.directory_map.send_replace(Some(Arc::new(map.clone())));
             }
             DirectoryEffect::ApplyVersion(version) => _ = self.shared.apply_version.send_replace(version),
+            DirectoryEffect::ProfileChanged(account) => self.sink.profile_changed(account),
             DirectoryEffect::OutboxGrew => {}
             DirectoryEffect::GatesDone(number) => {
                 let later = self.gated.split_off(&(number + 1));

@@ -30,6 +30,7 @@ use super::error::FatalError;
 use super::handle::{Phase, Shared};
 use super::handover::HandoverRequest;
 use super::linearizable::ReadRequest;
+use super::log_reader::LogRead;
 use super::peers::Peers;
 use super::snapshots::{SnapshotEvent, SnapshotJobs, Staged};
 use super::state_writer::StateRound;
@@ -56,9 +57,10 @@ pub(super) struct Inputs {
     pub(super) snapshots: Receiver<SnapshotEvent>,
 }
 
-/// The channels to the writers.
+/// The channels to the threads that write, and to the reader of the log.
 pub(super) struct Writers {
     pub(super) log: Sender<LogRound>,
+    pub(super) log_reader: crossbeam_channel::Sender<LogRead>,
     pub(super) directory: Sender<DirectoryWork>,
     /// The first is writer 1.
     pub(super) state: Vec<Sender<StateRound>>,
@@ -148,6 +150,7 @@ impl Driver {
         if let Some(map) = self.shared.members.take_followed() {
             self.core.handle(Event::Members(map), self.now());
         }
+        self.core.handle(Event::DiskLow(self.shared.stats.disk_low.load(Ordering::Acquire)), self.now());
         self.core.handle(Event::Tick, self.now());
         NodeStats::add(&self.shared.stats.replica_ticks, 1);
         self.show_status();
@@ -177,6 +180,8 @@ impl Driver {
             // A closed channel means that the writer has failed. Its supervisor stops this task as
             // well.
             Action::WriteLog(round) => _ = self.writers.log.try_send(round),
+            // The channel has room for one read of each partition.
+            Action::ReadLog { partition, entries } => _ = self.writers.log_reader.try_send((partition, entries)),
             Action::Apply { writer, round } => self.apply(writer, round)?,
             // The flusher takes one request at a time, and the core sends one at a time.
             Action::Flush => _ = self.writers.flusher.try_send(()),

@@ -11,6 +11,7 @@ use rove_core::raft::ReplicaError;
 use rove_protocol::ids::{NodeId, PartitionId};
 use rove_protocol::registry::ErrorCode;
 
+use crate::storage::damaged::Store;
 use crate::storage::raft_log::RaftLogError;
 use crate::storage::watermark::WatermarkError;
 
@@ -178,10 +179,10 @@ pub enum FatalError {
     Apply { partition: PartitionId, message: String },
     #[error("flush: {0}")]
     Flush(String),
-    /// Files of the conversation state are damaged. The other nodes have copies of it, so the
+    /// Files of a store are damaged. The other nodes have copies of it, so the
     /// process starts again without it.
-    #[error("the conversation state is damaged: {0}")]
-    StateDamaged(String),
+    #[error("the {0} is damaged: {1}")]
+    StateDamaged(Store, String),
     #[error("thread {name} panicked: {message}")]
     Panicked { name: &'static str, message: String },
 }
@@ -194,8 +195,8 @@ impl FatalError {
     pub fn advice(&self) -> &'static str {
         match self {
             Self::RaftLog(_) | Self::Watermark(_) | Self::Apply { .. } | Self::Flush(_) => START_AGAIN,
-            Self::StateDamaged(_) => {
-                "the process starts again and copies the state from the other nodes, without any \
+            Self::StateDamaged(..) => {
+                "the process starts again and copies the data from the other nodes, without any \
                  action of yours; check the disk (`dmesg`, `smartctl`), because more may be damaged"
             }
             Self::Replica { reason, .. } if reason.is_disk_fault() => crate::storage::REBUILD,

@@ -47,29 +47,30 @@ impl Flusher {
         }
     }
 
-    /// Ends the process if a reader has found damaged files of the state, and other nodes have
-    /// copies of it. Until there are copies, the node serves what can still be read.
+    /// Ends the process if damaged files of the state were found, and other nodes have copies of
+    /// it. Until there are copies, the node serves what can still be read.
     fn look_for_damage(&self) -> Result<(), FatalError> {
         if let Some(damaged) = self.shared.damaged_state() {
             return Err(damaged);
         }
-        let Some(reason) = self.shared.damage.reason() else { return Ok(()) };
+        let Some((store, reason)) = self.shared.damage() else { return Ok(()) };
         if !self.shared.stats.state_damaged.swap(true, Ordering::AcqRel) {
             tracing::error!(
                 reason,
-                "files of the conversation state are damaged, and no other node has a copy: some \
-                 messages cannot be read. Check the disk (`dmesg`, `smartctl`). A node without a \
+                "files of the {store} are damaged, and no other node has a copy: some data cannot \
+                 be read. Check the disk (`dmesg`, `smartctl`). A node without a \
                  cluster needs a backup"
             );
         }
         Ok(())
     }
 
-    /// Deletes the damaged state of an earlier start: all partitions have caught up without it.
+    /// Deletes the damaged files of an earlier start: all partitions have caught up without them.
     fn delete_aside(&self) {
-        if let Err(error) = self.shared.state_files.delete_aside() {
-            let path = self.shared.state_files.aside();
-            tracing::warn!(path = %path.display(), %error, "the old, damaged state cannot be deleted");
+        for (files, _) in &self.shared.stores {
+            if let Err(error) = files.delete_aside() {
+                tracing::warn!(path = %files.aside().display(), %error, "old, damaged files cannot be deleted");
+            }
         }
     }
 

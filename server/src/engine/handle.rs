@@ -14,7 +14,7 @@ use rove_core::cluster::steady_clock::Others;
 use rove_core::command::{ConversationCommand, ConversationOutcome, Envelope};
 use rove_core::directory::{DirectoryCommand, DirectoryOutcome, DirectoryRead};
 use rove_core::node::Event;
-use rove_protocol::ids::{ConversationId, NodeId, PartitionId};
+use rove_protocol::ids::{AccountId, ConversationId, NodeId, PartitionId};
 use tokio::sync::mpsc::Sender;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Notify, oneshot, watch};
@@ -28,17 +28,18 @@ use super::handover::HandoverRequest;
 use super::linearizable::ReadRequest;
 use super::members::SharedMembers;
 use super::peers::{NoPeers, inbox};
-use super::read_pool::ReadPool;
+use super::read_pool::{ReadPool, Reader};
 use super::replica_runtime::ReplicaRuntime;
 use super::sinks::Sinks;
 use super::start::Opened;
 use super::stats::{NodeStats, PartitionStats};
 use super::supervisor::Supervisor;
 use super::tickets::{TicketTable, Waiter};
-use crate::storage::damaged_state::StateFiles;
+use crate::limits::Refusals;
+use crate::storage::damaged::{Damage, Store, StoreFiles};
 use crate::storage::quarantine::Quarantine;
 use crate::storage::runs::RunRecord;
-use crate::storage::state::{Damage, StateDb};
+use crate::storage::state::StateDb;
 
 /// The largest encoded command, in bytes. The largest command that a frame can cause creates a
 /// group with 500 members. This leaves room above it.
@@ -84,8 +85,8 @@ pub(super) struct Shared {
     pub(super) clock: Clock,
     pub(super) runs: Arc<RunRecord>,
     pub(super) quarantine: Quarantine,
-    pub(super) state_files: StateFiles,
-    pub(super) damage: Damage,
+    /// The stores, each with the damage that was found since the start.
+    pub(super) stores: [(StoreFiles, Damage); 2],
     pub(super) crash_points: CrashPoints,
 }
 
@@ -98,10 +99,15 @@ impl Shared {
         }
     }
 
+    /// Returns the first damaged store, and the reason.
+    pub(super) fn damage(&self) -> Option<(Store, &str)> {
+        self.stores.iter().find_map(|(files, damage)| Some((files.store(), damage.reason()?)))
+    }
+
     /// Returns the error if files of the state are damaged, and other nodes have copies of it.
     pub(super) fn damaged_state(&self) -> Option<FatalError> {
-        let reason = self.damage.reason().filter(|_| self.members.have_copies())?;
-        Some(FatalError::StateDamaged(reason.to_owned()))
+        let (store, reason) = self.damage().filter(|_| self.members.have_copies())?;
+        Some(FatalError::StateDamaged(store, reason.to_owned()))
     }
 
     /// Enters a phase. Does nothing if the node is in a later one.
@@ -126,7 +132,7 @@ pub(super) struct Inner {
 
 /// A handle to the replicas of this node. Cheap to clone.
 #[derive(Clone)]
-pub struct Node(pub(super) Arc<Inner>);
+pub struct Node(pub(super) Arc<Inner>, pub(super) Option<Reader>);
 
 impl Node {
     /// Starts a node without a cluster: opens its data directory, recovers the replicas and starts
@@ -219,19 +225,25 @@ impl Node {
         Ok(receiver)
     }
 
+    /// Returns a handle whose reads count for an account, so that they cannot crowd out others.
+    #[must_use]
+    pub fn for_account(&self, account: AccountId, refusals: Arc<Refusals>) -> Self {
+        Self(Arc::clone(&self.0), Some(Reader { account, refusals }))
+    }
+
     /// Runs a read of the conversation state on the read pool.
     pub async fn read<T: Send + 'static>(
         &self,
         f: impl FnOnce(&StateDb) -> T + Send + 'static,
     ) -> Result<T, CallError> {
-        self.0.reads.state(&self.0.shared.stats, f).await
+        self.0.reads.state(&self.0.shared.stats, self.1.as_ref(), f).await
     }
 
     pub async fn read_directory<T: Send + 'static>(
         &self,
         f: impl FnOnce(&dyn DirectoryRead) -> T + Send + 'static,
     ) -> Result<T, CallError> {
-        self.0.reads.directory(&self.0.shared.stats, f).await
+        self.0.reads.directory(&self.0.shared.stats, self.1.as_ref(), f).await
     }
 
     /// Returns the conversation state, for short reads on the caller's thread: a row or two that

@@ -44,8 +44,8 @@ pub(super) fn run(
                 }
                 write.persist(*partition, persist)?;
             }
-            for (partition, truncated) in &round.truncations {
-                write.truncate(*partition, *truncated)?;
+            for (partition, truncation) in &round.truncations {
+                write.truncate(*partition, *truncation)?;
             }
             next = if bytes < MAX_WRITE_BYTES { rounds.try_recv().ok() } else { None };
         }

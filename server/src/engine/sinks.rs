@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rove_core::command::Effect;
-use rove_protocol::ids::{DeviceId, PartitionId};
+use rove_protocol::ids::{AccountId, DeviceId, PartitionId};
 
 /// Receives the effects of applied entries. The edge sends them to clients.
 ///
@@ -19,11 +19,14 @@ pub trait EffectSink: Send + Sync + 'static {
     fn reset(&self, partition: PartitionId, last_hi: u64);
 }
 
-/// Receives the revocations of the directory. The methods are called on the thread of the directory
+/// Receives the changes of the directory. The methods are called on the thread of the directory
 /// writer, and must not block.
 pub trait DirectorySink: Send + Sync + 'static {
     /// Ends the sessions of a device. The device was revoked, or its account suspended.
     fn device_revoked(&self, device: DeviceId);
+
+    /// Reports that an account has set its name or its status.
+    fn profile_changed(&self, _account: AccountId) {}
 
     /// Returns the devices that are connected. After a snapshot has replaced the directory,
     /// [`DirectorySink::device_revoked`] is called for those that were revoked in the meantime.

@@ -14,16 +14,13 @@ use std::time::Instant;
 
 use crossbeam_channel::bounded;
 use parking_lot::Mutex;
-use rove_core::apply_version::CannotApply;
 use rove_core::cluster::formation::{Boot, Record, founders};
 use rove_core::cluster::life::Life;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::conversation::ApplyError;
 use rove_core::directory::{DirectoryError, DirectoryRead as _, OutboxRow};
 use rove_core::node::{self as core, Event, Found, GATES_AT_ONCE, Now, ROUNDS};
 use rove_core::raft::{ReplicaConfig, member_of};
-use rove_core::store::StoreError;
 use rove_protocol::ids::{NodeId, PartitionId};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, watch};
@@ -46,15 +43,16 @@ use super::peers::{PeerMail, Peers};
 use super::sinks::Sinks;
 use super::snapshots::{self, Snapshots};
 use super::state_writer::{StateRound, StateWriter};
+use super::stores::{LoadedDirectory, load_directory, load_state, open_store};
 use super::supervisor::{Stage, Supervisor};
 use super::tickets::TicketTable;
-use super::{log_writer, raft_logger, read_pool, watermark_writer};
-use crate::storage::damaged_state::StateFiles;
-use crate::storage::directory::{DirectoryDb, DirectoryFiles, DirectoryReader};
+use super::{log_reader, log_writer, raft_logger, read_pool, scrubber, watermark_writer};
+use crate::storage::damaged::{Damage, Store, StoreFiles};
+use crate::storage::directory::{DirectoryFiles, DirectoryReader};
 use crate::storage::quarantine::Quarantine;
 use crate::storage::raft_log::{Identity, RaftLog};
 use crate::storage::runs::RunRecord;
-use crate::storage::state::{Damage, StateDb, StateOptions};
+use crate::storage::state::{StateDb, StateOptions};
 use crate::storage::watermark::{Synced, SyncedLogs, Watermark};
 
 /// A node whose data directory is open and has passed all checks. No thread runs yet.
@@ -160,22 +158,16 @@ fn open(config: NodeConfig) -> Result<Opened, StartError> {
     let watermark = Watermark::open(&config.data_dir.join("raft-synced"))?;
     let layout = Layout::of(config.cores, config.partitions);
     let options = StateOptions { background_jobs: layout.background_jobs, ..StateOptions::default() };
-    let (state, machines) = open_state(&config, &log, &options)?;
-    let cannot = |why: CannotApply| StartError::CannotApply { path: config.data_dir.clone(), why };
-    let directory_error = |error: DirectoryError| match error {
-        DirectoryError::ApplyVersion(why) => cannot(why),
-        other => StartError::Directory(other.to_string()),
-    };
-    let directory = DirectoryDb::open(&config.data_dir.join("directory")).map_err(directory_error)?;
-    let readers = (0..layout.readers).map(|_| directory.reader()).collect::<Result<_, _>>().map_err(directory_error)?;
-    let files = directory.files().clone();
-    let directory = SqlDirectory::load(directory, config.applies).map_err(directory_error)?;
+    let (state, machines) =
+        open_store(&config, &log, Store::Conversations, |path| load_state(&config, path, &options))?;
+    let LoadedDirectory { directory, files, readers, installed } =
+        open_store(&config, &log, Store::Directory, |path| load_directory(&config, path, layout.readers))?;
 
     let mut synced = Vec::new();
     let mut find = |partition, applied, durable, state_hash| {
         let mut found = log.load(partition, applied)?;
         found.installed = if partition == DIRECTORY {
-            files.installed().map_err(directory_error)?
+            installed.clone()
         } else {
             state.installed(partition).map_err(|error| StartError::State(error.to_string()))?
         };
@@ -192,92 +184,23 @@ fn open(config: NodeConfig) -> Result<Opened, StartError> {
     Ok(Opened { config, lock, identity, log, watermark, synced, state, machines, directory, files, readers, found })
 }
 
-/// Opens the conversation state. If it is damaged and other nodes have copies of it, sets it aside
-/// and creates an empty one.
-fn open_state(
-    config: &NodeConfig,
-    log: &RaftLog,
-    options: &StateOptions,
-) -> Result<(StateDb, Vec<Applier>), StartError> {
-    let files = StateFiles::of(&config.data_dir);
-    let set_aside = || {
-        let reason = files.set_aside_if_marked().map_err(|source| StartError::data_dir(&config.data_dir, source))?;
-        if let Some(reason) = reason {
-            tracing::error!(
-                reason, damaged = %files.aside().display(),
-                "the conversation state is damaged: this node copies it from the other nodes, and \
-                 serves no clients until then. It still votes. Check the disk (`dmesg`, `smartctl`)"
-            );
-        }
-        Ok::<_, StartError>(())
-    };
-    set_aside()?;
-    match load_state(config, &files, options) {
-        Err(StateError::Damaged(reason)) if have_copies(config, log)? => {
-            files.mark(&reason).map_err(|source| StartError::data_dir(&config.data_dir, source))?;
-            set_aside()?;
-            load_state(config, &files, options)
-        }
-        loaded => loaded,
-    }
-    .map_err(|error| match error {
-        StateError::Damaged(reason) => StartError::State(reason),
-        StateError::Other(error) => error,
-    })
-}
-
-/// The reason why the conversation state cannot be used.
-enum StateError {
-    /// Files are damaged or missing.
-    Damaged(String),
-    Other(StartError),
-}
-
-fn load_state(
-    config: &NodeConfig,
-    files: &StateFiles,
-    options: &StateOptions,
-) -> Result<(StateDb, Vec<Applier>), StateError> {
-    let state = StateDb::open(&files.path(), options).map_err(|error| match error {
-        StoreError::Corrupt(reason) => StateError::Damaged(reason),
-        StoreError::Failed(reason) => StateError::Other(StartError::State(reason)),
-    })?;
-    let machines = (1..=config.partitions).map(|number| Applier::load(&state, PartitionId(number), config.applies));
-    let machines = machines.collect::<Result<Vec<_>, _>>().map_err(|error| match error {
-        ApplyError::ApplyVersion(why) => {
-            StateError::Other(StartError::CannotApply { path: config.data_dir.clone(), why })
-        }
-        other if state.damage().reason().is_some() => StateError::Damaged(other.to_string()),
-        other => StateError::Other(StartError::State(other.to_string())),
-    })?;
-    Ok((state, machines))
-}
-
-/// Returns whether every partition has other voters, according to the log.
-fn have_copies(config: &NodeConfig, log: &RaftLog) -> Result<bool, StartError> {
-    for number in 1..=config.partitions {
-        if log.load(PartitionId(number), 0)?.conf_state.voters.len() < 2 {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
 fn run(
-    opened: Opened,
+    mut opened: Opened,
     map: &MemberMap,
     sinks: Sinks,
     peers: Arc<dyn Peers>,
     mail: PeerMail,
     runtime: &Handle,
 ) -> Result<(Node, NodeRunner), StartError> {
+    opened.watermark.start_replicas()?;
     let Opened { config, lock, identity, log, watermark, synced, state, machines, directory, files, readers, found } =
         opened;
     let failed = |error: DirectoryError| StartError::Directory(error.to_string());
     let members = directory.rows().members().map_err(failed)?;
     let outbox = directory.rows().outbox(GATES_AT_ONCE).map_err(failed)?;
-    let (runs, damage) = (watermark.runs(), state.damage());
-    let shared = shared(&config, identity, map, members, directory.apply_version(), runs, damage)?;
+    let stores = [(Store::Conversations, state.damage()), (Store::Directory, files.damage())];
+    let stores = stores.map(|(store, damage)| (StoreFiles::of(&config.data_dir, store), damage.clone()));
+    let shared = shared(&config, identity, map, members, directory.apply_version(), watermark.runs(), stores)?;
     let started = Instant::now();
     let now = Now { clock: started.elapsed(), time_ms: shared.clock.known_ms() };
     let core = core(&config, identity, map, found, outbox, now)?;
@@ -300,7 +223,7 @@ fn run(
     let (directory_work, to_directory) = mpsc::channel(ROUNDS);
     let (flushes, to_flush) = bounded(1);
 
-    let node = Node(Arc::new(Inner {
+    let inner = Inner {
         shared: Arc::clone(&shared),
         proposals,
         linearizable,
@@ -308,11 +231,14 @@ fn run(
         reads,
         state: Arc::clone(&state),
         lock,
-    }));
+    };
+    let node = Node(Arc::new(inner), None);
     let mut runner = NodeRunner { node: node.clone(), supervisor, runtime: None };
     // Declared after the runner, so dropped before it. If a thread cannot be started, the channels
     // close and the others end.
-    let writers = Writers { log: log_rounds, state: state_rounds, directory: directory_work, flusher: flushes };
+    let log_reader = log_reader::start(&mut runner.supervisor, config.partitions, &log, &reports)?;
+    let writers =
+        Writers { log: log_rounds, log_reader, state: state_rounds, directory: directory_work, flusher: flushes };
     let supervisor = &mut runner.supervisor;
 
     let (of, log_of, synced_of, out) = (Arc::clone(&shared), Arc::clone(&log), Arc::clone(&synced), reports.clone());
@@ -350,6 +276,7 @@ fn run(
     };
     supervisor.spawn(Stage::Pipeline, "directory-writer", move || writer.run(to_directory))?;
 
+    scrubber::start(supervisor, &config, &shared, &state, &log)?;
     let flusher = Flusher { shared: Arc::clone(&shared), state, log };
     supervisor.spawn(Stage::Pipeline, "flusher", move || flusher.run(&to_flush, &reports))?;
 
@@ -398,7 +325,7 @@ fn shared(
     members: Option<MemberMap>,
     apply_version: u16,
     runs: &Arc<RunRecord>,
-    damage: &Damage,
+    stores: [(StoreFiles, Damage); 2],
 ) -> Result<Arc<Shared>, StartError> {
     Ok(Arc::new(Shared {
         id: config.node_id,
@@ -422,8 +349,7 @@ fn shared(
         clock: Clock::from_environment(map.all_present().count())?,
         runs: Arc::clone(runs),
         quarantine: Quarantine::of(&config.data_dir),
-        state_files: StateFiles::of(&config.data_dir),
-        damage: damage.clone(),
+        stores,
         crash_points: CrashPoints::from_environment()?,
     }))
 }
@@ -515,6 +441,7 @@ fn core(
         writers: Layout::of(config.cores, config.partitions).appliers,
         flush_every: config.flush_every,
         flush_log_bytes: config.flush_log_bytes,
+        keep_log_for: config.erase_within.keep_log_for(),
         stop_within: config.drain,
     };
     let tune = |replica: &mut ReplicaConfig| replica.keep_for_peers = config.keep_for_peers;

@@ -20,7 +20,7 @@ pub struct NodeStats {
     /// Gauge: partitions whose state was damaged and is being copied from another node. The node
     /// serves no clients until there are none.
     pub partitions_restoring: AtomicUsize,
-    /// Gauge: whether files of the conversation state are damaged, and no other node has a copy.
+    /// Gauge: whether files of a store are damaged, and no other node has a copy.
     pub state_damaged: AtomicBool,
     /// Gauge: whether this node's clock differs too much from the clocks of the other nodes. The
     /// node leads no partition then.

@@ -161,10 +161,12 @@ impl End {
     /// Marks the data directory if the error shows that it lacks acknowledged data, or that its
     /// state is damaged. The next start might not detect this.
     fn mark_if_damaged(&self, error: &FatalError) {
-        if let FatalError::StateDamaged(reason) = error
-            && let Err(source) = self.shared.state_files.mark(reason)
-        {
-            tracing::error!(error = %source, "the conversation state could not be marked as damaged");
+        if let FatalError::StateDamaged(store, reason) = error {
+            for (files, _) in self.shared.stores.iter().filter(|(files, _)| files.store() == *store) {
+                if let Err(source) = files.mark(reason) {
+                    tracing::error!(error = %source, "the {store} could not be marked as damaged");
+                }
+            }
         }
         let FatalError::Replica { reason, .. } = error else { return };
         if reason.is_disk_fault()

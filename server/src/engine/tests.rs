@@ -14,7 +14,7 @@ use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{Body as _, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use super::stats::NodeStats;
 use super::*;
@@ -530,4 +530,21 @@ async fn a_long_log_triggers_an_early_flush() {
     assert_eq!(head(&crashed), head(&node), "nothing is lost");
     let (all, again) = [&node, &crashed].map(|node| NodeStats::get(&node.stats().entries_applied)).into();
     assert!(again < all, "{again} of {all} entries were applied again");
+}
+
+#[tokio::test]
+async fn an_account_that_fills_its_queue_of_reads_keeps_nobody_out() {
+    use futures::FutureExt as _;
+
+    let dir = tempfile::tempdir().unwrap();
+    let (node, _runner) = start(dir.path()).await;
+    let [greedy, other] = [1, 2].map(|account| node.for_account(AccountId(account), Arc::default()));
+    // The reads block all threads until `release` is dropped.
+    let (release, held) = crossbeam_channel::bounded::<()>(0);
+    let mut flood: Vec<_> =
+        std::iter::repeat_n(held, 5_000).map(|held| Box::pin(greedy.read(move |_| _ = held.recv()))).collect();
+    let refused = flood.iter_mut().filter_map(|read| read.as_mut().now_or_never()).count();
+    assert!(refused > 4_700, "{refused}");
+    let reads = tokio::join!(biased; other.read(|_| ()), node.read_directory(|_| ()), async { drop(release) });
+    assert!(matches!(reads, (Ok(()), Ok(()), ())), "{reads:?}");
 }

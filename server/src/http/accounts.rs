@@ -1,8 +1,11 @@
 //! Endpoints to sign up, log in, refresh tokens and log out.
 
+use std::net::IpAddr;
+
 use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
+use rove_core::apply_version::WITH_CODES;
 use rove_core::directory::{
     AccountRow, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, Handle, HandleLookup, NewDevice,
 };
@@ -12,10 +15,11 @@ use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::api::{Api, Peer};
+use super::api::{Api, Peer, SignUps};
 use super::error::{ApiError, ErrorBody};
 use super::extract::{Bearer, Body, IdempotencyKey};
 use super::secrets::{DeviceSecrets, Tokens, digest_of};
+use super::{codes, networks};
 
 /// A new account.
 #[derive(Deserialize, ToSchema)]
@@ -34,6 +38,9 @@ pub(super) struct SignUp {
     /// The name of this device in the list of devices, at most 256 bytes.
     #[serde(default)]
     device_name: String,
+    /// An invitation, if the server requires one.
+    #[serde(default)]
+    invitation: Option<String>,
 }
 
 /// A log-in from a new device.
@@ -55,7 +62,7 @@ pub(super) struct LogIn {
 pub(super) struct SignedIn {
     /// The id of the account.
     #[schema(value_type = u64)]
-    account: AccountId,
+    pub(super) account: AccountId,
     /// The id of the device.
     #[schema(value_type = u64)]
     device: DeviceId,
@@ -93,6 +100,7 @@ pub(super) struct Refreshed {
         description = "New for each sign-up. Within a day, a repeat with it gets the same account",
         min_length = 1, max_length = 128, pattern = "^[!-~]+$")),
     responses((status = 201, body = SignedIn), (status = 400, body = ErrorBody),
+        (status = 403, description = "Sign-up is closed, or needs a valid invitation", body = ErrorBody),
         (status = 409, description = "The handle is taken, or too similar to an existing one", body = ErrorBody),
         (status = 429, body = ErrorBody), (status = 503, body = ErrorBody)))]
 pub(super) async fn sign_up(
@@ -102,6 +110,7 @@ pub(super) async fn sign_up(
     Body(request): Body<SignUp>,
 ) -> Result<(StatusCode, Json<SignedIn>), ApiError> {
     api.0.limits.sign_up(from, api.node().now_ms())?;
+    let invitation = invitation(&api, request.invitation.as_deref())?;
     let handle = Handle::parse(&request.handle).map_err(|error| ApiError::invalid(error.to_string()))?;
     new_password(&request.password)?;
     short("name", &request.name)?;
@@ -113,24 +122,27 @@ pub(super) async fn sign_up(
     if owner.is_some_and(|owner| key.is_none() || owner.handle_key != handle.key()) {
         return Err(name_taken());
     }
-    let password_hash = api.0.passwords.hash(request.password.clone()).await?;
+    let password_hash = api.0.passwords.hash(request.password.clone(), from).await?;
     let secrets = DeviceSecrets::draw()?;
     let lifetimes = api.lifetimes();
-    let command = DirectoryCommand::SignUp {
-        handle: handle.clone(),
-        name: request.name,
-        password_hash,
-        device: NewDevice { name: request.device_name, credentials: secrets.credentials(lifetimes) },
-        idempotency: idempotency("sign-up", handle.key(), key),
+    let idempotency = idempotency("sign-up", handle.key(), key);
+    let device = NewDevice { name: request.device_name, credentials: secrets.credentials(lifetimes) };
+    let name = request.name;
+    let command = match invitation {
+        None => DirectoryCommand::SignUp { handle, name, password_hash, device, idempotency },
+        Some(invitation) => {
+            DirectoryCommand::SignUpInvited { invitation, handle, name, password_hash, device, idempotency }
+        }
     };
     let mut outcome = api.node().propose_directory(&command).await?;
     if let DirectoryOutcome::Repeated { account, device } = outcome {
-        let verified = repeated(&api, account, request.password).await?;
+        let verified = repeated(&api, account, request.password, from).await?;
         let credentials = secrets.credentials(lifetimes);
         let reissue = DirectoryCommand::Reissue { account, device, verified, credentials };
         outcome = api.node().propose_directory(&reissue).await?;
     }
     let signed_in = signed_in(&api, outcome, &secrets)?;
+    networks::remember(&api, from, &request.handle, signed_in.account).await;
     Ok((StatusCode::CREATED, Json(signed_in)))
 }
 
@@ -155,7 +167,7 @@ pub(super) async fn log_in(
     // An invalid handle causes the same work and the same response as an unknown one.
     let handle = HandleLookup::parse(&request.handle).ok();
     let aim = handle.as_ref().map_or("", HandleLookup::normalised);
-    api.0.limits.attempt(from, aim, api.node().now_ms())?;
+    networks::attempt(&api, from, aim).await?;
     // Done for every handle: the response time must not reveal which handles exist. It also
     // prevents a stale "not found" (D11).
     api.node().catch_up_directory().await?;
@@ -167,7 +179,7 @@ pub(super) async fn log_in(
         None => None,
     };
     let stored = account.as_ref().map(|account| account.password_hash.clone());
-    let right = api.0.passwords.verify(request.password, stored).await?;
+    let right = api.0.passwords.verify(request.password, stored, from).await?;
     let (Some(account), Some(handle), true) = (account, handle, right) else {
         return Err(ApiError::wrong_password());
     };
@@ -180,7 +192,9 @@ pub(super) async fn log_in(
         idempotency: idempotency("log-in", handle.normalised(), key),
     };
     let outcome = api.node().propose_directory(&command).await?;
-    Ok(Json(signed_in(&api, outcome, &secrets)?))
+    let signed_in = signed_in(&api, outcome, &secrets)?;
+    networks::remember(&api, from, &request.handle, account.id).await;
+    Ok(Json(signed_in))
 }
 
 /// Exchanges a refresh token for new tokens.
@@ -236,7 +250,24 @@ pub(super) async fn log_out(State(api): State<Api>, Bearer(actor): Bearer) -> Re
     }
 }
 
-fn name_taken() -> ApiError {
+/// Checks whether this server accepts sign-ups. Returns the invitation if one is needed.
+fn invitation(api: &Api, invitation: Option<&str>) -> Result<Option<Digest>, ApiError> {
+    let refused = |message| Err(ApiError::new(ErrorCode::Forbidden, message));
+    match (api.sign_ups(), invitation) {
+        (SignUps::Open, _) => Ok(None),
+        (SignUps::Closed, _) => refused("sign-up is closed on this server"),
+        (SignUps::Invitation, None) => refused("sign-up needs an invitation; ask the operator of this server"),
+        (SignUps::Invitation, Some(text)) => {
+            api.needs(WITH_CODES)?;
+            let code = codes::digest_of(text);
+            code.map_or_else(|| refused(INVITATION), |code| Ok(Some(code)))
+        }
+    }
+}
+
+const INVITATION: &str = "the invitation is wrong, was used before, or has expired";
+
+pub(super) fn name_taken() -> ApiError {
     ApiError::new(ErrorCode::NameTaken, "the handle is taken, or too similar to an existing one")
 }
 
@@ -254,6 +285,7 @@ pub(super) fn unexpected(outcome: DirectoryOutcome) -> ApiError {
         DirectoryOutcome::Failed(ErrorCode::NotFound) => {
             ApiError::new(ErrorCode::NotFound, "the account has no such device")
         }
+        DirectoryOutcome::Failed(ErrorCode::Forbidden) => ApiError::new(ErrorCode::Forbidden, INVITATION),
         DirectoryOutcome::Failed(ErrorCode::LimitExceeded) => {
             ApiError::new(ErrorCode::LimitExceeded, "the account has too many devices; revoke one first")
         }
@@ -261,14 +293,14 @@ pub(super) fn unexpected(outcome: DirectoryOutcome) -> ApiError {
     }
 }
 
-fn new_password(password: &str) -> Result<(), ApiError> {
+pub(super) fn new_password(password: &str) -> Result<(), ApiError> {
     if (limits::PASSWORD_MIN..=limits::PASSWORD).contains(&password.len()) {
         return Ok(());
     }
     Err(ApiError::invalid(format!("the password must have {} to {} bytes", limits::PASSWORD_MIN, limits::PASSWORD)))
 }
 
-fn short(field: &str, text: &str) -> Result<(), ApiError> {
+pub(super) fn short(field: &str, text: &str) -> Result<(), ApiError> {
     if text.len() > limits::TITLE {
         return Err(ApiError::invalid(format!("{field}: at most {} bytes", limits::TITLE)));
     }
@@ -280,16 +312,16 @@ fn short(field: &str, text: &str) -> Result<(), ApiError> {
 
 /// Returns the digest of an idempotency key. It includes the method and the handle, so that a key
 /// cannot find another account.
-fn idempotency(method: &str, handle: &str, key: Option<String>) -> Option<Digest> {
+pub(super) fn idempotency(method: &str, handle: &str, key: Option<String>) -> Option<Digest> {
     key.map(|key| Digest::of_parts(&[method.as_bytes(), handle.as_bytes(), key.as_bytes()]))
 }
 
 /// Verifies the password of a repeated sign-up: only that proves who created the account. Returns
 /// the hash that matched.
-async fn repeated(api: &Api, account: AccountId, password: String) -> Result<String, ApiError> {
+async fn repeated(api: &Api, account: AccountId, password: String, from: IpAddr) -> Result<String, ApiError> {
     let account = read(api, move |directory| directory.account(account)).await?;
     let stored = account.map(|account| account.password_hash);
-    if api.0.passwords.verify(password, stored.clone()).await? {
+    if api.0.passwords.verify(password, stored.clone(), from).await? {
         Ok(stored.unwrap_or_default())
     } else {
         Err(ApiError::invalid("the Idempotency-Key was used for another sign-up"))
@@ -297,13 +329,9 @@ async fn repeated(api: &Api, account: AccountId, password: String) -> Result<Str
 }
 
 /// Returns the account that prevents a new one with this handle, as far as this node knows.
-async fn owner(api: &Api, handle: &Handle) -> Result<Option<AccountRow>, ApiError> {
-    let (key, lookup) = (handle.key().to_owned(), HandleLookup::parse(handle.as_str()).ok());
-    read(api, move |directory| match (directory.account_by_handle(&key)?, lookup) {
-        (None, Some(lookup)) => lookup.find(directory),
-        (owner, _) => Ok(owner),
-    })
-    .await
+pub(super) async fn owner(api: &Api, handle: &Handle) -> Result<Option<AccountRow>, ApiError> {
+    let handle = handle.clone();
+    read(api, move |directory| handle.owner(directory)).await
 }
 
 pub(super) async fn read<T: Send + 'static>(
@@ -313,7 +341,7 @@ pub(super) async fn read<T: Send + 'static>(
     api.node().read_directory(work).await?.map_err(|error| ApiError::internal(&error))
 }
 
-fn signed_in(api: &Api, outcome: DirectoryOutcome, secrets: &DeviceSecrets) -> Result<SignedIn, ApiError> {
+pub(super) fn signed_in(api: &Api, outcome: DirectoryOutcome, secrets: &DeviceSecrets) -> Result<SignedIn, ApiError> {
     match outcome {
         DirectoryOutcome::SignedIn { account, device } => Ok(SignedIn {
             account,

@@ -6,30 +6,62 @@ use std::sync::Arc;
 use axum::extract::{ConnectInfo, FromRequestParts};
 use http::request::Parts;
 use parking_lot::RwLock;
-use tokio::sync::Semaphore;
+use rove_core::directory::DAY_MS;
+use rove_protocol::ids::AccountId;
+use rove_protocol::registry::ErrorCode;
 
 use super::error::ApiError;
 use super::metrics::Metrics;
 use super::notifications::NotificationLimits;
 use super::password::{HashLimits, Passwords};
-use super::rate_limit::{RateLimits, TooOften};
+use super::rate_limit::RateLimits;
 use super::secrets::Lifetimes;
 use crate::cluster::Nodes;
 use crate::edge::Hub;
 use crate::engine::Node;
+use crate::limits::table::REQUESTS;
+use crate::limits::{Places, TooOften};
+use crate::oidc::Issuer;
 use crate::push::Push;
 
-/// Limit of requests in progress, over all connections. Each may hold a body of [`super::BODY`] and
-/// a password hash in the queue.
-const REQUESTS: usize = 1_024;
+/// Who can create an account.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum SignUps {
+    #[default]
+    Open,
+    /// Everybody with an invitation.
+    Invitation,
+    Closed,
+}
 
 #[derive(Debug, Clone, Copy)]
 pub struct ApiConfig {
-    /// Whether sign-ups, log-ins and refreshes are rate-limited.
+    pub sign_ups: SignUps,
+    /// The time between the deletion of an account and its erasure.
+    pub erase_after_days: u64,
+    pub public_metrics: bool,
+    /// Whether sign-ups, log-ins, refreshes, and the posts and requests of accounts are
+    /// rate-limited.
     pub rate_limits: bool,
     pub hashes: HashLimits,
     pub lifetimes: Lifetimes,
     pub notifications: NotificationLimits,
+}
+
+impl Default for ApiConfig {
+    fn default() -> Self {
+        Self {
+            sign_ups: SignUps::default(),
+            // Time to return from a holiday and find that a thief has deleted the account.
+            erase_after_days: 14,
+            public_metrics: true,
+            rate_limits: true,
+            hashes: HashLimits::default(),
+            lifetimes: Lifetimes::default(),
+            notifications: NotificationLimits::default(),
+        }
+    }
 }
 
 /// The state that the handlers share. Cheap to clone.
@@ -38,15 +70,15 @@ pub struct Api(pub(super) Arc<Inner>);
 
 pub(super) struct Inner {
     pub(super) node: Node,
-    lifetimes: RwLock<Lifetimes>,
-    notifications: RwLock<NotificationLimits>,
+    config: RwLock<ApiConfig>,
+    pub(super) issuer: Option<Issuer>,
     pub(super) hub: Arc<Hub>,
     pub(super) passwords: Passwords,
     pub(super) limits: RateLimits,
     pub(super) metrics: Metrics,
     pub(super) nodes: Arc<Nodes>,
     pub(super) push: Option<Arc<Push>>,
-    pub(super) requests: Arc<Semaphore>,
+    pub(super) requests: Arc<Places>,
 }
 
 impl Api {
@@ -54,38 +86,76 @@ impl Api {
     ///
     /// # Errors
     /// The system provides no random numbers.
-    pub fn new(nodes: Arc<Nodes>, hub: Arc<Hub>, push: Option<Arc<Push>>, config: ApiConfig) -> Result<Self, ApiError> {
+    pub fn new(
+        nodes: Arc<Nodes>,
+        hub: Arc<Hub>,
+        push: Option<Arc<Push>>,
+        issuer: Option<Issuer>,
+        config: ApiConfig,
+    ) -> Result<Self, ApiError> {
+        hub.set_rate_limits(config.rate_limits);
+        let refusals = hub.stats().refusals.clone();
         Ok(Self(Arc::new(Inner {
-            passwords: Passwords::new(config.hashes)?,
-            limits: RateLimits::new(config.rate_limits),
+            passwords: Passwords::new(config.hashes, refusals.clone())?,
+            limits: RateLimits::new(config.rate_limits, refusals),
             metrics: Metrics::new(nodes.clone(), hub.stats().clone(), push.clone()),
-            requests: Arc::new(Semaphore::new(REQUESTS)),
+            requests: Places::new(REQUESTS),
             node: nodes.node().clone(),
-            lifetimes: RwLock::new(config.lifetimes),
-            notifications: RwLock::new(config.notifications),
+            config: RwLock::new(config),
+            issuer,
             hub,
             nodes,
             push,
         })))
     }
 
+    pub(super) fn public_metrics(&self) -> bool {
+        self.0.config.read().public_metrics
+    }
+
     pub fn configure(&self, config: ApiConfig) {
         self.0.limits.set_enabled(config.rate_limits);
+        self.0.hub.set_rate_limits(config.rate_limits);
         self.0.passwords.set_limits(config.hashes);
-        *self.0.lifetimes.write() = config.lifetimes;
-        *self.0.notifications.write() = config.notifications;
+        *self.0.config.write() = config;
+    }
+
+    /// Refuses a request while older nodes cannot decode its command.
+    pub(super) fn needs(&self, apply_version: u16) -> Result<(), ApiError> {
+        if self.node().apply_version() >= apply_version {
+            return Ok(());
+        }
+        Err(ApiError::new(ErrorCode::Unavailable, "the servers are being upgraded; try again later"))
+    }
+
+    /// Returns when an account that is deleted now is to be erased.
+    pub(crate) fn erase_at_ms(&self) -> u64 {
+        self.node().now_ms() + self.0.config.read().erase_after_days * DAY_MS
+    }
+
+    pub(super) fn sign_ups(&self) -> SignUps {
+        self.0.config.read().sign_ups
     }
 
     pub(super) fn lifetimes(&self) -> Lifetimes {
-        *self.0.lifetimes.read()
+        self.0.config.read().lifetimes
     }
 
     pub(super) fn notification_limits(&self) -> NotificationLimits {
-        *self.0.notifications.read()
+        self.0.config.read().notifications
     }
 
-    pub(super) fn node(&self) -> &Node {
+    pub(crate) fn node(&self) -> &Node {
         &self.0.node
+    }
+
+    /// Returns the node, for the reads of an account.
+    pub(super) fn node_for(&self, account: AccountId) -> Node {
+        self.node().for_account(account, self.hub().stats().refusals.clone())
+    }
+
+    pub(crate) fn hub(&self) -> &Hub {
+        &self.0.hub
     }
 }
 

@@ -11,7 +11,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::accounts::{read, unexpected};
-use super::api::Api;
+use super::api::{Api, Peer};
 use super::error::{ApiError, ErrorBody};
 use super::extract::Bearer;
 
@@ -54,12 +54,16 @@ pub(super) async fn list(State(api): State<Api>, Bearer(actor): Bearer) -> Resul
 /// When the response arrives, no server accepts anything from the device any more.
 #[utoipa::path(delete, path = "/v1/devices/{id}", tag = "devices", security(("bearer" = [])),
     params(("id" = u64, Path, description = "The id of the device")),
-    responses((status = 204), (status = 401, body = ErrorBody), (status = 404, body = ErrorBody), (status = 503, body = ErrorBody)))]
+    responses((status = 204), (status = 401, body = ErrorBody), (status = 404, body = ErrorBody),
+        (status = 429, body = ErrorBody), (status = 503, body = ErrorBody)))]
 pub(super) async fn revoke(
     State(api): State<Api>,
     Bearer(actor): Bearer,
+    Peer(from): Peer,
     id: Result<Path<String>, PathRejection>,
 ) -> Result<StatusCode, ApiError> {
+    // Counted for the network, so that a stolen device cannot use up the limit of its owner.
+    api.0.limits.refresh(from, api.node().now_ms())?;
     // An id that is not a number belongs to no device.
     let device = id.ok().and_then(|Path(id)| id.parse().ok());
     let device = device.ok_or_else(|| unexpected(DirectoryOutcome::Failed(ErrorCode::NotFound)))?;

@@ -109,7 +109,7 @@ fn status(code: ErrorCode) -> StatusCode {
         ErrorCode::Forbidden | ErrorCode::Revoked => StatusCode::FORBIDDEN,
         ErrorCode::NotFound => StatusCode::NOT_FOUND,
         ErrorCode::Unsupported => StatusCode::METHOD_NOT_ALLOWED,
-        ErrorCode::NameTaken | ErrorCode::LimitExceeded => StatusCode::CONFLICT,
+        ErrorCode::NameTaken | ErrorCode::LimitExceeded | ErrorCode::PostNoReused => StatusCode::CONFLICT,
         ErrorCode::BodyTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
         ErrorCode::RateLimited => StatusCode::TOO_MANY_REQUESTS,
         ErrorCode::Busy | ErrorCode::Unavailable | ErrorCode::GoingAway | ErrorCode::Timeout | ErrorCode::Behind => {

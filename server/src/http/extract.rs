@@ -50,34 +50,55 @@ fn refused(rejection: &JsonRejection) -> ApiError {
     }
 }
 
-/// The account and the device that the bearer token belongs to.
+/// The person and the device that the bearer token belongs to.
+///
+/// The token of a bot is refused. It does not expire and is copied into scripts, so it must not
+/// export the history or redirect the webhook.
 pub(super) struct Bearer(pub(super) Actor);
 
 impl FromRequestParts<Api> for Bearer {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
-        authorise(api, &parts.headers).await.map(|(actor, _)| Self(actor))
+        let owner = authorise(api, &parts.headers).await?;
+        if owner.is_bot {
+            let message = "a bot can only post and follow notifications; see `rove-server admin bot` for the rest";
+            return Err(ApiError::new(ErrorCode::Forbidden, message));
+        }
+        Ok(Self(owner.actor))
     }
 }
 
-/// Returns the owner of the bearer token, and its expiry in milliseconds of the Unix epoch.
-pub(super) async fn authorise(api: &Api, headers: &HeaderMap) -> Result<(Actor, u64), ApiError> {
+/// The owner of a bearer token.
+pub(super) struct Owner {
+    pub(super) actor: Actor,
+    /// The expiry of the token, in milliseconds of the Unix epoch.
+    pub(super) expires_ms: u64,
+    is_bot: bool,
+}
+
+/// Returns the owner of the bearer token: a person or a bot.
+pub(super) async fn authorise(api: &Api, headers: &HeaderMap) -> Result<Owner, ApiError> {
     let token = bearer(headers).and_then(digest_of).ok_or_else(ApiError::unauthenticated)?;
     let absent = |found: &Result<Option<_>, DirectoryError>| matches!(found, Ok(None));
     let found = api
         .node()
         .read_directory_linearizable(absent, move |directory| {
             let Some(token) = directory.access_token(&token)? else { return Ok(None) };
-            Ok(directory.account(token.account)?.map(|account| (token, account.state)))
+            Ok(directory.account(token.account)?.map(|account| (token, account.state, account.is_bot())))
         })
         .await?
         .map_err(|error| ApiError::internal(&error))?;
     // A revoked device has no tokens. A suspended account keeps its tokens until it is restored.
     match found {
-        Some((token, state)) if token.expires_ms > api.node().now_ms() => match state {
-            AccountState::Active => Ok((Actor { account: token.account, device: token.device }, token.expires_ms)),
+        Some((token, state, is_bot)) if token.expires_ms > api.node().now_ms() => match state {
+            AccountState::Active => Ok(Owner {
+                actor: Actor { account: token.account, device: token.device },
+                expires_ms: token.expires_ms,
+                is_bot,
+            }),
             AccountState::Suspended => Err(ApiError::new(ErrorCode::Revoked, "the account is suspended")),
+            AccountState::Erased => Err(ApiError::unauthenticated()),
         },
         _ => Err(ApiError::unauthenticated()),
     }

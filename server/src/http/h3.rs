@@ -22,13 +22,11 @@ use crate::edge::ServeHttp;
 use tower::ServiceExt as _;
 
 use self::bounded::Bounded;
-use super::{BODY, FIELDS_READ, LINGER, request};
+use super::{BODY, FIELDS_READ, IDLE, LINGER, RECEIVE, request};
 
 /// Limit of concurrent requests on one connection. A client that opens and resets streams frees
 /// them at once, but its requests count until their work has stopped.
 const REQUESTS: usize = 32;
-/// Time limit for the head of a request, and again for its body.
-const RECEIVE: Duration = Duration::from_secs(15);
 /// Time limit for the client to read the next part of a response. There is no limit for the whole
 /// response, because a notification stream is long.
 const SEND: Duration = Duration::from_secs(30);
@@ -70,8 +68,18 @@ async fn serve(
             () = shutdown.cancelled() => break,
             permit = room.clone().acquire_owned() => permit,
         };
+        let idle = async {
+            loop {
+                tokio::time::sleep(IDLE).await;
+                // One permit is for the next request.
+                if room.available_permits() + 1 == REQUESTS {
+                    return;
+                }
+            }
+        };
         let accepted = tokio::select! {
             () = shutdown.cancelled() => break,
+            () = idle => break,
             accepted = h3.accept() => accepted?,
         };
         let (Some(resolver), Ok(permit)) = (accepted, permit) else { break };

@@ -171,7 +171,7 @@ impl Collector for NodeCollector {
         )?;
         f.gauge(
             "state_damaged",
-            "1 if files of the conversation state are damaged and no other node has a copy",
+            "1 if files of the conversations or the directory are damaged and no other node has a copy",
             u64::from(stats.state_damaged.load(Ordering::Relaxed)),
         )?;
         f.gauge(
@@ -330,16 +330,11 @@ impl Collector for EdgeCollector {
             "QUIC connections that had to prove their address first (Retry)",
             &stats.retried,
         )?;
-        f.counter(
-            "connections_refused",
-            "QUIC connections refused because the node had reached its limit",
-            &stats.refused_total,
-        )?;
-        f.counter(
-            "connections_refused_per_address",
-            "QUIC connections refused because their address had reached its limit",
-            &stats.refused_per_address,
-        )?;
+        let help = "Connections, requests and posts of clients that were refused, by limit";
+        let mut refused = f.0.encode_descriptor("refused", help, None, MetricType::Counter)?;
+        for (limit, count) in stats.refusals.all() {
+            ConstCounter::new(count).encode(refused.encode_family(&[("limit", limit)])?)?;
+        }
         f.counter("early_sessions", "Sessions that started with early data (0-RTT)", &stats.early_sessions)?;
         f.total(
             "early_rejected",

@@ -1,4 +1,4 @@
-//! The HTTP API: accounts, devices, notifications, discovery, health and metrics.
+//! The HTTP API: accounts, devices, messages of bots, notifications, discovery, health and metrics.
 //!
 //! One [`router`] serves three transports:
 //!
@@ -17,15 +17,24 @@
 
 mod accounts;
 mod api;
+pub(crate) mod codes;
+mod deletion;
 mod devices;
 mod error;
+mod export;
 mod extract;
 mod h3;
+mod identities;
+mod join_page;
+mod messages;
 mod metrics;
+mod networks;
 mod notifications;
 pub mod openapi;
 mod operation;
 mod password;
+mod passwords;
+mod proxied;
 mod push;
 mod rate_limit;
 mod request;
@@ -43,16 +52,20 @@ use axum::Router;
 use axum::extract::{MatchedPath, Request, State};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get, post};
+use axum::routing::{delete, get, post, put};
 use http::StatusCode;
 use rove_protocol::registry::ErrorCode;
 
-pub use api::{Api, ApiConfig};
+use crate::limits::Limit;
+use api::Peer;
+pub use api::{Api, ApiConfig, SignUps};
 pub use error::ApiError;
 pub use h3::h3_server;
 pub use notifications::NotificationLimits;
 pub use password::HashLimits;
+pub use proxied::TrustedProxies;
 pub use secrets::Lifetimes;
+pub(crate) use secrets::Secret;
 pub use starting::ApiSlot;
 pub use tcp::serve_tcp;
 
@@ -60,7 +73,7 @@ pub use tcp::serve_tcp;
 /// a full queue of password hashes.
 const DRAIN: Duration = Duration::from_secs(10);
 
-/// Limit of a request body, in bytes. The largest valid one has about 1 KiB.
+/// Limit of a request body, in bytes. Only a message has more than about 1 KiB.
 pub const BODY: usize = 16 * 1024;
 /// Limit of the header fields of a request, in bytes.
 pub const FIELDS: u32 = 16 * 1024;
@@ -70,44 +83,57 @@ const FIELDS_READ: u32 = 4 * FIELDS;
 /// How long the server keeps reading from a client that it has answered early. If it closed the
 /// stream at once, the client would lose the response.
 const LINGER: Duration = Duration::from_secs(1);
+/// How long a connection may have no request. HTTP/1.1 has a shorter limit.
+const IDLE: Duration = Duration::from_secs(60);
+/// Time limit for the body of a request.
+const RECEIVE: Duration = Duration::from_secs(15);
 /// Time limit for a request. Password hashes wait up to 10 s; proxies usually wait 60 s.
 const DEADLINE: Duration = Duration::from_secs(30);
+
+/// Returns a router with only `/metrics`, for the admin interface.
+pub fn metrics_router(api: Api) -> Router {
+    Router::new().route("/metrics", get(operation::metrics)).with_state(api)
+}
 
 pub fn router(api: Api) -> Router {
     Router::new()
         .route("/v1/sign-up", post(accounts::sign_up))
         .route("/v1/log-in", post(accounts::log_in))
+        .route("/v1/log-in/oidc", post(identities::log_in_oidc))
         .route("/v1/refresh", post(accounts::refresh))
         .route("/v1/log-out", post(accounts::log_out))
+        .route("/v1/password", put(passwords::change))
+        .route("/v1/reset-password", post(passwords::reset))
+        .route("/v1/recovery-codes", post(passwords::recovery_codes))
+        .route("/v1/export", get(export::export))
+        .route("/v1/delete-account", post(deletion::delete_account))
         .route("/v1/devices", get(devices::list))
         .route("/v1/devices/{id}", delete(devices::revoke))
         .route("/v1/push", get(push::info).put(push::register).delete(push::unregister))
         .route("/v1/notification", get(push::notification))
         .route(notifications::PATH, get(notifications::notifications))
+        .route("/v1/conversations/{id}/messages", post(messages::post_message))
+        .route("/j", get(join_page::join_page))
         .route("/v1/discovery", get(operation::discovery))
         .route("/healthz", get(operation::healthz))
         .route("/readyz", get(operation::readyz))
-        .route("/metrics", get(operation::metrics))
+        .route("/metrics", get(operation::public_metrics))
         .route("/openapi.json", get(openapi::openapi))
         .method_not_allowed_fallback(|| async {
             ApiError::new(ErrorCode::Unsupported, "this path does not support the method; see /openapi.json")
         })
         .fallback(|| async { ApiError::new(ErrorCode::NotFound, "this path does not exist; see /openapi.json") })
-        .layer(middleware::from_fn(request::receive))
         .layer(middleware::from_fn_with_state(api.clone(), admit))
+        .layer(middleware::from_fn(request::receive))
+        .layer(middleware::from_fn_with_state(api.clone(), count))
         .with_state(api)
 }
 
-/// Limits the number and the duration of requests, and counts them.
-async fn admit(State(api): State<Api>, request: Request, next: Next) -> Response {
+/// Counts requests. This includes those that are rejected before they reach a handler.
+async fn count(State(api): State<Api>, request: Request, next: Next) -> Response {
     let began = Instant::now();
     let route = request.extensions().get::<MatchedPath>().map(|path| path.as_str().to_owned());
-    let response = match api.0.requests.clone().try_acquire_owned() {
-        Err(_) => ApiError::new(ErrorCode::Busy, "too many requests are in progress; try again").into_response(),
-        Ok(_permit) => tokio::time::timeout(DEADLINE, next.run(request)).await.unwrap_or_else(|_| {
-            ApiError::new(ErrorCode::Timeout, "the request took too long; try again").into_response()
-        }),
-    };
+    let response = next.run(request).await;
     let streams = route.as_deref() == Some(notifications::PATH);
     api.0.metrics.count(route, response.status(), began.elapsed());
     // Only server errors are logged. Client errors are only counted.
@@ -115,4 +141,20 @@ async fn admit(State(api): State<Api>, request: Request, next: Next) -> Response
         tracing::warn!(took_ms = began.elapsed().as_millis(), "a request was answered with 500");
     }
     if streams { notifications::retry_instead_of_error(response) } else { response }
+}
+
+/// Limits the number and the duration of requests that have arrived completely. Health checks and
+/// metrics are always answered.
+async fn admit(State(api): State<Api>, Peer(from): Peer, request: Request, next: Next) -> Response {
+    let is_free = ["/healthz", "/readyz", "/metrics"].contains(&request.uri().path());
+    let place = api.0.requests.enter(from);
+    if let Err(full) = place
+        && !is_free
+    {
+        api.0.hub.stats().refusals.count_full(full, Limit::RequestsOfNetwork, Limit::Requests);
+        return ApiError::new(ErrorCode::Busy, "too many requests are in progress; try again").into_response();
+    }
+    tokio::time::timeout(DEADLINE, next.run(request))
+        .await
+        .unwrap_or_else(|_| ApiError::new(ErrorCode::Timeout, "the request took too long; try again").into_response())
 }

@@ -6,17 +6,25 @@ use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::{Modify, OpenApi};
 
 use super::error::{ApiError, ErrorBody, ErrorDetail};
-use super::{accounts, devices, notifications, operation, push};
+use super::{
+    accounts, deletion, devices, export, identities, join_page, messages, notifications, operation, passwords, push,
+};
 
 #[derive(OpenApi)]
 #[openapi(
     info(title = "Rove HTTP API",
-        description = "Accounts, devices, notifications and operation. Chat uses rove/1 over QUIC."),
+        description = "Accounts, devices, bots, notifications and operation. Chat uses rove/1 over QUIC."),
     paths(
         accounts::sign_up,
         accounts::log_in,
+        identities::log_in_oidc,
         accounts::refresh,
         accounts::log_out,
+        passwords::change,
+        passwords::reset,
+        passwords::recovery_codes,
+        export::export,
+        deletion::delete_account,
         devices::list,
         devices::revoke,
         notifications::notifications,
@@ -24,10 +32,12 @@ use super::{accounts, devices, notifications, operation, push};
         push::register,
         push::unregister,
         push::notification,
+        messages::post_message,
+        join_page::join_page,
         operation::discovery,
         operation::healthz,
         operation::readyz,
-        operation::metrics
+        operation::public_metrics
     ),
     components(schemas(
         accounts::SignUp,
@@ -35,6 +45,17 @@ use super::{accounts, devices, notifications, operation, push};
         accounts::SignedIn,
         accounts::Refresh,
         accounts::Refreshed,
+        identities::LogInOidc,
+        identities::SignedInAs,
+        deletion::DeleteAccount,
+        deletion::AccountDeleted,
+        passwords::ChangePassword,
+        passwords::ResetPassword,
+        passwords::PasswordReset,
+        passwords::Proof,
+        passwords::RecoveryCodes,
+        export::ExportLine,
+        export::ExportedMember,
         devices::Devices,
         devices::ListedDevice,
         notifications::ConversationNotice,
@@ -46,6 +67,8 @@ use super::{accounts, devices, notifications, operation, push};
         push::PushRegistered,
         push::Notification,
         push::NotifiedMessage,
+        messages::NewMessage,
+        messages::MessagePosted,
         operation::Discovery,
         operation::DiscoveredNode,
         ErrorBody,
@@ -61,7 +84,7 @@ impl Modify for Bearer {
     fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
         let scheme = HttpBuilder::new()
             .scheme(HttpAuthScheme::Bearer)
-            .description(Some("The access token from signing up, logging in or refreshing"))
+            .description(Some("The access token from signing up, logging in or refreshing, or of a bot"))
             .build();
         let components = document.components.get_or_insert_default();
         components.add_security_scheme("bearer", SecurityScheme::Http(scheme));

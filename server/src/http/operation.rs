@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use rove_protocol::ids::NodeId;
+use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -89,7 +90,7 @@ pub(super) async fn readyz(State(api): State<Api>) -> (StatusCode, Cow<'static, 
     if api.0.nodes.leaving().is_draining() {
         (not, "draining\n".into())
     } else if api.node().is_restoring() {
-        (not, "the conversation state was damaged and is being copied from the other nodes\n".into())
+        (not, "damaged data is being copied from the other nodes\n".into())
     } else if !api.node().has_caught_up() {
         (not, STARTING.into())
     } else if api.node().is_disk_low() {
@@ -103,7 +104,17 @@ pub(super) async fn readyz(State(api): State<Api>) -> (StatusCode, Cow<'static, 
 }
 
 /// Returns the metrics for Prometheus, in the OpenMetrics text format.
-#[utoipa::path(get, path = "/metrics", tag = "operation", responses((status = 200, body = String)))]
+///
+/// An operator can remove them from this address.
+#[utoipa::path(get, path = "/metrics", tag = "operation",
+    responses((status = 200, body = String), (status = 404, body = ErrorBody)))]
+pub(super) async fn public_metrics(State(api): State<Api>) -> Result<Response, ApiError> {
+    if !api.public_metrics() {
+        return Err(ApiError::new(ErrorCode::NotFound, "metrics are only at the address of the admin interface"));
+    }
+    metrics(State(api)).await
+}
+
 pub(super) async fn metrics(State(api): State<Api>) -> Result<Response, ApiError> {
     let hashing = api.0.passwords.load();
     let text = api.0.metrics.encode(hashing).map_err(|error| ApiError::internal(&error))?;

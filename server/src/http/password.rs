@@ -2,22 +2,26 @@
 //!
 //! A hash costs 19 MiB and tens of milliseconds of a core, on purpose. So only a few hashes run at
 //! once, on the runtime's blocking threads. A limited number waits, and further requests are
-//! rejected with `Busy`. [`super::rate_limit`] limits attempts before they get here.
+//! rejected with `Busy`. Networks take turns, so that many log-ins from one delay no others.
+//! [`super::rate_limit`] limits attempts before they get here.
 //!
 //! The memory of a hash is reused ([`Buffers`]). The allocator would not return it to the system:
 //! glibc has an arena for each thread, and each arena keeps what was freed in it.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use argon2::password_hash::{self, Output, ParamsString, PasswordHash, Salt, SaltString};
 use argon2::{Algorithm, Argon2, Block, Params, Version};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use rand::TryRngCore as _;
 use rand::rngs::OsRng;
+use rove_core::directory::AccountRow;
 use rove_protocol::registry::ErrorCode;
-use tokio::sync::Semaphore;
 
 use super::error::ApiError;
+use crate::limits::table::HASHES_PER_NETWORK;
+use crate::limits::{Limit, Refusals, TurnLimits, Turns};
 
 /// OWASP's first recommendation for Argon2id with the least memory: 19 MiB, two passes, one lane.
 const MEMORY_KIB: u32 = 19 * 1024;
@@ -48,28 +52,17 @@ pub(super) struct Passwords(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
-    slots: RwLock<HashSlots>,
+    turns: Turns,
     buffers: Buffers,
     /// A hash that matches no password. Passwords for unknown handles are compared with it, so that
     /// the response time does not reveal which handles exist.
     decoy: String,
+    refusals: Arc<Refusals>,
 }
 
-#[derive(Debug, Clone)]
-struct HashSlots {
-    limits: HashLimits,
-    running: Arc<Semaphore>,
-    /// Permits for running and waiting hashes.
-    admitted: Arc<Semaphore>,
-}
-
-impl HashSlots {
-    fn new(limits: HashLimits) -> Self {
-        Self {
-            limits,
-            running: Arc::new(Semaphore::new(limits.concurrent)),
-            admitted: Arc::new(Semaphore::new(limits.concurrent + limits.queued)),
-        }
+impl HashLimits {
+    fn turns(self) -> TurnLimits {
+        TurnLimits { running: self.concurrent, waiting: self.queued, waiting_per_network: HASHES_PER_NETWORK }
     }
 }
 
@@ -89,55 +82,56 @@ impl Buffers {
 
 impl Passwords {
     /// Fails if the system provides no random numbers.
-    pub(super) fn new(limits: HashLimits) -> Result<Self, ApiError> {
-        Ok(Self(Arc::new(Inner {
-            slots: RwLock::new(HashSlots::new(limits)),
-            buffers: Buffers::default(),
-            decoy: decoy()?,
-        })))
+    pub(super) fn new(limits: HashLimits, refusals: Arc<Refusals>) -> Result<Self, ApiError> {
+        let turns = Turns::new(limits.turns());
+        Ok(Self(Arc::new(Inner { turns, buffers: Buffers::default(), decoy: decoy()?, refusals })))
     }
 
-    /// Changes the limits. Hashes in progress do not count against the new ones.
+    /// Changes the limits. Hashes in progress are not affected.
     pub(super) fn set_limits(&self, limits: HashLimits) {
-        let mut slots = self.0.slots.write();
-        if slots.limits != limits {
-            *slots = HashSlots::new(limits);
-            self.0.buffers.0.lock().truncate(limits.concurrent);
-        }
+        self.0.turns.set_limits(limits.turns());
+        self.0.buffers.0.lock().truncate(limits.concurrent);
     }
 
     /// Returns the PHC string of a password. Fails with `Busy` if the queue is full.
-    pub(super) async fn hash(&self, password: String) -> Result<String, ApiError> {
-        self.run(move |buffer| hash(password.as_bytes(), buffer)).await?
+    pub(super) async fn hash(&self, password: String, from: IpAddr) -> Result<String, ApiError> {
+        self.run(from, move |buffer| hash(password.as_bytes(), buffer)).await?
     }
 
     /// Returns whether `password` matches `stored`. Does the same work if nothing is stored. Fails
     /// with `Busy` if the queue is full.
-    pub(super) async fn verify(&self, password: String, stored: Option<String>) -> Result<bool, ApiError> {
+    pub(super) async fn verify(
+        &self,
+        password: String,
+        stored: Option<String>,
+        from: IpAddr,
+    ) -> Result<bool, ApiError> {
+        // An account without a password costs the same work as an unknown one.
+        let stored = stored.filter(|stored| !stored.is_empty() && stored != AccountRow::BOT);
         let known = stored.is_some();
         let stored = stored.unwrap_or_else(|| self.0.decoy.clone());
-        let right = self.run(move |buffer| verify(password.as_bytes(), &stored, buffer)).await??;
+        let right = self.run(from, move |buffer| verify(password.as_bytes(), &stored, buffer)).await??;
         Ok(right && known)
     }
 
     pub(super) fn load(&self) -> usize {
-        let slots = self.0.slots.read();
-        (slots.limits.concurrent + slots.limits.queued).saturating_sub(slots.admitted.available_permits())
+        self.0.turns.load()
     }
 
     async fn run<T: Send + 'static>(
         &self,
+        from: IpAddr,
         work: impl FnOnce(&mut Vec<Block>) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
-        let busy = || ApiError::new(ErrorCode::Busy, "too many log-ins are in progress; try again");
-        let HashSlots { running, admitted, .. } = self.0.slots.read().clone();
-        let admitted = admitted.try_acquire_owned().map_err(|_| busy())?;
-        let running = running.acquire_owned().await.map_err(|_| busy())?;
-        // The permits move into the task, so a client that disconnects does not free them early.
+        let turn = self.0.turns.take(from).await.map_err(|full| {
+            self.0.refusals.count_full(full, Limit::PasswordsOfNetwork, Limit::Passwords);
+            ApiError::new(ErrorCode::Busy, "too many log-ins are in progress; try again")
+        })?;
+        // The turn moves into the task, so a client that disconnects does not end it early.
         let inner = self.0.clone();
         let done = tokio::task::spawn_blocking(move || {
             let result = inner.buffers.with(work);
-            drop((running, admitted));
+            drop(turn);
             result
         });
         done.await.map_err(|error| ApiError::internal(&error))
@@ -213,25 +207,29 @@ fn compute(
 
 #[cfg(test)]
 mod tests {
+    use std::net::Ipv4Addr;
+
     use super::*;
+
+    const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
     #[tokio::test]
     async fn the_right_password_verifies_and_nothing_else() {
-        let passwords = Passwords::new(HashLimits::default()).unwrap();
-        let stored = passwords.hash("correct horse".to_owned()).await.unwrap();
+        let passwords = Passwords::new(HashLimits::default(), Arc::default()).unwrap();
+        let stored = passwords.hash("correct horse".to_owned(), HERE).await.unwrap();
         assert!(stored.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{stored}");
-        assert!(passwords.verify("correct horse".to_owned(), Some(stored.clone())).await.unwrap());
-        assert!(!passwords.verify("wrong horse".to_owned(), Some(stored)).await.unwrap());
-        assert!(!passwords.verify("correct horse".to_owned(), None).await.unwrap());
+        assert!(passwords.verify("correct horse".to_owned(), Some(stored.clone()), HERE).await.unwrap());
+        assert!(!passwords.verify("wrong horse".to_owned(), Some(stored), HERE).await.unwrap());
+        assert!(!passwords.verify("correct horse".to_owned(), None, HERE).await.unwrap());
     }
 
     #[tokio::test]
     async fn rove_7_2_1_the_password_of_an_unknown_handle_is_hashed_too() {
         let stored = hash(b"correct horse", &mut Vec::new()).unwrap();
         // Without slots both are rejected, so both need a hash. The parameters are compared below.
-        let none = Passwords::new(HashLimits { concurrent: 0, queued: 0 }).unwrap();
+        let none = Passwords::new(HashLimits { concurrent: 0, queued: 0 }, Arc::default()).unwrap();
         for stored in [Some(stored.clone()), None] {
-            let refused = none.verify("correct horse".to_owned(), stored).await.unwrap_err();
+            let refused = none.verify("correct horse".to_owned(), stored, HERE).await.unwrap_err();
             assert_eq!(refused.code(), ErrorCode::Busy);
         }
         let parameters = |hash: &str| hash.split('$').take(4).map(str::to_owned).collect::<Vec<_>>();
@@ -241,21 +239,21 @@ mod tests {
     #[tokio::test]
     async fn hashes_beyond_the_queue_are_rejected_as_busy() {
         let limits = HashLimits { concurrent: 1, queued: 1 };
-        let passwords = Passwords::new(limits).unwrap();
-        let hashes = (0..8).map(|number| passwords.hash(format!("password {number}")));
+        let passwords = Passwords::new(limits, Arc::default()).unwrap();
+        let hashes = (0..8).map(|number| passwords.hash(format!("password {number}"), HERE));
         let results = futures::future::join_all(hashes).await;
         let busy = results.iter().filter(|result| result.as_ref().is_err_and(|e| e.code() == ErrorCode::Busy)).count();
         assert_eq!((results.len() - busy, busy), (2, 6));
         assert_eq!(passwords.load(), 0);
-        passwords.hash("after the queue is empty".to_owned()).await.unwrap();
+        passwords.hash("after the queue is empty".to_owned(), HERE).await.unwrap();
         passwords.set_limits(HashLimits { concurrent: 0, queued: 0 });
-        assert!(passwords.hash("without any slots".to_owned()).await.is_err());
+        assert!(passwords.hash("without any slots".to_owned(), HERE).await.is_err());
     }
     #[tokio::test]
     async fn parallel_hashes_share_a_limited_number_of_buffers() {
-        let passwords = Passwords::new(HashLimits { concurrent: 2, queued: 64 }).unwrap();
+        let passwords = Passwords::new(HashLimits { concurrent: 2, queued: 64 }, Arc::default()).unwrap();
         assert_eq!(passwords.0.buffers.0.lock().len(), 0, "no buffers before the first log-in");
-        let wrong = (0..12).map(|number| passwords.verify(format!("password {number}"), None));
+        let wrong = (0..12).map(|number| passwords.verify(format!("password {number}"), None, HERE));
         assert!(futures::future::join_all(wrong).await.into_iter().all(|result| result == Ok(false)));
         let buffers = passwords.0.buffers.0.lock();
         assert!((1..=2).contains(&buffers.len()), "{} buffers", buffers.len());

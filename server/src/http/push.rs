@@ -151,7 +151,8 @@ pub(super) async fn info(State(api): State<Api>) -> Json<PushInfo> {
 /// A new registration replaces the previous one of the device.
 #[utoipa::path(put, path = "/v1/push", tag = "notifications", security(("bearer" = [])), request_body = RegisterPush,
     responses((status = 200, body = PushRegistered), (status = 400, body = ErrorBody), (status = 401, body = ErrorBody),
-        (status = 404, description = "Push notifications are not enabled on this server", body = ErrorBody), (status = 503, body = ErrorBody)))]
+        (status = 404, description = "Push notifications are not enabled on this server", body = ErrorBody),
+        (status = 429, body = ErrorBody), (status = 503, body = ErrorBody)))]
 pub(super) async fn register(
     State(api): State<Api>,
     Bearer(actor): Bearer,
@@ -163,14 +164,17 @@ pub(super) async fn register(
     }
     let registration =
         Registration { target: request.target, options: PushOptions { preview: request.preview, quiet } };
+    api.hub().limits().call(actor.account, 1, api.node().now_ms())?;
     let reader_token = push(&api)?.register(actor, &registration).await?;
     Ok(Json(PushRegistered { reader_token }))
 }
 
 /// Ends the push notifications of the device.
 #[utoipa::path(delete, path = "/v1/push", tag = "notifications", security(("bearer" = [])),
-    responses((status = 204), (status = 401, body = ErrorBody), (status = 404, body = ErrorBody), (status = 503, body = ErrorBody)))]
+    responses((status = 204), (status = 401, body = ErrorBody), (status = 404, body = ErrorBody),
+        (status = 429, body = ErrorBody), (status = 503, body = ErrorBody)))]
 pub(super) async fn unregister(State(api): State<Api>, Bearer(actor): Bearer) -> Result<StatusCode, ApiError> {
+    api.hub().limits().call(actor.account, 1, api.node().now_ms())?;
     push(&api)?.unregister(actor).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -201,7 +205,8 @@ pub(super) async fn notification(
             "a reader token is required; the app gets one when it registers for push notifications",
         )
     })?;
-    let notified = push.notified(reader.account, conversation, query.push.as_deref()).await;
+    let notified =
+        push.notified(&api.node_for(reader.account), reader.account, conversation, query.push.as_deref()).await;
     let notified = notified.map_err(|code| match code {
         ErrorCode::NotFound => ApiError::new(code, "the account is not in this conversation"),
         code => ApiError::new(code, "this server cannot read the conversation now; try again"),

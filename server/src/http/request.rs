@@ -14,7 +14,7 @@ use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use rove_protocol::registry::ErrorCode;
 
 use super::error::ApiError;
-use super::{BODY, FIELDS, LINGER};
+use super::{BODY, FIELDS, LINGER, RECEIVE};
 
 /// Bytes that each field counts beside its name and value, as in RFC 9113, section 6.5.2.
 const FIELD_OVERHEAD: usize = 32;
@@ -24,10 +24,11 @@ pub(super) async fn receive(request: Request, next: Next) -> Response {
     let (head, mut body) = request.into_parts();
     let error = match refusal(&head.uri, &head.headers) {
         Some(error) => error,
-        None => match Limited::new(&mut body, BODY).collect().await {
-            Ok(whole) => return next.run(Request::from_parts(head, Body::from(whole.to_bytes()))).await,
-            Err(error) if error.is::<LengthLimitError>() => ApiError::body_too_large(),
-            Err(_) => ApiError::new(ErrorCode::Malformed, "the body ended too early"),
+        None => match tokio::time::timeout(RECEIVE, Limited::new(&mut body, BODY).collect()).await {
+            Ok(Ok(whole)) => return next.run(Request::from_parts(head, Body::from(whole.to_bytes()))).await,
+            Ok(Err(error)) if error.is::<LengthLimitError>() => ApiError::body_too_large(),
+            Ok(Err(_)) => ApiError::new(ErrorCode::Malformed, "the body ended too early"),
+            Err(_) => ApiError::new(ErrorCode::Timeout, "the body did not arrive in time"),
         },
     };
     answer_early(head.version, error.into_response(), body)

@@ -14,20 +14,20 @@ use super::error::ApiError;
 const BYTES: usize = rove_protocol::limits::SECRET;
 
 /// A secret for a client. `Debug` does not show it, so that it never gets into a log.
-pub(super) struct Secret([u8; BYTES]);
+pub(crate) struct Secret([u8; BYTES]);
 
 impl Secret {
-    pub(super) fn draw() -> Result<Self, ApiError> {
+    pub(crate) fn draw() -> Result<Self, ApiError> {
         let mut bytes = [0; BYTES];
         OsRng.try_fill_bytes(&mut bytes).map_err(|error| ApiError::internal(&error))?;
         Ok(Self(bytes))
     }
 
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         URL_SAFE_NO_PAD.encode(self.0)
     }
 
-    pub(super) fn digest(&self) -> Digest {
+    pub(crate) fn digest(&self) -> Digest {
         Digest::of(&self.0)
     }
 }

@@ -6,8 +6,10 @@
 //! none is free, the connection is closed.
 //!
 //! A client that does not read a stream would keep it for ever, because TCP and HTTP/2 wait for the
-//! client. Such a connection is closed too.
+//! client. Such a connection is closed too, and also one that sends no request for long: HTTP/2 has
+//! no time limit for that.
 
+use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
@@ -15,10 +17,36 @@ use std::time::Duration;
 
 use futures::Stream;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::LINGER;
+use crate::limits::table::TCP_CONNECTIONS;
+use crate::limits::{Limit, Place, Places, Refusals};
+
+/// The places for connections. Clones share them.
+#[derive(Debug, Clone)]
+pub(super) struct TcpPlaces {
+    places: Arc<Places>,
+    refusals: Arc<Refusals>,
+}
+
+impl TcpPlaces {
+    pub(super) fn new(refusals: Arc<Refusals>) -> Self {
+        Self { places: Places::new(TCP_CONNECTIONS), refusals }
+    }
+
+    /// Takes a place for a connection from `address`. If none is free, the connection must be
+    /// closed.
+    pub(super) fn enter(&self, address: IpAddr) -> Option<Place> {
+        let full = match self.places.enter(address) {
+            Ok(place) => return Some(place),
+            Err(full) => full,
+        };
+        self.refusals.count_full(full, Limit::TcpConnectionsOfNetwork, Limit::TcpConnections);
+        None
+    }
+}
 
 /// The slot of one connection. Clones share it.
 #[derive(Debug, Clone)]
@@ -26,28 +54,74 @@ pub(super) struct ConnectionSlot(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
-    room: Arc<Semaphore>,
-    unread: Duration,
+    places: TcpPlaces,
+    address: IpAddr,
+    patience: SlotPatience,
     state: Mutex<State>,
     changed: Notify,
 }
 
+/// Time limits for the client of a connection.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct SlotPatience {
+    /// For reading a part of a stream.
+    pub(super) unread: Duration,
+    /// For the next request.
+    pub(super) idle: Duration,
+}
+
 #[derive(Debug)]
 struct State {
-    /// `None` while there are streams, and if no slot was free after the last one.
-    place: Option<OwnedSemaphorePermit>,
+    /// `None` while there are streams, and if no place was free after the last one.
+    place: Option<Place>,
     streams: Vec<Arc<Unread>>,
+    /// Requests in progress, and when the last one ended.
+    requests: usize,
+    idle_since: Instant,
 }
 
 /// When the last part of a stream was passed on. `None` while the transport waits for more.
 type Unread = Mutex<Option<Instant>>;
 
+/// What to do with a connection.
+enum Verdict {
+    Close,
+    /// No place is free. The end of the last stream may still be in flight.
+    CloseSoon,
+    /// Check again at this time, or after a change.
+    CheckAt(Instant),
+}
+
+impl State {
+    fn verdict(&self, patience: SlotPatience) -> Verdict {
+        let now = Instant::now();
+        if self.place.is_none() && self.streams.is_empty() {
+            return Verdict::CloseSoon;
+        }
+        if !self.streams.is_empty() {
+            let oldest = self.streams.iter().filter_map(|unread| *unread.lock()).min();
+            let is_unread = oldest.is_some_and(|since| since + patience.unread <= now);
+            return if is_unread { Verdict::Close } else { Verdict::CheckAt(now + patience.unread / 2) };
+        }
+        if self.requests > 0 {
+            return Verdict::CheckAt(now + patience.idle);
+        }
+        let due = self.idle_since + patience.idle;
+        if due <= now { Verdict::Close } else { Verdict::CheckAt(due) }
+    }
+}
+
 impl ConnectionSlot {
-    /// Creates the slot of a connection that holds `place`, a permit of `room`. The client may
-    /// leave a part of a stream unread for the time `unread`.
-    pub(super) fn new(room: Arc<Semaphore>, place: OwnedSemaphorePermit, unread: Duration) -> Self {
-        let state = Mutex::new(State { place: Some(place), streams: Vec::new() });
-        Self(Arc::new(Inner { room, unread, state, changed: Notify::new() }))
+    /// Creates the slot of a connection from `address` that holds `place`, one of `places`.
+    pub(super) fn new(places: TcpPlaces, address: IpAddr, place: Place, patience: SlotPatience) -> Self {
+        let state = State { place: Some(place), streams: Vec::new(), requests: 0, idle_since: Instant::now() };
+        Self(Arc::new(Inner { places, address, patience, state: Mutex::new(state), changed: Notify::new() }))
+    }
+
+    /// Counts a request as in progress until the guard is dropped.
+    pub(super) fn request(&self) -> InProgress {
+        self.0.state.lock().requests += 1;
+        InProgress(self.clone())
     }
 
     /// Forwards `events`, and frees the slot of the connection until they end.
@@ -64,32 +138,34 @@ impl ConnectionSlot {
         })
     }
 
-    /// Returns when the connection must be closed: no slot is free, or a stream is not read.
+    /// Returns when the connection must be closed: no place is free, a stream is not read, or the
+    /// client sends no request.
     pub(super) async fn lost(&self) {
         loop {
             let mut changed = pin!(self.0.changed.notified());
             changed.as_mut().enable();
-            let oldest = {
-                let state = self.0.state.lock();
-                if state.place.is_none() && state.streams.is_empty() {
-                    None
-                } else {
-                    Some(state.streams.iter().filter_map(|unread| *unread.lock()).min())
-                }
-            };
-            let Some(oldest) = oldest else {
-                // The end of the last stream may still be in flight.
-                return tokio::time::sleep(LINGER).await;
-            };
-            if oldest.is_some_and(|since| since.elapsed() >= self.0.unread) {
-                return;
-            }
-            let has_streams = !self.0.state.lock().streams.is_empty();
-            tokio::select! {
-                () = changed => {}
-                () = tokio::time::sleep(self.0.unread / 2), if has_streams => {}
+            let verdict = self.0.state.lock().verdict(self.0.patience);
+            match verdict {
+                Verdict::Close => return,
+                Verdict::CloseSoon => return tokio::time::sleep(LINGER).await,
+                Verdict::CheckAt(time) => tokio::select! {
+                    () = changed => {}
+                    () = tokio::time::sleep_until(time) => {}
+                },
             }
         }
+    }
+}
+
+pub(super) struct InProgress(ConnectionSlot);
+
+impl Drop for InProgress {
+    fn drop(&mut self) {
+        let mut state = self.0.0.state.lock();
+        state.requests -= 1;
+        state.idle_since = Instant::now();
+        drop(state);
+        self.0.0.changed.notify_one();
     }
 }
 
@@ -117,7 +193,8 @@ impl Drop for Streaming {
         let mut state = slot.state.lock();
         state.streams.retain(|unread| !Arc::ptr_eq(unread, &self.unread));
         if state.streams.is_empty() {
-            state.place = slot.room.clone().try_acquire_owned().ok();
+            state.place = slot.places.enter(slot.address);
+            state.idle_since = Instant::now();
         }
         drop(state);
         slot.changed.notify_one();
@@ -129,43 +206,72 @@ mod tests {
     use futures::StreamExt as _;
 
     use super::*;
+    use crate::limits::Share;
 
     const LONG: Duration = Duration::from_secs(20);
 
-    async fn slot(room: usize, unread: Duration) -> (Arc<Semaphore>, ConnectionSlot) {
-        let room = Arc::new(Semaphore::new(room));
-        let place = room.clone().acquire_owned().await.unwrap();
-        (room.clone(), ConnectionSlot::new(room, place, unread))
+    fn slot(places: usize, patience: SlotPatience) -> (TcpPlaces, ConnectionSlot) {
+        let address = IpAddr::from([192, 0, 2, 1]);
+        let places = Places::new(Share { total: places, per_network: places, local: 0 });
+        let places = TcpPlaces { places, refusals: Arc::default() };
+        let place = places.enter(address).unwrap();
+        (places.clone(), ConnectionSlot::new(places, address, place, patience))
     }
+
+    const PATIENT: SlotPatience = SlotPatience { unread: LONG, idle: LONG };
 
     #[tokio::test]
     async fn a_connection_frees_its_slot_while_it_has_streams() {
-        let (room, slot) = slot(1, LONG).await;
+        let (places, slot) = slot(1, PATIENT);
+        let free = || places.enter(IpAddr::from([192, 0, 2, 2])).is_some();
         let (one, other) =
             (slot.stream(futures::stream::pending::<()>()), slot.stream(futures::stream::pending::<()>()));
-        assert_eq!(room.available_permits(), 1);
+        assert!(free());
         drop(one);
-        assert_eq!(room.available_permits(), 1, "the other stream is still open");
+        assert!(free(), "the other stream is still open");
         drop(other);
-        assert_eq!(room.available_permits(), 0);
+        assert!(!free());
         drop(slot);
-        assert_eq!(room.available_permits(), 1);
+        assert!(free());
+    }
+
+    #[test]
+    fn refused_connections_are_counted_by_the_limit() {
+        let places = TcpPlaces::new(Arc::default());
+        let mut taken = Vec::new();
+        for network in 0..=TCP_CONNECTIONS.total / TCP_CONNECTIONS.per_network {
+            let address = IpAddr::from([10, 0, u8::try_from(network).unwrap(), 1]);
+            taken.extend(std::iter::from_fn(|| places.enter(address)));
+        }
+        assert_eq!(taken.len(), TCP_CONNECTIONS.total);
+        let refused: Vec<_> = places.refusals.all().filter(|(_, count)| *count > 0).collect();
+        assert_eq!(refused, [("tcp_connections_per_network", 7), ("tcp_connections", 2)]);
     }
 
     #[tokio::test]
     async fn a_connection_without_a_slot_after_its_streams_ends() {
-        let (room, slot) = slot(1, LONG).await;
+        let (places, slot) = slot(1, PATIENT);
         let stream = slot.stream(futures::stream::pending::<()>());
-        let _permit = room.try_acquire().unwrap();
+        let _place = places.enter(IpAddr::from([192, 0, 2, 2])).unwrap();
         drop(stream);
         tokio::time::timeout(LONG, slot.lost()).await.expect("the connection must end");
     }
 
     #[tokio::test]
     async fn a_connection_whose_client_does_not_read_ends() {
-        let (_room, slot) = slot(1, Duration::from_millis(20)).await;
+        let (_places, slot) = slot(1, SlotPatience { unread: Duration::from_millis(20), ..PATIENT });
         let mut stream = Box::pin(slot.stream(futures::stream::repeat(())));
         stream.next().await;
+        tokio::time::timeout(LONG, slot.lost()).await.expect("the connection must end");
+    }
+
+    #[tokio::test]
+    async fn a_connection_ends_if_there_is_no_request_for_long() {
+        let idle = Duration::from_millis(50);
+        let (_places, slot) = slot(1, SlotPatience { idle, ..PATIENT });
+        let request = slot.request();
+        assert!(tokio::time::timeout(3 * idle, slot.lost()).await.is_err(), "the request is in progress");
+        drop(request);
         tokio::time::timeout(LONG, slot.lost()).await.expect("the connection must end");
     }
 }

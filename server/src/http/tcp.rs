@@ -15,23 +15,17 @@ use hyper::server::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-use super::slot::ConnectionSlot;
+use super::proxied::TrustedProxies;
+use super::slot::{ConnectionSlot, SlotPatience, TcpPlaces};
 use super::{FIELDS, FIELDS_READ, LINGER};
-use crate::edge::Admission;
+use crate::limits::Refusals;
 
-/// Limit of connections without notification streams ([`ConnectionSlot`]). Each costs about 50 KiB
-/// with TLS. TCP is for curl, load balancers and clients that cannot use UDP, not for sessions.
-const CONNECTIONS: usize = 1_024;
-/// Limit of TLS handshakes in progress from one address, so that it cannot take all connections. A
-/// proxy finishes each within milliseconds.
-const HANDSHAKES_PER_ADDRESS: usize = CONNECTIONS / 8;
 /// Time limits for clients.
 #[derive(Debug, Clone, Copy)]
 struct Patience {
@@ -41,15 +35,15 @@ struct Patience {
     head: Duration,
     /// For a silent HTTP/2 connection. It then gets a ping, and is closed after [`Patience::head`].
     idle: Duration,
-    /// For a client that does not read a notification stream. The same as for HTTP/3.
-    unread: Duration,
+    slot: SlotPatience,
 }
 
 const PATIENCE: Patience = Patience {
     handshake: Duration::from_secs(10),
     head: Duration::from_secs(15),
     idle: Duration::from_secs(30),
-    unread: Duration::from_secs(30),
+    // Unread streams have the same limit with HTTP/3.
+    slot: SlotPatience { unread: Duration::from_secs(30), idle: super::IDLE },
 };
 /// Limit of fields read from an HTTP/1.1 request: twice as many as fit into [`FIELDS`]. Each takes
 /// 64 bytes while the head is parsed.
@@ -64,32 +58,28 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Accepts connections until `shutdown`, then waits a limited time for requests in progress.
 pub async fn serve_tcp(
     listener: TcpListener,
+    proxies: TrustedProxies,
     tls: Arc<rustls::ServerConfig>,
     router: Router,
+    refusals: Arc<Refusals>,
     shutdown: CancellationToken,
 ) {
-    serve_patiently(listener, tls, router, shutdown, PATIENCE).await;
+    serve_patiently((listener, proxies), tls, router, refusals, shutdown, PATIENCE).await;
 }
 
 async fn serve_patiently(
-    listener: TcpListener,
+    (listener, proxies): (TcpListener, TrustedProxies),
     tls: Arc<rustls::ServerConfig>,
     router: Router,
+    refusals: Arc<Refusals>,
     shutdown: CancellationToken,
     patience: Patience,
 ) {
     let acceptor = TlsAcceptor::from(tls);
-    let room = Arc::new(Semaphore::new(CONNECTIONS));
-    let handshakes = Arc::new(Admission::new(CONNECTIONS, HANDSHAKES_PER_ADDRESS));
+    let places = TcpPlaces::new(refusals);
     let mut connections = JoinSet::new();
     loop {
-        // Take a slot before accepting, so that other clients wait in the system's queue.
-        let permit = tokio::select! {
-            () = shutdown.cancelled() => break,
-            permit = room.clone().acquire_owned() => permit,
-        };
-        let Ok(permit) = permit else { break };
-        let (stream, peer) = tokio::select! {
+        let (mut stream, peer) = tokio::select! {
             () = shutdown.cancelled() => break,
             Some(_) = connections.join_next() => continue,
             accepted = listener.accept() => match accepted {
@@ -101,16 +91,20 @@ async fn serve_patiently(
                 }
             },
         };
-        // Too many handshakes from this address: the connection is closed at once.
-        let Ok(place) = handshakes.enter(peer.ip()) else { continue };
         let (acceptor, router, shutdown) = (acceptor.clone(), router.clone(), shutdown.clone());
-        let slot = ConnectionSlot::new(room.clone(), permit, patience.unread);
+        let (places, proxies) = (places.clone(), proxies.clone());
         connections.spawn(async move {
+            let peer = match proxies.client(&mut stream, peer).await {
+                Ok(peer) => peer,
+                Err(error) => return tracing::warn!(%peer, %error, "a trusted proxy does not name its client"),
+            };
+            // Without a free place, the connection is closed at once.
+            let Some(place) = places.enter(peer.ip()) else { return };
+            let slot = ConnectionSlot::new(places, peer.ip(), place, patience.slot);
             let Some(stream) = handshake(stream, peer, acceptor, patience, &shutdown).await else { return };
-            drop(place);
             tokio::select! {
                 () = serve(stream, peer, router, patience, slot.clone(), shutdown) => {}
-                () = slot.lost() => tracing::debug!(%peer, "HTTP connection closed: unread stream or no free slot"),
+                () = slot.lost() => tracing::debug!(%peer, "HTTP connection closed: idle, unread or no free place"),
             }
         });
     }
@@ -156,11 +150,12 @@ async fn serve(
         let mut request = request.map(Body::new);
         request.extensions_mut().insert(ConnectInfo(peer));
         request.extensions_mut().insert(slot.clone());
-        let router = router.clone();
+        let (router, in_progress) = (router.clone(), slot.request());
         // Boxed because hyper takes the connection apart at its end, which needs a movable future.
-        Box::pin(
-            async move { Ok::<_, Infallible>(router.oneshot(request).await.unwrap_or_else(|never| match never {})) },
-        )
+        Box::pin(async move {
+            let _in_progress = in_progress;
+            Ok::<_, Infallible>(router.oneshot(request).await.unwrap_or_else(|never| match never {}))
+        })
     });
     // The ALPN decides. Guessing from the first bytes would wait for them without a limit.
     let h2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
@@ -266,7 +261,14 @@ mod tests {
             let shutdown = CancellationToken::new();
             let served = Served::new(identity);
             let server_tls = served.tcp().unwrap().into();
-            let task = tokio::spawn(serve_patiently(listener, server_tls, router, shutdown.clone(), patience));
+            let task = tokio::spawn(serve_patiently(
+                (listener, TrustedProxies::default()),
+                server_tls,
+                router,
+                Arc::default(),
+                shutdown.clone(),
+                patience,
+            ));
             Self { address, served, tls: tls.into(), shutdown, task }
         }
 
@@ -315,7 +317,7 @@ mod tests {
     #[tokio::test]
     async fn silent_and_slow_clients_are_disconnected() {
         let short = Duration::from_millis(50);
-        let patience = Patience { handshake: short, head: short, idle: short, unread: LONG };
+        let patience = Patience { handshake: short, head: short, idle: short, slot: PATIENCE.slot };
         let server = Server::start(Router::new(), patience).await;
         let mut no_handshake = TcpStream::connect(server.address).await.unwrap();
         assert_eq!(rest(&mut no_handshake).await, "");
@@ -371,7 +373,8 @@ mod tests {
             });
             Body::from_stream(slot.stream(events))
         });
-        let patience = Patience { unread: Duration::from_millis(100), ..PATIENCE };
+        let patience =
+            Patience { slot: SlotPatience { unread: Duration::from_millis(100), ..PATIENCE.slot }, ..PATIENCE };
         let mut server = Server::start(Router::new().route("/", endless), patience).await;
         let mut silent = server.connect().await;
         silent.write_all(b"GET / HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();

@@ -11,15 +11,17 @@ use axum::body::Body;
 use axum::extract::ConnectInfo;
 use http::{Method, Request, StatusCode, header};
 use http_body_util::BodyExt as _;
+use rove_core::directory::DirectoryCommand;
 use rove_core::fanout::PullThreshold;
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
-use super::{Api, ApiConfig, HashLimits, Lifetimes, NotificationLimits, router};
+use super::{Api, ApiConfig, Lifetimes, NotificationLimits, router};
 use crate::cluster::Leaving;
 use crate::cluster::{About, Nodes};
 use crate::edge::{Hub, HubConfig, attach};
 use crate::engine::{Node, NodeConfig, NodeRunner, Sinks};
+use crate::limits::table::{CALLS, EXPORT_CALLS};
 
 const PASSWORD: &str = "correct horse battery";
 
@@ -88,18 +90,14 @@ impl Server {
             partitions: config.partitions,
             heartbeat: Duration::from_secs(20),
             pull: PullThreshold::default(),
+            refusals: Arc::default(),
         });
         let sinks = Sinks { effects: hub.clone(), directory: hub.clone() };
         let (node, runner) = Node::start(config, sinks).unwrap();
         let ready = tokio::time::timeout(Duration::from_secs(30), node.ready()).await;
         assert_eq!(ready, Ok(true), "the node becomes ready");
         attach(&hub, &node);
-        let config = ApiConfig {
-            rate_limits,
-            hashes: HashLimits::default(),
-            lifetimes: Lifetimes::default(),
-            notifications: NotificationLimits::default(),
-        };
+        let config = ApiConfig { rate_limits, ..ApiConfig::default() };
         let about = About {
             address: "chat.example:7683".to_owned(),
             region: "north".to_owned(),
@@ -109,7 +107,7 @@ impl Server {
         };
         let leaving = Arc::new(Leaving::default());
         let nodes = Nodes::new(node.clone(), about, hub.stats().counts_sessions(), leaving.clone(), None);
-        let api = Api::new(nodes, hub.clone(), None, config).unwrap();
+        let api = Api::new(nodes, hub.clone(), None, None, config).unwrap();
         Self { router: router(api.clone()), api, node, hub, leaving, _runner: runner, _dir: dir }
     }
 
@@ -380,6 +378,24 @@ async fn accounts_from_one_address_are_limited() {
 }
 
 #[tokio::test]
+async fn pages_of_an_export_are_limited_for_each_account() {
+    let server = Server::limited(true).await;
+    let (alice, bob) = (server.sign_up("alice").await, server.sign_up("bob").await);
+    let export = |of: &Answer| call(&Method::GET, "/v1/export").bearer(of.secret("access_token"));
+    let mut pages = 0;
+    let refused = loop {
+        let answer = server.answer(export(&alice)).await;
+        if answer.status != StatusCode::OK {
+            break answer;
+        }
+        pages += 1;
+    };
+    assert_eq!((refused.error(), refused.retry_after.as_deref()), ((429, "RateLimited"), Some("1")));
+    assert!(pages >= CALLS.burst / u32::try_from(EXPORT_CALLS).unwrap(), "{pages}");
+    assert_eq!(server.answer(export(&bob)).await.status, StatusCode::OK);
+}
+
+#[tokio::test]
 async fn health_readiness_metrics_and_discovery_are_served() {
     let server = Server::start().await;
     server.sign_up("alice").await;
@@ -391,6 +407,7 @@ async fn health_readiness_metrics_and_discovery_are_served() {
         "rove_http_requests_total{route=\"/v1/sign-up\",status=\"201\"} 1\n",
         "rove_node_ready 1\n",
         "rove_sessions 0\n",
+        "rove_refused_total{limit=\"sign_ups\"} 0\n",
         "rove_directory_entries_applied_total 2\n",
         "rove_partition_leader{partition=\"0\"} 1\n",
         "# TYPE rove_log_sync_time_seconds counter\n",
@@ -422,6 +439,21 @@ async fn the_openapi_document_matches_the_routes() {
         let answer = server.answer(call(&method.parse().unwrap(), &path.replace("{id}", "1"))).await;
         assert!(![404, 405].contains(&answer.status.as_u16()), "{method} {path}: {}", answer.text);
     }
-    assert_eq!(paths.len(), 13);
+    assert_eq!(paths.len(), 21);
     assert!(document["components"]["securitySchemes"]["bearer"].is_object());
+}
+
+#[tokio::test]
+async fn guessing_does_not_lock_out_a_network_that_only_the_directory_knows() {
+    let server = Server::limited(true).await;
+    let raise = DirectoryCommand::RaiseApplyVersion { version: server.node.applies().highest, members: 0 };
+    server.node.propose_directory(&raise).await.unwrap();
+    // A sign-up records its network only in the directory, as a log-in at another node does.
+    server.sign_up("alice").await;
+    for network in 0..=255 {
+        _ = server.api.0.limits.attempt([10, 0, network, 1].into(), "alice", server.node.now_ms());
+    }
+    let log_in = || post("/v1/log-in", &json!({ "handle": "Alice", "password": PASSWORD }));
+    assert_eq!(server.answer(Call { from: [198, 51, 100, 1], ..log_in() }).await.error(), (429, "RateLimited"));
+    assert_eq!(server.answer(log_in()).await.status, StatusCode::OK);
 }

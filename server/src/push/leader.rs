@@ -1,6 +1,6 @@
 //! Sends the push notifications of the partitions that this node leads.
 //!
-//! One task does this in a loop:
+//! One loop does this for people, and another one for bots (`leader/calls.rs`):
 //!
 //! 1. It takes the new messages from `News` and gives them to the [`Planner`] of their partition.
 //! 2. When a look is due, another task reads the members and prepares a job for each device
@@ -8,28 +8,32 @@
 //! 3. The jobs are submitted to the push services, which report the end of each.
 //! 4. Every 5 s, it replicates how far each service has come.
 
-use rove_core::apply_version::WITH_MESSAGE_COUNTS;
+mod calls;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rove_core::apply_version::{WITH_BOTS, WITH_MESSAGE_COUNTS};
 use rove_core::command::ConversationCommand;
 use rove_core::conversation::ReadError;
 use rove_core::conversation::Services;
 use rove_core::conversation::read::{self, Unsettled};
 use rove_core::directory::{Digest, DirectoryCommand};
-use rove_core::push::{AGAIN_MS, Due, Planner, Sent, Wait};
+use rove_core::push::{AGAIN_MS, Due, Planner, Sent, Wait, bots};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId};
 use rove_push::{SubmitError, Verdict};
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::Push;
+use super::bots::Calls;
 use super::look::{Page, Prepared, Ready, look};
-use super::news::Changes;
+use super::news::{Changes, Records};
 
 /// How long new messages gather before a look. 20 ms: not noticeable, and a busy node looks at many
 /// messages at once.
@@ -46,6 +50,13 @@ const SEARCH: usize = 5_000;
 /// The age at which a push is given up if the queue of its service is still full. 5 min, as long as
 /// a service retries.
 const GIVE_UP_MS: u64 = 300_000;
+
+/// The receivers that a [`Leader`] serves. Bots and people do not wait for each other.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Audience {
+    People,
+    Bots,
+}
 
 struct Led {
     planner: Planner,
@@ -78,6 +89,7 @@ struct Looking {
 
 enum Done {
     Looked(Box<Looking>, Option<Page>),
+    LookedForBots(Box<Looking>, Option<Calls>),
     Searched {
         partition: PartitionId,
         epoch: u64,
@@ -91,6 +103,10 @@ enum Done {
 /// The state of the task. See the [module](self).
 pub(super) struct Leader {
     push: Arc<Push>,
+    audience: Audience,
+    news: Arc<Records>,
+    /// The places for unfinished calls of each bot. Only operators create bots, so there are few.
+    places: BTreeMap<AccountId, Arc<Semaphore>>,
     led: BTreeMap<PartitionId, Led>,
     epoch: u64,
     tasks: JoinSet<Done>,
@@ -100,9 +116,16 @@ pub(super) struct Leader {
 }
 
 impl Leader {
-    pub(super) fn new(push: Arc<Push>) -> Self {
+    pub(super) fn new(push: Arc<Push>, audience: Audience) -> Self {
+        let news = match audience {
+            Audience::People => push.news.people.clone(),
+            Audience::Bots => push.news.bots.clone(),
+        };
         Self {
             push,
+            audience,
+            news,
+            places: BTreeMap::new(),
             led: BTreeMap::new(),
             epoch: 0,
             tasks: JoinSet::new(),
@@ -123,10 +146,10 @@ impl Leader {
         loop {
             self.work();
             let due = self.next();
-            let push = self.push.clone();
+            let news = self.news.clone();
             tokio::select! {
                 () = shutdown.cancelled() => break,
-                () = push.news.woken() => tokio::time::sleep(GATHER).await,
+                () = news.woken() => tokio::time::sleep(GATHER).await,
                 Some(done) = self.tasks.join_next() => self.done(done.ok()),
                 Ok(()) = leaders.changed() => self.follow(),
                 Ok(()) = versions.changed() => self.follow(),
@@ -139,14 +162,18 @@ impl Leader {
 
     /// Starts with the partitions that this node leads now, and stops with the others.
     fn follow(&mut self) {
-        // Earlier versions cannot store the settled ids.
-        let counted = self.push.node.apply_version() >= WITH_MESSAGE_COUNTS;
+        // Earlier versions cannot store the settled ids, or have no bots.
+        let needed = match self.audience {
+            Audience::People => WITH_MESSAGE_COUNTS,
+            Audience::Bots => WITH_BOTS,
+        };
+        let counted = self.push.node.apply_version() >= needed;
         let now: Vec<PartitionId> =
             self.push.node.led().into_iter().filter(|partition| counted && partition.0 > 0).collect();
         self.led.retain(|partition, _| {
             let leads = now.contains(partition);
             if !leads {
-                self.push.news.lead(*partition, false);
+                self.news.lead(*partition, false);
             }
             leads
         });
@@ -166,14 +193,17 @@ impl Leader {
     /// Continues where the last leader stopped. `News` records all messages that are applied from
     /// here on.
     fn begin(&mut self, partition: PartitionId) -> Result<Led, ReadError> {
-        self.push.news.lead(partition, true);
+        self.news.lead(partition, true);
         let state = self.push.node.state();
         let newest = MessageId::last(read::partition(state, partition)?.map_or(0, |row| row.last_hi));
         let known: BTreeMap<u16, MessageId> = read::push_settled(state, partition)?.into_iter().collect();
         // A service that was only just configured begins with the next message.
-        let services = self.push.services().into_iter().map(|service| service as u16);
+        let services = match self.audience {
+            Audience::People => self.push.services().into_iter().map(|service| service as u16).collect(),
+            Audience::Bots => vec![bots::SERVICE],
+        };
         let settled: BTreeMap<u16, MessageId> =
-            services.map(|service| (service, known.get(&service).copied().unwrap_or(newest))).collect();
+            services.into_iter().map(|service| (service, known.get(&service).copied().unwrap_or(newest))).collect();
         let oldest = settled.values().min().copied().unwrap_or(newest);
         self.epoch += 1;
         // Each service needs a settled id from the beginning. Without one, the next leader cannot
@@ -197,7 +227,7 @@ impl Leader {
                     // If this node leads again by now, it continues from the replicated settled
                     // ids, like any new leader.
                     self.led.remove(&ended.partition);
-                    self.push.news.lead(ended.partition, false);
+                    self.news.lead(ended.partition, false);
                     left = true;
                 } else {
                     led.planner.done(ended.sent);
@@ -217,7 +247,7 @@ impl Leader {
             self.follow();
         }
         for (partition, led) in &mut self.led {
-            let Changes { messages, newest, missed } = self.push.news.take(*partition);
+            let Changes { messages, newest, missed } = self.news.take(*partition);
             led.planner.moved(newest);
             for (conversation, (seq, message_id)) in messages {
                 led.planner.message(conversation, seq, message_id, now);
@@ -253,7 +283,10 @@ impl Leader {
                     wait: Vec::new(),
                     pushed: Vec::new(),
                 };
-                spawn(&mut self.tasks, &self.push, looking);
+                match self.audience {
+                    Audience::People => spawn(&mut self.tasks, &self.push, looking),
+                    Audience::Bots => calls::spawn(&mut self.tasks, &self.push, looking),
+                }
             }
         }
     }
@@ -271,6 +304,7 @@ impl Leader {
         let now = self.push.node.now_ms();
         match done {
             Some(Done::Looked(looking, page)) => self.looked(*looking, page, now),
+            Some(Done::LookedForBots(looking, calls)) => self.call_bots(&looking, calls, now),
             Some(Done::Searched { partition, epoch, from, found }) => {
                 let Some(led) = self.led.get_mut(&partition).filter(|led| led.epoch == epoch) else { return };
                 let failed = found.is_none();
@@ -378,7 +412,7 @@ fn submit(
     for Ready { device, digest, job, left } in prepared.jobs {
         let service = job.service() as u16;
         let (sent, partition, epoch) = (looking.due.sent(service), looking.partition, looking.epoch);
-        let (ended, news) = (ended.clone(), push.news.clone());
+        let (ended, news) = (ended.clone(), push.news.people.clone());
         let job = job.done(move |verdict| {
             let gone = (verdict == Verdict::Gone).then_some((device, digest));
             let left = left.load(Ordering::Relaxed);

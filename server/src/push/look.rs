@@ -10,13 +10,13 @@ use rove_core::conversation::read::{self, StoredEvent};
 use rove_core::conversation::{MemberRow, ReadError};
 use rove_core::directory::{Digest, DirectoryError, PushTargetRow};
 use rove_core::push::Due;
-use rove_core::push::look::{Members, News, Recipient, is_wanted};
+use rove_core::push::look::{Members, News, People, Recipient, is_wanted};
 use rove_core::push::rules::{level, targets};
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event};
-use rove_push::Job;
+use rove_push::{Job, Target};
 
 use super::Push;
 use super::content::{self, About};
@@ -91,17 +91,32 @@ pub(super) async fn look(push: &Push, partition: PartitionId, due: &Due, from: A
     Some(Page { members: news.row.member_count, wait, prepared: prepared.collect(), next })
 }
 
+/// The knowledge of the edge. If no member may wait for a second look, nobody counts as attentive.
+struct Patient<'a> {
+    people: &'a dyn People,
+    may_wait: bool,
+}
+
+impl People for Patient<'_> {
+    fn is_attentive(&self, account: AccountId) -> bool {
+        self.may_wait && self.people.is_attentive(account)
+    }
+    fn has_blocked(&self, account: AccountId, other: AccountId) -> bool {
+        self.people.has_blocked(account, other)
+    }
+}
+
 async fn read_state(push: &Push, partition: PartitionId, due: &Due, from: AccountId) -> Option<Option<Found>> {
-    let (attentive, now, preview, partitions) =
-        (push.attentive.clone(), push.node.now_ms(), push.preview, push.node.partitions());
+    let (people, now, preview, partitions) =
+        (push.people.clone(), push.node.now_ms(), push.preview, push.node.partitions());
     let (id, after, may_wait) = (due.conversation, due.after, due.may_wait);
     let again: Option<Vec<AccountId>> =
         due.again.as_ref().map(|again| again.iter().map(|(account, _)| *account).collect());
     let read = push.node.read(move |state| -> Result<Option<Found>, ReadError> {
         let Some(news) = News::read(state, partition, id, after)? else { return Ok(None) };
         let members = again.as_deref().map_or(Members::After(from), Members::These);
-        let foreground = |account| may_wait && attentive(account);
-        let looked = news.look(state, (partition, id), members, now, &foreground)?;
+        let people = Patient { people: &*people, may_wait };
+        let looked = news.look(state, (partition, id), members, now, &people)?;
         let mut events = BTreeMap::new();
         if preview {
             for recipient in &looked.push {
@@ -115,7 +130,7 @@ async fn read_state(push: &Push, partition: PartitionId, due: &Due, from: Accoun
         }
         let with_badge = news.row.member_count <= limits::NOTIFY_ALL_MEMBERS;
         let push = looked.push.into_iter().map(|recipient| {
-            let badge = if with_badge { badge(state, partitions, recipient.account, now)? } else { None };
+            let badge = if with_badge { badge(state, partitions, recipient.account, now, &people)? } else { None };
             Ok((recipient, badge))
         });
         let push = push.collect::<Result<Vec<_>, ReadError>>()?;
@@ -140,7 +155,9 @@ pub(super) fn badge(
     partitions: u16,
     account: AccountId,
     now_ms: u64,
+    people: &dyn People,
 ) -> Result<Option<u32>, ReadError> {
+    let has_blocked = |other| people.has_blocked(account, other);
     let (mut looked_at, mut unread) = (0, 0);
     for partition in (1..=partitions).map(PartitionId) {
         let mut ids: Vec<ConversationId> = Vec::new();
@@ -157,8 +174,10 @@ pub(super) fn badge(
                 continue;
             };
             let Some(row) = read::conversation(state, partition, id)? else { continue };
-            let notifies = level(&member.preferences, now_ms).allows(row.member_count, !member.mentions.is_empty());
-            unread += u32::from(notifies && row.messages > member.seen);
+            let mentions = read::wanted_mentions(state, (partition, id), &row, (account, &member), &has_blocked)?;
+            let has_replies = mentions.iter().any(|mention| mention.thread != Seq(0));
+            let notifies = level(&member.preferences, now_ms).allows(row.member_count, !mentions.is_empty());
+            unread += u32::from(notifies && (has_replies || row.unread(account, &member) > 0));
         }
     }
     Ok(Some(unread))
@@ -174,16 +193,7 @@ fn ready(
     recipient: Recipient,
     badge: Option<u32>,
 ) -> Option<Ready> {
-    let address = match push.seal.open(&target.device.0.to_be_bytes(), &target.address) {
-        Ok(address) => address,
-        Err(error) => {
-            tracing::warn!(
-                device = %target.device, %error,
-                "a push address cannot be decrypted; the device must register again"
-            );
-            return None;
-        }
-    };
+    let address = address(push, target)?;
     let message = content::message(about, target, recipient, badge, push.node.now_ms())?;
     let (node, id, left) = (push.node.clone(), about.conversation, Arc::new(AtomicBool::new(false)));
     let leaves = left.clone();
@@ -203,4 +213,16 @@ fn ready(
     };
     let job = Job::new(address, message).wanted(wanted);
     Some(Ready { device: target.device, digest: target.digest, job, left })
+}
+
+/// Decrypts the address of a device. `None` if the push key was replaced.
+pub(super) fn address(push: &Push, target: &PushTargetRow) -> Option<Target> {
+    let address = push.seal.open(&target.device.0.to_be_bytes(), &target.address);
+    if let Err(error) = &address {
+        tracing::warn!(
+            device = %target.device, %error,
+            "a push address cannot be decrypted; the device must register again"
+        );
+    }
+    address.ok()
 }

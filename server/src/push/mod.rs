@@ -7,9 +7,12 @@
 //!    (`look.rs`).
 //! 4. [`rove_push`] sends the jobs.
 //!
+//! The messages for the webhooks of bots take the same steps, with another look (`bots.rs`).
+//!
 //! The directory contains the devices and their push addresses, which are encrypted with the
 //! operator's push key.
 
+mod bots;
 mod content;
 mod leader;
 mod look;
@@ -21,11 +24,12 @@ mod test;
 
 use std::sync::Arc;
 
-use rove_protocol::ids::AccountId;
+use rove_core::push::look::People;
 use rove_push::{Config, Gateways, Limits, PushKey, Seal, Sender, Service};
 use tokio_util::sync::CancellationToken;
 
 use crate::engine::Node;
+use leader::{Audience, Leader};
 
 pub use news::News;
 pub use reader::{Notified, Reader, UnreadMessage};
@@ -33,12 +37,9 @@ pub use registration::{RegisterError, Registration};
 pub use stats::{ARRIVAL_MS, Arrivals, PushStats};
 pub use test::Tested;
 
-/// Returns whether an account has an app in the foreground, on any node.
-pub type Attentive = Arc<dyn Fn(AccountId) -> bool + Send + Sync>;
-
 pub struct Push {
     node: Node,
-    attentive: Attentive,
+    people: Arc<dyn People + Send + Sync>,
     news: Arc<News>,
     sender: Sender,
     key: Arc<PushKey>,
@@ -57,16 +58,18 @@ impl Push {
         gateways: &Gateways,
         config: &Config,
         node: Node,
-        attentive: Attentive,
+        people: Arc<dyn People + Send + Sync>,
         news: Arc<News>,
-        shutdown: CancellationToken,
+        shutdown: &CancellationToken,
     ) -> (Arc<Self>, impl Future<Output = ()> + use<>) {
         let sender = Sender::start(gateways, &Limits::default(), &CancellationToken::new());
         let (key, seal) = (gateways.key().clone(), gateways.key().seal());
         let topic = config.apns.as_ref().map_or_else(String::new, |apns| apns.topic.clone());
         let (preview, stats) = (config.preview, PushStats::default());
-        let push = Arc::new(Self { node, attentive, news, sender, key, seal, preview, topic, stats });
-        let leading = leader::Leader::new(push.clone()).run(shutdown);
+        let push = Arc::new(Self { node, people, news, sender, key, seal, preview, topic, stats });
+        let bots = push.services().contains(&Service::Webhook).then_some(Audience::Bots);
+        let lead = |audience| Leader::new(push.clone(), audience).run(shutdown.clone());
+        let leading = futures::future::join_all([Audience::People].into_iter().chain(bots).map(lead));
         let stopping = push.clone();
         (push, async move {
             leading.await;

@@ -2,6 +2,7 @@
 //! them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rove_core::command::Effect;
@@ -13,7 +14,7 @@ use tokio::sync::Notify;
 
 use crate::engine::EffectSink;
 
-/// The changes in a partition since the last [`News::take`].
+/// The changes in a partition since the last [`Records::take`].
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     /// The first new message of each conversation.
@@ -26,6 +27,13 @@ pub(super) struct Changes {
 /// The recorded changes of all partitions that this node leads.
 #[derive(Debug)]
 pub struct News {
+    pub(super) people: Arc<Records>,
+    pub(super) bots: Arc<Records>,
+}
+
+/// The changes that one push task has not taken yet.
+#[derive(Debug)]
+pub(super) struct Records {
     /// Indexed by partition. `None` if this node does not lead.
     partitions: Box<[Mutex<Option<Changes>>]>,
     wake: Notify,
@@ -34,6 +42,12 @@ pub struct News {
 impl News {
     /// Creates the records for this many conversation partitions. This node leads none of them yet.
     pub fn new(partitions: u16) -> Self {
+        Self { people: Arc::new(Records::new(partitions)), bots: Arc::new(Records::new(partitions)) }
+    }
+}
+
+impl Records {
+    fn new(partitions: u16) -> Self {
         Self { partitions: (0..=partitions).map(|_| Mutex::default()).collect(), wake: Notify::new() }
     }
 
@@ -60,6 +74,18 @@ impl News {
 
 impl EffectSink for News {
     fn publish(&self, partition: PartitionId, effects: &[Effect]) {
+        self.people.publish(partition, effects);
+        self.bots.publish(partition, effects);
+    }
+
+    fn reset(&self, partition: PartitionId, last_hi: u64) {
+        self.people.reset(partition, last_hi);
+        self.bots.reset(partition, last_hi);
+    }
+}
+
+impl EffectSink for Records {
+    fn publish(&self, partition: PartitionId, effects: &[Effect]) {
         let Some(notes) = self.partitions.get(usize::from(partition.0)) else { return };
         let mut notes = notes.lock();
         let Some(changes) = notes.as_mut() else { return };
@@ -78,10 +104,14 @@ impl EffectSink for News {
                         changes.missed.get_or_insert(*message_id);
                     }
                 }
-                Effect::Read { changed, .. } | Effect::Preferences { changed, .. } => {
+                Effect::Read { changed, .. } | Effect::Own { changed, .. } | Effect::Shared { changed, .. } => {
                     changes.newest = changes.newest.max(*changed);
                 }
-                Effect::Answer { .. } | Effect::Members { .. } => {}
+                Effect::Answer { .. }
+                | Effect::Members { .. }
+                | Effect::Erased { .. }
+                | Effect::Consent { .. }
+                | Effect::Privacy { .. } => {}
             }
         }
         let woken = before == 0 && !changes.messages.is_empty();

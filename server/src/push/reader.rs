@@ -10,6 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rove_core::conversation::{ConversationRow, MemberRow, ReadError, read};
 use rove_core::directory::{AccountState, DirectoryRead, PushTargetRow};
+use rove_core::push::look::People;
 use rove_core::push::rules::level;
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq};
@@ -18,7 +19,7 @@ use rove_protocol::registry::{ErrorCode, EventKind, NotifyLevel};
 
 use super::content::{name_of, text_of};
 use super::{Push, look};
-use crate::engine::CallError;
+use crate::engine::{CallError, Node};
 
 /// Limit of messages that are shown. They fit in one notification.
 const MESSAGES: usize = 5;
@@ -94,6 +95,7 @@ impl Push {
     /// cannot be read now.
     pub async fn notified(
         &self,
+        node: &Node,
         account: AccountId,
         conversation: ConversationId,
         stamp: Option<&str>,
@@ -102,14 +104,16 @@ impl Push {
             self.stats.arrived(stamp, self.node.now_ms());
         }
         let (partition, partitions) = (self.node.partition_of(conversation), self.node.partitions());
-        let now_ms = self.node.now_ms();
+        let (now_ms, people) = (self.node.now_ms(), self.people.clone());
         let read =
-            self.node.read(move |state| find(state, (partition, partitions), account, conversation, now_ms)).await;
+            node.read(move |state| find(state, (partition, partitions), account, conversation, now_ms, &*people)).await;
         let found = read.map_err(CallError::code)?.map_err(|error| {
             tracing::error!(%error, "the contents of a notification cannot be read");
             ErrorCode::Internal
         })?;
-        let Found { row, member, badge, events } = found.ok_or(ErrorCode::NotFound)?;
+        let Found { row, member, badge, mut events } = found.ok_or(ErrorCode::NotFound)?;
+        events.retain(|event| !self.people.has_blocked(account, event.author));
+        events.drain(..events.len().saturating_sub(MESSAGES));
         let authors: Vec<AccountId> = events.iter().map(|event| event.author).collect();
         let names = self.node.read_directory(move |directory| directory.accounts(&authors)).await;
         let names = names.map_err(CallError::code)?.unwrap_or_default();
@@ -121,7 +125,7 @@ impl Push {
             time_ms: event.time_ms,
         });
         Ok(Notified {
-            unread: row.messages.saturating_sub(member.seen),
+            unread: row.unread(account, &member),
             badge,
             muted: level(&member.preferences, self.node.now_ms()) == NotifyLevel::Muted,
             messages: messages.collect(),
@@ -142,12 +146,15 @@ fn find(
     account: AccountId,
     id: ConversationId,
     now_ms: u64,
+    people: &dyn People,
 ) -> Result<Option<Found>, ReadError> {
     let Some(row) = read::conversation(state, partition, id)? else { return Ok(None) };
     let Some(member) = read::member(state, partition, id, account)?.filter(MemberRow::is_member) else {
         return Ok(None);
     };
-    let from = Seq(member.read.0.max(row.head.0.saturating_sub(EVENTS))).next();
+    // Unread replies may be before the read position.
+    let first = member.mentions.iter().map(|mention| mention.seq).fold(member.read.next(), Seq::min);
+    let from = first.max(Seq(row.head.0.saturating_sub(EVENTS)).next());
     let mut events = Vec::new();
     let mut next = from;
     while next <= row.head {
@@ -155,13 +162,11 @@ fn find(
         let Some(last) = page.last() else { break };
         next = last.seq.next();
         let decoded = page.into_iter().filter_map(|event| Event::decode_body(event.body).ok());
-        events.extend(
-            decoded.filter(|event| {
-                event.kind == EventKind::Message && event.author != account && member.may_see(event.seq)
-            }),
-        );
+        for event in decoded.filter(|event| event.kind == EventKind::Message && event.author != account) {
+            let thread = read::thread_of(state, (partition, id), &event)?;
+            events.extend((member.may_see(event.seq) && member.has_not_read(event.seq, thread)).then_some(event));
+        }
     }
-    events.drain(..events.len().saturating_sub(MESSAGES));
-    let badge = look::badge(state, partitions, account, now_ms)?;
+    let badge = look::badge(state, partitions, account, now_ms, people)?;
     Ok(Some(Found { row, member, badge, events }))
 }

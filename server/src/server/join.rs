@@ -13,7 +13,7 @@ use super::RunError;
 use super::peers::{self, Members, Transport};
 use crate::cluster::{Roster, confirmation};
 use crate::config::{ClusterSection, Config};
-use crate::edge::{Hub, HubConfig};
+use crate::edge::{Hub, HubConfig, Refusals};
 use crate::engine::{EffectSink, Node, NodeConfig, NodeRunner, Opened, ReplicaRuntime, Sinks, StartError, inbox};
 use crate::interconnect::{self, Interconnect, InterconnectConfig, InterconnectRunner};
 use crate::push::News;
@@ -49,7 +49,7 @@ pub(super) struct JoinedCluster {
 
 /// Opens the data directory and starts the node. The first start of a cluster waits here until all
 /// its nodes are connected.
-pub(super) async fn join(config: &Config) -> Result<Joined, RunError> {
+pub(super) async fn join(config: &Config, refusals: Arc<Refusals>) -> Result<Joined, RunError> {
     // Only this user may read the data. An existing directory keeps its mode, which is the
     // operator's choice.
     let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&config.data_dir);
@@ -68,6 +68,7 @@ pub(super) async fn join(config: &Config) -> Result<Joined, RunError> {
         partitions: config.partitions,
         heartbeat: Duration::from_secs(config.heartbeat_s),
         pull: config.pull(),
+        refusals,
     });
     let news = config.push.is_some().then(|| Arc::new(News::new(config.partitions)));
     let effects: Arc<dyn EffectSink> = match &news {
@@ -78,6 +79,7 @@ pub(super) async fn join(config: &Config) -> Result<Joined, RunError> {
     let node_config = NodeConfig {
         partitions: config.partitions,
         flush_every: Duration::from_secs(config.flush_s),
+        erase_within: config.erase_within(),
         applies: config.release.applies,
         ..NodeConfig::new(&config.data_dir, config.node())
     };

@@ -85,6 +85,11 @@ pub(super) fn bind(quic: SocketAddr, https: SocketAddr) -> Result<(UdpSocket, Tc
     Ok((udp, tcp))
 }
 
+/// Binds the address of the admin interface.
+pub(super) fn bind_admin(address: SocketAddr) -> Result<TcpListener, RunError> {
+    bind_tcp(address).map_err(|source| RunError::Listen { key: "admin.listen", address, source })
+}
+
 fn socket(address: SocketAddr, kind: Type, protocol: Protocol) -> io::Result<Socket> {
     let socket = Socket::new(Domain::for_address(address), kind, Some(protocol))?;
     if address.is_ipv6() {

@@ -31,16 +31,18 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::admin::{self, AdminServer};
+use crate::admin::{self, Admin, AdminServer, Remote};
 use crate::cluster::{About, Nodes};
 use crate::cluster::{Drainer, carry_out_duties, leads_nothing};
 use crate::cluster::{Roster, raise};
-use crate::config::Config;
-use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub};
+use crate::config::{AdminSection, Config, Source};
+use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
 use crate::engine::{FatalError, Node, NodeRunner, StartError};
+use crate::erasure;
 use crate::expiry::Expiry;
-use crate::http::{self, Api, ApiConfig, ApiSlot, NotificationLimits};
+use crate::http::{self, Api, ApiConfig, ApiSlot, NotificationLimits, TrustedProxies};
 use crate::interconnect::{Interconnect, InterconnectError};
+use crate::oidc::Issuer;
 use crate::push::{News, Push};
 use crate::storage::formation::FormationFileError;
 use crate::storage::space::space_of;
@@ -90,6 +92,8 @@ pub(crate) enum RunError {
     Quic(String),
     #[error(transparent)]
     Push(#[from] rove_push::ConfigError),
+    #[error("oidc.ca: {0}")]
+    Oidc(rove_push::DocumentError),
     #[error("{what}: {source}")]
     System { what: &'static str, source: io::Error },
     #[error("{path}: {source}")]
@@ -101,7 +105,7 @@ pub(crate) enum RunError {
 impl RunError {
     /// Returns the error for a node that cannot continue while it serves.
     fn failed(error: FatalError) -> Self {
-        if matches!(error, FatalError::StateDamaged(_)) { Self::StartAgain(error) } else { Self::Fatal(error) }
+        if matches!(error, FatalError::StateDamaged(..)) { Self::StartAgain(error) } else { Self::Fatal(error) }
     }
 }
 
@@ -116,6 +120,8 @@ pub(crate) struct Start {
     pub(crate) log: LogLevel,
     /// Reads the configuration again, for a reload.
     pub(crate) read_config: ReadConfig,
+    /// Where changed settings are written.
+    pub(crate) source: Source,
 }
 
 /// Runs a node until a signal stops it.
@@ -129,6 +135,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     let tcp_tls = Arc::new(served.tcp()?);
     let gateways = config.push.as_ref().map(rove_push::Config::check).transpose()?;
     let (udp, tcp) = bind(config.listen_quic, config.listen_https)?;
+    let admin = config.admin.as_ref().map(|admin| listen::bind_admin(admin.listen)).transpose()?;
     let runtime = Runtime::new().map_err(system("the runtime cannot start"))?;
     let result = runtime.block_on(async {
         let mut signals = Signals::new().map_err(system("signals cannot be handled"))?;
@@ -136,9 +143,11 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         // Otherwise it is a reload.
         let hangup = if start.announce == Announce::Line { signals.hangup.take() } else { None };
         let shutdown = CancellationToken::new();
-        let https = Https::start(tcp, tcp_tls, shutdown.clone())?;
+        let remote =
+            admin.zip(config.admin.as_ref()).map(|(tcp, admin)| remote(tcp, admin, tcp_tls.clone())).transpose()?;
+        let https = Https::start(tcp, TrustedProxies::new(config.trusted_proxies.clone()), tcp_tls, shutdown.clone())?;
         let joined = tokio::select! {
-            joined = join(config) => joined?,
+            joined = join(config, https.refusals.clone()) => joined?,
             // Nothing is started that needs a drain.
             () = signals.next() => return Ok(()),
         };
@@ -149,7 +158,8 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         };
         let roster = connected.as_ref().map(|(members, ..)| members.roster().clone());
         let push = gateways.zip(news);
-        let parts = Parts { hub, push, node, transport, roster, quic, sessions, udp, https, served, hangup, shutdown };
+        let parts =
+            Parts { hub, push, node, transport, roster, quic, sessions, udp, https, remote, served, hangup, shutdown };
         let running = Running::start(config, start, parts)?;
         if let Some((members, ..)) = &connected {
             members.running(running.nodes.clone());
@@ -176,6 +186,8 @@ struct Parts {
     sessions: Arc<SessionStore>,
     udp: UdpSocket,
     https: Https,
+    /// The admin interface for other machines.
+    remote: Option<Remote>,
     served: Arc<Served>,
     hangup: Option<Signal>,
     shutdown: CancellationToken,
@@ -186,17 +198,32 @@ struct Parts {
 struct Https {
     address: SocketAddr,
     api: ApiSlot,
+    refusals: Arc<Refusals>,
     task: JoinHandle<()>,
 }
 
 impl Https {
-    fn start(tcp: TcpListener, tls: Arc<rustls::ServerConfig>, shutdown: CancellationToken) -> Result<Self, RunError> {
+    fn start(
+        tcp: TcpListener,
+        proxies: TrustedProxies,
+        tls: Arc<rustls::ServerConfig>,
+        shutdown: CancellationToken,
+    ) -> Result<Self, RunError> {
         let address = tcp.local_addr().map_err(system("the TCP socket has no address"))?;
         let tcp = tokio::net::TcpListener::from_std(tcp).map_err(system("the TCP socket cannot be used"))?;
-        let api = ApiSlot::default();
-        let task = tokio::spawn(http::serve_tcp(tcp, tls, api.router(), shutdown));
-        Ok(Self { address, api, task })
+        let (api, refusals) = (ApiSlot::default(), Arc::<Refusals>::default());
+        let task = tokio::spawn(http::serve_tcp(tcp, proxies, tls, api.router(), refusals.clone(), shutdown));
+        Ok(Self { address, api, refusals, task })
     }
+}
+
+/// Returns the admin interface for other machines. Its address is in the log, because port 0 picks
+/// a free port.
+fn remote(tcp: TcpListener, admin: &AdminSection, tls: Arc<rustls::ServerConfig>) -> Result<Remote, RunError> {
+    let listener = tokio::net::TcpListener::from_std(tcp).map_err(system("the TCP socket cannot be used"))?;
+    let address = listener.local_addr().map_err(system("the TCP socket has no address"))?;
+    tracing::info!(%address, "the admin interface accepts requests with the token");
+    Ok(Remote { listener, tls, token_file: admin.token_file.clone() })
 }
 
 /// Returns the description of this node for clients and peers. It listens at `quic`.
@@ -214,6 +241,9 @@ fn about(config: &Config, quic: SocketAddr, pin: &str) -> About {
 
 fn api_config(config: &Config) -> ApiConfig {
     ApiConfig {
+        sign_ups: config.accounts.sign_up,
+        erase_after_days: config.accounts.erase_after_days,
+        public_metrics: config.admin.as_ref().is_none_or(|admin| admin.public_metrics),
         rate_limits: config.accounts.rate_limits,
         hashes: config.accounts.hashes(),
         lifetimes: config.accounts.lifetimes(),
@@ -221,6 +251,17 @@ fn api_config(config: &Config) -> ApiConfig {
             streams: config.notification_streams.min(open_files::max_streams()),
             ..config.notifications()
         },
+    }
+}
+
+/// Returns the settings of the edge that a reload changes.
+fn edge_limits(config: &Config) -> EdgeConfig {
+    EdgeConfig {
+        max_connections: config.max_connections,
+        max_per_address: config.max_connections_per_address,
+        consents: config.accounts.consent,
+        drain: Duration::from_secs(config.drain_s),
+        ..EdgeConfig::default()
     }
 }
 
@@ -243,7 +284,8 @@ struct Running {
 
 impl Running {
     fn start(config: &Config, start: Start, parts: Parts) -> Result<Self, RunError> {
-        let Parts { hub, push, node, transport, roster, quic, sessions, udp, https, served, hangup, shutdown } = parts;
+        let Parts { hub, push, node, transport, roster, quic, sessions, udp, https, remote, served, hangup, shutdown } =
+            parts;
         let quic_address = udp.local_addr().map_err(system("the UDP socket has no address"))?;
         let about = about(config, quic_address, &served.current().pin());
         let drain = Duration::from_secs(config.drain_s);
@@ -251,12 +293,11 @@ impl Running {
         let (push, pushing) = push
             .zip(config.push.as_ref())
             .map(|((gateways, news), config)| {
-                let attentive = hub.clone();
-                let attentive = Arc::new(move |account| attentive.is_attentive(account));
-                Push::start(&gateways, config, node.clone(), attentive, news, shutdown.clone())
+                Push::start(&gateways, config, node.clone(), hub.clone(), news, &shutdown)
             })
             .unzip();
-        let api = Api::new(nodes.clone(), hub.clone(), push.clone(), api_config(config));
+        let issuer = config.oidc.clone().map(Issuer::new).transpose().map_err(RunError::Oidc)?;
+        let api = Api::new(nodes.clone(), hub.clone(), push.clone(), issuer, api_config(config));
         let api = api.map_err(|_| RunError::Randomness)?;
         let router = http::router(api.clone());
         let secret = config.data_dir.join(ENDPOINT_SECRET);
@@ -267,10 +308,7 @@ impl Running {
             nodes: Some(nodes.clone()),
             sessions: Some(sessions),
             push: push.clone(),
-            max_connections: config.max_connections,
-            max_per_address: config.max_connections_per_address,
-            drain,
-            ..EdgeConfig::default()
+            ..edge_limits(config)
         };
         let edge = Edge::start(
             edge_config,
@@ -292,8 +330,9 @@ impl Running {
         let duties = carry_out_duties(nodes.clone(), disk_reserve.clone(), space, shutdown.clone());
         let drainer = Arc::new(Drainer::new(nodes.clone(), drain));
         let raising = raise(node.clone(), roster.clone(), shutdown.clone());
-        let members = roster.clone().map(|roster| roster.watch(node.clone(), drainer.clone(), shutdown.clone()));
-        let Start { ready_file, announce, log, read_config } = start;
+        let erasing = erasure::watch(node.clone(), config.erase_within(), shutdown.clone());
+        let members = roster.clone().map(|roster| roster.watch(nodes.clone(), drainer.clone(), shutdown.clone()));
+        let Start { ready_file, announce, log, read_config, source } = start;
         let listening = Arc::new(Listening {
             quic: quic_address,
             https: https.address,
@@ -305,7 +344,7 @@ impl Running {
         let changeable = Changeable {
             served,
             cluster: transport,
-            api,
+            api: api.clone(),
             edge: edge.limits(),
             hub,
             drainer: drainer.clone(),
@@ -314,20 +353,29 @@ impl Running {
             log,
             listening: listening.clone(),
         };
-        let reloader = Reloader::new(read_config, config.clone(), changeable);
+        let reloader = Reloader::new(read_config, source, config.clone(), changeable);
         let reloading = reloader.clone().watch(hangup, shutdown.clone());
         let watching = tokio::spawn(async {
             _ = tokio::join!(
                 asking,
                 duties,
                 expiring,
+                erasing,
                 raising,
                 reloading,
                 futures::future::OptionFuture::from(members),
                 futures::future::OptionFuture::from(pushing)
             );
         });
-        let admin = admin(config, &nodes, &drainer, roster.clone(), push, reloader);
+        let admin = Admin {
+            nodes: nodes.clone(),
+            drainer: drainer.clone(),
+            roster: roster.clone(),
+            push,
+            reload: reloader,
+            api,
+        };
+        let admin = serve_admin(config, admin, remote);
         Ok(Self { node, nodes, drainer, edge, http: https.task, watching, roster, admin, listening, shutdown })
     }
 
@@ -407,15 +455,8 @@ impl Running {
 }
 
 /// Starts the admin interface. If that fails, the node still serves clients and peers.
-fn admin(
-    config: &Config,
-    nodes: &Arc<Nodes>,
-    drainer: &Arc<Drainer>,
-    roster: Option<Arc<Roster>>,
-    push: Option<Arc<Push>>,
-    reloader: Arc<Reloader>,
-) -> Option<AdminServer> {
-    match admin::start(&config.data_dir, nodes.clone(), drainer.clone(), roster, push, reloader) {
+fn serve_admin(config: &Config, admin: Admin, remote: Option<Remote>) -> Option<AdminServer> {
+    match admin::start(&config.data_dir, admin, remote) {
         Ok(admin) => Some(admin),
         Err(error) => {
             let path = config.data_dir.join(admin::SOCKET);

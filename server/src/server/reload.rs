@@ -16,9 +16,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::listen::Listening;
 use super::logging::{self, LogLevel};
-use crate::admin::{Reload, Reloaded};
+use crate::admin::{Reload, Reloaded, Settings};
 use crate::cluster::Drainer;
-use crate::config::{Config, ConfigError, keys};
+use crate::config::{Config, ConfigError, Source, keys, set_value};
 use crate::edge::{EdgeLimits, Hub};
 use crate::expiry::{self, Expiry};
 use crate::http::Api;
@@ -26,7 +26,7 @@ use crate::interconnect::{Interconnect, TrustError};
 use crate::tls::{Identity, Served, TlsError};
 
 /// The keys that take effect without a restart. `Reloader::apply` applies them.
-const AT_ONCE: [&str; 22] = [
+const AT_ONCE: [&str; 26] = [
     "advertise",
     "region",
     "tls_cert",
@@ -41,15 +41,26 @@ const AT_ONCE: [&str; 22] = [
     "notification_previews",
     "drain_s",
     "log_level",
+    "accounts.sign_up",
     "accounts.rate_limits",
+    "accounts.consent",
     "accounts.hash_concurrency",
     "accounts.hash_queue",
     "accounts.access_token_minutes",
     "accounts.refresh_token_days",
+    "accounts.erase_after_days",
+    "admin.public_metrics",
     "cluster.ca",
     "cluster.certificate",
     "cluster.key",
 ];
+
+/// Returns whether the admin interface can change a key. The others name files and addresses, or
+/// need a restart.
+fn is_settable(key: &str) -> bool {
+    let fixed = ["advertise", "tls_", "next_pins", "cluster."];
+    AT_ONCE.contains(&key) && !fixed.iter().any(|start| key.starts_with(start))
+}
 
 /// The warning after a reload that serves a new key whose pin was not in `next_pins`.
 const UNANNOUNCED: &str = "the certificate has another key whose pin was not in next_pins: clients that \
@@ -85,6 +96,8 @@ pub(super) struct Changeable {
 
 pub(super) struct Reloader {
     read_config: ReadConfig,
+    /// Locked while its file is changed.
+    source: Mutex<Source>,
     /// The configuration at the start. Keys that need a restart still have its values.
     started: Config,
     /// The configuration of the last reload, for all other keys.
@@ -98,7 +111,9 @@ fn differences(one: &Config, other: &Config) -> BTreeSet<String> {
     let different = left.keys().chain(right.keys()).filter(|key| left.get(*key) != right.get(*key));
     // A table that was added or removed counts as one change.
     let tables = [
+        ("admin", one.admin.is_some() != other.admin.is_some()),
         ("cluster", one.cluster.is_some() != other.cluster.is_some()),
+        ("oidc", one.oidc.is_some() != other.oidc.is_some()),
         ("push", one.push.is_some() != other.push.is_some()),
     ];
     let named = |key: &String| {
@@ -123,8 +138,8 @@ fn check_time(path: PathBuf, identity: &Identity, now: u64) -> Result<(), TlsErr
 }
 
 impl Reloader {
-    pub(super) fn new(read_config: ReadConfig, started: Config, parts: Changeable) -> Arc<Self> {
-        Arc::new(Self { read_config, current: Mutex::new(started.clone()), started, parts })
+    pub(super) fn new(read_config: ReadConfig, source: Source, started: Config, parts: Changeable) -> Arc<Self> {
+        Arc::new(Self { read_config, source: Mutex::new(source), current: Mutex::new(started.clone()), started, parts })
     }
 
     /// Reloads after each SIGHUP, until `stop` is cancelled.
@@ -186,7 +201,7 @@ impl Reloader {
         listening.nodes.set_about(super::about(config, listening.quic, &pin));
         let drain = Duration::from_secs(config.drain_s);
         drainer.set_stay(drain);
-        edge.set(config.max_connections, config.max_connections_per_address, drain);
+        edge.set(&super::edge_limits(config));
         hub.set_pull(config.pull());
         api.configure(super::api_config(config));
         disk_reserve.store(config.disk_reserve << 20, Ordering::Relaxed);
@@ -198,6 +213,25 @@ impl Reloader {
 }
 
 impl Reload for Reloader {
+    fn settings(&self) -> Settings {
+        let mut settings = keys(&self.started);
+        settings.extend(keys(&self.current.lock()).into_iter().filter(|(key, _)| AT_ONCE.contains(&key.as_str())));
+        settings
+    }
+
+    fn set(&self, key: &str, value: &toml::Value) -> Result<Reloaded, String> {
+        if !is_settable(key) {
+            let settable: Vec<_> = AT_ONCE.into_iter().filter(|key| is_settable(key)).collect();
+            return Err(format!("{key} cannot be set this way. These keys can: {}", settable.join(", ")));
+        }
+        if let ("log_level", Some(level)) = (key, value.as_str()) {
+            logging::filter(level).map_err(|error| error.to_string())?;
+        }
+        let source = self.source.lock();
+        set_value(&source, key, value).map_err(|error| format!("{key} is unchanged: {error}"))?;
+        self.reload().map_err(|error| format!("{key} is in the file, but not in force: {error}"))
+    }
+
     fn reload(&self) -> Result<Reloaded, String> {
         match self.try_reload() {
             Ok(reloaded) => {
@@ -241,7 +275,7 @@ mod tests {
         for key in crate::config::tests::every_key() {
             let column = if AT_ONCE.contains(&key.as_str()) { 1 } else { 2 };
             let named = match key.split_once('.') {
-                Some((table @ ("accounts" | "push"), _)) => format!("`[{table}]`"),
+                Some((table @ ("accounts" | "oidc" | "push"), _)) => format!("`[{table}]`"),
                 _ => format!("`{key}`"),
             };
             let columns: Vec<usize> = (1..=2).filter(|at| rows.iter().any(|row| row[*at].contains(&named))).collect();
@@ -256,7 +290,7 @@ mod tests {
         other.accounts.rate_limits = false;
         assert_eq!(Vec::from_iter(differences(&one, &other)), ["accounts.rate_limits", "drain_s"]);
         let complete = crate::config::tests::complete();
-        assert_eq!(Vec::from_iter(differences(&one, &complete)), ["cluster", "push"]);
+        assert_eq!(Vec::from_iter(differences(&one, &complete)), ["admin", "cluster", "oidc", "push"]);
         assert!(differences(&complete, &complete).is_empty());
     }
 }

@@ -28,9 +28,6 @@ pub use sql::DirectoryRows;
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The limit of cached prepared statements for each connection. There are fewer than this.
 const STATEMENTS: usize = 64;
-/// After a checkpoint the WAL file shrinks to this size, so that a burst does not keep its disk
-/// space.
-const WAL_BYTES: u32 = 16 * 1024 * 1024;
 
 /// The database of the directory, with its only writer.
 #[derive(Debug)]
@@ -67,7 +64,9 @@ impl DirectoryDb {
             )));
         }
         connection.pragma_update(None, "synchronous", "NORMAL").map_err(sql::store)?;
-        connection.pragma_update(None, "journal_size_limit", WAL_BYTES).map_err(sql::store)?;
+        // Neither the WAL nor free pages may keep the data of an erased account.
+        connection.pragma_update(None, "journal_size_limit", 0).map_err(sql::store)?;
+        connection.pragma_update(None, "secure_delete", true).map_err(sql::store)?;
         schema::migrate(&mut connection)?;
         Ok(connection)
     }
@@ -78,14 +77,14 @@ impl DirectoryDb {
 
     /// Begins a transaction. Dropping it rolls it back.
     pub fn begin(&mut self) -> Result<DirectoryRows<Transaction<'_>>, DirectoryError> {
-        let transaction =
-            self.connection.transaction_with_behavior(TransactionBehavior::Immediate).map_err(sql::store)?;
-        Ok(DirectoryRows::new(transaction))
+        let transaction = self.connection.transaction_with_behavior(TransactionBehavior::Immediate);
+        let damage = self.files.damage();
+        Ok(DirectoryRows::new(transaction.map_err(sql::noted(damage))?, damage.clone()))
     }
 
     /// Returns the committed rows, read through the writer's connection.
     pub fn committed(&self) -> DirectoryRows<&Connection> {
-        DirectoryRows::new(&self.connection)
+        DirectoryRows::new(&self.connection, self.files.damage().clone())
     }
 
     pub fn reader(&self) -> Result<DirectoryReader, DirectoryError> {
@@ -101,7 +100,7 @@ impl DirectoryDb {
         let (busy, frames, moved): (i64, i64, i64) = self
             .connection
             .query_row("PRAGMA wal_checkpoint(PASSIVE)", [], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))
-            .map_err(sql::store)?;
+            .map_err(sql::noted(self.files.damage()))?;
         if busy != 0 || frames != moved {
             return Ok(None);
         }

@@ -2,7 +2,7 @@
 //!
 //! The three stores share no file, batch or lock (D12).
 
-pub mod damaged_state;
+pub mod damaged;
 pub mod directory;
 pub mod formation;
 mod installed;

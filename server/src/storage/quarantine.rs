@@ -1,4 +1,4 @@
-//! The files that mark a data directory, or only the state in it, as unusable.
+//! The files that mark a data directory, or only a store in it, as unusable.
 //!
 //! A restart compares the log, the state and the [watermark file](super::watermark), and so finds
 //! most losses itself. It cannot notice that entries of the last second are missing; only the
@@ -13,8 +13,6 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 const NAME: &str = "quarantined";
-/// Marks only the conversation state. See [`damaged_state`](super::damaged_state).
-const STATE_NAME: &str = "state-damaged";
 
 /// Limit of the bytes read: the reason is one sentence.
 const MAX_BYTES: u64 = 4 * 1024;
@@ -29,8 +27,9 @@ impl Quarantine {
         Self { path: data_dir.join(NAME) }
     }
 
-    pub(super) fn of_state(data_dir: &Path) -> Self {
-        Self { path: data_dir.join(STATE_NAME) }
+    /// Marks only the store in this folder. See [`damaged`](super::damaged).
+    pub(super) fn of_store(data_dir: &Path, folder: &str) -> Self {
+        Self { path: data_dir.join(format!("{folder}-damaged")) }
     }
 
     /// Returns the reason if the data directory is marked.

@@ -8,14 +8,17 @@
 //! sync would succeed without them. The engine panics in this case. The panic becomes an error, and
 //! the node ends.
 
+use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use protobuf::Message as _;
+use raft_engine::internals::LogQueue;
 use raft_engine::{Command, Config, Engine, LogBatch, MessageExt, ReadableSize, RecoveryMode};
-use rove_core::raft::{ConfState, HardState, LogEntry, Persist, Recovered, Truncated};
+use rove_core::raft::{ConfState, HardState, LogEntry, Persist, Recovered, Truncated, Truncation};
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use crate::panics::panic_text;
@@ -33,6 +36,12 @@ const COMPRESS_BYTES: u64 = 16 * 1024;
 
 /// Threads that read the log files at the start.
 const RECOVERY_THREADS: usize = 4;
+
+/// The most entries in one read: enough to fill a message with small ones.
+const MAX_READ: u64 = 8_192;
+
+/// The most attempts of a read.
+const READ_TRIES: u32 = 3;
 
 const HARD_STATE: &[u8] = b"hard-state";
 const CONF_STATE: &[u8] = b"conf-state";
@@ -131,19 +140,19 @@ impl LogWrite {
         Ok(())
     }
 
-    /// Adds a truncation: the log then begins after `truncated`.
+    /// Adds a truncation.
     ///
-    /// The engine keeps the entry at `truncated.index`. If it kept none, it would forget where the
+    /// The engine keeps the entry at `delete_to`. If it kept none, it would forget where the
     /// log ends. A purge then removes the record of the truncation, and the next start finds still
     /// older entries that an earlier purge had copied. The engine rejects an append that does not
     /// follow them.
     ///
     /// The write is synced, because a purge deletes files at once. Otherwise, after a power
     /// failure, the log could begin before its first remaining entry.
-    pub fn truncate(&mut self, partition: PartitionId, truncated: Truncated) -> Result<(), RaftLogError> {
+    pub fn truncate(&mut self, partition: PartitionId, truncation: Truncation) -> Result<(), RaftLogError> {
         let region = region(partition);
-        self.begins(region, TRUNCATED, truncated)?;
-        self.batch.add_command(region, Command::Compact { index: truncated.index });
+        self.begins(region, TRUNCATED, truncation.begins)?;
+        self.batch.add_command(region, Command::Compact { index: truncation.delete_to });
         self.sync = true;
         Ok(())
     }
@@ -172,6 +181,9 @@ impl LogWrite {
 /// The logs of all partitions. One thread writes; any thread may purge.
 pub struct RaftLog {
     engine: Arc<Engine>,
+    /// Held during a write, and during a purge. Parts of a scrub must not overlap with them.
+    writing: Mutex<()>,
+    purging: Mutex<()>,
     path: PathBuf,
 }
 
@@ -193,10 +205,17 @@ impl RaftLog {
             batch_compression_threshold: ReadableSize(COMPRESS_BYTES),
             target_file_size: ReadableSize(file_bytes),
             purge_threshold: ReadableSize(purge_bytes),
+            // A file that waits for its next use would keep the texts of deleted messages.
+            enable_log_recycle: false,
             ..Config::default()
         };
         let engine = Engine::open(config).map_err(|error| open_error(error.to_string()))?;
-        Ok(Self { engine: Arc::new(engine), path: path.to_owned() })
+        Ok(Self {
+            engine: Arc::new(engine),
+            writing: Mutex::default(),
+            purging: Mutex::default(),
+            path: path.to_owned(),
+        })
     }
 
     /// Returns the owner of the log, or `None` if the log is new.
@@ -274,9 +293,38 @@ impl RaftLog {
         Ok(Recovered { hard_state, conf_state, conf_index, truncated, entries, applied, installed: None })
     }
 
+    /// Returns some of these entries: the first one, and as many others as fit into `max_bytes`.
+    /// Any thread may read.
+    pub fn read(
+        &self,
+        partition: PartitionId,
+        entries: &RangeInclusive<u64>,
+        max_bytes: usize,
+    ) -> Result<Vec<LogEntry>, RaftLogError> {
+        let (first, end) = (*entries.start(), *entries.end() + 1);
+        // The engine reserves memory for the whole range.
+        let end = end.min(first + MAX_READ);
+        let mut tries = READ_TRIES;
+        loop {
+            let mut found = Vec::new();
+            let read =
+                self.engine.fetch_entries_to::<Entries>(region(partition), first, end, Some(max_bytes), &mut found);
+            tries -= 1;
+            match read {
+                Ok(_) => return Ok(found),
+                Err(error) if tries == 0 => {
+                    return Err(RaftLogError::Read { partition, what: "entries", message: error.to_string() });
+                }
+                // A purge has moved the entries to another file.
+                Err(_) => {}
+            }
+        }
+    }
+
     /// Writes all changes, and syncs them if any of them requires it. After an error the log must
     /// not be used again.
     pub fn write(&self, mut write: LogWrite) -> Result<Written, RaftLogError> {
+        let _writing = self.writing.lock();
         let begun = Instant::now();
         let bytes = self.change(|engine| engine.write(&mut write.batch, write.sync))?;
         Ok(Written { bytes, synced: write.sync.then(|| begun.elapsed()) })
@@ -293,7 +341,30 @@ impl RaftLog {
     /// Deletes files without live data. May run in parallel with writes. First rewrites the few
     /// live entries of old files, which takes most of the time.
     pub fn purge(&self) -> Result<(), RaftLogError> {
+        let _purging = self.purging.lock();
         self.change(Engine::purge_expired_files).map(drop)
+    }
+
+    /// Replaces all files by new ones without the truncated entries. Writes wait only while files
+    /// are switched or deleted, and not while entries are copied.
+    pub fn scrub(&self) -> Result<(), RaftLogError> {
+        // The engine's numbers for the steps after which a rewrite can end.
+        const SWITCH_FILE: Option<u64> = Some(1);
+        const COPY_ENTRIES: Option<u64> = Some(2);
+        let _purging = self.purging.lock();
+        self.change(|engine| {
+            let files = engine.purge_manager();
+            let writing = self.writing.lock();
+            let (_, last) = engine.file_span(LogQueue::Append);
+            files.must_rewrite_append_queue(None, SWITCH_FILE);
+            drop(writing);
+            files.must_rewrite_rewrite_queue();
+            files.must_rewrite_append_queue(Some(last), COPY_ENTRIES);
+            // The engine would take the file of an unfinished write for unused.
+            let _writing = self.writing.lock();
+            files.must_rewrite_append_queue(Some(last), None);
+            Ok(())
+        })
     }
 
     /// Runs a change that can fail. After a failed sync the engine panics. Its drop would sync and

@@ -151,6 +151,13 @@ impl Watermark {
         self.write(&self.known.clone(), &runs)
     }
 
+    /// Records that the replicas start, durably. Does nothing on a node without a cluster.
+    pub fn start_replicas(&mut self) -> Result<(), WatermarkError> {
+        let mut runs = self.written.clone();
+        runs.own.start_replicas();
+        if runs == self.written { Ok(()) } else { self.write(&self.known.clone(), &runs) }
+    }
+
     pub fn runs(&self) -> &Arc<RunRecord> {
         &self.runs
     }

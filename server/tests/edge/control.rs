@@ -269,6 +269,20 @@ async fn a_lone_stopping_node_serves_its_sessions_but_accepts_no_others() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stream_whose_type_never_comes_ends_the_session() {
+    let world = World::start().await;
+    let alice = world.user("alice").await;
+    let a = world.session(&alice).await;
+    // The second stream opens the first one, which has no bytes.
+    let _silent = a.connection.open().await.unwrap();
+    let _inbox = a.inbox().await;
+    let deadline = Duration::from_millis(limits::FRAME_DEADLINE_MS);
+    assert!(tokio::time::timeout(deadline / 2, a.connection.closed()).await.is_err());
+    assert_eq!(a.closed().await, ErrorCode::Timeout);
+    world.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn silence_before_hello_times_out() {
     let world = World::start().await;
     let (silent, half) = (world.dial().await, world.dial().await);
@@ -291,7 +305,7 @@ async fn excess_handshakes_get_a_retry_and_excess_connections_are_refused() {
     let tls = client_tls(&Trust::Pins(vec![world.pin]), ALPN).unwrap();
     let refused = world.endpoint.connect_with(tls, world.address, "rove.test").unwrap();
     assert!(soon("a refusal", refused).await.is_err());
-    assert_eq!(count(&world.hub.stats().refused_total), 1);
+    assert!(world.hub.stats().refusals.all().any(|refused| refused == ("quic_connections", 1)));
     drop(session);
     world.stop().await;
 }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use rove_protocol::ids::{NodeId, PostNo, Seq};
+use rove_protocol::ids::{ConversationId, MessageId, NodeId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
-use rove_protocol::message::{Body as _, Closed, ConversationDown, InboxDown, Mark, Message as _, Open};
+use rove_protocol::message::{Body as _, Closed, ConversationDown, InboxDown, KnownEvent, Mark, Message as _, Open};
 use rove_protocol::registry::{ClientState, ErrorCode, EventKind, FrameType, Role, StreamType};
 use rove_protocol::transport::{ReadError, SendStream as _, TransportError};
 use rove_server::edge::EdgeConfig;
@@ -200,17 +200,85 @@ async fn a_client_that_does_not_read_delays_only_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_log_that_is_behind_or_has_another_epoch_is_not_opened() {
+async fn a_flood_of_posts_is_refused_for_a_while_and_others_continue() {
+    let world = World::start_with(EdgeConfig::default()).await;
+    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let mut a = world.session(&alice).await;
+    let b = world.session(&bob).await;
+    let conversation = a.direct(bob.account).await.conversation;
+    let mut flood = a.open(conversation, 1).await;
+    flood.opened().await;
+    let (mut next, mut refused) = (1, None);
+    while refused.is_none() {
+        for number in next..next + 16 {
+            flood.send(&post(number, "x")).await;
+        }
+        let mut answers = 0;
+        while answers < 16 {
+            match flood.conversation().await {
+                ConversationDown::Posted(_) => answers += 1,
+                ConversationDown::Refused(answer) => {
+                    assert_eq!((answer.code, answer.consumed), (ErrorCode::RateLimited, false));
+                    answers += 1;
+                    refused.get_or_insert(answer);
+                }
+                _ => {}
+            }
+        }
+        next += 16;
+    }
+    let refused = refused.unwrap();
+    assert!(refused.retry_after_ms > 0);
+    let mut at_bob = Stream::open(&b.connection, StreamType::Conversation).await;
+    at_bob.send(&Open { writer: WriterId([8; 16]), ..open(conversation, 1) }).await;
+    at_bob.opened().await;
+    at_bob.send(&post(1, "I can still write")).await;
+    at_bob.posted().await;
+    // The later posts were refused too, so the log has no gap.
+    let accepted = async {
+        loop {
+            flood.send(&post(refused.post_no.0, "x")).await;
+            match flood.answer().await {
+                ConversationDown::Posted(posted) => return posted.post_no,
+                ConversationDown::Refused(again) => assert_eq!(again.code, ErrorCode::RateLimited),
+                other => panic!("{other:?}"),
+            }
+        }
+    };
+    assert_eq!(soon("room for another post", accepted).await, refused.post_no);
+    world.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rove_6_2_4_a_log_without_the_clients_events_is_not_opened() {
     let world = World::start().await;
     let (alice, bob) = (world.user("alice").await, world.user("bob").await);
     let mut a = world.session(&alice).await;
     let conversation = a.direct(bob.account).await.conversation;
-    for (seen, epoch, code) in [(100, 0, ErrorCode::Behind), (1, 7, ErrorCode::EpochChanged)] {
+    let mut stream = Stream::open(&a.connection, StreamType::Conversation).await;
+    stream.send(&open(conversation, 0)).await;
+    let ConversationDown::Opened(_) = stream.conversation().await else { panic!("not opened") };
+    let message_id = stream.event().await.message_id;
+    let other = MessageId(message_id.0 + 1);
+    let known = |seq, message_id| Some(KnownEvent { seq: Seq(seq), message_id });
+    let elsewhere = ConversationId([7; 16]);
+    for (conversation, seen, known, refused) in [
+        (conversation, 1, known(1, message_id), None),
+        (conversation, 1, known(1, other), Some(ErrorCode::LogReplaced)),
+        (conversation, 1, known(2, message_id), Some(ErrorCode::LogReplaced)),
+        (conversation, 2, None, Some(ErrorCode::LogReplaced)),
+        (elsewhere, 2, None, Some(ErrorCode::NotFound)),
+    ] {
         let mut stream = Stream::open(&a.connection, StreamType::Conversation).await;
-        stream.send(&Open { seen: Seq(seen), epoch, ..open(conversation, 1) }).await;
-        let closed = Closed { code, last_seq: Seq(1) };
-        assert_eq!(stream.conversation().await, ConversationDown::Closed(closed));
-        assert!(stream.ended().await);
+        stream.send(&Open { seen: Seq(seen), ..open(conversation, 1) }.with_known(known)).await;
+        match (stream.conversation().await, refused) {
+            (ConversationDown::Opened(_), None) => {}
+            (ConversationDown::Closed(closed), Some(code)) => {
+                assert_eq!(closed, Closed { code, last_seq: Seq(1) });
+                assert!(stream.ended().await);
+            }
+            (answer, _) => panic!("{seen} {known:?}: {answer:?}"),
+        }
     }
     world.stop().await;
 }

@@ -6,7 +6,7 @@ use rove_protocol::frame::datagram_frames;
 use rove_protocol::ids::{AccountId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    AccountRef, Body as _, DatagramDown, Heartbeat, InboxDown, Message as _, Suspend, Typing, Watch,
+    AccountRef, Body as _, DatagramDown, Heartbeat, InboxDown, Message as _, PresenceItem, Suspend, Typing, Watch,
 };
 use rove_protocol::registry::{ClientState, ErrorCode, Method, PresenceStatus, Role, StreamType};
 use rove_protocol::transport::Connection as _;
@@ -24,7 +24,9 @@ async fn datagram(client: &Client) -> DatagramDown {
 async fn wait_presence(client: &Client, account: AccountId, status: PresenceStatus, hidden: AccountId) {
     loop {
         if let DatagramDown::Presence(presence) = datagram(client).await {
-            assert!(presence.items.iter().all(|item| item.account != hidden), "no shared conversation");
+            // They share no conversation.
+            let shown = |item: &PresenceItem| item.status != PresenceStatus::Offline || item.last_seen_ms != 0;
+            assert!(!presence.items.iter().any(|item| item.account == hidden && shown(item)));
             if presence.items.iter().any(|item| item.account == account && item.status == status) {
                 return;
             }

@@ -151,6 +151,7 @@ async fn world(sessions: Arc<dyn StoresServerSessions>) -> (World, rustls::Serve
     tls.session_storage = sessions;
     let edge_config = EdgeConfig { drain: Duration::from_millis(300), ..EdgeConfig::default() };
     let world = World::start_on(edge_config, (tls.clone(), pin)).await;
+    world.hub.set_rate_limits(false);
     let client = client_tls(&Trust::Pins(vec![pin]), ALPN).unwrap();
     (world, tls, client)
 }

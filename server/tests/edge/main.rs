@@ -2,11 +2,15 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test")]
 
+mod consent;
 mod control;
 mod conversation;
 mod datagrams;
 mod early;
 mod fetch;
 mod first_flight;
+mod groups;
 mod inbox;
+mod profiles;
+mod quotas;
 mod support;

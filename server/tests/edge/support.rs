@@ -6,10 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rove_core::apply_version::ApplyVersions;
+use rove_core::conversation::read;
 use rove_core::directory::{Credentials, Digest, DirectoryCommand, DirectoryOutcome, Handle, NewDevice, NewToken};
 use rove_protocol::extension::Extensions;
 use rove_protocol::frame::{RawFrame, put_frame};
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, PostNo, RequestId, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, PartitionId, PostNo, RequestId, Seq, WriterId};
 use rove_protocol::message::{
     Body as _, ChangeMembers, ControlDown, ConversationDown, ConversationInfo, CreateDirect, CreateGroup, Event,
     FetchDown, Hello, InboxDown, InboxLine, InboxOpen, MemberChange, Message, Open, Opened, Post, Request, Response,
@@ -21,7 +23,7 @@ use rove_protocol::registry::{
 use rove_protocol::transport::{Connection as _, FrameReader, SendStream as _, TransportError};
 use rove_protocol::wire::{List, put_varint};
 use rove_quic::{Connection, RecvStream, SendStream, Trust, client_tls, server_config, spki_pin};
-use rove_server::edge::{Edge, EdgeConfig, Hub, HubConfig};
+use rove_server::edge::{Consents, Edge, EdgeConfig, Hub, HubConfig};
 use rove_server::engine::{Node, NodeConfig, NodeRunner, Sinks};
 use tokio_util::sync::CancellationToken;
 
@@ -53,7 +55,31 @@ pub(crate) struct User {
 
 impl World {
     pub(crate) async fn start() -> Self {
-        Self::start_with(EdgeConfig { drain: Duration::from_millis(300), ..EdgeConfig::default() }).await
+        let config = EdgeConfig { drain: Duration::from_millis(300), ..EdgeConfig::default() };
+        let world = Self::start_with(config).await;
+        world.hub.set_rate_limits(false);
+        world
+    }
+
+    /// Starts a server on which strangers must ask first.
+    pub(crate) async fn start_asking() -> Self {
+        let world = Self::start().await;
+        let version = ApplyVersions::THIS.highest;
+        let mut changes = world.node.apply_version_changes();
+        let raise = DirectoryCommand::RaiseApplyVersion { version, members: 0 };
+        soon("the apply version", world.node.propose_directory(&raise)).await.unwrap();
+        soon("the apply version", changes.wait_for(|now| *now == version)).await.unwrap();
+        // The partitions follow the directory.
+        let applies = |partition| read::partition(world.node.state(), partition).unwrap().map(|row| row.apply_version);
+        let raised = async {
+            while !(1..=world.node.partitions()).all(|id| applies(PartitionId(id)) == Some(version)) {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        };
+        soon("the apply version of the partitions", raised).await;
+        let limits = world.edge.as_ref().unwrap().limits();
+        limits.set(&EdgeConfig::default());
+        world
     }
 
     pub(crate) async fn start_with(edge_config: EdgeConfig) -> Self {
@@ -78,6 +104,7 @@ impl World {
             partitions: config.partitions,
             heartbeat: Duration::from_secs(20),
             pull: rove_core::fanout::PullThreshold::default(),
+            refusals: Arc::default(),
         });
         let sinks = Sinks { effects: hub.clone(), directory: hub.clone() };
         let (node, runner) = Node::start(config, sinks).unwrap();
@@ -86,6 +113,8 @@ impl World {
         let shutdown = CancellationToken::new();
         let server = server_config(tls).unwrap();
         let router = rove_server::http::h3_server(axum::Router::new());
+        // Most tests need no requests between strangers.
+        let edge_config = EdgeConfig { consents: Consents::Open, ..edge_config };
         let edge =
             Edge::start(edge_config, hub.clone(), node.clone(), server, socket, router, shutdown.clone()).unwrap();
         let address = edge.local_addr().unwrap();
@@ -312,7 +341,7 @@ pub(crate) async fn closed(connection: &Connection) -> ErrorCode {
 }
 
 pub(crate) fn open(conversation: ConversationId, after: u64) -> Open {
-    Open { conversation, after: Seq(after), seen: Seq(0), epoch: 0, writer: WriterId([9; 16]) }
+    Open::new(conversation, Seq(after), Seq(0), WriterId([9; 16]))
 }
 
 pub(crate) fn post(number: u64, text: &str) -> Post {

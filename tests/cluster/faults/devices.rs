@@ -17,9 +17,9 @@ use tokio::process::Command;
 use tokio::time::{Instant, timeout};
 
 use super::{Fired, Tally, power};
-use crate::api::Api;
 use crate::arena::Arena;
 use crate::nodes::NODES;
+use rove_tests::api::Api;
 
 const DAY_S: i64 = 86_400;
 const YEAR_S: i64 = 365 * DAY_S;
@@ -199,6 +199,7 @@ pub(super) async fn long_absence(arena: &mut Arena, until: Instant) -> Result<Fi
     while fired == 0 || Instant::now() < until {
         let tokens = tokens(arena, &format!("web{fired}")).await?;
         let nodes = 30 * DAY_S * (1 + i64::try_from(fired).unwrap_or(0));
+        arena.world.skipped_s.store(nodes.unsigned_abs(), std::sync::atomic::Ordering::Relaxed);
         let clocks = Clocks { before: nodes - 30 * DAY_S, after: nodes, nodes };
         absence(arena, &clock, fired, &clocks).await?;
         refresh(arena, tokens).await?;

@@ -4,6 +4,7 @@
 //! separately. A run fails if a fault never took effect, or if a variant did not although there was
 //! enough time. A fault that this machine does not support is skipped, with the reason.
 
+mod clocks;
 mod damage;
 mod devices;
 mod full;
@@ -120,6 +121,7 @@ pub(crate) const ALL: &[Fault] = &[
     fault!("F4s", "SIGSTOP of a node until it needs a snapshot", 1, snapshots::paused, Some(snapshots::keep_little)),
     fault!("F5", "5 % of a core for the node that leads the most partitions", 1, scarce::little_processor),
     fault!("F6", "no more memory for a node", 1, scarce::no_memory),
+    fault!("F7", "the clock of a node jumps for a moment", 1, clocks::short_jumps),
     fault!("F8", "panic between two steps", 2, panics::between_steps),
     fault!("F8s", "panic after the installation of a snapshot", 1, panics::after_install, Some(snapshots::keep_little)),
     fault!("F10", "power loss on one node", 1, power::one, Some(power::mount)),

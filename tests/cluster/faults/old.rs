@@ -16,9 +16,9 @@ use tokio::time::Instant;
 use super::damage::copy;
 use super::rebuild::{rebuild, start_empty};
 use super::{Fired, Tally};
-use crate::api::Api;
 use crate::arena::Arena;
 use crate::nodes::NODES;
+use rove_tests::api::Api;
 
 /// Peers exchange their ids as soon as they are connected.
 const NOTICED_WITHIN: Duration = Duration::from_secs(20);

@@ -10,8 +10,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::{Fired, Tally, kills, snapshots};
-use crate::api::Api;
 use crate::arena::Arena;
+use rove_tests::api::Api;
 
 /// The environment variable that makes a debug build of the server panic.
 pub(crate) const CRASH_AT: &str = "ROVE_CRASH_AT";

@@ -33,8 +33,12 @@ const WAITS: &str = "the state of the partition is lost";
 /// Files below this size have hardly any data.
 const SMALL: u64 = 4 * 1024;
 
+fn has_extension(name: &str, extension: &str) -> bool {
+    Path::new(name).extension().is_some_and(|end| end == extension)
+}
+
 fn tables(data: &Path) -> Result<Vec<PathBuf>, String> {
-    files(&data.join("state"), |name| Path::new(name).extension().is_some_and(|end| end == "sst"))
+    files(&data.join("state"), |name| has_extension(name, "sst"))
 }
 
 fn manifests(data: &Path) -> Result<Vec<PathBuf>, String> {
@@ -56,8 +60,17 @@ fn flip(data: &Path) -> Result<(), String> {
     Ok(())
 }
 
+/// Overwrites the first pages of the directory's database.
+fn overwrite_directory(data: &Path) -> Result<(), String> {
+    for path in files(&data.join("directory"), |name| has_extension(name, "db"))? {
+        let file = fs::File::options().write(true).open(&path).map_err(failed(&path))?;
+        file.write_all_at(&[0xff; 4 * 1024], 0).map_err(failed(&path))?;
+    }
+    Ok(())
+}
+
 /// The variants of F15, and whether the node runs when it happens.
-const DAMAGES: [(&str, bool, Damage); 5] = [
+const DAMAGES: [(&str, bool, Damage); 6] = [
     ("bits flip while the node runs", true, flip),
     ("bits flip while the node is down", false, flip),
     ("MANIFEST is missing", false, |data| remove(&manifests(data)?)),
@@ -65,6 +78,7 @@ const DAMAGES: [(&str, bool, Damage); 5] = [
         let path = manifests(data)?.swap_remove(0);
         cut(&path, fs::metadata(&path).map_err(failed(&path))?.len())
     }),
+    ("the database of the directory is overwritten", false, overwrite_directory),
     ("CURRENT is missing", false, |data| remove(&[data.join("state").join("CURRENT")])),
 ];
 

@@ -17,9 +17,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use super::links;
-use crate::api::Api;
 use crate::arena::{Arena, device, group, send_until_success};
-use crate::session::{Lost, Session};
+use rove_tests::api::Api;
+use rove_tests::session::{Lost, Session};
 
 /// The account that creates the conversations, and the account that joins and requests them.
 const CREATOR: usize = 3;
@@ -141,7 +141,7 @@ async fn request_all(
     for (number, conversation) in (1..).zip(conversations) {
         let body = GetConversation { conversation, after: AccountId(0) }.encode_body();
         session.ask(number, Method::GetConversation, body.into()).await?;
-        let open = Open { conversation, after: Seq(0), seen: Seq(0), epoch: 0, writer: WriterId([0xfe; 16]) };
+        let open = Open::new(conversation, Seq(0), Seq(0), WriterId([0xfe; 16]));
         streams.push(session.open(&open).await?);
     }
     for stream in &mut streams {

@@ -16,9 +16,9 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::Fired;
-use crate::api::Api;
 use crate::arena::Arena;
 use crate::nodes::NODES;
+use rove_tests::api::Api;
 
 /// A node syncs its log many times a second under load.
 const ENDS_WITHIN: Duration = Duration::from_secs(20);
@@ -145,12 +145,23 @@ const SLOW_FOR: Duration = Duration::from_secs(8);
 /// Devices that refresh their tokens all the time. Each refresh is a command of the directory, so
 /// its writer soon has as many rounds as it may have.
 const REFRESHING: usize = 24;
+/// Nodes hand over one partition every 5 s, and at most four have to move.
+const SPREAD_WITHIN: Duration = Duration::from_secs(60);
+
+/// Returns whether all partitions have a leader, and no node leads two more than another.
+fn is_spread(arena: &Arena) -> bool {
+    let mut led = NODES.map(|node| arena.watch.of(node).iter().flatten().filter(|one| one.leads).count());
+    led.sort_unstable();
+    led.iter().sum::<usize>() == usize::from(arena.nodes.partitions) + 1 && led[2] - led[0] < 2
+}
 
 /// F19: slows down the syncs of the directory's store on the directory's leader. The partitions
 /// with conversations must not notice: none of them gets a new term.
 pub(super) async fn slow_directory(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
     let mut fired = 0;
     while fired == 0 || Instant::now() < until {
+        // Until then, nodes hand partitions over, which also begins new terms.
+        arena.until("the leaders are spread evenly", SPREAD_WITHIN, |arena| is_spread(arena)).await?;
         let leads =
             |node: &u64| arena.watch.of(*node).is_some_and(|replicas| replicas.first().is_some_and(|one| one.leads));
         let node = NODES.into_iter().find(leads).ok_or("the directory has no leader")?;

@@ -18,25 +18,25 @@ use rove_tests::{Server, answered, http3, until, within_patience};
 use serde_json::{Value, json};
 
 /// An account with one device that is not connected.
-pub(super) struct Person {
-    pub(super) credentials: Credentials,
+pub(crate) struct Person {
+    pub(crate) credentials: Credentials,
     /// For the HTTP API.
-    pub(super) token: String,
+    pub(crate) token: String,
 }
 
 impl Person {
-    pub(super) async fn sign_up(server: &Server, handle: &str) -> Self {
+    pub(crate) async fn sign_up(server: &Server, handle: &str) -> Self {
         let (credentials, token) = signed_up(server, handle).await;
         Self { credentials, token }
     }
 
-    pub(super) fn account(&self) -> AccountId {
+    pub(crate) fn account(&self) -> AccountId {
         self.credentials.account
     }
 
     /// Registers the device for push notifications, and returns its reader token. Retries until the
     /// server has raised its apply version.
-    pub(super) async fn register(&self, server: &Server, registration: &Value) -> String {
+    pub(crate) async fn register(&self, server: &Server, registration: &Value) -> String {
         answered("a registration", async || {
             match http3::call(server, Method::PUT, "/v1/push", &self.token, Some(registration)).await {
                 (200, answer) => Some(answer["reader_token"].as_str().expect("a token").to_owned()),
@@ -48,7 +48,7 @@ impl Person {
     }
 
     /// Connects the device, with the app in the foreground.
-    pub(super) async fn connect(&self, server: &Server) -> Session {
+    pub(crate) async fn connect(&self, server: &Server) -> Session {
         // Each session has a new writer, so its post numbers start at 1.
         static SESSIONS: AtomicU64 = AtomicU64::new(1);
         let (raw, control) = Raw::welcomed(server, &self.credentials).await;
@@ -65,19 +65,19 @@ impl Person {
     }
 }
 
-pub(super) struct Session {
-    raw: Raw,
+pub(crate) struct Session {
+    pub(crate) raw: Raw,
     control: RawStream,
     writer: WriterId,
     requests: u64,
     /// The open streams, with the number of posts on each.
     open: BTreeMap<ConversationId, (RawStream, u64)>,
     /// The last message that this session has posted.
-    pub(super) last_message: MessageId,
+    pub(crate) last_message: MessageId,
 }
 
 impl Session {
-    pub(super) async fn request(&mut self, method: RpcMethod, body: Vec<u8>) -> Response {
+    pub(crate) async fn request(&mut self, method: RpcMethod, body: Vec<u8>) -> Response {
         self.requests += 1;
         let id = RequestId(self.requests);
         self.control.write(Request { id, method, body: body.into() }.to_frame()).await;
@@ -91,7 +91,7 @@ impl Session {
     }
 
     /// Creates a group. `number` distinguishes the groups of one creator.
-    pub(super) async fn group(&mut self, number: u16, title: &str, members: &[AccountId]) -> ConversationId {
+    pub(crate) async fn group(&mut self, number: u16, title: &str, members: &[AccountId]) -> ConversationId {
         let mut nonce = [0; 16];
         nonce[..2].copy_from_slice(&number.to_be_bytes());
         let members = members.iter().map(|account| MemberChange { account: *account, role: Role::Member }).collect();
@@ -101,7 +101,7 @@ impl Session {
         ConversationInfo::decode_body(response.body).expect("a conversation").conversation
     }
 
-    pub(super) async fn remove(&mut self, conversation: ConversationId, account: AccountId) {
+    pub(crate) async fn remove(&mut self, conversation: ConversationId, account: AccountId) {
         let changes = vec![MemberChange { account, role: Role::None }].into();
         let response =
             self.request(RpcMethod::ChangeMembers, ChangeMembers { conversation, changes }.encode_body()).await;
@@ -109,7 +109,7 @@ impl Session {
     }
 
     /// Selects the messages of a conversation that cause notifications.
-    pub(super) async fn choose(&mut self, conversation: ConversationId, level: NotifyLevel) {
+    pub(crate) async fn choose(&mut self, conversation: ConversationId, level: NotifyLevel) {
         let value = Notify { level, until_ms: 0 }.encode_body().into();
         let preferences = vec![Field { id: Preference::Notify.0, value }].into();
         let response =
@@ -118,13 +118,13 @@ impl Session {
     }
 
     /// Moves the app to the background. The server knows this when the function returns.
-    pub(super) async fn leave_for_another_app(&mut self) {
+    pub(crate) async fn leave_for_another_app(&mut self) {
         self.control.write(Suspend { state: ClientState::Background }.to_frame()).await;
         // The server handles the frames of the control stream in order.
         self.request(RpcMethod(u32::MAX), Vec::new()).await;
     }
 
-    pub(super) async fn heartbeat(&self) {
+    pub(crate) async fn heartbeat(&self) {
         let heartbeat = Heartbeat { number: 1, inbox_version: 0, presence_version: 0 };
         self.raw.connection.send_datagram(heartbeat.to_frame().into());
         let is_answer = |frame| matches!(DatagramDown::decode(frame), Ok(Some(DatagramDown::HeartbeatAck(_))));
@@ -148,7 +148,7 @@ impl Session {
     }
 
     /// Posts a message that mentions these accounts, and waits until it is accepted.
-    pub(super) async fn say(&mut self, id: ConversationId, text: &str, mentions: &[AccountId]) -> Seq {
+    pub(crate) async fn say(&mut self, id: ConversationId, text: &str, mentions: &[AccountId]) -> Seq {
         let (stream, posts) = self.conversation(id).await;
         *posts += 1;
         let mentions: Vec<AccountRef> = mentions.iter().map(|account| AccountRef { account: *account }).collect();
@@ -163,26 +163,26 @@ impl Session {
     }
 
     /// Closes the stream of a conversation. The number of streams in a session is limited.
-    pub(super) fn close(&mut self, id: ConversationId) {
+    pub(crate) fn close(&mut self, id: ConversationId) {
         self.open.remove(&id);
     }
 
     /// Marks a conversation as read up to `seq`. There is no answer; use [`is_read`] to wait.
-    pub(super) async fn read(&mut self, id: ConversationId, seq: Seq) {
+    pub(crate) async fn read(&mut self, id: ConversationId, seq: Seq) {
         let (stream, _) = self.conversation(id).await;
         stream.write(Mark { delivered: seq, read: seq }.to_frame()).await;
     }
 }
 
 /// Returns the details of a notification, which a device reads with its reader token.
-pub(super) async fn notification(server: &Server, reader: &str, content: &Value) -> (u16, Value) {
+pub(crate) async fn notification(server: &Server, reader: &str, content: &Value) -> (u16, Value) {
     let text = |name: &str| content[name].as_str().unwrap_or_default();
     let path = format!("/v1/notification?conversation={}&push={}", text("conversation"), text("push"));
     http3::call(server, Method::GET, &path, reader, None).await
 }
 
 /// Waits until the server has applied the read position of a conversation.
-pub(super) async fn is_read(server: &Server, reader: &str, id: ConversationId) {
+pub(crate) async fn is_read(server: &Server, reader: &str, id: ConversationId) {
     let content = json!({ "conversation": id.to_string() });
     let unread = async || notification(server, reader, &content).await.1["messages"].clone();
     until("the conversation being read", async || unread().await == json!([])).await;

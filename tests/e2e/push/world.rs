@@ -1,10 +1,8 @@
 //! A server that sends push notifications to fake services.
 
 use std::path::Path;
-use std::process::Command;
 
 use rove_push_fakes::{Http, Webhook, WebhookCall};
-use rove_tests::server::binary;
 use rove_tests::{Server, until};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -13,7 +11,7 @@ use super::people::Person;
 
 /// Writes a push key to `dir`. Returns the `[push]` section with these keys and the sections of the
 /// services, which may be on loopback.
-pub(super) fn config(dir: &Path, keys: &str, sections: &[String]) -> String {
+pub(crate) fn config(dir: &Path, keys: &str, sections: &[String]) -> String {
     let key = dir.join("push.pem");
     if !key.exists() {
         std::fs::write(&key, rove_tests::certificates::private_key()).unwrap();
@@ -69,23 +67,8 @@ impl World {
 }
 
 /// Returns the output of `rove-server admin push --json`.
-pub(super) fn status(server: &Server) -> Value {
-    let (code, out, error) = admin(server, &["push", "--json"]);
+pub(crate) fn status(server: &Server) -> Value {
+    let (code, out, error) = server.admin(&["push", "--json"]);
     assert_eq!(code, Some(0), "{error}");
     serde_json::from_str(&out).expect("JSON")
-}
-
-/// Runs `rove-server admin …` against a server. Returns the exit code, standard output and standard
-/// error.
-pub(super) fn admin(server: &Server, arguments: &[&str]) -> (Option<i32>, String, String) {
-    let config = server.dir().join("rove.toml");
-    let output = Command::new(binary("rove-server"))
-        .arg("admin")
-        .args(arguments)
-        .arg("--config")
-        .arg(config)
-        .output()
-        .expect("rove-server runs");
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    (output.status.code(), text(&output.stdout), text(&output.stderr))
 }

@@ -132,8 +132,18 @@ fn python_gets_typed_errors_for_bad_input() {
 }
 
 #[test]
+fn python_sets_up_groups_and_joins_them() {
+    run("python_sets_up_groups_and_joins_them", "groups.py", &[]);
+}
+
+#[test]
 fn python_may_cancel_calls_and_make_several_at_once() {
     run("python_may_cancel_calls_and_make_several_at_once", "cancelled.py", &[]);
+}
+
+#[test]
+fn python_has_threads_mentions_spans_and_jumps() {
+    run("python_has_threads_mentions_spans_and_jumps", "threads.py", &[]);
 }
 
 #[test]
@@ -164,4 +174,12 @@ fn every_block_of_the_python_guide_runs() {
 #[test]
 fn each_loop_over_a_feed_starts_with_the_whole_list() {
     run("each_loop_over_a_feed_starts_with_the_whole_list", "loops.py", &[]);
+}
+
+#[test]
+fn python_answers_requests_blocks_and_reports() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(python) = Python::install("python_answers_requests_blocks_and_reports", dir.path()) else { return };
+    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_CONSENT", "ask")]);
+    python.run("consent.py", &[&server.address().to_string(), dir.path().to_str().unwrap()]);
 }

@@ -45,6 +45,16 @@ bugs! {
     OwnClock = "own-clock",
     /// A node serves its damaged state, and continues with the entries of its log.
     LostStateServed = "lost-state-served",
+    /// Nodes answer `Confirm` from their own state, without asking the leader.
+    StaleConfirm = "stale-confirm",
+    /// The copy of a device's store has a newer cursor than its outbox.
+    TornCopy = "torn-copy",
+    /// A new node does not wait for the other nodes to form the cluster.
+    FormedAlone = "formed-alone",
+    /// A node starts before another one has confirmed its disk.
+    UnconfirmedDisk = "unconfirmed-disk",
+    /// Nodes answer `Confirm` without raising the fence first.
+    FenceNotRaised = "fence-not-raised",
 }
 
 impl Bug {

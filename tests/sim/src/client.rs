@@ -17,6 +17,7 @@ use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ErrorCode, EventKind, Role};
 
+use crate::bugs::Bug;
 use crate::history::{ClientId, Message, Record};
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};
@@ -71,6 +72,7 @@ pub struct ClientContext<'a> {
     pub active: bool,
     /// Whether the client may restart, remove members and request linearizable reads.
     pub lively: bool,
+    pub bug: Option<Bug>,
     pub actions: Vec<ClientAction>,
 }
 
@@ -175,6 +177,11 @@ impl Client {
         } else {
             self.readmit(context);
         }
+    }
+
+    /// Starts the client again with an older copy of its store. Returns false if there is no copy.
+    pub fn restore(&mut self, context: &mut ClientContext<'_>) -> bool {
+        self.device.restore(context)
     }
 
     pub fn lost(&mut self, session: SessionId, context: &mut ClientContext<'_>) {

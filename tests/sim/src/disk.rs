@@ -8,9 +8,10 @@
 //! - Damage to data that was synced a while ago is detected at the next start.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeInclusive;
 
 use rove_core::node::LogRound;
-use rove_core::raft::{ConfState, HardState, LogEntry, Persist, Recovered, Truncated};
+use rove_core::raft::{ConfState, HardState, LogEntry, Persist, Recovered, Truncated, Truncation};
 use rove_protocol::ids::PartitionId;
 
 use crate::bugs::Bug;
@@ -25,7 +26,7 @@ const WATERMARK_EVERY_US: u64 = 1_000_000;
 enum Write {
     Persist(PartitionId, Persist),
     /// The new start of a log.
-    Truncate(PartitionId, Truncated),
+    Truncate(PartitionId, Truncation),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +60,7 @@ struct Kept {
     /// The members, and the index of the entry that changed them last.
     conf_state: (ConfState, u64),
     truncated: Truncated,
+    /// Also has entries up to `truncated` that replicas may still need.
     entries: VecDeque<LogEntry>,
 }
 
@@ -71,7 +73,7 @@ struct Watermark {
     last: u64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct LogDisk {
     synced: BTreeMap<PartitionId, Kept>,
     /// Written, but not synced.
@@ -111,9 +113,9 @@ impl Kept {
         }
     }
 
-    fn truncate(&mut self, truncated: Truncated) {
-        self.truncated = truncated;
-        while self.entries.front().is_some_and(|entry| entry.index <= truncated.index) {
+    fn truncate(&mut self, truncation: Truncation) {
+        self.truncated = truncation.begins;
+        while self.entries.front().is_some_and(|entry| entry.index <= truncation.delete_to) {
             self.entries.pop_front();
         }
     }
@@ -126,7 +128,8 @@ impl LogDisk {
 
     pub fn ask(&mut self, round: LogRound) {
         let persists = round.persists.into_iter().map(|(partition, persist)| Write::Persist(partition, persist));
-        let truncations = round.truncations.into_iter().map(|(partition, begins)| Write::Truncate(partition, begins));
+        let truncations =
+            round.truncations.into_iter().map(|(partition, truncation)| Write::Truncate(partition, truncation));
         self.queue.push(persists.chain(truncations).collect());
     }
 
@@ -171,8 +174,15 @@ impl LogDisk {
     fn keep(&mut self, write: Write) {
         match write {
             Write::Persist(partition, persist) => self.synced.entry(partition).or_default().persist(persist),
-            Write::Truncate(partition, truncated) => self.synced.entry(partition).or_default().truncate(truncated),
+            Write::Truncate(partition, truncation) => self.synced.entry(partition).or_default().truncate(truncation),
         }
+    }
+
+    /// Returns the first `most` of these entries. Empty if the log no longer has the first one.
+    pub fn read(&self, partition: PartitionId, entries: &RangeInclusive<u64>, most: usize) -> Vec<LogEntry> {
+        let kept = self.synced.get(&partition).into_iter().flat_map(|kept| &kept.entries);
+        let found: Vec<LogEntry> = kept.filter(|entry| entries.contains(&entry.index)).take(most).cloned().collect();
+        if found.first().is_some_and(|entry| entry.index == *entries.start()) { found } else { Vec::new() }
     }
 
     /// Loses what a crash loses. With `tear`, a part of the first lost write remains.
@@ -247,7 +257,7 @@ impl LogDisk {
                 conf_state: kept.conf_state.0,
                 conf_index: kept.conf_state.1,
                 truncated: kept.truncated,
-                entries: kept.entries.into(),
+                entries: kept.entries.into_iter().filter(|entry| entry.index > kept.truncated.index).collect(),
                 ..Recovered::default()
             };
             found.insert(*partition, recovered);
@@ -322,12 +332,15 @@ mod tests {
     fn recovery_finds_the_truncated_log_and_the_replaced_end() {
         let mut disk = LogDisk::new(None);
         (1..=5).for_each(|index| write(&mut disk, index, index, true));
-        let truncations = vec![(PARTITION, Truncated { index: 2, term: 1 })];
+        let begins = Truncated { index: 2, term: 1 };
+        let truncations = vec![(PARTITION, Truncation { begins, delete_to: 1 })];
         disk.ask(LogRound { truncations, ..LogRound::default() });
         write(&mut disk, 6, 4, true);
         disk.begin();
         disk.complete(0, false);
         let found = disk.recover(0).unwrap().remove(&PARTITION).unwrap();
         assert_eq!((found.truncated.index, found.entries.len(), found.last()), (2, 2, 4));
+        let read = |range| disk.read(PARTITION, &range, 2).iter().map(|entry| entry.index).collect::<Vec<_>>();
+        assert_eq!((read(2..=4), read(1..=4)), (vec![2, 3], vec![]), "a deleted entry cannot be read");
     }
 }

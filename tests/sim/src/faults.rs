@@ -68,6 +68,9 @@ kinds! {
     Absence = "absence",
     /// The transfer of a snapshot is interrupted.
     SnapshotCut = "snapshot-cut",
+    /// A snapshot takes so long that the entries after it are only on disk. Counted when they are
+    /// read.
+    SlowSnapshot = "slow-snapshot",
     /// A node crashes when the state of a snapshot is staged, but not current yet.
     CrashBeforeInstall = "crash-before-install",
     /// A node crashes when the state of a snapshot is current, but the log is not reset yet.
@@ -92,6 +95,12 @@ kinds! {
     LostState = "lost-state",
     /// A node cannot apply an entry, until it returns with a newer release.
     NewerEntry = "newer-entry",
+    /// The store of a device goes back to an older copy, such as a backup of a phone. Posts of the
+    /// old process may still be in flight.
+    RestoredStore = "restored-store",
+    /// The disk of a node goes back to an older copy, such as a snapshot of the machine. Counted
+    /// when the node or its peers notice this.
+    OldDisk = "old-disk",
 }
 
 impl Fault {

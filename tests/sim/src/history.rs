@@ -76,6 +76,8 @@ pub enum Record {
         client: ClientId,
         /// The cursor on the disk.
         after: Seq,
+        /// Whether the disk went back to an older copy since the program stopped.
+        restored: bool,
     },
     /// A client receives an event, or learns that a range of seqs is unavailable.
     Arrived {

@@ -24,6 +24,8 @@ pub enum Cure {
     Clock(NodeId),
     /// Restarts a node with a newer release.
     Upgrade(NodeId),
+    /// Restores the store of a client whose messages are held up.
+    Restore(usize),
 }
 
 #[derive(Debug)]

@@ -87,6 +87,11 @@ impl Network {
         self.conditions = Conditions::default();
     }
 
+    /// Returns whether two nodes cannot connect to each other.
+    pub fn is_blocked(&self, one: NodeId, other: NodeId) -> bool {
+        self.blocked(one, other).or_else(|| self.blocked(other, one)).is_some()
+    }
+
     fn blocked(&self, from: NodeId, to: NodeId) -> Option<Fault> {
         self.blocks.iter().find(|block| (block.from, block.to) == (from, to)).map(|block| block.fault)
     }
@@ -145,7 +150,7 @@ impl Network {
         let current = self.connections.get(&pair(from, to)).is_some_and(|known| known.up && known.epoch == epoch);
         if !current {
             Arrival::Never
-        } else if self.blocked(from, to).or_else(|| self.blocked(to, from)).is_some() {
+        } else if self.is_blocked(from, to) {
             Arrival::Later
         } else {
             Arrival::Now
@@ -163,7 +168,7 @@ impl Network {
         let mut opened = Vec::new();
         for (at, one) in running.iter().enumerate() {
             for other in running.iter().skip(at + 1) {
-                let blocked = self.blocked(*one, *other).or_else(|| self.blocked(*other, *one)).is_some();
+                let blocked = self.is_blocked(*one, *other);
                 let connection = self.connections.entry(pair(*one, *other)).or_default();
                 if blocked {
                     let since = *connection.blocked_since_us.get_or_insert(now_us);

@@ -11,9 +11,10 @@ pub const DEFAULT_STEPS: u64 = 12_000;
 
 /// Faults that need snapshots. Most runs with one of them keep short logs, so that snapshots are
 /// sent.
-const WITH_SNAPSHOTS: [Fault; 6] = [
+const WITH_SNAPSHOTS: [Fault; 7] = [
     Fault::Absence,
     Fault::SnapshotCut,
+    Fault::SlowSnapshot,
     Fault::CrashBeforeInstall,
     Fault::CrashBeforeReset,
     Fault::CrashAfterReset,
@@ -95,9 +96,10 @@ impl Plan {
         (u16::from(!self.has_directory())..=self.partitions).map(PartitionId)
     }
 
-    /// Returns whether this run has a directory. Only gates need one.
+    /// Returns whether this run has a directory. Gates need one, and so does the apply version for
+    /// the fences of restored stores.
     pub fn has_directory(&self) -> bool {
-        self.faults.has(Fault::Gate)
+        self.faults.has(Fault::Gate) || self.faults.has(Fault::RestoredStore)
     }
 
     pub fn of(options: &Options, rng: &mut Rng) -> Self {

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use rove_core::command::{Actor, ConversationCommand};
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq, WriterId};
-use rove_protocol::message::{Posted, Refused};
+use rove_protocol::message::{Fence, Posted, Refused};
 use rove_protocol::registry::ErrorCode;
 
 /// Identifies a connection between a client and a node. Never reused.
@@ -21,9 +21,11 @@ pub enum ToNode {
         after: Seq,
         /// The newest head that the client knows.
         seen: Seq,
+        fence: u64,
     },
     /// Requests a linearizable read of what [`ToClient::Opened`] contains.
     Confirm,
+    Fence(Fence),
     /// The body of a `Post` frame.
     Post(PostNo, Bytes),
     /// The client has read up to this seq.
@@ -45,6 +47,7 @@ pub enum ToClient {
         last: PostNo,
         head: Seq,
     },
+    Fence(u64),
     Event(Seq, Bytes),
     /// A range of seqs that the client never receives.
     Unavailable(Seq, Seq),

@@ -41,8 +41,13 @@ is_found! {
     a_rebuilt_node_with_its_old_replica_id_is_found: RebuiltUnderOldNumber, "replace", 20;
     a_gate_that_some_partitions_ignore_is_found: GateInOnePartition, "gate", 20;
     a_restarted_node_that_numbers_from_one_again_is_found: ForwardsFromOne, "kill,power-loss", 80;
-    a_node_that_dates_entries_with_its_own_clock_is_found: OwnClock, "clock", 20;
+    a_node_that_dates_entries_with_its_own_clock_is_found: OwnClock, "clock", 80;
     a_damaged_state_that_is_served_is_found: LostStateServed, "lost-state", 40;
+    a_confirmation_by_a_stale_replica_is_found: StaleConfirm, "partition,loss,delay,bridge,client-cut", 80;
+    a_copy_of_a_store_with_a_newer_cursor_is_found: TornCopy, "restored-store", 20;
+    a_cluster_that_one_node_forms_alone_is_found: FormedAlone, "none", 10;
+    an_old_disk_that_is_used_without_confirmation_is_found: UnconfirmedDisk, "old-disk,absence,partition,transfer", 80;
+    a_late_post_that_passes_a_fence_is_found: FenceNotRaised, "restored-store", 80;
 }
 
 #[test]

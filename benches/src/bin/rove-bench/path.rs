@@ -151,7 +151,7 @@ impl Phone {
             let post_no = self.known.post_no.next();
             let post = sample::post(post_no.0);
             let (conversation, writer, after) = (self.conversation, self.writer, self.known.seq);
-            let open = Open { conversation, after, seen: after, epoch: 0, writer };
+            let open = Open::new(conversation, after, after, writer);
             let begun = Instant::now();
             let reconnected = dialer.reconnect_and_post(&device, &self.account, handshake, &open, &post).await?;
             self.known = Known { post_no, seq: reconnected.seq };

@@ -20,15 +20,21 @@ use super::{Action, Answer, CallId, Client};
 use crate::error::Error;
 use crate::http::{Attempts, HttpFailure, HttpRequest, invalid_answer, parse};
 use crate::store::AccountRow;
-use crate::types::DeviceInfo;
+use crate::types::{DeviceInfo, ExportPage};
 
 /// The purpose of a call. It decides how the answer is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Purpose {
-    /// A sign-up or log-in, with the server and the handle.
+    /// A sign-up or log-in, with the server and the handle. The handle is empty if the server
+    /// chooses it.
     Enter(String, String),
     Refresh,
     Devices,
+    /// A new password with a one-time code.
+    Reset,
+    RecoveryCodes,
+    Export,
+    DeleteAccount,
     /// A call whose answer has no content.
     Plain,
     /// A command that needs a token for a call of its own.
@@ -54,6 +60,12 @@ struct Call {
 #[derive(Debug, Default)]
 pub(super) struct Accounts(BTreeMap<CallId, Call>);
 
+impl Accounts {
+    pub(super) fn is_deleting(&self) -> bool {
+        self.0.values().any(|call| call.purpose == Purpose::DeleteAccount)
+    }
+}
+
 /// The id of the token exchange. No command has it.
 const REFRESH: CallId = CallId(u64::MAX);
 
@@ -64,6 +76,39 @@ pub struct Credentials {
     pub password: String,
     /// For the list of devices.
     pub device_name: String,
+    /// For a sign-up, if the server requires one.
+    pub invitation: Option<String>,
+}
+
+/// A log-in with an ID token of the server's OIDC issuer.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct IdTokenLogIn {
+    #[serde(skip)]
+    pub server: String,
+    pub id_token: String,
+    /// Used only if the account is new.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub handle: Option<String>,
+    pub device_name: String,
+}
+
+/// Proves that the user owns the account, and does not only hold one of its devices.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Proof {
+    Password(String),
+    /// An ID token of the server's OIDC issuer.
+    IdToken(String),
+}
+
+/// A new password for the account.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PasswordChange {
+    /// The present password.
+    pub password: String,
+    pub new_password: String,
+    /// Log out all other devices of the account.
+    pub log_out_others: bool,
 }
 
 #[derive(Serialize)]
@@ -71,12 +116,34 @@ struct CredentialsJson<'a> {
     handle: &'a str,
     password: &'a str,
     device_name: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    invitation: Option<&'a str>,
+}
+
+#[derive(Serialize)]
+struct ChangePasswordJson<'a> {
+    password: &'a str,
+    new_password: &'a str,
+    log_out_others: bool,
+}
+
+#[derive(Serialize)]
+struct ResetPasswordJson<'a> {
+    code: &'a str,
+    new_password: &'a str,
+}
+
+#[derive(Deserialize)]
+struct DeletedJson {
+    erase_at_ms: u64,
 }
 
 #[derive(Deserialize)]
 struct SignedInJson {
     account: u64,
     device: u64,
+    #[serde(default)]
+    handle: String,
     device_secret: String,
     access_token: String,
     refresh_token: String,
@@ -94,6 +161,16 @@ struct TokensJson {
 }
 
 #[derive(Deserialize)]
+struct PasswordResetJson {
+    handle: String,
+}
+
+#[derive(Deserialize)]
+struct RecoveryCodesJson {
+    codes: Vec<String>,
+}
+
+#[derive(Deserialize)]
 struct DevicesJson {
     devices: Vec<DeviceJson>,
 }
@@ -105,16 +182,45 @@ struct DeviceJson {
     name: String,
 }
 
+/// The last line of a page, if more pages follow.
+#[derive(Deserialize)]
+struct NextJson {
+    r#type: String,
+    after: Option<String>,
+}
+
+fn export_page(body: &Bytes) -> Result<ExportPage, Error> {
+    let text = std::str::from_utf8(body).map_err(|_| invalid_answer("an export that is not text"))?;
+    let lines = text.trim_end();
+    let (before, last) = lines.rsplit_once('\n').unwrap_or(("", lines));
+    let last: NextJson = parse(last.as_bytes())?;
+    match last.after.filter(|_| last.r#type == "next") {
+        Some(next) => Ok(ExportPage { lines: before.to_owned(), next: Some(next) }),
+        None => Ok(ExportPage { lines: lines.to_owned(), next: None }),
+    }
+}
+
 fn json(body: &impl Serialize) -> Option<Bytes> {
     serde_json::to_vec(body).ok().map(Bytes::from)
 }
 
 impl Client {
     pub(super) fn enter(&mut self, call: CallId, is_new: bool, credentials: Credentials) {
-        let Credentials { server, handle, password, device_name } = credentials;
-        let body = json(&CredentialsJson { handle: &handle, password: &password, device_name: &device_name });
+        let Credentials { server, handle, password, device_name, invitation } = credentials;
+        let invitation = invitation.as_deref().filter(|_| is_new);
+        let body =
+            json(&CredentialsJson { handle: &handle, password: &password, device_name: &device_name, invitation });
         let path = if is_new { "/v1/sign-up" } else { "/v1/log-in" };
         self.http(call, Purpose::Enter(server, handle), "POST", path.to_owned(), body);
+    }
+
+    pub(super) fn log_in_with_id_token(&mut self, call: CallId, log_in: IdTokenLogIn) {
+        let body = json(&log_in);
+        self.http(call, Purpose::Enter(log_in.server, String::new()), "POST", "/v1/log-in/oidc".to_owned(), body);
+    }
+
+    pub(super) fn delete_account(&mut self, call: CallId, proof: &Proof) {
+        self.http(call, Purpose::DeleteAccount, "POST", "/v1/delete-account".to_owned(), json(proof));
     }
 
     pub(super) fn devices(&mut self, call: CallId) {
@@ -123,6 +229,36 @@ impl Client {
 
     pub(super) fn revoke(&mut self, call: CallId, device: DeviceId) {
         self.http(call, Purpose::Plain, "DELETE", format!("/v1/devices/{device}"), None);
+    }
+
+    pub(super) fn change_password(&mut self, call: CallId, change: &PasswordChange) {
+        let PasswordChange { password, new_password, log_out_others } = change;
+        let body = json(&ChangePasswordJson { password, new_password, log_out_others: *log_out_others });
+        self.http(call, Purpose::Plain, "PUT", "/v1/password".to_owned(), body);
+    }
+
+    pub(super) fn reset_password(&mut self, call: CallId, code: &str, new_password: &str) {
+        let body = json(&ResetPasswordJson { code, new_password });
+        self.http(call, Purpose::Reset, "POST", "/v1/reset-password".to_owned(), body);
+    }
+
+    pub(super) fn recovery_codes(&mut self, call: CallId, password: String) {
+        self.http(
+            call,
+            Purpose::RecoveryCodes,
+            "POST",
+            "/v1/recovery-codes".to_owned(),
+            json(&Proof::Password(password)),
+        );
+    }
+
+    pub(super) fn export(&mut self, call: CallId, after: Option<&str>) {
+        if !after.unwrap_or_default().bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
+            let wrong = Error::InvalidArgument("an export continues with `next` of the previous page".to_owned());
+            return self.done(call, Err(wrong));
+        }
+        let path = after.map_or_else(|| "/v1/export".to_owned(), |after| format!("/v1/export?after={after}"));
+        self.http(call, Purpose::Export, "GET", path, None);
     }
 
     pub(super) fn log_out(&mut self, call: CallId) {
@@ -168,7 +304,7 @@ impl Client {
             }
             match call.progress {
                 Progress::Due(at_ms) if at_ms <= now_ms => {
-                    let is_authorised = !matches!(call.purpose, Purpose::Enter(..) | Purpose::Refresh);
+                    let is_authorised = !matches!(call.purpose, Purpose::Enter(..) | Purpose::Refresh | Purpose::Reset);
                     call.request.bearer = is_authorised.then(|| access.clone());
                     call.progress = Progress::Made;
                     self.actions.push_back(Action::Http { call: *id, request: call.request.clone() });
@@ -209,8 +345,8 @@ impl Client {
                     call.progress = Progress::WaitsForTokens;
                     return;
                 }
-                // A log-in fails because of a wrong password.
-                let is_entering = matches!(call.purpose, Purpose::Enter(..));
+                // These fail because of a wrong password or code.
+                let is_entering = matches!(call.purpose, Purpose::Enter(..) | Purpose::Reset);
                 Err(if is_entering { failure.error } else { failure.error.of_device() })
             }
         };
@@ -244,7 +380,7 @@ impl Client {
                     server: server.clone(),
                     account: AccountId(signed_in.account),
                     device: DeviceId(signed_in.device),
-                    handle: handle.clone(),
+                    handle: if handle.is_empty() { signed_in.handle } else { handle.clone() },
                     secret: secret.ok_or_else(|| invalid_answer("a secret"))?.into(),
                     access_token: signed_in.access_token,
                     refresh_token: signed_in.refresh_token,
@@ -264,6 +400,13 @@ impl Client {
                 let info = |device: DeviceJson| DeviceInfo { device: DeviceId(device.device), name: device.name };
                 Ok(Answer::Devices(devices.devices.into_iter().map(info).collect()))
             }
+            Purpose::Reset => Ok(Answer::Handle(parse::<PasswordResetJson>(body)?.handle)),
+            Purpose::RecoveryCodes => Ok(Answer::Codes(parse::<RecoveryCodesJson>(body)?.codes)),
+            Purpose::DeleteAccount => {
+                self.connections.is_logging_out = true;
+                Ok(Answer::EraseAt(parse::<DeletedJson>(body)?.erase_at_ms))
+            }
+            Purpose::Export => export_page(body).map(Answer::Exported),
             Purpose::Plain | Purpose::Token => Ok(Answer::Done),
         }
     }
@@ -280,6 +423,16 @@ mod tests {
 
     use super::*;
     use crate::http::refused;
+
+    #[test]
+    fn a_page_of_an_export_ends_with_the_next_one() {
+        let page = |text: &'static str| export_page(&Bytes::from_static(text.as_bytes())).unwrap();
+        let more = page("{\"type\":\"account\"}\n{\"type\":\"next\",\"after\":\"ab-7\"}\n");
+        assert_eq!((more.lines.as_str(), more.next.as_deref()), ("{\"type\":\"account\"}", Some("ab-7")));
+        let last = page("{\"type\":\"event\"}\n{\"type\":\"event\",\"after\":\"x\"}\n");
+        assert_eq!((last.lines.lines().count(), last.next), (2, None));
+        assert!(export_page(&Bytes::from_static(b"rubbish")).is_err());
+    }
 
     #[test]
     fn rove_7_1_1_unknown_members_of_a_response_are_ignored() {

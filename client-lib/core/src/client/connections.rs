@@ -483,8 +483,8 @@ impl Client {
 
     /// Closes the client. Queued posts stay in the store.
     fn close(&mut self, code: ErrorCode) {
-        // After a log-out by the app, the server reports the device as revoked.
-        let code = if self.connections.is_logging_out { ErrorCode::None } else { code };
+        // After a log-out or a deletion by the app, the server reports the device as revoked.
+        let code = if self.connections.is_logging_out || self.accounts.is_deleting() { ErrorCode::None } else { code };
         self.wake_up();
         self.disconnect_all();
         self.connections.closed = Some(code);
@@ -498,7 +498,7 @@ impl Client {
         self.wake_ms = u64::MAX;
         for conv in self.conversations.values_mut() {
             for call in std::mem::take(&mut conv.calls).into_values().flatten() {
-                self.actions.push_back(Action::Ended { call, outcome: Err(code) });
+                self.actions.push_back(Action::Ended { call, outcome: Err(Error::Closed(code)) });
             }
         }
         for call in self.unanswered_calls() {

@@ -3,17 +3,18 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
-use rove_protocol::message::{Body, Confirmed, ConversationInfo, Event, Mark, Opened, Unavailable};
-use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Role, StreamMode};
+use rove_protocol::message::{Body, Confirmed, ConversationInfo, Event, KnownEvent, Mark, Opened, Unavailable};
+use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, PostExtension, Role, StreamMode};
 
-use super::{Action, CallId, Client, Note};
+use super::{Action, CallId, Client, ConnectionId, Note};
+use crate::consent::Standing;
 use crate::outbox::{Effects, Outbox, Outcome};
 use crate::receipts::Receipts;
 use crate::store::{Change, ConversationRow};
-use crate::sync::{Arrival, Opening};
-use crate::timeline::{LocalId, UnavailableRange, is_line};
+use crate::sync::Arrival;
+use crate::timeline::{self, LocalId, UnavailableRange};
 use crate::types::AccountInfo;
 use crate::unread::{self, ServerCount, Unread};
 
@@ -36,6 +37,11 @@ pub struct Conversation {
     /// When this device last sent that its user is typing.
     pub(super) typing_sent_ms: Option<u64>,
     pub(super) mode: StreamMode,
+    /// The last fence that the server has sent.
+    pub(super) fence: u64,
+    /// The last session in which the server has opened the conversation, and so has compared its
+    /// log.
+    compared: Option<ConnectionId>,
     /// The cursor in the store.
     pub(super) stored: Seq,
     pub(super) unread: Unread,
@@ -44,6 +50,8 @@ pub struct Conversation {
     marked_at_ms: u64,
     /// Commands that wait for the outcome of a post.
     pub(super) calls: BTreeMap<LocalId, Vec<CallId>>,
+    /// When the server accepts posts on the current stream again, after a rate limit.
+    pub(super) limited_until_ms: u64,
     /// Retries that are not stored yet, each with the refused original.
     pub(super) retried: BTreeMap<LocalId, LocalId>,
 }
@@ -60,15 +68,22 @@ impl Conversation {
     pub(super) fn change_last(&mut self, change: &Event) {
         let Some(last) = self.last.as_mut().filter(|last| last.seq == change.refers_to) else { return };
         match change.kind {
-            EventKind::Edit if last.kind != EventKind::Deletion => last.body = change.body.clone(),
+            EventKind::Edit if !timeline::is_understood(change) => return,
+            EventKind::Edit if last.kind != EventKind::Deletion && change.content_type != ContentType::Erased => {
+                last.body = change.body.clone();
+            }
             EventKind::Deletion => (last.kind, last.body) = (EventKind::Deletion, Bytes::new()),
             _ => return,
         }
         self.row.last_event = last.encode_body().into();
     }
 
-    pub(super) fn new(row: ConversationRow, outbox: Outbox) -> Self {
+    pub(super) fn new(mut row: ConversationRow, outbox: Outbox) -> Self {
         let last = (!row.last_event.is_empty()).then(|| Event::decode_body(row.last_event.clone()).ok()).flatten();
+        // Stores of older versions have no known event.
+        if let Some(last) = last.as_ref().filter(|last| last.seq <= row.held.cursor) {
+            row.held.remember(KnownEvent { seq: last.seq, message_id: last.message_id }, false);
+        }
         Self {
             stored: row.held.cursor,
             row,
@@ -79,10 +94,13 @@ impl Conversation {
             typing: BTreeMap::new(),
             typing_sent_ms: None,
             mode: StreamMode::Live,
+            fence: 0,
+            compared: None,
             unread: Unread::default(),
             marked: None,
             marked_at_ms: 0,
             calls: BTreeMap::new(),
+            limited_until_ms: 0,
             retried: BTreeMap::new(),
         }
     }
@@ -90,6 +108,9 @@ impl Conversation {
     /// Returns the number of unread messages for the account `me`. Missing events count as
     /// messages, unless the server has counted them.
     pub fn unread(&self, me: AccountId) -> u64 {
+        if self.row.standing.is_unwanted() {
+            return 0;
+        }
         let (read, cursor) = (self.row.read, self.row.held.cursor);
         // The newest event may be known from the inbox although events before it are missing. If it
         // does not count as a message, it must not be counted among the missing ones.
@@ -110,10 +131,17 @@ impl Conversation {
         self.typing.iter().filter(|(_, until_ms)| now_ms < **until_ms).map(|(account, _)| *account).collect()
     }
 
+    /// Returns whether the range may begin near the head of the log, without the older events.
+    fn may_start_anywhere(&self) -> bool {
+        // If the store is a copy, queued posts may be in the part of the log that would be skipped.
+        self.row.held.cursor == Seq(0) && !self.outbox.is_unchecked()
+    }
+
     /// Prepares for a new stream. The server does not remember the last `Mark` of another one.
     pub(super) fn stream_opening(&mut self, window: usize) {
         self.outbox.stream_opening(window);
         self.marked = None;
+        self.limited_until_ms = 0;
         // Until `Opened` reports the mode.
         self.mode = StreamMode::Live;
     }
@@ -150,10 +178,12 @@ impl Conversation {
     }
 
     pub(super) fn older(&mut self, events: &[Event], me: AccountId) {
+        let before = self.unread.count(self.row.read);
         for event in events.iter().rev() {
             self.unread.older(event, me);
         }
         self.unread.read(self.row.read);
+        self.row.server_count.received(self.unread.count(self.row.read) - before);
     }
 
     /// Returns whether events are missing that the server has not counted.
@@ -180,10 +210,11 @@ impl Client {
         }
     }
 
-    /// Requests a stream for the conversation if something has to be sent.
+    /// Requests a stream for the conversation if something has to be sent or received.
     pub(super) fn want_stream(&mut self, id: ConversationId) {
         if let Some(conv) = self.conversations.get(&id) {
             self.subscriptions.reselect |= self.wanted.set_unsent(id, conv.has_unsent());
+            self.subscriptions.reselect |= self.wanted.set_behind(id, !conv.row.held.is_up_to_date());
         }
     }
 
@@ -227,15 +258,21 @@ impl Client {
     pub(super) fn choose_start(&mut self, id: ConversationId) {
         let events = self.options.initial_events;
         let conv = self.conv(id);
-        // If the store is a copy, queued posts may be in the part of the log that would be skipped.
-        if conv.row.held.epoch == 0 && !conv.outbox.is_unchecked() {
+        if conv.may_start_anywhere() {
             conv.row.held.start_near_head(events);
         }
     }
 
     pub(super) fn opened(&mut self, id: ConversationId, opened: &Opened) -> Next {
+        let (session, events) =
+            (self.connections.current.as_ref().map(|current| current.id), self.options.initial_events);
         let Some(conv) = self.conversations.get_mut(&id) else { return Next::Reopen };
-        let rebuilt = conv.row.held.opened(opened.head, opened.epoch) == Opening::Rebuilt;
+        conv.row.held.raise_head(opened.head);
+        if conv.may_start_anywhere() && opened.head.0 > events.saturating_mul(2) {
+            // The log is longer than expected. The next stream begins near its head.
+            return Next::Reopen;
+        }
+        conv.compared = session;
         conv.row.role = opened.role;
         conv.row.member_count = opened.member_count;
         conv.row.read = conv.row.read.max(opened.read);
@@ -243,10 +280,6 @@ impl Client {
         conv.row.read_sent = conv.row.read_sent.max(opened.read);
         conv.mode = if opened.mode == StreamMode::Pull { StreamMode::Pull } else { StreamMode::Live };
         conv.marked = Some(Mark { delivered: Seq(0), read: opened.read });
-        if rebuilt {
-            self.forget(id);
-            return Next::Reopen;
-        }
         conv.outbox.stream_opened(opened.last_post_no, opened.head);
         self.row_changed(id);
         Next::Continue
@@ -273,16 +306,19 @@ impl Client {
         self.row_changed(id);
     }
 
+    /// Deletes all events, because the server has another log. Queued posts and the draft stay.
     pub(super) fn forget(&mut self, id: ConversationId) {
         let Some(conv) = self.conversations.get_mut(&id) else { return };
-        conv.row.held.rebuilt();
+        conv.row.held.replaced();
         conv.stored = Seq(0);
         conv.row.last_event = Bytes::new();
-        conv.row.read = Seq(0);
+        conv.row.last_message_id = MessageId(0);
+        (conv.row.read, conv.row.read_sent, conv.read_confirmed) = (Seq(0), Seq(0), Seq(0));
         conv.row.server_count = ServerCount::default();
         conv.last = None;
         conv.unread = Unread::default();
         conv.receipts.clear();
+        self.expiring.retain(|(_, of, _)| *of != id);
         self.feeds.restart(id);
         self.writes.push(Change::Forget(id));
         self.row_changed(id);
@@ -291,9 +327,12 @@ impl Client {
     /// Handles an event of a stream, of a page after the cursor, or of an inbox entry.
     pub(super) fn event(&mut self, id: ConversationId, event: Event) -> Next {
         let (me, device) = (self.account.account, self.account.device);
+        let session = self.connections.current.as_ref().map(|current| current.id);
+        self.unarchive_by_event(id, &event);
         self.remember(id, &event);
+        self.erase_author(id, &event);
         let Some(conv) = self.conversations.get_mut(&id) else { return Next::Reopen };
-        let was_counted = event.seq <= conv.row.held.head;
+        let was_counted = conv.row.read < event.seq && event.seq <= conv.row.held.head;
         match conv.row.held.event(event.seq) {
             Arrival::Gap { .. } => return Next::Reopen,
             Arrival::Duplicate => {
@@ -303,6 +342,8 @@ impl Client {
             Arrival::Append => {}
         }
         self.stats.events += 1;
+        let known = KnownEvent { seq: event.seq, message_id: event.message_id };
+        conv.row.held.remember(known, session.is_some() && conv.compared == session);
         conv.typing.remove(&event.author);
         conv.unread.newer(&event, me);
         conv.row.server_count.event(&event, me, was_counted);
@@ -316,11 +357,15 @@ impl Client {
             }
         }
         self.feeds.event(id, &event);
-        let author = Some(event.author).filter(|_| self.feeds.shows_authors(id));
-        let encoded = Bytes::from(event.encode_body());
-        let (seq, refers_to) = (event.seq, event.refers_to);
-        self.writes.push(Change::Event { conversation: id, seq, refers_to, encoded: encoded.clone() });
-        if is_line(event.kind) {
+        if self.feeds.shows_authors(id) {
+            self.request_names(&event);
+        }
+        let encoded = self.store_event(id, &event);
+        if event.kind == EventKind::Deletion {
+            self.writes.push(Change::Erase { conversation: id, seq: event.refers_to });
+        }
+        let conv = self.conv(id);
+        if timeline::is_in_timeline(&event) {
             conv.row.last_event = encoded;
             conv.last = Some(event);
         } else {
@@ -329,10 +374,28 @@ impl Client {
         if effects != Effects::default() {
             self.outbox_effects(id, effects);
         }
-        if let Some(author) = author {
-            self.request_name(author);
-        }
         Next::Continue
+    }
+
+    /// Writes an event to the store. Returns its bytes.
+    pub(super) fn store_event(&mut self, conversation: ConversationId, event: &Event) -> Bytes {
+        let (encoded, refers_to) = (Bytes::from(event.encode_body()), timeline::target(event));
+        self.writes.push(Change::Event { conversation, seq: event.seq, refers_to, encoded: encoded.clone() });
+        self.schedule_expiry(conversation, event);
+        encoded
+    }
+
+    /// Erases the author's name and texts, if the event reports that its account was erased.
+    pub(super) fn erase_author(&mut self, id: ConversationId, event: &Event) {
+        // A client can attach the extension to a post, but cannot post this kind.
+        if event.kind == EventKind::MembersChanged && event.extensions.get(PostExtension::AccountErased.0).is_some() {
+            self.writes.push(Change::EraseAuthor { conversation: id, author: event.author });
+            self.store_name(AccountInfo::deleted(event.author));
+        }
+    }
+
+    pub(super) fn is_deleted(&self, account: AccountId) -> bool {
+        self.names.get(&account).is_some_and(AccountInfo::is_deleted)
     }
 
     pub(super) fn unavailable(&mut self, id: ConversationId, range: &Unavailable) -> Next {
@@ -367,7 +430,7 @@ impl Client {
         row.held.raise_head(info.head);
         if let Some(mine) = info.members.iter().find(|member| member.account == me) {
             row.role = mine.role;
-        } else if row.role == Role::None {
+        } else if row.role == Role::None && row.standing == Standing::Normal {
             row.role = Role::Member;
         }
         if row.kind == ConversationKind::Direct {
@@ -378,21 +441,5 @@ impl Client {
         self.request_name(peer);
         self.row_changed(info.conversation);
         self.updated.insert(info.conversation);
-    }
-
-    /// Requests an account's names, unless they are known.
-    pub(super) fn request_name(&mut self, account: AccountId) {
-        if account.0 > 0 && !self.names.contains_key(&account) {
-            self.nameless.insert(account);
-        }
-    }
-
-    pub(super) fn store_name(&mut self, info: AccountInfo) {
-        self.nameless.remove(&info.account);
-        if self.names.get(&info.account) != Some(&info) {
-            self.names.insert(info.account, info.clone());
-            self.feeds.renamed.insert(info.account);
-            self.writes.push(Change::Name(info));
-        }
     }
 }

@@ -7,7 +7,7 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq, WriterId};
 use rove_protocol::message::Notify;
 use rove_protocol::registry::{ErrorCode, Method};
 
-use super::accounts::Credentials;
+use super::accounts::{Credentials, IdTokenLogIn, PasswordChange, Proof};
 use super::feeds::{FeedId, Shows};
 use super::items::ItemChange;
 use super::reading::{Query, Rows};
@@ -16,9 +16,10 @@ use crate::error::Error;
 use crate::feed::timeline::End;
 use crate::http::{HttpFailure, HttpRequest};
 use crate::outbox::{Cancel, Draft, Outcome};
+use crate::preference::Flag;
 use crate::store::Change;
 use crate::timeline::{ItemId, TimelineItem};
-use crate::types::{ConnectionState, DeviceInfo, StoredEvent};
+use crate::types::{ConnectionState, DeviceInfo, ExportPage, StoredEvent};
 
 /// The id of a connection. The client uses each number once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -37,7 +38,7 @@ pub struct CallId(pub u64);
 pub struct Now {
     /// Milliseconds of a monotonic clock. All decisions use this one.
     pub clock_ms: u64,
-    /// Milliseconds of the Unix epoch, for display only.
+    /// Milliseconds of the Unix epoch, for display and for expiries without a session.
     pub wall_ms: u64,
     /// New random bytes for each event. Tags and writers are made of them.
     pub random: [u8; 32],
@@ -139,11 +140,16 @@ pub enum Command {
     SaveDraft(ConversationId, String),
     Typing(ConversationId, bool),
     SetNotify(ConversationId, Notify),
+    SetFlag(ConversationId, Flag, bool),
     /// Load the seqs before this one into the store, up to this number.
     FetchOlder(ConversationId, Seq, u32),
     /// Read the last items before this seq, up to this number. `u64::MAX` is the end of the log,
     /// where own pending posts follow.
     Timeline(ConversationId, Seq, usize),
+    /// Load the item with this seq, from the store or the server.
+    Message(ConversationId, Seq),
+    /// Find the first event at or after this time, in milliseconds of the Unix epoch.
+    SeqAt(ConversationId, u64),
     /// Open a feed: a list that the app receives as changes, until [`Command::CloseFeed`]. A
     /// timeline is empty until [`Command::More`].
     OpenFeed(FeedId, Shows),
@@ -159,6 +165,20 @@ pub enum Command {
     SignUp(Credentials),
     /// Add this device to an account.
     LogIn(Credentials),
+    /// Add this device to the account of an ID token. The server creates the account if it is new.
+    LogInWithIdToken(IdTokenLogIn),
+    /// Revoke all devices, and let the server erase the account later.
+    DeleteAccount(Proof),
+    ChangePassword(PasswordChange),
+    /// Set a new password with a code. It needs no account in the store.
+    ResetPassword {
+        code: String,
+        new_password: String,
+    },
+    /// Replace the recovery codes. Needs the password.
+    RecoveryCodes(String),
+    /// Get a page of everything that the server has about the account.
+    Export(Option<String>),
     LogOut,
     Devices,
     Revoke(DeviceId),
@@ -176,8 +196,16 @@ pub enum Answer {
     Body(Bytes),
     /// The first seq in the store.
     First(Seq),
+    Seq(Seq),
     Devices(Vec<DeviceInfo>),
+    Exported(ExportPage),
     Token(String),
+    /// The handle of an account.
+    Handle(String),
+    /// When the server erases the account, in milliseconds of the Unix epoch.
+    EraseAt(u64),
+    /// One-time codes.
+    Codes(Vec<String>),
     /// Whether the feed has reached the end of the list that the command named.
     End(bool),
     /// Oldest first.
@@ -245,11 +273,11 @@ pub enum Action {
         call: CallId,
         result: Result<Answer, Error>,
     },
-    /// The outcome of a post that was queued in this run. If the client closed before the outcome
-    /// was known, the code is the reason.
+    /// The outcome of a post that was queued in this run. After an error the post stays queued:
+    /// the client has closed, or a limit of the server delays the post for long.
     Ended {
         call: CallId,
-        outcome: Result<Outcome, ErrorCode>,
+        outcome: Result<Outcome, Error>,
     },
     /// The state of the connection has changed. The shell adds the round trip.
     Connection(ConnectionState),

@@ -3,16 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::message::Event;
-use rove_protocol::registry::{ConversationKind, NotifyLevel};
+use rove_protocol::message::{Event, UnreadMention};
+use rove_protocol::registry::{ConversationKind, NotifyLevel, Role};
 
 use super::reading::Lines;
 use super::{Answer, CallId, Client, Conversation};
+use crate::consent::Standing;
 use crate::error::Error;
 use crate::feed::list::List;
-use crate::feed::timeline::{End, Loading, Page, Timeline};
+use crate::feed::timeline::{End, LINES, Loading, Page, Timeline};
 use crate::feed::{Change, Feed};
-use crate::preference::Preference;
+use crate::preference::{Flag, Preference};
+use crate::settings::notes_id;
 use crate::timeline::{self, TimelineItem, UnavailableRange};
 use crate::types::{AccountInfo, ConversationSummary, NotifyPreference, Person};
 
@@ -20,15 +22,25 @@ use crate::types::{AccountInfo, ConversationSummary, NotifyPreference, Person};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FeedId(pub u64);
 
-/// Selects the conversations of a list.
+/// Selects the conversations of a list. The first four leave out requests, and declined, blocked
+/// and archived conversations.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Filter {
     #[default]
     All,
+    /// Conversations that have unread messages or threads, or are marked as unread.
     Unread,
     /// Conversations of two accounts.
     Direct,
     Groups,
+    /// Requests and invitations that wait for an answer.
+    Requests,
+    Declined,
+    /// Also requests, and declined, blocked and archived conversations.
+    AnyStanding,
+    Archived,
+    /// Also archived favourites.
+    Favourites,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,17 +48,30 @@ pub enum Shows {
     /// The conversations with the newest messages, up to this number.
     Conversations(Filter, usize),
     Timeline(ConversationId),
+    /// The timeline around this seq.
+    TimelineAt(ConversationId, Seq),
+    /// The message with this seq, and the replies in its thread.
+    Thread(ConversationId, Seq),
     /// The other members of a conversation: how far they have read, and who is typing.
     People(ConversationId),
+}
+
+/// A page that is being loaded for a feed.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct More {
+    pub(super) feed: FeedId,
+    pub(super) loading: Loading,
+    pub(super) end: End,
+    pub(super) items: usize,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Feeds {
     lists: BTreeMap<FeedId, (Filter, List)>,
-    timelines: BTreeMap<FeedId, (ConversationId, Timeline)>,
+    pub(super) timelines: BTreeMap<FeedId, (ConversationId, Timeline)>,
     people: BTreeMap<FeedId, People>,
-    /// Accounts whose names have changed. Conversations and messages show them.
-    pub(super) renamed: BTreeSet<AccountId>,
+    /// Accounts that were renamed, blocked or unblocked. Conversations and messages show them.
+    pub(super) accounts: BTreeSet<AccountId>,
 }
 
 #[derive(Debug)]
@@ -95,13 +120,23 @@ impl Client {
             Shows::Conversations(filter, limit) => {
                 let mut list = List::new(limit);
                 for (id, conv) in &self.conversations {
-                    list.update(*id, self.belongs(filter, conv).then_some(conv.row.last_message_id));
+                    list.update(*id, self.belongs(filter, conv).then_some(conv.rank()));
                 }
                 self.feeds.lists.insert(feed, (filter, list));
+                let named = self.conversations.values().flat_map(|conv| conv.row.asking.iter().chain([&conv.row.peer]));
+                for account in named.copied().collect::<Vec<_>>() {
+                    self.request_name(account);
+                }
                 self.list_updated = true;
             }
             Shows::Timeline(id) => {
                 self.feeds.timelines.insert(feed, (id, Timeline::new(self.account.account)));
+            }
+            Shows::TimelineAt(id, seq) => {
+                self.feeds.timelines.insert(feed, (id, Timeline::at(self.account.account, seq)));
+            }
+            Shows::Thread(id, root) => {
+                self.feeds.timelines.insert(feed, (id, Timeline::of_thread(self.account.account, root)));
             }
             Shows::People(conversation) => {
                 let people = People { conversation, known: BTreeMap::new(), feed: Feed::default() };
@@ -133,6 +168,9 @@ impl Client {
         if is_at(end, range) {
             return self.done(call, Ok(Answer::End(true)));
         }
+        if !timeline.extends_store() {
+            return self.load_anywhere(call, feed, end, items);
+        }
         let is_connected = self.session().is_some();
         match (end, range) {
             (End::Newer, Some((_, to))) => {
@@ -152,43 +190,73 @@ impl Client {
         }
     }
 
+    /// Gives a page to its feed, and answers the command.
     pub(super) fn page_read(
         &mut self,
+        call: CallId,
         id: ConversationId,
-        (feed, loading): (FeedId, Loading),
-        end: End,
-        page: Page,
+        more: More,
+        mut page: Page,
         failed: Option<Error>,
-    ) -> Result<Answer, Error> {
-        let is_empty = page.events.is_empty() && page.unavailable.is_empty();
-        for event in &page.events {
-            self.request_name(event.author);
+    ) {
+        let More { feed, loading, end, items } = more;
+        let now_ms = self.expiry_time_ms();
+        let is_shown = |event: &Event| timeline::is_in_timeline(event) && !timeline::has_expired(event, now_ms);
+        let is_empty = !page.events.iter().any(is_shown) && page.unavailable.is_empty();
+        let thread = self.feeds.timelines.get(&feed).and_then(|(_, timeline)| timeline.thread());
+        let replies = page.references.iter().filter(|event| thread.is_some() && timeline::thread_of(event) == thread);
+        for event in page.events.iter().chain(replies) {
+            self.request_names(event);
             self.remember(id, event);
         }
-        let Some((_, timeline)) = self.feeds.timelines.get_mut(&feed) else { return Ok(Answer::End(true)) };
+        let Some((_, timeline)) = self.feeds.timelines.get_mut(&feed) else {
+            return self.done(call, Ok(Answer::End(true)));
+        };
+        if thread.is_some() {
+            timeline.cut_thread(&mut page, end, items);
+        }
         let is_first = timeline.range().is_none();
+        // A page may have only replies, reactions and expired messages. Larger ones follow.
+        let continues =
+            is_empty && thread.is_none() && page.from <= page.to && page.from < Seq(u64::MAX) && items < LINES;
         timeline.load(loading, page, end);
         let is_at_end = is_at(end, timeline.range());
         self.updated.insert(id);
         match failed {
             // The store may have had enough events, or all.
-            Some(error) if is_empty && !is_at_end && !is_first => Err(error),
-            _ => Ok(Answer::End(is_at_end)),
+            Some(error) if is_empty && !is_at_end && !is_first => self.done(call, Err(error)),
+            None if continues && !is_first => self.more(call, feed, end, 2 * items),
+            _ => self.done(call, Ok(Answer::End(is_at_end))),
+        }
+    }
+
+    /// Sends the roots of unread threads again, if these differ from `before`.
+    pub(super) fn threads_changed(&mut self, id: ConversationId, before: &[UnreadMention]) {
+        let threads = self.conversations.get(&id).map(|conv| &conv.row.server_count.threads);
+        let Some(threads) = threads.filter(|threads| *threads != before) else { return };
+        for timeline in self.feeds.timelines_of(id) {
+            for one in threads.iter().chain(before) {
+                timeline.line_changed(one.thread);
+            }
         }
     }
 
     /// Updates the feeds after changes of conversations and names.
     pub(super) fn advance_feeds(&mut self) {
-        let renamed = std::mem::take(&mut self.feeds.renamed);
-        if !renamed.is_empty() {
+        let changed = std::mem::take(&mut self.feeds.accounts);
+        if !changed.is_empty() {
             let shows = |conv: &&Conversation| {
-                renamed.contains(&conv.row.peer)
-                    || conv.last.as_ref().is_some_and(|last| renamed.contains(&last.author))
+                changed.contains(&conv.row.peer)
+                    || conv.row.asking.iter().any(|account| changed.contains(account))
+                    || conv.row.standing.asked_by().is_some_and(|by| changed.contains(&by))
+                    || conv.row.server_count.mentions.iter().any(|(_, author)| changed.contains(author))
+                    || conv.row.server_count.threads.iter().any(|one| changed.contains(&one.author))
+                    || conv.last.as_ref().is_some_and(|last| changed.contains(&last.author))
             };
             self.updated.extend(self.conversations.values().filter(shows).map(|conv| conv.row.id));
             for (id, timeline) in self.feeds.timelines.values_mut() {
-                for account in &renamed {
-                    timeline.renamed(*account);
+                for account in &changed {
+                    timeline.account_changed(*account);
                 }
                 self.updated.insert(*id);
             }
@@ -197,7 +265,7 @@ impl Client {
         for (filter, list) in lists.values_mut() {
             for id in &self.updated {
                 if let Some(conv) = self.conversations.get(id) {
-                    list.update(*id, self.belongs(*filter, conv).then_some(conv.row.last_message_id));
+                    list.update(*id, self.belongs(*filter, conv).then_some(conv.rank()));
                 }
             }
         }
@@ -222,34 +290,64 @@ impl Client {
         }
     }
 
-    fn belongs(&self, filter: Filter, conv: &Conversation) -> bool {
+    /// Returns whether a list with this filter has the conversation.
+    pub fn belongs(&self, filter: Filter, conv: &Conversation) -> bool {
+        let standing = self.standing(conv);
         match filter {
+            _ if conv.is_placeholder() => false,
+            Filter::AnyStanding => true,
+            Filter::Requests => matches!(standing, Standing::Request(_)),
+            Filter::Declined => matches!(standing, Standing::Declined(_)),
+            _ if !matches!(standing, Standing::Normal | Standing::Asked) => false,
+            Filter::Archived => conv.row.flags.has(Flag::Archived),
+            Filter::Favourites => conv.row.flags.has(Flag::Favourite),
+            _ if conv.row.flags.has(Flag::Archived) => false,
             Filter::All => true,
-            Filter::Unread => conv.unread(self.account.account) > 0,
+            Filter::Unread => {
+                conv.unread(self.account.account) > 0
+                    || conv.row.flags.has(Flag::MarkedUnread)
+                    || !self.unread_mentions(conv).is_empty()
+            }
             Filter::Direct => conv.row.kind == ConversationKind::Direct,
             Filter::Groups => conv.row.kind != ConversationKind::Direct,
         }
     }
 
+    /// Returns the names of an account. They are empty until the server has sent them.
+    pub fn account_info(&self, account: AccountId) -> AccountInfo {
+        self.names.get(&account).cloned().unwrap_or(AccountInfo { account, handle: String::new(), name: String::new() })
+    }
+
     pub fn summary(&self, conv: &Conversation, wall_ms: u64) -> ConversationSummary {
         let (row, me) = (&conv.row, self.account.account);
-        let nameless = |account| AccountInfo { account, handle: String::new(), name: String::new() };
-        let peer = (row.peer.0 > 0).then(|| self.names.get(&row.peer).cloned().unwrap_or_else(|| nameless(row.peer)));
-        let last = conv.last.as_ref().map(|event| self.with_author_name(timeline::line(event, me)));
+        let peer = (row.peer.0 > 0).then(|| self.account_info(row.peer));
+        let last = conv.last.as_ref().map(|event| self.shown(row.id, timeline::line(event, me)));
+        let unread_mentions = self.unread_mentions(conv);
         ConversationSummary {
             id: row.id,
             kind: row.kind,
             role: row.role,
             title: row.title.clone(),
             peer,
+            standing: self.standing(conv),
+            asked_by: row.standing.asked_by().map(|by| self.account_info(by)),
             head: row.held.head,
             read: row.read,
             unread: conv.unread(me),
-            mentions: row.server_count.mentions.len() as u64,
+            mentions: unread_mentions.len() as u64,
+            unread_mentions,
             notify: notify(&row.notify, wall_ms),
             last,
             queued: conv.outbox.queued(),
             draft: row.draft.clone(),
+            settings: row.settings.clone(),
+            member_count: row.member_count,
+            asking: row.asking.iter().map(|account| self.account_info(*account)).collect(),
+            archived: row.flags.has(Flag::Archived),
+            favourite: row.flags.has(Flag::Favourite),
+            marked_unread: row.flags.has(Flag::MarkedUnread),
+            flags_unsent: row.flags.is_unsent(),
+            is_notes: row.role == Role::Owner && row.id == notes_id(me),
         }
     }
 
@@ -269,16 +367,17 @@ impl Client {
         let Some((id, timeline)) = self.feeds.timelines.get_mut(&feed) else { return Vec::new() };
         let pending = self.conversations.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
         let changes = timeline.changes(&pending).unwrap_or_default();
-        changes.into_iter().map(|change| change.map(|item| self.with_author_name(item))).collect()
+        let id = *id;
+        changes.into_iter().map(|change| change.map(|item| self.shown(id, item))).collect()
     }
 
-    pub fn with_author_name(&self, item: TimelineItem) -> TimelineItem {
+    pub(super) fn with_author_name(&self, item: TimelineItem) -> TimelineItem {
         let author_name = match self.names.get(&item.author) {
-            Some(info) => info.shown_name(),
-            None if item.mine => &self.account.handle,
-            None => "",
+            Some(info) => self.label(info),
+            None if item.mine => self.account.handle.clone(),
+            None => String::new(),
         };
-        TimelineItem { author_name: author_name.to_owned(), ..item }
+        TimelineItem { author_name, ..item }
     }
 
     /// Returns which other members have read, received or typed something since the last call.

@@ -1,7 +1,8 @@
-//! The fetch stream, which loads pages of history, one at a time. There are three reasons for a
+//! The fetch stream, which loads pages of history, one at a time. There are four reasons for a
 //! page:
 //!
 //! - The app requests older messages.
+//! - The app jumps to messages that the device does not have.
 //! - A large group has new events, which the server does not send by itself (D14).
 //! - Events are missing on the device, and it is unknown how many of them are unread messages.
 //!   Older servers, without the extension `Unread`, never count them. With newer servers this
@@ -9,10 +10,9 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Body, Event, Fetch, FetchDown, Unavailable};
+use rove_protocol::message::{Event, Fetch, FetchDown, FetchRelated, Unavailable};
 use rove_protocol::registry::{Anchor, ErrorCode};
 use rove_protocol::session::client as machines;
 
@@ -31,22 +31,29 @@ const COUNT_EVERY_MS: u64 = 10_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     Older(CallId),
+    Jump(CallId),
     Pull,
     Count,
 }
 
+#[derive(Debug, Clone)]
+pub(super) enum Request {
+    Page(Fetch),
+    Related(FetchRelated),
+}
+
 #[derive(Debug, Default)]
-struct Page {
+pub(super) struct Page {
     /// Ascending by seq.
-    events: Vec<Event>,
+    pub(super) events: Vec<Event>,
     /// Ascending by seq, between the events.
-    unavailable: Vec<Unavailable>,
+    pub(super) unavailable: Vec<Unavailable>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Fetches {
     stream: Option<StreamId>,
-    queue: VecDeque<(Purpose, Fetch)>,
+    queue: VecDeque<(Purpose, Request)>,
     /// Whether the first request of the queue was sent.
     is_sent: bool,
     page: Page,
@@ -82,6 +89,7 @@ impl Client {
         for older in &mut self.older {
             older.is_fetching = false;
         }
+        self.jumps.values_mut().for_each(|jump| jump.is_fetching = false);
         let uncounted = self.conversations.iter().filter(|(_, conv)| conv.is_uncounted()).map(|(id, _)| *id).collect();
         self.counting = Counting { uncounted, ..Counting::default() };
     }
@@ -95,6 +103,7 @@ impl Client {
     pub(super) fn renew_older(&mut self) {
         let renewed_ms = self.now.clock_ms + super::requests::PATIENCE_MS;
         self.older.iter_mut().for_each(|older| older.deadline_ms = renewed_ms);
+        self.jumps.values_mut().for_each(|jump| jump.deadline_ms = renewed_ms);
     }
 
     /// Fetches the events after the cursor of a large group.
@@ -106,17 +115,22 @@ impl Client {
     fn fetch(&mut self, purpose: Purpose, conversation: ConversationId, at: Seq, limit: u32, seen: Seq) {
         let backward = matches!(purpose, Purpose::Older(_));
         let fetch = Fetch { conversation, anchor: Anchor::Seq, at: at.0, backward, limit, seen };
-        self.fetches.queue.push_back((purpose, fetch));
+        self.fetches.queue.push_back((purpose, Request::Page(fetch)));
+    }
+
+    pub(super) fn fetch_for_jump(&mut self, call: CallId, request: Request) {
+        self.fetches.queue.push_back((Purpose::Jump(call), request));
     }
 
     pub(super) fn advance_fetches(&mut self) {
         self.advance_older();
+        self.advance_jumps();
         self.count();
         let Some(connection) = self.session().map(|session| session.id) else { return };
         if self.fetches.is_sent {
             return;
         }
-        let Some((_, fetch)) = self.fetches.queue.front().cloned() else { return };
+        let Some((_, request)) = self.fetches.queue.front().cloned() else { return };
         let id = match self.fetches.stream {
             Some(id) => id,
             None => self.open_stream(connection, Kind::Fetch(machines::Fetch::new())),
@@ -125,9 +139,15 @@ impl Client {
         self.fetches.is_sent = true;
         if let Some(Kind::Fetch(machine)) = self.streams.get_mut(&id).map(|stream| &mut stream.kind) {
             // There is one request at a time, so the limit is never reached.
-            let _ = machine.sent(&fetch);
+            let _ = match &request {
+                Request::Page(fetch) => machine.sent(fetch),
+                Request::Related(fetch) => machine.sent_related(fetch),
+            };
         }
-        self.put(id, &fetch);
+        match &request {
+            Request::Page(fetch) => self.put(id, fetch),
+            Request::Related(fetch) => self.put(id, fetch),
+        }
     }
 
     fn advance_older(&mut self) {
@@ -216,9 +236,10 @@ impl Client {
             FetchDown::Page(end) => {
                 let page = std::mem::take(&mut self.fetches.page);
                 self.fetches.is_sent = false;
-                let Some((purpose, fetch)) = self.fetches.queue.pop_front() else { return };
-                let id = fetch.conversation;
+                let Some((purpose, _)) = self.fetches.queue.pop_front() else { return };
+                let id = end.conversation;
                 match purpose {
+                    Purpose::Jump(call) => self.jump_answered(call, page, &end),
                     Purpose::Older(call) => self.take_older(call, id, page, (end.first, end.last)),
                     Purpose::Pull if page.events.is_empty() && page.unavailable.is_empty() => {
                         // The replica lags: it knows the head and not the events. Wait, as after
@@ -252,8 +273,10 @@ impl Client {
         if !std::mem::take(&mut self.fetches.is_sent) {
             return;
         }
-        let Some((purpose, fetch)) = self.fetches.queue.pop_front() else { return };
+        let Some((purpose, request)) = self.fetches.queue.pop_front() else { return };
+        let (Request::Page(Fetch { conversation, .. }) | Request::Related(FetchRelated { conversation, .. })) = request;
         match purpose {
+            Purpose::Jump(call) => self.jump_refused(call, code),
             Purpose::Older(call) if is_overload(code) => {
                 let not_before_ms = self.now.clock_ms + self.overload_ms(0);
                 if let Some(older) = self.older.iter_mut().find(|older| older.call == call) {
@@ -267,9 +290,12 @@ impl Client {
                     self.not_fetched(call, Error::Server { code, message, retry_after_ms: 0 });
                 }
             }
-            Purpose::Pull => self.pulled(fetch.conversation, Some(code)),
+            Purpose::Pull => self.pulled(conversation, Some(code)),
             Purpose::Count => {
                 self.counting.is_fetching = false;
+                if code == ErrorCode::LogReplaced {
+                    self.forget(conversation);
+                }
                 self.counted_one();
             }
         }
@@ -303,19 +329,19 @@ impl Client {
     fn take_older(&mut self, call: CallId, id: ConversationId, page: Page, (first, last): (Seq, Seq)) {
         let me = self.account.account;
         let conv = self.conv(id);
+        let floor = conv.row.held.floor;
         if !conv.row.held.page(first, last) {
             // An empty page: there are no older events.
-            let floor = conv.row.held.floor;
             // Another page may have answered this command already.
             if self.older.extract_if(.., |older| older.call == call).next().is_some() {
                 self.done_when_stored(call, Answer::First(floor.next()));
             }
             return;
         }
-        conv.older(&page.events, me);
+        // Pages overlap if two commands have asked at the same time.
+        conv.older(&page.events[..page.events.partition_point(|event| event.seq <= floor)], me);
         for event in page.events {
-            let encoded = Bytes::from(event.encode_body());
-            self.writes.push(Change::Event { conversation: id, seq: event.seq, refers_to: event.refers_to, encoded });
+            self.store_event(id, &event);
         }
         for range in page.unavailable {
             let range = UnavailableRange { from: range.from, to: range.to, reason: range.reason };

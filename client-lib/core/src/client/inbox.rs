@@ -3,14 +3,15 @@
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body, Event, InboxDown, InboxLine, InboxOpen, LineDetails, PartitionCursor, Preferences};
-use rove_protocol::registry::ConversationKind;
+use rove_protocol::registry::{ConversationKind, Role};
 use rove_protocol::session::client as machines;
 
 use super::streams::Kind;
 use super::{Client, ConnectionId};
+use crate::consent::Standing;
 use crate::inbox::InboxCursors;
 use crate::store::Change;
-use crate::timeline::is_line;
+use crate::timeline::is_in_timeline;
 
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
@@ -59,36 +60,58 @@ impl Client {
         // A read position or a preference from another device has an id too, which may be newer
         // than that of the last event.
         self.inbox.cursors.line(line.partition, line.last_message_id.max(details.changed.unwrap_or_default()));
+        if self.conversations.get(&id).is_none_or(|conv| conv.row.role != line.role) {
+            // The account may see the names of other accounts now.
+            self.left_out.clear();
+        }
         self.request_name(line.peer);
+        let asking: Vec<_> = details.asking.iter().flat_map(|all| all.accounts.iter()).map(|one| one.account).collect();
+        for account in &asking {
+            self.request_name(*account);
+        }
         let is_new = !self.conversations.contains_key(&id);
+        let standing = details.standing.map_or(Standing::Normal, Standing::from_line);
+        self.set_standing(id, standing);
         let row = &mut self.conv(id).row;
+        if matches!(standing, Standing::Request(_) | Standing::Asked) && line.role == Role::None {
+            // An invitation has no event that gives it a place in the list.
+            row.last_message_id = row.last_message_id.max(details.changed.unwrap_or_default());
+        }
         row.partition = line.partition;
         row.kind = if line.kind == ConversationKind::Direct { line.kind } else { ConversationKind::Group };
         row.role = line.role;
         row.title = line.title;
         row.peer = line.peer;
+        row.settings = details.settings.clone().unwrap_or_default();
+        row.asking = asking;
         row.last_message_id = row.last_message_id.max(line.last_message_id);
         row.read = row.read.max(line.read);
         row.held.raise_head(line.head);
         if is_new {
             self.choose_start(id);
         }
+        let threads = self.conv(id).row.server_count.threads.clone();
         self.counted(id, (line.head, line.read), &details);
-        let events = [details.last_message.and_then(|last| last.event), line.event];
+        self.threads_changed(id, &threads);
+        let events = [details.last_message.as_ref().and_then(|last| last.event.clone()), line.event];
         for event in events.into_iter().flatten().filter_map(|event| Event::decode_body(event).ok()) {
             let conv = self.conv(id);
             if event.seq == conv.row.held.cursor.next() {
                 self.event(id, event);
-            } else if event.seq > conv.row.held.cursor.max(conv.last.as_ref().map_or(Seq(0), |last| last.seq))
-                && is_line(event.kind)
+            } else if (event.seq > conv.row.held.cursor || event.seq <= conv.row.held.floor)
+                && conv.last.as_ref().is_none_or(|last| last.seq < event.seq)
+                && is_in_timeline(&event)
             {
-                // Events before this one are missing, but the conversation list shows it.
+                // The event is outside of the device's range, but the conversation list shows it.
                 conv.row.last_event = Bytes::from(event.encode_body());
-                conv.last = Some(event);
+                self.erase_author(id, &event);
+                self.schedule_expiry(id, &event);
+                self.conv(id).last = Some(event);
             } else {
                 conv.change_last(&event);
             }
         }
+        self.unarchive_by_line(id, line.head, &details);
         if self.conv(id).is_uncounted() {
             self.counting.uncounted.insert(id);
         }
@@ -105,12 +128,15 @@ impl Client {
             conv.row.server_count.unheld = None;
             return;
         };
-        conv.row.server_count.line(unread, head, conv.unread.count(conv.row.read));
+        // The stream of the conversation may be ahead of the inbox.
+        let held = conv.unread.count(conv.row.read).saturating_sub(conv.unread.count(head));
+        conv.row.server_count.line(unread, head, held);
         conv.row.server_count.read(conv.row.read);
         if conv.row.read > read {
             // The server does not know yet what was read here, so its number is too high.
             conv.row.server_count.unheld = None;
         }
+        conv.row.flags.received(details.preferences.as_ref());
         conv.row.notify.received(details.preferences.as_ref().and_then(Preferences::notify).unwrap_or_default());
     }
 }

@@ -1,17 +1,19 @@
-//! Replies, edits, deletions, reactions and retries of messages. An [`ItemId`] identifies the
+//! Posts, replies, edits, deletions, reactions and retries. An [`ItemId`] identifies a
 //! message, even before it is posted.
 
 use std::collections::{BTreeMap, VecDeque};
 
-use rove_protocol::ids::{ConversationId, PostTag, Seq};
+use rove_protocol::extension::Extensions;
+use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ErrorCode, EventKind};
 
 use super::{Action, Answer, CallId, Client};
-use crate::error::Error;
+use crate::error::{Error, describe_wait};
 use crate::outbox::{Cancel, Delivery, Draft, Effects, Outcome, Pending};
-use crate::timeline::{ItemId, LocalId};
+use crate::preference::Flag;
+use crate::timeline::{ItemId, LocalId, thread_of};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ItemChange {
@@ -23,6 +25,9 @@ pub enum ItemChange {
     React(String),
     Retry,
 }
+
+/// The app is told about limits that last longer. 1 min: limits on bursts end within seconds.
+const LONG_LIMIT_MS: u64 = 60_000;
 
 /// The most own messages in [`OwnMessages`]: about 200 kB.
 const OWN_MESSAGES: usize = 4_096;
@@ -63,6 +68,73 @@ fn not_found(item: ItemId) -> Error {
 }
 
 impl Client {
+    pub(super) fn post(&mut self, call: CallId, id: ConversationId, draft: Draft) {
+        if let Some(code) = self.connections.closed {
+            return self.done(call, Err(Error::Closed(code)));
+        }
+        if draft.body.len() > limits::BODY {
+            return self.done(call, Err(Error::TooLong { what: "the message", limit: limits::BODY }));
+        }
+        if let Err(error) = self.check_consent(id) {
+            return self.done(call, Err(error));
+        }
+        let (local, tag) = (LocalId(self.last_local + 1), PostTag(self.random_bytes()));
+        let wall_ms = self.now.wall_ms;
+        let mut effects = Effects::default();
+        let conv = self.conv(id);
+        if let Err(full) = conv.outbox.enqueue((local, tag), draft, wall_ms, &mut effects) {
+            return self.done(call, Err(Error::OutboxFull { limit: full.limit }));
+        }
+        conv.calls.entry(local).or_default().push(call);
+        self.last_local = local.0;
+        self.outbox_effects(id, effects);
+        self.report_limit(id);
+        self.wanted.used(id);
+        self.wake(id);
+        self.updated.insert(id);
+        self.queued_when_stored(call, id, local, ItemId::Post(tag));
+    }
+
+    pub(super) fn save_draft(&mut self, call: CallId, id: ConversationId, text: String) {
+        if text.len() > limits::BODY {
+            return self.done(call, Err(Error::TooLong { what: "the draft", limit: limits::BODY }));
+        }
+        let row = &mut self.conv(id).row;
+        if row.draft != text {
+            row.draft = text;
+            self.row_changed(id);
+            self.updated.insert(id);
+        }
+        self.done_when_stored(call, Answer::Done);
+    }
+
+    /// Notes that a limit of the server, such as the daily quota, delays the posts of a
+    /// conversation.
+    pub(super) fn posts_limited(&mut self, id: ConversationId, retry_after_ms: u32) {
+        self.conv(id).limited_until_ms = self.now.clock_ms + u64::from(retry_after_ms);
+        self.report_limit(id);
+    }
+
+    /// Returns an error with the remaining time, if a limit delays the queued posts for long.
+    pub fn post_limit(&self, id: ConversationId) -> Option<Error> {
+        let conv = self.conversations.get(&id).filter(|conv| conv.outbox.queued() > 0)?;
+        let wait_ms = conv.limited_until_ms.saturating_sub(self.now.clock_ms);
+        let retry_after_ms = u32::try_from(wait_ms).unwrap_or(u32::MAX);
+        (wait_ms > LONG_LIMIT_MS).then(|| Error::Server {
+            code: ErrorCode::RateLimited,
+            message: format!("limit reached: queued messages are sent in {}", describe_wait(retry_after_ms)),
+            retry_after_ms,
+        })
+    }
+
+    /// Tells the commands that wait for an outcome about a long limit. Their posts stay queued.
+    fn report_limit(&mut self, id: ConversationId) {
+        let Some(error) = self.post_limit(id) else { return };
+        for call in std::mem::take(&mut self.conv(id).calls).into_values().flatten() {
+            self.actions.push_back(Action::Ended { call, outcome: Err(error.clone()) });
+        }
+    }
+
     fn find_item(&self, id: ConversationId, item: ItemId) -> Option<Place> {
         let conv = self.conversations.get(&id)?;
         let is_it = |pending: &Pending<'_>| match item {
@@ -80,6 +152,21 @@ impl Client {
         }
     }
 
+    /// Returns the seq of a message that is in the log.
+    pub fn posted_seq(&self, id: ConversationId, item: ItemId) -> Result<Seq, Error> {
+        match self.find_item(id, item) {
+            Some(Place::Log(seq)) => Ok(seq),
+            Some(Place::Outbox(..)) => Err(refused("the message is being sent: wait until it is posted")),
+            None => Err(not_found(item)),
+        }
+    }
+
+    /// Returns the author and the thread of an item that is in an open feed.
+    pub fn author_and_thread(&self, id: ConversationId, seq: Seq) -> Option<(AccountId, Option<Seq>)> {
+        let mut timelines = self.feeds.timelines.values().filter(|(of, _)| *of == id);
+        timelines.find_map(|(_, timeline)| timeline.event_at(seq)).map(|event| (event.author, thread_of(event)))
+    }
+
     /// Remembers the seq of an own message. If several have the same tag, the first one counts.
     pub(super) fn remember(&mut self, id: ConversationId, event: &Event) {
         if let Some(tag) = event.extensions.tag().filter(|_| event.author == self.account.account) {
@@ -94,6 +181,7 @@ impl Client {
             Some(Place::Outbox(..)) => Seq(0),
             None => return self.done(call, Err(not_found(item))),
         };
+        self.clear_flag(id, Flag::MarkedUnread);
         let row = &mut self.conv(id).row;
         // The user cannot have read events that this device does not have.
         let read = seq.min(row.held.cursor);
@@ -116,7 +204,8 @@ impl Client {
         match (place, change) {
             (Place::Log(refers_to), ItemChange::Reply(draft)) => self.post(call, id, Draft { refers_to, ..draft }),
             (Place::Log(refers_to), ItemChange::Edit(draft)) => {
-                self.post(call, id, Draft { kind: EventKind::Edit, refers_to, mentions: Vec::new(), ..draft });
+                let (mentions, extensions) = (Vec::new(), Extensions::default());
+                self.post(call, id, Draft { kind: EventKind::Edit, refers_to, mentions, extensions, ..draft });
             }
             (Place::Log(seq), ItemChange::Delete) => self.post(call, id, Draft::text(EventKind::Deletion, seq, "")),
             (Place::Log(seq), ItemChange::React(text)) => {
@@ -180,9 +269,13 @@ impl Client {
     }
 
     /// Replaces the text of a post that was never sent.
-    fn rewrite(&mut self, call: CallId, id: ConversationId, (local, item): (LocalId, ItemId), draft: Draft) {
+    fn rewrite(&mut self, call: CallId, id: ConversationId, (local, item): (LocalId, ItemId), mut draft: Draft) {
         if draft.body.len() > limits::BODY {
             return self.done(call, Err(Error::TooLong { what: "the message", limit: limits::BODY }));
+        }
+        let pending = self.conversations.get(&id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+        if let Some(old) = pending.iter().find(|pending| pending.local == local) {
+            draft.mentions = self.mentions_after_edit(old.draft, &draft);
         }
         let mut effects = Effects::default();
         let conv = self.conv(id);

@@ -24,9 +24,15 @@
 //! | `inbox` | the inbox stream |
 //! | `subscriptions` | the streams of conversations |
 //! | `history` | the fetch stream: older pages, large groups, counting |
+//! | `jumps` | old messages and threads, which are shown and not stored |
+//! | `mentions` | mentions and unread threads |
+//! | `expiry` | disappearing messages |
 //! | `conversation` | how events, posts and receipts change a conversation |
-//! | `items` | edits, deletions and reactions, also before a message is posted |
+//! | `items` | posts, edits, deletions and reactions, also before a message is posted |
+//! | `consent` | requests, invitations and blocks |
 //! | `preferences` | preferences that have to be sent |
+//! | `flags` | the archive, favourites, and the mark "unread" |
+//! | `profiles` | the names and the status of accounts |
 //! | `accounts` | calls of the HTTP API: sign-up, devices, tokens |
 //! | `writes` | writes to the store, and the commands that wait for them |
 //! | `reading` | reads from the store for the app |
@@ -35,14 +41,20 @@
 
 mod accounts;
 mod connections;
+mod consent;
 mod conversation;
 mod event;
+mod expiry;
 mod feeds;
+mod flags;
 mod history;
 mod inbox;
 mod items;
+mod jumps;
 mod liveness;
+mod mentions;
 mod preferences;
+mod profiles;
 mod reading;
 mod requests;
 mod sleep;
@@ -55,24 +67,25 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
-use rove_protocol::ids::{AccountId, ConversationId, PostTag, WriterId};
-use rove_protocol::limits;
+use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use rove_protocol::message::Message;
 
+use crate::consent::Standing;
 use crate::error::Error;
 use crate::inbox::InboxCursors;
-use crate::outbox::{Draft, Effects, Outbox};
+use crate::look_alike::LookAlikes;
+use crate::outbox::Outbox;
 use crate::places::Places;
 use crate::presence::PresenceTable;
 use crate::store::{AccountRow, Change, Loaded};
 use crate::streams::Streams;
-use crate::timeline::{ItemId, LocalId};
 use crate::types::{AccountInfo, ClientStats};
 use accounts::Accounts;
-pub use accounts::Credentials;
+pub use accounts::{Credentials, IdTokenLogIn, PasswordChange, Proof};
 use connections::Connections;
 pub use conversation::Conversation;
 pub use event::{Action, Answer, CallId, Command, ConnectionId, Early, Event, Note, Now, StreamId};
+pub use expiry::Expiring;
 use feeds::Feeds;
 pub use feeds::{FeedId, Filter, Shows};
 use history::{Counting, Fetches, Older};
@@ -125,6 +138,11 @@ pub struct Client {
     names: BTreeMap<AccountId, AccountInfo>,
     /// Accounts whose names have to be requested.
     nameless: BTreeSet<AccountId>,
+    /// Accounts that the server has left out of an answer, and when they may be requested again.
+    left_out: BTreeMap<AccountId, u64>,
+    look_alikes: LookAlikes,
+    profiles: profiles::Profiles,
+    consent: consent::Consent,
     presence: PresenceTable,
     watched: Vec<AccountId>,
     foreground: bool,
@@ -146,6 +164,8 @@ pub struct Client {
     subscriptions: Subscriptions,
     fetches: Fetches,
     older: Vec<Older>,
+    jumps: jumps::Jumps,
+    expiring: Expiring,
     counting: Counting,
     preferences: Preferences,
 
@@ -172,8 +192,12 @@ impl Client {
             last_local: loaded.last_local,
             conversations: BTreeMap::new(),
             inbox: Inbox { cursors: InboxCursors::new(loaded.inbox), ..Inbox::default() },
+            look_alikes: LookAlikes::new(&loaded.names),
+            profiles: profiles::Profiles::default(),
             names: loaded.names.into_iter().map(|info| (info.account, info)).collect(),
             nameless: BTreeSet::new(),
+            left_out: BTreeMap::new(),
+            consent: consent::Consent::default(),
             presence: PresenceTable::default(),
             watched: Vec::new(),
             foreground: options.foreground,
@@ -193,6 +217,8 @@ impl Client {
             subscriptions: Subscriptions::default(),
             fetches: Fetches::default(),
             older: Vec::new(),
+            jumps: jumps::Jumps::new(),
+            expiring: loaded.expiring,
             counting: Counting::default(),
             preferences: Preferences::default(),
             touched: BTreeSet::new(),
@@ -201,8 +227,11 @@ impl Client {
             options,
         };
         for row in loaded.conversations {
-            if row.notify.is_unsent() {
+            if row.notify.is_unsent() || row.flags.is_unsent() {
                 client.preference_loaded(row.id);
+            }
+            if let Standing::Blocked(account) = row.standing {
+                client.consent.blocked.insert(account);
             }
             let outbox = Outbox::new(client.writer, client.options.outbox_posts);
             client.conversations.insert(row.id, Conversation::new(row, outbox));
@@ -257,10 +286,13 @@ impl Client {
     fn advance(&mut self) {
         self.advance_liveness();
         self.advance_connections();
+        self.advance_expiry();
         self.advance_subscriptions();
         self.advance_preferences();
         self.advance_fetches();
         self.advance_requests();
+        self.advance_consent();
+        self.end_statuses();
         self.advance_accounts();
         self.advance_writes();
         self.advance_sleep();
@@ -299,10 +331,13 @@ impl Client {
             Command::Change(id, item, change) => return self.change_item(call, id, item, change),
             Command::MarkRead(id, item) => return self.mark_read(call, id, item),
             Command::Timeline(id, before, limit) => return self.read_timeline(call, id, before, limit),
+            Command::Message(id, seq) => return self.load_message(call, id, seq),
+            Command::SeqAt(id, time_ms) => return self.find_time(call, id, time_ms),
             Command::More(feed, end, items) => return self.more(call, feed, end, items),
             Command::Events(id, after, limit) => return self.read_events(call, id, after, limit),
             Command::SaveDraft(id, text) => return self.save_draft(call, id, text),
             Command::SetNotify(id, notify) => return self.set_notify(call, id, notify),
+            Command::SetFlag(id, flag, is_set) => return self.set_flag(call, id, flag, is_set),
             Command::Request(..) | Command::FetchOlder(..) if let Some(code) = self.connections.closed => {
                 return self.done(call, Err(Error::Closed(code)));
             }
@@ -313,6 +348,12 @@ impl Client {
             Command::FetchOlder(id, before, limit) => return self.fetch_older(call, id, before, limit),
             Command::SignUp(credentials) => return self.enter(call, true, credentials),
             Command::LogIn(credentials) => return self.enter(call, false, credentials),
+            Command::LogInWithIdToken(log_in) => return self.log_in_with_id_token(call, log_in),
+            Command::DeleteAccount(proof) => return self.delete_account(call, &proof),
+            Command::ChangePassword(change) => return self.change_password(call, &change),
+            Command::ResetPassword { code, new_password } => return self.reset_password(call, &code, &new_password),
+            Command::RecoveryCodes(password) => return self.recovery_codes(call, password),
+            Command::Export(after) => return self.export(call, after.as_deref()),
             Command::LogOut => return self.log_out(call),
             Command::Devices => return self.devices(call),
             Command::Revoke(device) => return self.revoke(call, device),
@@ -341,6 +382,7 @@ impl Client {
             Command::Open(id) => {
                 self.conv(id);
                 self.wanted.opened(id);
+                self.want_stream(id);
                 self.subscriptions.reselect = true;
             }
             Command::Release(id) => {
@@ -354,47 +396,12 @@ impl Client {
                 accounts.sort_unstable();
                 accounts.dedup();
                 self.presence.retain(&accounts);
+                self.profiles.retain(&accounts);
                 self.watched = accounts;
                 self.actions.push_back(Action::PresenceUpdated);
             }
         }
         self.done(call, Ok(Answer::Done));
-    }
-
-    fn post(&mut self, call: CallId, id: ConversationId, draft: Draft) {
-        if let Some(code) = self.connections.closed {
-            return self.done(call, Err(Error::Closed(code)));
-        }
-        if draft.body.len() > limits::BODY {
-            return self.done(call, Err(Error::TooLong { what: "the message", limit: limits::BODY }));
-        }
-        let (local, tag) = (LocalId(self.last_local + 1), PostTag(self.random_bytes()));
-        let wall_ms = self.now.wall_ms;
-        let mut effects = Effects::default();
-        let conv = self.conv(id);
-        if let Err(full) = conv.outbox.enqueue((local, tag), draft, wall_ms, &mut effects) {
-            return self.done(call, Err(Error::OutboxFull { limit: full.limit }));
-        }
-        conv.calls.entry(local).or_default().push(call);
-        self.last_local = local.0;
-        self.outbox_effects(id, effects);
-        self.wanted.used(id);
-        self.wake(id);
-        self.updated.insert(id);
-        self.queued_when_stored(call, id, local, ItemId::Post(tag));
-    }
-
-    fn save_draft(&mut self, call: CallId, id: ConversationId, text: String) {
-        if text.len() > limits::BODY {
-            return self.done(call, Err(Error::TooLong { what: "the draft", limit: limits::BODY }));
-        }
-        let row = &mut self.conv(id).row;
-        if row.draft != text {
-            row.draft = text;
-            self.row_changed(id);
-            self.updated.insert(id);
-        }
-        self.done_when_stored(call, Answer::Done);
     }
 
     /// Resets the state of the session, which has ended. The next session repeats what was not
@@ -406,6 +413,7 @@ impl Client {
         self.requests_lost();
         self.fetches_lost();
         self.preferences_lost();
+        self.profiles.session_over();
     }
 
     fn begin_session(&mut self, connection: ConnectionId) {

@@ -1,9 +1,9 @@
 //! Sends the preferences that were set on this device, after the inbox has brought those of other
 //! devices.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rove_protocol::ids::ConversationId;
+use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body, Field, Notify, SetPreferences};
 use rove_protocol::registry::{ErrorCode, Method, Preference};
 
@@ -23,6 +23,8 @@ pub(super) struct Preferences {
     unsupported: BTreeSet<ConversationId>,
     is_sending: bool,
     not_before_ms: u64,
+    /// Archived groups whose size was requested, each with its newest message.
+    pub(super) unsized_groups: BTreeMap<ConversationId, Seq>,
 }
 
 impl Client {
@@ -31,11 +33,15 @@ impl Client {
             return self.done(call, Err(Error::NotFound(format!("conversation {id} in the list of this account"))));
         };
         if conv.row.notify.set(notify) {
-            self.preferences.unsent.insert(id);
-            self.row_changed(id);
-            self.updated.insert(id);
+            self.preference_changed(id);
         }
         self.done_when_stored(call, Answer::Done);
+    }
+
+    pub(super) fn preference_changed(&mut self, id: ConversationId) {
+        self.preferences.unsent.insert(id);
+        self.row_changed(id);
+        self.updated.insert(id);
     }
 
     pub(super) fn preference_loaded(&mut self, id: ConversationId) {
@@ -47,9 +53,11 @@ impl Client {
         for id in &unsent {
             if let Some(conv) = self.conversations.get_mut(id) {
                 conv.row.notify.unanswered();
+                conv.row.flags.unanswered();
             }
         }
-        self.preferences = Preferences { unsent, ..Preferences::default() };
+        let unsized_groups = std::mem::take(&mut self.preferences.unsized_groups);
+        self.preferences = Preferences { unsent, unsized_groups, ..Preferences::default() };
     }
 
     pub(super) fn advance_preferences(&mut self) {
@@ -60,14 +68,15 @@ impl Client {
             return self.wake_at(self.preferences.not_before_ms);
         }
         while let Some(id) = self.preferences.unsent.difference(&self.preferences.unsupported).next().copied() {
-            let Some(notify) = self.conv(id).row.notify.send() else {
+            let row = &mut self.conv(id).row;
+            let fields: Vec<Field> =
+                row.notify.send_field(Preference::Notify).into_iter().chain(row.flags.send_fields()).collect();
+            if fields.is_empty() {
                 // Another device has changed it.
                 self.preferences.unsent.remove(&id);
                 continue;
-            };
-            let value = if notify == Notify::default() { Vec::new() } else { notify.encode_body() };
-            let field = Field { id: Preference::Notify.0, value: value.into() };
-            let body = SetPreferences { conversation: id, preferences: vec![field].into() }.encode_body();
+            }
+            let body = SetPreferences { conversation: id, preferences: fields.into() }.encode_body();
             self.preferences.is_sending = true;
             return self.request(Purpose::Preference(id), Method::SetPreferences, body.into());
         }
@@ -76,26 +85,33 @@ impl Client {
     pub(super) fn preference_answered(&mut self, id: ConversationId, code: ErrorCode) {
         self.preferences.is_sending = false;
         let retry_ms = RETRY_MS + self.overload_ms(0);
-        let preference = &mut self.conv(id).row.notify;
-        match code {
-            ErrorCode::None => preference.answered(true),
+        let taken = match code {
+            ErrorCode::None => Some(true),
             ErrorCode::Unsupported => {
-                preference.unanswered();
                 self.preferences.unsupported.insert(id);
+                None
             }
             ErrorCode::NotFound
             | ErrorCode::Forbidden
             | ErrorCode::Revoked
             | ErrorCode::InvalidArgument
             | ErrorCode::LimitExceeded
-            | ErrorCode::Malformed => preference.answered(false),
+            | ErrorCode::Malformed => Some(false),
             // Unknown codes count as `Internal`.
             _ => {
-                preference.unanswered();
                 self.preferences.not_before_ms = self.now.clock_ms + retry_ms;
+                None
             }
+        };
+        let row = &mut self.conv(id).row;
+        if let Some(taken) = taken {
+            row.notify.answered(taken);
+            row.flags.answered(taken);
+        } else {
+            row.notify.unanswered();
+            row.flags.unanswered();
         }
-        if !self.conv(id).row.notify.is_unsent() {
+        if !row.notify.is_unsent() && !row.flags.is_unsent() {
             self.preferences.unsent.remove(&id);
         }
         self.row_changed(id);

@@ -3,19 +3,19 @@
 //! A read begins after everything up to now was written. Feeds remember newer events. So no event
 //! is missed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body, Event};
 use rove_protocol::registry::EventKind;
 
-use super::feeds::FeedId;
+use super::feeds::{FeedId, More};
 use super::{Action, Answer, CallId, Client};
 use crate::error::Error;
 use crate::feed::timeline::{End, Loading, Page};
 use crate::outbox::Outbox;
-use crate::timeline::{self, Source, TimelineItem, UnavailableRange, is_line};
+use crate::timeline::{self, Source, TimelineItem, UnavailableRange, has_expired, is_in_timeline, is_line};
 use crate::types::StoredEvent;
 
 /// How many events are read at once for a timeline.
@@ -69,6 +69,12 @@ pub(super) struct Lines {
     /// The end at which more is read.
     end: End,
     limit: usize,
+    /// True if only the event at `from` is read, with all that belongs to it.
+    is_single: bool,
+    /// The seq up to which events were read at that end.
+    reached: Option<Seq>,
+    /// The reactions and replies that the current query is about. Empty for the first one.
+    targets: BTreeSet<Seq>,
     events: Vec<Event>,
     references: Vec<Event>,
     /// The feed that gets the lines.
@@ -92,6 +98,11 @@ impl Lines {
         Self::new(from, Seq(u64::MAX), End::Newer, limit)
     }
 
+    /// Reads one message and its thread. A feed takes up to `limit` of these lines, at `end`.
+    pub(super) fn only(seq: Seq, end: End, limit: usize) -> Self {
+        Self { is_single: true, ..Self::new(seq, seq, end, limit) }
+    }
+
     /// Gives the lines to a feed, and not to the command's answer.
     pub(super) fn for_feed(self, feed: FeedId) -> Self {
         Self { feed: Some(feed), ..self }
@@ -99,12 +110,33 @@ impl Lines {
 
     fn new(from: Seq, to: Seq, end: End, limit: usize) -> Self {
         let (events, references) = (Vec::new(), Vec::new());
-        Self { from, to, end, limit, events, references, feed: None, begun: None, outbox: None, failed: None }
+        Self {
+            from,
+            to,
+            end,
+            limit,
+            is_single: false,
+            reached: None,
+            targets: BTreeSet::new(),
+            events,
+            references,
+            feed: None,
+            begun: None,
+            outbox: None,
+            failed: None,
+        }
     }
 
     /// Adds events that are older or newer than those before. Returns the next query.
-    fn take(&mut self, mut events: Vec<Event>) -> Query {
+    fn take(&mut self, mut events: Vec<Event>, now_ms: u64) -> Query {
+        if self.is_single {
+            self.events.extend(events.into_iter().filter(|event| event.seq == self.from));
+            return Query::Referring(self.from, self.to);
+        }
         let is_complete = events.is_empty();
+        let farthest = if self.end == End::Older { events.first() } else { events.last() };
+        self.reached = farthest.map(|event| event.seq).or(self.reached);
+        events.retain(|event| timeline::thread_of(event).is_none() && !has_expired(event, now_ms));
         match self.end {
             End::Older => {
                 events.append(&mut self.events);
@@ -140,30 +172,28 @@ impl Lines {
 
     fn next_events(&self) -> Query {
         let limit = CHUNK.max(self.limit.min(4 * CHUNK));
+        let before_from = Seq(self.from.0.saturating_sub(1));
         match self.end {
-            End::Older => {
-                let before = self.events.first().map_or(Seq(self.to.0.saturating_add(1)), |event| event.seq);
-                Query::Before(before, limit)
-            }
-            End::Newer => {
-                let after = self.events.last().map_or(Seq(self.from.0.saturating_sub(1)), |event| event.seq);
-                Query::After(after, limit)
-            }
+            _ if self.is_single => Query::After(before_from, 1),
+            End::Older => Query::Before(self.reached.unwrap_or(self.to.next()), limit),
+            End::Newer => Query::After(self.reached.unwrap_or(before_from), limit),
         }
     }
 
     /// Adds events that refer to others. Returns the next query.
-    fn referring(&mut self, references: Vec<Event>) -> Query {
-        let is_first = self.references.is_empty();
-        // The second query also returns events that refer to newer messages. Only deletions of
-        // reactions count.
-        let is_wanted = |event: &Event| is_first || event.kind == EventKind::Deletion;
-        self.references.extend(references.into_iter().filter(is_wanted));
-        // Reactions that are newer than these lines may have been deleted later.
-        let reactions = self.references.iter().filter(|event| event.kind == EventKind::Reaction && event.seq > self.to);
-        let reactions = reactions.map(|event| event.seq);
-        match (reactions.clone().min(), reactions.max()) {
-            (Some(first), Some(newest)) if is_first => Query::Referring(first, newest),
+    fn referring(&mut self, mut references: Vec<Event>, now_ms: u64) -> Query {
+        // Later queries also return events that refer to other messages.
+        let is_wanted = |event: &Event| self.targets.is_empty() || self.targets.contains(&timeline::target(event));
+        references.retain(|event| is_wanted(event) && !is_in_timeline(event) && !has_expired(event, now_ms));
+        // Newer reactions may have been deleted, and the replies of a thread may have changed.
+        let may_change = |event: &&Event| {
+            let is_shown = event.kind == EventKind::Reaction || (self.is_single && event.kind == EventKind::Message);
+            is_shown && event.seq > self.to.max(timeline::target(event))
+        };
+        self.targets = references.iter().filter(may_change).map(|event| event.seq).collect();
+        self.references.extend(references);
+        match (self.targets.first(), self.targets.last()) {
+            (Some(first), Some(last)) => Query::Referring(*first, *last),
             _ => Query::Unavailable(self.from, self.to),
         }
     }
@@ -247,49 +277,46 @@ impl Client {
 
     pub(super) fn read(&mut self, call: CallId, rows: Result<Rows, Error>) {
         let Some(mut read) = self.reads.0.remove(&call) else { return };
-        match rows.and_then(|rows| self.take_rows(&mut read, rows)) {
-            Ok(Some(answer)) => self.done(call, Ok(answer)),
-            Ok(None) => {
-                let (conversation, query) = (read.conversation, read.query);
-                self.reads.0.insert(call, read);
-                self.actions.push_back(Action::Read { call, conversation, query });
-            }
-            Err(error) => self.not_read(call, &read, error),
-        }
-    }
-
-    /// Handles rows. Returns the answer, or `None` if there is more to read.
-    fn take_rows(&mut self, read: &mut Read, rows: Rows) -> Result<Option<Answer>, Error> {
+        let rows = match rows {
+            Ok(Rows::Events(rows)) => rows,
+            Ok(Rows::Unavailable(unavailable)) => return self.lines_read(call, read, unavailable),
+            Err(error) => return self.not_read(call, &read, error),
+        };
+        let (conversation, now_ms) = (read.conversation, self.expiry_time_ms());
         let Some(lines) = &mut read.lines else {
-            let rows = if let Rows::Events(rows) = rows { rows } else { Vec::new() };
-            return self.stored_events(read.conversation, rows).map(|events| Some(Answer::Events(events)));
+            return self.done(call, self.stored_events(conversation, rows).map(Answer::Events));
         };
-        read.query = match (rows, read.query) {
-            (Rows::Events(rows), Query::Referring(..)) => lines.referring(decode(&rows)?),
-            (Rows::Events(rows), _) => lines.take(decode(&rows)?),
-            (Rows::Unavailable(unavailable), _) => return self.lines_read(read, unavailable).map(Some),
+        let query = match (decode(&rows), read.query) {
+            (Ok(events), Query::Referring(..)) => lines.referring(events, now_ms),
+            (Ok(events), _) => lines.take(events, now_ms),
+            (Err(error), _) => return self.not_read(call, &read, error),
         };
-        Ok(None)
+        self.reads.0.insert(call, Read { query, ..read });
+        self.actions.push_back(Action::Read { call, conversation, query });
     }
 
-    fn lines_read(&mut self, read: &mut Read, unavailable: Vec<UnavailableRange>) -> Result<Answer, Error> {
-        let Some(lines) = read.lines.take() else { return Ok(Answer::Done) };
+    fn lines_read(&mut self, call: CallId, read: Read, unavailable: Vec<UnavailableRange>) {
+        let Some(lines) = read.lines else { return self.done(call, Ok(Answer::Done)) };
         let Some(feed) = lines.feed else {
+            if lines.is_single {
+                return self.message_read(call, read.conversation, lines.from, &lines.events, &lines.references);
+            }
             for event in &lines.events {
                 self.remember(read.conversation, event);
             }
-            return Ok(Answer::Timeline(self.fold(&lines, &unavailable)));
+            return self.done(call, Ok(Answer::Timeline(self.fold(read.conversation, &lines, &unavailable))));
         };
-        let Some((loading, floor)) = lines.begun else { return Ok(Answer::End(true)) };
+        let Some((loading, floor)) = lines.begun else { return self.done(call, Ok(Answer::End(true))) };
         // The floor has risen if the conversation was opened for the first time in the meantime.
         let present = self.conversations.get(&read.conversation).map_or(Seq(0), |conv| conv.row.held.floor);
         let floor = floor.max(present);
-        let is_empty = lines.events.is_empty() && unavailable.is_empty();
+        let is_empty = lines.reached.is_none() && unavailable.is_empty();
         let (from, to) = (lines.from.max(floor.next()), lines.to);
         // If no event is stored, the first one that arrives sets the beginning of the range.
         let from = if is_empty && to == Seq(u64::MAX) && lines.end == End::Older { to } else { from };
         let page = Page { from, to, events: lines.events, references: lines.references, unavailable };
-        self.page_read(read.conversation, (feed, loading), lines.end, page, lines.failed)
+        let more = More { feed, loading, end: lines.end, items: lines.limit };
+        self.page_read(call, read.conversation, more, page, lines.failed);
     }
 
     fn stored_events(&self, id: ConversationId, rows: Vec<(Seq, Bytes)>) -> Result<Vec<StoredEvent>, Error> {
@@ -299,7 +326,7 @@ impl Client {
         Ok(stored.filter(|stored| stored.seq <= cursor).collect())
     }
 
-    fn fold(&self, lines: &Lines, unavailable: &[UnavailableRange]) -> Vec<TimelineItem> {
+    fn fold(&self, id: ConversationId, lines: &Lines, unavailable: &[UnavailableRange]) -> Vec<TimelineItem> {
         let pending = lines.outbox.as_ref().map(Outbox::pending).unwrap_or_default();
         let items = timeline::fold(&Source {
             me: self.account.account,
@@ -308,6 +335,6 @@ impl Client {
             unavailable,
             pending: &pending,
         });
-        items.into_iter().map(|item| self.with_author_name(item)).collect()
+        items.into_iter().filter(|item| item.thread.is_none()).map(|item| self.shown(id, item)).collect()
     }
 }

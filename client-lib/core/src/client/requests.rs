@@ -10,17 +10,18 @@ use rove_protocol::error::Violation;
 use rove_protocol::ids::{AccountId, ConversationId, RequestId};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    AccountRef, Accounts, Body, ControlDown, ConversationInfo, CreateDirect, GetAccounts, Message, Request, Response,
-    Suspend, Watch,
+    AccountRef, Accounts, Body, ControlDown, ConversationInfo, CreateDirect, GetAccounts, Message, Profiles, Request,
+    Response, Suspend, Watch,
 };
 use rove_protocol::registry::{ErrorCode, Method};
 use rove_protocol::wire::List;
 
 use super::connections::client_state;
+use super::consent::Decision;
 use super::streams::Kind;
 use super::{Action, Answer, CallId, Client, ConnectionId, Note};
 use crate::error::{Error, describe};
-use crate::types::AccountInfo;
+use crate::types::{AccountInfo, Profile};
 
 /// The time-out of a command, including the wait for a connection: as long as a user watches a
 /// spinner.
@@ -28,14 +29,20 @@ pub(super) const PATIENCE_MS: u64 = 20_000;
 /// The shortest wait before a retry at an overloaded server. A replica that lags by a few entries
 /// has caught up by then.
 const OVERLOAD_MS: u64 = 100;
+/// The wait before a name is requested again that the server has left out. The account may join a
+/// shared group at any time; with 1 min, its messages cause no flood of requests.
+const LEFT_OUT_MS: u64 = 60_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Purpose {
     /// A command, with its deadline.
     Call(CallId, u64),
     Names(Vec<AccountId>),
+    Profiles,
     Watch,
     Preference(ConversationId),
+    /// The number of members of an archived group.
+    Size(ConversationId),
 }
 
 #[derive(Debug)]
@@ -52,9 +59,15 @@ struct PendingRequest {
 #[derive(Debug, Default)]
 pub(super) struct Requests(BTreeMap<u64, PendingRequest>);
 
+impl Requests {
+    pub(super) fn has(&self, purpose: &Purpose) -> bool {
+        self.0.values().any(|pending| pending.purpose == *purpose)
+    }
+}
+
 /// Returns whether the server is overloaded or lags. Both are temporary.
 pub(super) fn is_overload(code: ErrorCode) -> bool {
-    [ErrorCode::Busy, ErrorCode::Unavailable, ErrorCode::Behind].contains(&code)
+    [ErrorCode::Busy, ErrorCode::Unavailable, ErrorCode::Behind, ErrorCode::RateLimited].contains(&code)
 }
 
 /// Returns what a request does, as the subject of an error message.
@@ -63,10 +76,20 @@ fn activity(method: Method) -> &'static str {
         Method::CreateDirect => "opening the direct conversation",
         Method::CreateGroup => "creating the group",
         Method::ChangeMembers => "changing the members",
+        Method::ChangeSettings => "changing the settings",
+        Method::Join => "joining the group",
         Method::GetConversation => "loading the conversation",
         Method::FindAccounts => "finding the account",
         Method::GetAccounts => "loading the account",
+        Method::MarkThread => "marking the thread",
         Method::RegisterPush => "changing the push registration",
+        Method::AnswerRequest => "answering the request",
+        Method::Block => "changing the block",
+        Method::Report => "reporting the account",
+        Method::SetPrivacy => "changing the privacy settings",
+        Method::GetPrivacy => "loading the privacy settings",
+        Method::SetProfile => "changing the profile",
+        Method::GetProfiles => "loading the profile",
         _ => "a request",
     }
 }
@@ -77,7 +100,7 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (Method::CreateDirect, ErrorCode::InvalidArgument) => {
             "an account cannot chat with itself; use a group for notes"
         }
-        (Method::CreateDirect | Method::CreateGroup, ErrorCode::NotFound) => "there is no such account",
+        (Method::CreateDirect | Method::CreateGroup | Method::Block, ErrorCode::NotFound) => "there is no such account",
         (Method::CreateGroup, ErrorCode::InvalidArgument) => {
             "name each account only once; the creator is a member anyway"
         }
@@ -89,13 +112,32 @@ fn reason(method: Method, code: ErrorCode) -> String {
             "admins may add and remove members, only owners may change admins and owners, and a \
              group needs an owner"
         }
+        (Method::ChangeSettings, ErrorCode::Forbidden) => "this account may not change this setting; ask an admin",
+        (Method::ChangeSettings, ErrorCode::NotFound) => "there is no such conversation or message",
+        (Method::ChangeSettings, ErrorCode::InvalidArgument) => {
+            "a value is invalid, the message cannot be pinned, or only groups have this setting"
+        }
+        (Method::ChangeSettings, ErrorCode::LimitExceeded) => "there are too many pins or settings; remove one first",
+        (Method::Join, ErrorCode::NotFound) => "the link is wrong, revoked or for another server; ask for a new one",
+        (Method::Join, ErrorCode::Forbidden) => "the link has ended or is used up; ask for a new one",
+        (Method::Join, ErrorCode::LimitExceeded) => "too many accounts wait for approval; try again later",
         (Method::GetConversation, ErrorCode::NotFound) => {
             "there is no conversation with this id, or this account was never a member"
         }
+        (Method::MarkThread, ErrorCode::InvalidArgument) => "no thread can begin at this position",
+        (Method::MarkThread, ErrorCode::LimitExceeded) => "the thread has too many followers",
         (Method::RegisterPush, ErrorCode::Unsupported) => {
             "the server is not configured for this push service or this app"
         }
         (Method::RegisterPush, ErrorCode::InvalidArgument) => "the token, the URL or a key is invalid",
+        (Method::AnswerRequest, ErrorCode::NotFound | ErrorCode::InvalidArgument | ErrorCode::Forbidden) => {
+            "there is no request or invitation for this conversation"
+        }
+        (Method::Block, ErrorCode::InvalidArgument) => "an account cannot block itself",
+        (Method::Report, ErrorCode::InvalidArgument) => "a message does not exist, or is not visible",
+        (Method::Report, ErrorCode::LimitExceeded) => "the messages are too large; report fewer",
+        (Method::SetProfile, ErrorCode::InvalidArgument) => "line breaks and control characters are not allowed",
+        (_, ErrorCode::RateLimited) => "a limit is reached",
         (_, code) => return describe(code),
     };
     reason.to_owned()
@@ -120,6 +162,7 @@ impl Client {
         self.send_foreground();
         self.ask_for_presence();
         self.ask_for_names();
+        self.ask_for_profiles();
         let now_ms = self.now.clock_ms;
         let mut wake_ms = None;
         let mut awaits = false;
@@ -221,6 +264,7 @@ impl Client {
         match frame {
             ControlDown::Welcome(welcome) => self.welcomed(connection, welcome),
             ControlDown::Response(response) => self.answered(response)?,
+            ControlDown::ProfilesChanged(changed) => self.profiles_changed(&changed),
             ControlDown::GoAway(going) => self.going_away(connection, &going),
             ControlDown::Closed(closed) => self.refused(connection, closed.code),
         }
@@ -229,14 +273,17 @@ impl Client {
 
     fn answered(&mut self, response: Response) -> Result<(), Violation> {
         // The request has timed out.
-        let Some(mut pending) = self.requests.0.remove(&response.id.0) else { return Ok(()) };
+        let Some(pending) = self.requests.0.remove(&response.id.0) else { return Ok(()) };
         let code = response.code;
+        // If a rate limit outlasts the command, the app gets the wait instead of a time-out.
+        let retry_at_ms = self.now.clock_ms + u64::from(response.retry_after_ms) + 3 * OVERLOAD_MS;
+        let outlasts = |deadline_ms| code == ErrorCode::RateLimited && retry_at_ms >= deadline_ms;
         match pending.purpose {
-            Purpose::Call(..) if is_overload(code) => {
-                pending.not_before_ms = self.now.clock_ms + self.overload_ms(response.retry_after_ms);
-                pending.is_sent = false;
-                let id = self.next_id();
-                self.requests.0.insert(id, pending);
+            Purpose::Call(_, deadline_ms) if is_overload(code) && !outlasts(deadline_ms) => {
+                self.ask_again(pending, response.retry_after_ms);
+            }
+            Purpose::Profiles | Purpose::Size(_) if is_overload(code) => {
+                self.ask_again(pending, response.retry_after_ms);
             }
             Purpose::Watch if is_overload(code) => {
                 let not_before_ms = self.now.clock_ms + self.overload_ms(response.retry_after_ms);
@@ -244,7 +291,10 @@ impl Client {
             }
             Purpose::Call(call, _) if code == ErrorCode::None => {
                 self.take_answer(&pending, &response.body);
-                self.done_when_stored(call, Answer::Body(response.body));
+                match Decision::of(pending.method, pending.body, &response.body) {
+                    Some(decision) => self.done_when_listed(call, decision, response.body),
+                    None => self.done_when_stored(call, Answer::Body(response.body)),
+                }
             }
             Purpose::Call(call, _) => {
                 let message = format!("{} failed: {}", activity(pending.method), reason(pending.method, code));
@@ -252,21 +302,28 @@ impl Client {
             }
             Purpose::Names(accounts) if code == ErrorCode::None => {
                 self.take_accounts(Accounts::decode_body(response.body)?);
-                // Accounts that are missing in the answer are not requested again.
-                for account in accounts {
-                    self.nameless.remove(&account);
-                }
+                self.note_left_out(accounts);
                 self.list_updated = true;
             }
+            Purpose::Profiles if code == ErrorCode::None => self.take_profiles(Profiles::decode_body(response.body)?),
+            Purpose::Watch if code == ErrorCode::None && !self.requests.has(&Purpose::Watch) => {
+                self.profiles.follow(&self.watched);
+            }
+            Purpose::Size(id) => self.size_answered(id, ConversationInfo::decode_body(response.body).ok()),
             Purpose::Preference(conversation) => self.preference_answered(conversation, code),
             // Names are requested again when they are needed, and presence in the next session or
             // after a change.
-            Purpose::Names(_) | Purpose::Watch if code != ErrorCode::None => {
+            Purpose::Profiles | Purpose::Names(_) | Purpose::Watch if code != ErrorCode::None => {
                 self.actions.push_back(Action::Note(Note::Refused { method: pending.method, code }));
             }
-            Purpose::Names(_) | Purpose::Watch => {}
+            Purpose::Profiles | Purpose::Names(_) | Purpose::Watch => {}
         }
         Ok(())
+    }
+
+    fn ask_again(&mut self, pending: PendingRequest, advice_ms: u32) {
+        let (id, not_before_ms) = (self.next_id(), self.now.clock_ms + self.overload_ms(advice_ms));
+        self.requests.0.insert(id, PendingRequest { not_before_ms, is_sent: false, ..pending });
     }
 
     /// Stores the conversations and accounts in an answer for the app. An invalid body is ignored
@@ -281,9 +338,19 @@ impl Client {
                     self.described(&info, peer);
                 }
             }
+            Method::GetProfiles => {
+                for profile in Profiles::decode_body(body.clone()).into_iter().flat_map(Profile::all) {
+                    self.store_name(profile.info);
+                }
+            }
             Method::FindAccounts | Method::GetAccounts => {
                 if let Ok(accounts) = Accounts::decode_body(body.clone()) {
                     self.take_accounts(accounts);
+                }
+                if pending.method == Method::GetAccounts
+                    && let Ok(asked) = GetAccounts::decode_body(pending.body.clone())
+                {
+                    self.note_left_out(asked.accounts.iter().map(|one| one.account));
                 }
             }
             _ => {}
@@ -292,20 +359,35 @@ impl Client {
 
     fn take_accounts(&mut self, accounts: Accounts) {
         for info in accounts.accounts.into_vec() {
-            self.store_name(AccountInfo { account: info.account, handle: info.handle, name: info.name });
+            self.store_name(AccountInfo::from(info));
         }
+    }
+
+    /// Remembers which of the requested accounts are still unknown.
+    fn note_left_out(&mut self, requested: impl IntoIterator<Item = AccountId>) {
+        let now_ms = self.now.clock_ms;
+        self.left_out.retain(|_, until_ms| now_ms < *until_ms);
+        for account in requested.into_iter().filter(|account| !self.names.contains_key(account)) {
+            self.nameless.remove(&account);
+            self.left_out.insert(account, now_ms + LEFT_OUT_MS);
+        }
+    }
+
+    /// Returns whether the server has recently refused to name this account.
+    pub fn is_left_out(&self, account: AccountId) -> bool {
+        self.left_out.get(&account).is_some_and(|until_ms| self.now.clock_ms < *until_ms)
     }
 
     pub(super) fn requests_lost(&mut self) {
         for (_, pending) in std::mem::take(&mut self.requests.0) {
             match pending.purpose {
-                Purpose::Call(..) => {
+                Purpose::Call(..) | Purpose::Size(_) => {
                     let id = self.next_id();
                     self.requests.0.insert(id, PendingRequest { is_sent: false, ..pending });
                 }
                 Purpose::Names(accounts) => self.nameless.extend(accounts),
                 // The next session sends these by itself.
-                Purpose::Watch | Purpose::Preference(_) => {}
+                Purpose::Profiles | Purpose::Watch | Purpose::Preference(_) => {}
             }
         }
     }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use rove_protocol::ids::ConversationId;
 use rove_protocol::limits;
-use rove_protocol::message::{Confirm, Confirmed, ConversationDown, Limits, Message, Open};
+use rove_protocol::message::{Confirm, Confirmed, ConversationDown, Fence, Limits, Message, Open};
 use rove_protocol::registry::{ErrorCode, StreamMode};
 use rove_protocol::session::client as machines;
 
 use super::conversation::Next;
 use super::streams::Kind;
-use super::{Action, Client, Note, StreamId};
+use super::{Action, Client, Conversation, Note, StreamId};
 use crate::outbox::Effects;
 use crate::reconnect::Backoff;
 
@@ -102,6 +102,7 @@ impl Client {
             let at_ms = match subscription.stream {
                 Ok(_) if touched.contains(id) => now_ms,
                 Ok(_) => subscription.look_at_ms.unwrap_or(u64::MAX),
+                Err(_) if self.conversations.get(id).is_some_and(Conversation::awaits_consent) => u64::MAX,
                 Err(at_ms) => at_ms,
             };
             if at_ms <= now_ms {
@@ -150,7 +151,7 @@ impl Client {
         conv.stream_opening(usize::from(limits.unanswered_posts));
         let held = conv.row.held;
         let writer = conv.outbox.open_writer();
-        let open = Open { conversation: id, after: held.cursor, seen: held.head, epoch: held.epoch, writer };
+        let open = Open::new(id, held.cursor, held.head, writer).with_known(held.known).with_fence(conv.fence);
         let machine = machines::Conversation::with_limits(held.cursor, &limits);
         let stream = self.open_stream(connection, Kind::Conversation(id, machine));
         if let Some(stream) = self.streams.get_mut(&stream) {
@@ -189,6 +190,9 @@ impl Client {
         let mut is_misused = false;
         if !is_old_server && conv.outbox.needs_confirmation() {
             is_misused |= machine.confirms().is_err();
+            if conv.outbox.has_old_posts() {
+                Fence { number: conv.fence, raise: true }.put_frame(&mut stream.out);
+            }
             Confirm {}.put_frame(&mut stream.out);
         }
         while stream.out.len() < SEND_BYTES
@@ -240,6 +244,10 @@ impl Client {
                 self.confirmed(id, &confirmed);
                 (Next::Continue, true)
             }
+            ConversationDown::Fence(fence) => {
+                self.repeat_fence(id, fence.number);
+                (Next::Continue, false)
+            }
             ConversationDown::Event(event) => (self.event(id, event), true),
             ConversationDown::Unavailable(range) => (self.unavailable(id, &range), true),
             ConversationDown::Posted(posted) => {
@@ -248,6 +256,9 @@ impl Client {
             }
             ConversationDown::Refused(refused) => {
                 self.conv(id).outbox.refused(&refused, now_ms, random, &mut effects);
+                if refused.code == ErrorCode::RateLimited && !refused.consumed {
+                    self.posts_limited(id, refused.retry_after_ms);
+                }
                 (Next::Continue, true)
             }
             ConversationDown::Receipt(receipt) => {
@@ -268,7 +279,18 @@ impl Client {
         moved
     }
 
-    /// Opens the stream again: after a gap, for another writer, or because the log was rebuilt.
+    /// Names a new fence for the following posts. This proves that the program still runs.
+    fn repeat_fence(&mut self, id: ConversationId, number: u64) {
+        if std::mem::replace(&mut self.conv(id).fence, number) == number {
+            return;
+        }
+        let stream = self.subscriptions.all.get(&id).and_then(|subscription| subscription.stream.ok());
+        if let Some(stream) = stream.and_then(|stream| self.streams.get_mut(&stream)) {
+            Fence { number, raise: false }.put_frame(&mut stream.out);
+        }
+    }
+
+    /// Opens the stream again: after a gap, for another writer, or to begin near the head.
     pub(super) fn reopen(&mut self, id: ConversationId) {
         if let Some(stream) = self.conversation_lost(id, None) {
             self.actions.push_back(Action::Reset(stream));
@@ -277,7 +299,7 @@ impl Client {
 
     pub(super) fn conversation_closed(&mut self, id: ConversationId, code: ErrorCode) {
         self.actions.push_back(Action::Note(Note::StreamClosed { conversation: id, code }));
-        if code == ErrorCode::EpochChanged {
+        if code == ErrorCode::LogReplaced {
             self.forget(id);
         }
         // In pull mode, the stream has not brought the last events before its end. The next one

@@ -189,7 +189,7 @@ impl Client {
             match change {
                 Change::Conversation(row) => {
                     let conv = self.conversations.get_mut(&row.id);
-                    // A row from before the log was rebuilt does not apply to the new log.
+                    // A row of a log that was replaced does not apply to the new one.
                     if let Some(conv) = conv.filter(|conv| conv.row.held.epoch == row.held.epoch) {
                         conv.stored = row.held.cursor;
                         self.touched.insert(row.id);

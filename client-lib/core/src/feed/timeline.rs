@@ -6,17 +6,24 @@
 //! any length.
 //!
 //! A *line* is an event that is an item of its own. Edits, deletions and reactions change a line.
+//! A thread has its own [`Timeline`]. In that of the conversation, the root counts its replies.
+//! If the root has expired or is not visible, an unavailable seq stands in for it.
+
+mod line;
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, PostTag, Seq};
 use rove_protocol::message::Event;
-use rove_protocol::registry::EventKind;
+use rove_protocol::registry::UnavailableReason;
 
 use super::{Change, Feed};
 use crate::outbox::{Delivery, LocalId, Pending};
-use crate::timeline::{ItemId, Source, TimelineItem, UnavailableRange, fold, is_line};
+use crate::timeline::{ItemId, Source, TimelineItem, UnavailableRange, fold, is_line, thread_of};
+pub(crate) use line::size;
+use line::{Line, Origin};
 
 pub const LINES: usize = 1_000;
 /// The maximum size of all lines, in bytes.
@@ -57,21 +64,6 @@ enum Place {
     Outbox(LocalId),
 }
 
-#[derive(Debug, Clone)]
-enum Origin {
-    Event(Event),
-    Unavailable(UnavailableRange),
-}
-
-#[derive(Debug)]
-struct Line {
-    id: ItemId,
-    origin: Origin,
-    /// The newest edit, the deletion and the reactions.
-    references: BTreeMap<Seq, Event>,
-    bytes: usize,
-}
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Loading(u32);
 
@@ -79,6 +71,12 @@ pub struct Loading(u32);
 #[derive(Debug)]
 pub struct Timeline {
     me: AccountId,
+    /// The root, if the lines are a thread.
+    thread: Option<Seq>,
+    /// True if the lines began at an old message, so that they may be outside of the store.
+    is_jump: bool,
+    /// No line or reply expires before this time.
+    next_expiry_ms: u64,
     lines: BTreeMap<Seq, Line>,
     /// The lines of own posts.
     tags: BTreeMap<PostTag, Seq>,
@@ -103,6 +101,9 @@ impl Timeline {
     pub fn new(me: AccountId) -> Self {
         Self {
             me,
+            thread: None,
+            is_jump: false,
+            next_expiry_ms: u64::MAX,
             lines: BTreeMap::new(),
             tags: BTreeMap::new(),
             targets: BTreeMap::new(),
@@ -117,9 +118,89 @@ impl Timeline {
         }
     }
 
+    /// Creates a timeline for a root and its replies.
+    pub fn of_thread(me: AccountId, root: Seq) -> Self {
+        Self { thread: Some(root), ..Self::new(me) }
+    }
+
+    /// Creates a timeline whose newer pages begin at `seq`, and whose older ones end before it.
+    pub fn at(me: AccountId, seq: Seq) -> Self {
+        let before = Seq(seq.0.saturating_sub(1));
+        Self { is_jump: true, range: Some((before.next(), before)), ..Self::new(me) }
+    }
+
+    pub fn thread(&self) -> Option<Seq> {
+        self.thread
+    }
+
+    /// Returns whether older pages are added to the store.
+    pub fn extends_store(&self) -> bool {
+        !self.is_jump && self.thread.is_none()
+    }
+
+    /// Returns the event of a line.
+    pub fn event_at(&self, seq: Seq) -> Option<&Event> {
+        self.lines.get(&seq)?.origin.event()
+    }
+
+    /// Returns whether the conversation is known to have no line after `seq`.
+    pub fn ends_by(&self, seq: Seq) -> bool {
+        let covers = self.follows() && self.range.is_some_and(|(from, _)| from <= seq.next());
+        covers && self.thread.is_none() && self.lines.range(seq.next()..).next().is_none()
+    }
+
+    /// Limits a page with the whole thread to the next `items` lines at one end.
+    pub fn cut_thread(&self, page: &mut Page, end: End, items: usize) {
+        let replies = page.references.iter().filter(|event| thread_of(event) == self.thread);
+        let seqs = self.thread.into_iter().chain(replies.map(|event| event.seq));
+        let (from, to) = self.range.unwrap_or(NOTHING);
+        (page.from, page.to) = match end {
+            End::Older => (seqs.rev().filter(|seq| *seq < from).nth(items).map_or(Seq(1), Seq::next), to),
+            End::Newer => (from, seqs.filter(|seq| *seq > to).nth(items).map_or(Seq(u64::MAX), |seq| Seq(seq.0 - 1))),
+        };
+    }
+
+    /// Returns when to call [`Timeline::expire`]; `u64::MAX` if never.
+    pub fn next_expiry_ms(&self) -> u64 {
+        self.next_expiry_ms
+    }
+
+    /// Removes the lines and replies that have expired. Returns false if none was due.
+    pub fn expire(&mut self, now_ms: u64) -> bool {
+        if now_ms < self.next_expiry_ms {
+            return false;
+        }
+        let mut expired = Vec::new();
+        for (at, line) in &mut self.lines {
+            let has_changed = line.expire_replies(now_ms);
+            if line.expires_ms() <= now_ms {
+                expired.push(*at);
+            } else if has_changed {
+                self.feed.mark(line.id);
+            }
+        }
+        for at in expired {
+            if let Some(line) = self.lines.remove(&at) {
+                self.removed(&line);
+                if let Some(line) = line.into_stand_in().filter(|_| self.thread.is_none()) {
+                    self.insert(line);
+                }
+            }
+        }
+        self.next_expiry_ms = self.lines.values().map(Line::next_expiry_ms).min().unwrap_or(u64::MAX);
+        true
+    }
+
+    /// Sends a line again.
+    pub fn line_changed(&mut self, seq: Seq) {
+        if let Some(line) = self.lines.get(&seq) {
+            self.feed.mark(line.id);
+        }
+    }
+
     /// Removes all lines, because the log was rebuilt.
     pub fn restart(&mut self) {
-        *self = Self { range: Some(NOTHING), restarts: self.restarts + 1, ..Self::new(self.me) };
+        *self = Self { range: Some(NOTHING), restarts: self.restarts + 1, thread: self.thread, ..Self::new(self.me) };
     }
 
     pub fn range(&self) -> Option<(Seq, Seq)> {
@@ -167,11 +248,13 @@ impl Timeline {
     }
 
     fn take_page(&mut self, page: Page) {
-        for event in page.events.into_iter().chain(page.references) {
-            self.take(event);
-        }
         for range in page.unavailable {
             self.take_range(range);
+        }
+        // Earlier lines have their changes already. Such a reaction may come without its deletion.
+        let belongs = |event: &Event| is_line(event.kind) || event.refers_to >= page.from;
+        for event in page.events.into_iter().filter(belongs).chain(page.references) {
+            self.take(event);
         }
     }
 
@@ -180,9 +263,11 @@ impl Timeline {
         self.add(Origin::Event(event.clone()));
     }
 
-    pub fn renamed(&mut self, account: AccountId) {
+    /// Sends the lines again that an account has written or reacted to, or that mention it.
+    pub fn account_changed(&mut self, account: AccountId) {
+        let names = |event: &Event| event.author == account || event.mentions.iter().any(|one| one.account == account);
         for line in self.lines.values() {
-            if matches!(&line.origin, Origin::Event(event) if event.author == account) {
+            if line.origin.event().is_some_and(names) || line.references.values().any(|event| event.author == account) {
                 self.feed.mark(line.id);
             }
         }
@@ -205,21 +290,34 @@ impl Timeline {
         if (*from, *to) == NOTHING {
             *from = origin.first();
         }
-        let to = *to;
         match origin {
-            Origin::Event(event) if event.seq <= to || !is_line(event.kind) => self.take(event),
-            Origin::Unavailable(range) if range.from <= to => self.take_range(range),
-            _ => {}
+            Origin::Event(event) => self.take(event),
+            Origin::Unavailable(range) => self.take_range(range),
         }
+    }
+
+    /// Returns whether a line at `seq` belongs here. `thread` is its root, if it is a reply.
+    fn shows(&self, seq: Seq, thread: Option<Seq>) -> bool {
+        (self.thread == thread || self.thread == Some(seq))
+            && self.range.is_some_and(|(from, to)| from <= seq && seq <= to)
     }
 
     fn take(&mut self, event: Event) {
         if is_line(event.kind) {
+            self.next_expiry_ms = self.next_expiry_ms.min(event.expires_ms().unwrap_or(u64::MAX));
+            self.add_missing_root(&event);
+            if let Some(root) = thread_of(&event).and_then(|root| self.lines.get_mut(&root)) {
+                root.count_reply(&event);
+                self.feed.mark(root.id);
+            }
+            if !self.shows(event.seq, thread_of(&event)) {
+                return;
+            }
             let tag = event.extensions.tag().filter(|_| event.author == self.me);
             // Any member can copy a tag, and a restored store may post twice.
             let tag = tag.filter(|tag| *self.tags.entry(*tag).or_insert(event.seq) == event.seq);
             let id = tag.map_or(ItemId::Event(event.seq), ItemId::Post);
-            return self.insert(event.seq, id, Origin::Event(event));
+            return self.insert(Line::new(id, Origin::Event(event)));
         }
         let is_known = |seq: &Seq| self.lines.contains_key(seq);
         let target = Some(event.refers_to).filter(is_known).or_else(|| self.targets.get(&event.refers_to).copied());
@@ -234,14 +332,29 @@ impl Timeline {
     }
 
     fn take_range(&mut self, range: UnavailableRange) {
-        self.insert(range.from, ItemId::Event(range.from), Origin::Unavailable(range));
+        if self.shows(range.from, None) {
+            self.insert(Line::new(ItemId::Event(range.from), Origin::Unavailable(range)));
+        }
     }
 
-    fn insert(&mut self, at: Seq, id: ItemId, origin: Origin) {
-        if !self.lines.contains_key(&at) {
-            self.bytes += origin.size();
-            self.lines.insert(at, Line { id, origin, references: BTreeMap::new(), bytes: 0 });
-            self.feed.mark(id);
+    fn add_missing_root(&mut self, reply: &Event) {
+        let belongs = |root: &Seq| self.thread.is_none() && *root < reply.seq && self.shows(*root, None);
+        let Some(root) = thread_of(reply).filter(belongs) else { return };
+        if self.lines.contains_key(&root) {
+            return;
+        }
+        let reason = self.lines.range(..root).find_map(|(_, line)| match line.origin {
+            Origin::Unavailable(range) if root <= range.to => Some(range.reason),
+            _ => None,
+        });
+        self.insert(Line::stand_in(root, reason.unwrap_or(UnavailableReason::Retention)));
+    }
+
+    fn insert(&mut self, line: Line) {
+        if let Entry::Vacant(place) = self.lines.entry(line.origin.first()) {
+            self.bytes += line.origin.size();
+            self.feed.mark(line.id);
+            place.insert(line);
         }
     }
 
@@ -250,19 +363,23 @@ impl Timeline {
             let line = if end == End::Older { self.lines.pop_first() } else { self.lines.pop_last() };
             let (Some((at, line)), Some((from, to))) = (line, &mut self.range) else { return };
             if end == End::Older {
-                *from = line.origin.last().unwrap_or(at).next();
+                *from = line.origin.last().unwrap_or(at).next().max(*from);
             } else {
                 *to = Seq(at.0.saturating_sub(1));
             }
-            self.bytes -= line.origin.size() + line.bytes;
-            for reference in line.references.keys() {
-                self.targets.remove(reference);
-            }
-            if let ItemId::Post(tag) = line.id {
-                self.tags.remove(&tag);
-            }
-            self.feed.remove(line.id);
+            self.removed(&line);
         }
+    }
+
+    fn removed(&mut self, line: &Line) {
+        self.bytes -= line.origin.size() + line.bytes;
+        for reference in line.references.keys() {
+            self.targets.remove(reference);
+        }
+        if let ItemId::Post(tag) = line.id {
+            self.tags.remove(&tag);
+        }
+        self.feed.remove(line.id);
     }
 
     /// Returns the changes since the last call, with the current outbox. `None` until a page is
@@ -276,7 +393,7 @@ impl Timeline {
         for pending in outbox {
             let is_there = pending.tag.is_some_and(|tag| self.tags.contains_key(&tag))
                 || pending.seq.is_some_and(|seq| self.lines.contains_key(&seq));
-            if is_line(pending.draft.kind) && !is_there {
+            if is_line(pending.draft.kind) && !is_there && pending.draft.extensions.thread() == self.thread {
                 let id = pending.tag.map_or(ItemId::Queued(pending.local), ItemId::Post);
                 posts.insert(id, pending);
             } else if !is_line(pending.draft.kind) && !matches!(pending.delivery, Delivery::Refused(_)) {
@@ -325,86 +442,6 @@ impl Timeline {
         }
         self.changing = now;
     }
-}
-
-impl Line {
-    /// Applies a change to this line. Returns the changes that are dropped: those without an
-    /// effect, and the oldest reactions if there are too many. A member may change one message any
-    /// number of times.
-    fn change(&mut self, event: Event) -> Vec<Seq> {
-        let mut dropped = Vec::new();
-        if event.kind == EventKind::Edit {
-            let is_valid = matches!(&self.origin, Origin::Event(line) if (line.seq, line.author) == (event.refers_to, event.author));
-            let before = self.references.values().find(|other| other.kind == EventKind::Edit).map(|edit| edit.seq);
-            if before == Some(event.seq) {
-                return dropped;
-            }
-            if !is_valid || before > Some(event.seq) {
-                return vec![event.seq];
-            }
-            dropped.extend(before);
-        }
-        if event.kind == EventKind::Deletion && event.refers_to != self.origin.first() {
-            // A deleted reaction is not shown.
-            dropped.extend([event.refers_to, event.seq]);
-        }
-        let is_deletion = |other: &Event| other.kind == EventKind::Deletion && other.seq != event.seq;
-        if event.kind == EventKind::Deletion && self.references.values().any(is_deletion) {
-            return vec![event.seq];
-        }
-        self.bytes += size(&event);
-        let before = self.references.insert(event.seq, event);
-        self.bytes -= before.as_ref().map_or(0, size);
-        let mut surplus = self.bytes.saturating_sub(CHANGES);
-        for reaction in self.references.values().filter(|other| other.kind == EventKind::Reaction) {
-            if surplus == 0 {
-                break;
-            }
-            surplus = surplus.saturating_sub(size(reaction));
-            dropped.push(reaction.seq);
-        }
-        for seq in &dropped {
-            self.bytes -= self.references.remove(seq).as_ref().map_or(0, size);
-        }
-        dropped
-    }
-
-    fn item(&self, me: AccountId, pending: &[Pending<'_>]) -> Option<TimelineItem> {
-        let references: Vec<Event> = self.references.values().cloned().collect();
-        let source = Source { me, events: &[], references: &references, unavailable: &[], pending };
-        let mut items = match &self.origin {
-            Origin::Event(event) => fold(&Source { events: std::slice::from_ref(event), ..source }),
-            Origin::Unavailable(range) => fold(&Source { unavailable: std::slice::from_ref(range), ..source }),
-        };
-        Some(TimelineItem { id: self.id, ..items.pop()? })
-    }
-}
-
-impl Origin {
-    fn first(&self) -> Seq {
-        match self {
-            Self::Event(event) => event.seq,
-            Self::Unavailable(range) => range.from,
-        }
-    }
-
-    fn last(&self) -> Option<Seq> {
-        match self {
-            Self::Event(_) => None,
-            Self::Unavailable(range) => Some(range.to),
-        }
-    }
-
-    fn size(&self) -> usize {
-        match self {
-            Self::Event(event) => size(event),
-            Self::Unavailable(_) => size_of::<Line>(),
-        }
-    }
-}
-
-fn size(event: &Event) -> usize {
-    size_of::<Line>() + event.body.len()
 }
 
 #[cfg(test)]

@@ -225,7 +225,7 @@ impl Outbox {
     fn keep(&mut self, kept: Kept, effects: &mut Effects) {
         self.kept.insert(kept.item.local, kept);
         let refused = |kept: &Kept| matches!(kept.outcome, Outcome::Refused(_));
-        if self.kept.values().filter(|kept| refused(kept)).count() > REFUSED_KEPT {
+        if self.kept.values().filter(|kept| refused(kept)).count() > REFUSED_KEPT.max(self.limit) {
             let oldest = self.kept.iter().find(|(_, kept)| refused(kept)).map(|(local, _)| *local);
             if let Some(local) = oldest {
                 self.kept.remove(&local);

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::{AccountRef, Event, Post};
-use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
 use rove_protocol::wire::List;
 
 /// The id of a post in the local store, assigned when the post is queued. Later posts have higher
@@ -43,6 +43,10 @@ pub struct Draft {
     pub crypto_epoch: u64,
     pub mentions: Vec<AccountId>,
     pub body: Bytes,
+    /// True for a forwarded message.
+    pub forwarded: bool,
+    /// The other extensions of the post, such as its thread. The outbox adds the tag.
+    pub extensions: Extensions,
 }
 
 impl Draft {
@@ -55,6 +59,8 @@ impl Draft {
             crypto_epoch: 0,
             mentions: Vec::new(),
             body: Bytes::copy_from_slice(text.as_bytes()),
+            forwarded: false,
+            extensions: Extensions::default(),
         }
     }
 
@@ -64,6 +70,7 @@ impl Draft {
             && self.content_type == event.content_type
             && self.crypto_epoch == event.crypto_epoch
             && self.body == event.body
+            && self.forwarded == event.extensions.is_forwarded()
             && event.mentions.iter().map(|mention| mention.account).eq(self.mentions.iter().copied())
     }
 
@@ -93,6 +100,10 @@ pub struct Item {
 impl Item {
     /// Returns the message to send under `number`.
     pub(super) fn post(&self, number: PostNo) -> Post {
+        let mut extensions = self.draft.extensions.clone().with_flag(PostExtension::Forwarded, self.draft.forwarded);
+        if let Some(tag) = self.tag {
+            extensions = extensions.with(PostExtension::Tag.0, Bytes::copy_from_slice(&tag.0));
+        }
         Post {
             post_no: number,
             kind: self.draft.kind,
@@ -101,7 +112,7 @@ impl Item {
             crypto_epoch: self.draft.crypto_epoch,
             mentions: self.draft.mentions(),
             body: self.draft.body.clone(),
-            extensions: Extensions::with_tag(self.tag),
+            extensions,
         }
     }
 

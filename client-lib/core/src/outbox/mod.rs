@@ -54,6 +54,9 @@
 //!   another copy has posted them, their events come after the stored cursor, because a post is
 //!   removed together with the move of the cursor (step 5 of "How a post is sent"). Posts that were
 //!   queued since the start cannot be in the log. They wait only for older posts before them.
+//! - **A fence stops late posts.** A post of an earlier run may still be on its way, for example in
+//!   a paused node. So the client has the server raise the account's fence before that read
+//!   ([`Outbox::has_old_posts`]). The log rejects posts that were sent with a lower fence.
 //! - **The server checks the writer before a number is assigned.** After each start of the program,
 //!   the server must first confirm the writer's last number. If it is higher than in the store, the
 //!   client creates a new writer ([`Outbox::set_writer`]). Posts without a number move to the new
@@ -74,15 +77,13 @@
 //!
 //! # Exceptions
 //!
-//! A post can appear twice in three cases:
+//! A post can appear twice in two cases:
 //!
 //! - The server can no longer send its event (`Unavailable`), so the client does not see the tag.
 //!   If the post has a number, the answer to the number decides. If not, the post is sent again: a
 //!   duplicate is better than a loss.
 //! - Two copies of the store are in use at the same time, as on a cloned phone. Both send the posts
 //!   that both have queued.
-//! - A copy is restored while a post is still on its way to the log, for example in a node that was
-//!   paused.
 
 mod answers;
 mod item;
@@ -93,11 +94,12 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rove_protocol::ids::{PostNo, PostTag, Seq, WriterId};
 use rove_protocol::limits;
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::registry::{ErrorCode, PostExtension};
 
 pub use item::{Change, Delivery, Draft, Effects, Item, LocalId, Outcome};
 
-/// Limit of refused posts that are kept until the user dismisses them. The oldest go first.
+/// Limit of refused posts that are kept until the user dismisses them. The oldest go first. A
+/// larger outbox keeps as many as it can queue, because a group that closes refuses them all.
 pub const REFUSED_KEPT: usize = 100;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -344,7 +346,9 @@ impl Outbox {
             entry.item.local == local && entry.item.number.is_none() && entry.item.void.is_none() && !entry.unchecked
         };
         let Some(entry) = self.entries.iter_mut().find(is_open) else { return false };
-        (entry.item.draft.body, entry.item.draft.mentions) = (draft.body, draft.mentions);
+        let (old, everyone) = (&mut entry.item.draft, PostExtension::Everyone);
+        old.extensions = old.extensions.clone().with_flag(everyone, draft.extensions.has(everyone) && !old.forwarded);
+        (old.body, old.mentions) = (draft.body, draft.mentions);
         effects.changes.push(Change::Put(entry.item.clone()));
         true
     }

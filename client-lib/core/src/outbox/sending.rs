@@ -40,6 +40,11 @@ impl Outbox {
         stream.confirming
     }
 
+    /// Returns whether posts are queued that an earlier run may have sent.
+    pub fn has_old_posts(&self) -> bool {
+        self.entries.iter().any(|entry| entry.unchecked)
+    }
+
     /// Ends the stream. Unanswered posts are sent again on the next one.
     pub fn stream_lost(&mut self) {
         self.stream = None;

@@ -17,11 +17,11 @@ use super::shell::{Shell, event, opened};
 use super::{ROOM, hello, rows};
 
 const LIST: FeedId = FeedId(1);
-const TIMELINE: FeedId = FeedId(2);
+pub(crate) const TIMELINE: FeedId = FeedId(2);
 
 /// Returns a conversation with this many messages. The last `held` of them are in the store.
 fn row(id: ConversationId, messages: u64, held: u64) -> ConversationRow {
-    let held = Held { floor: Seq(messages - held), cursor: Seq(messages), head: Seq(messages), epoch: 1 };
+    let held = Held { floor: Seq(messages - held), cursor: Seq(messages), head: Seq(messages), ..Held::default() };
     ConversationRow { held, last_message_id: MessageId(messages), ..ConversationRow::new(id) }
 }
 
@@ -54,7 +54,7 @@ fn apply<T>(changes: Vec<Change<T>>, to: &mut Vec<T>) -> usize {
 }
 
 /// Loads more of the timeline, and answers the reads as the store.
-fn more(shell: &mut Shell, log: &[LogEvent], end: End, items: usize) -> Result<bool, Error> {
+pub(crate) fn more(shell: &mut Shell, log: &[LogEvent], end: End, items: usize) -> Result<bool, Error> {
     shell.command(9, Command::More(TIMELINE, end, items));
     loop {
         shell.store();

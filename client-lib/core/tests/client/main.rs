@@ -3,9 +3,16 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test may panic")]
 
+mod accounts;
+mod consent;
+mod expiry;
 mod feeds;
+mod group;
+mod jumps;
+mod profiles;
 mod shell;
 mod trace;
+mod unread;
 
 use bytes::Bytes;
 use rove_client_core::client::{
@@ -14,14 +21,16 @@ use rove_client_core::client::{
 use rove_client_core::error::Error;
 use rove_client_core::outbox::{self, Draft};
 use rove_client_core::store::Change;
+use rove_client_core::timeline::target;
 use rove_client_core::types::ConnectionState;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};
+use rove_protocol::extension::Extensions;
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    Body, Confirmed, ControlUp, ConversationUp, Event as LogEvent, GoAway, Mark, Message, Posted, Refused, Response,
-    Suspend, Welcome,
+    Body, Closed, Confirmed, ControlUp, ConversationUp, Event as LogEvent, GoAway, InboxLine, KnownEvent, Mark,
+    Message, Posted, Refused, Response, Suspend, Welcome,
 };
-use rove_protocol::registry::{ClientState, ErrorCode, EventKind, Method, StreamType};
+use rove_protocol::registry::{ClientState, ConversationKind, ErrorCode, EventKind, Method, Role, StreamType};
 
 use shell::{Shell, Up, alternatives, event, opened, welcome};
 
@@ -52,6 +61,83 @@ fn a_post_is_sent_only_after_its_number_is_stored() {
     shell.store();
     assert_eq!(shell.posts(), 1);
     assert!(matches!(shell.done(1), Some(Ok(Answer::Queued(_)))));
+}
+
+#[test]
+fn rove_6_2_5_events_of_another_log_are_deleted() {
+    let (mut shell, connection) = Shell::in_room(&[]);
+    shell.down(StreamType::Conversation, &event(1, 1));
+    shell.down(StreamType::Conversation, &event(2, 1));
+    shell.command(1, hello());
+    shell.store();
+    shell.handle(Event::ConnectionLost { connection, code: ErrorCode::None, by_peer: false });
+    shell.now_ms += 2_000;
+    shell.handle(Event::Woke);
+    shell.up.clear();
+    shell.welcome(&[]);
+    let known = |shell: &Shell| {
+        let open = shell.up.iter().rev().find_map(|(_, frame)| match frame {
+            Up::Conversation(ConversationUp::Open(open)) => Some((open.after, open.known())),
+            _ => None,
+        });
+        open.unwrap()
+    };
+    assert_eq!(known(&shell), (Seq(2), Some(KnownEvent { seq: Seq(2), message_id: MessageId(2) })));
+    shell.down(StreamType::Conversation, &Closed { code: ErrorCode::LogReplaced, last_seq: Seq(2) });
+    shell.now_ms += 2_000;
+    shell.handle(Event::Woke);
+    assert_eq!(known(&shell), (Seq(0), None));
+    let deletes = |change: &Change| matches!(change, Change::Forget(ROOM));
+    assert!(shell.writes.iter().any(|changes| changes.iter().any(deletes)));
+    assert_eq!(shell.client.conversation(ROOM).unwrap().outbox.queued(), 1, "the queued post stays");
+}
+
+#[test]
+fn rove_6_2_6_events_from_the_inbox_do_not_identify_a_log() {
+    let (mut shell, connection) = Shell::in_room(&[]);
+    shell.down(StreamType::Conversation, &event(1, 1));
+    shell.handle(Event::ConnectionLost { connection, code: ErrorCode::None, by_peer: false });
+    shell.now_ms += 2_000;
+    shell.handle(Event::Woke);
+    shell.welcome(&[]);
+    let line = InboxLine {
+        conversation: ROOM,
+        partition: PartitionId(1),
+        kind: ConversationKind::Group,
+        role: Role::Member,
+        title: String::new(),
+        peer: AccountId(0),
+        head: Seq(2),
+        last_message_id: MessageId(2),
+        read: Seq(0),
+        event: Some(event(2, 1).encode_body().into()),
+        extensions: Extensions::default(),
+    };
+    shell.down(StreamType::Inbox, &line);
+    let held = shell.client.conversation(ROOM).unwrap().row.held;
+    assert_eq!((held.cursor, held.known.unwrap().seq), (Seq(2), Seq(1)));
+    shell.down(StreamType::Conversation, &opened(3));
+    for seq in [2, 3] {
+        shell.down(StreamType::Conversation, &event(seq, 1));
+    }
+    assert_eq!(shell.client.conversation(ROOM).unwrap().row.held.known.unwrap().seq, Seq(3));
+}
+
+#[test]
+fn a_long_log_is_opened_near_its_head() {
+    let mut shell = Shell::new(&["a"]);
+    shell.command(0, Command::Start);
+    shell.command(0, Command::Open(ROOM));
+    shell.welcome(&[]);
+    shell.down(StreamType::Conversation, &opened(5_000));
+    shell.now_ms += 2_000;
+    shell.up.clear();
+    shell.handle(Event::Woke);
+    let is_near = |frame: &(StreamId, Up)| match &frame.1 {
+        Up::Conversation(ConversationUp::Open(open)) => open.after == Seq(4_900),
+        _ => false,
+    };
+    assert!(shell.up.iter().any(is_near), "{:?}", shell.up);
 }
 
 #[test]
@@ -444,7 +530,7 @@ fn rows(log: &[LogEvent], query: Query) -> Rows {
     let is_wanted = |event: &&LogEvent| match query {
         Query::After(after, _) => event.seq > after,
         Query::Before(before, _) => event.seq < before,
-        Query::Referring(from, to) => (from..=to).contains(&event.refers_to),
+        Query::Referring(from, to) => (from..=to).contains(&target(event)),
         Query::Unavailable(..) => false,
     };
     let mut found: Vec<_> = log.iter().filter(is_wanted).collect();
@@ -549,6 +635,7 @@ fn a_sign_up_is_retried_with_the_same_key() {
         handle: "alice".to_owned(),
         password: "correct horse".to_owned(),
         device_name: String::new(),
+        invitation: None,
     };
     shell.command(1, Command::SignUp(credentials));
     let first = shell.calls();

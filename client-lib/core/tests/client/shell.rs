@@ -13,7 +13,8 @@ use rove_protocol::frame::FrameDecoder;
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, NodeId, PostNo, RequestId, Seq, SessionId, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    Alternative, Body, ControlUp, ConversationUp, Event as LogEvent, Limits, Mark, Message, Opened, Watch, Welcome,
+    Alternative, Body, ControlUp, ConversationUp, Event as LogEvent, FetchUp, Limits, Mark, Message, Opened, Watch,
+    Welcome,
 };
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, Role, StreamMode, StreamType};
 
@@ -27,6 +28,7 @@ pub(crate) struct Shell {
     pub(crate) connections: Vec<(ConnectionId, String, bool)>,
     pub(crate) streams: BTreeMap<StreamId, (ConnectionId, FrameDecoder, Option<StreamType>)>,
     pub(crate) up: Vec<(StreamId, Up)>,
+    pub(crate) fetches: Vec<FetchUp>,
     /// Streams that have just sent bytes.
     pub(crate) sent: Vec<StreamId>,
     pub(crate) writes: Vec<Arc<Vec<Change>>>,
@@ -70,6 +72,7 @@ impl Shell {
             connections: Vec::new(),
             streams: BTreeMap::new(),
             up: Vec::new(),
+            fetches: Vec::new(),
             sent: Vec::new(),
             writes: Vec::new(),
         }
@@ -106,6 +109,7 @@ impl Shell {
                 StreamType::Conversation => {
                     self.up.push((id, Up::Conversation(ConversationUp::decode(frame).unwrap().unwrap())));
                 }
+                StreamType::Fetch => self.fetches.push(FetchUp::decode(frame).unwrap().unwrap()),
                 _ => {}
             }
         }

@@ -1,17 +1,24 @@
 //! Writes single changes to the database.
 
-use rove_protocol::ids::ConversationId;
-use rusqlite::{OptionalExtension, Transaction, params};
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::wire::Wire as _;
+use rusqlite::{OptionalExtension, Rows, Transaction, params};
 
-use super::values::{int, numbers_blob};
+use super::values::{blob, int, numbers_blob, uint};
 use super::{outbox, search};
-use rove_client_core::store::Change;
+use rove_client_core::store::{Change, ConversationRow};
+
+use crate::store::erased;
 
 pub(super) fn change_conversation(change: &Change) -> Option<ConversationId> {
     match change {
         Change::Conversation(row) => Some(row.id),
         Change::Event { conversation, .. }
         | Change::Unavailable { conversation, .. }
+        | Change::Erase { conversation, .. }
+        | Change::EraseAuthor { conversation, .. }
+        | Change::Expires { conversation, .. }
+        | Change::Expired { conversation, .. }
         | Change::Forget(conversation)
         | Change::Outbox { conversation, .. } => Some(*conversation),
         Change::Account(_) | Change::Writer(_) | Change::Inbox(..) | Change::Name(_) | Change::Nodes(_) => None,
@@ -49,36 +56,7 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
                 ])?;
         }
         Change::Writer(_) => {}
-        Change::Conversation(row) => {
-            transaction
-                .prepare_cached(
-                    "UPDATE conversations SET partition = ?2, kind = ?3, role = ?4, title = ?5, peer = ?6,
-                     last_message_id = ?7, read = ?8, member_count = ?9, floor = ?10, cursor = ?11, head = ?12,
-                     epoch = ?13, last_event = ?14, unheld = ?15, mentions = ?16, notify = ?17, draft = ?18,
-                     read_sent = ?19 WHERE conversation = ?1",
-                )?
-                .execute(params![
-                    key,
-                    row.partition.0,
-                    row.kind.0,
-                    row.role.0,
-                    row.title,
-                    int(row.peer.0),
-                    int(row.last_message_id.0),
-                    int(row.read.0),
-                    row.member_count,
-                    int(row.held.floor.0),
-                    int(row.held.cursor.0),
-                    int(row.held.head.0),
-                    int(row.held.epoch),
-                    &row.last_event[..],
-                    row.server_count.unheld.map(int),
-                    numbers_blob(row.server_count.mentions.iter().map(|seq| seq.0)),
-                    row.notify.to_bytes(),
-                    row.draft,
-                    int(row.read_sent.0)
-                ])?;
-        }
+        Change::Conversation(row) => write_conversation(transaction, key, row)?,
         Change::Event { seq, refers_to, encoded, .. } => {
             transaction.prepare_cached("INSERT OR REPLACE INTO events VALUES (?1, ?2, ?3, ?4)")?.execute(params![
                 key,
@@ -92,7 +70,32 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
                 .prepare_cached("INSERT OR REPLACE INTO unavailable VALUES (?1, ?2, ?3, ?4)")?
                 .execute(params![key, int(range.from.0), int(range.to.0), range.reason.0])?;
         }
+        Change::Erase { seq, .. } => {
+            let mut select = transaction.prepare_cached(
+                "SELECT seq, event FROM events WHERE conversation = ?1 AND seq = ?2 UNION ALL
+                 SELECT seq, event FROM events INDEXED BY referring
+                 WHERE conversation = ?1 AND refers_to > 0 AND refers_to = ?2",
+            )?;
+            erase(transaction, key, select.query([key, int(seq.0)])?, change)?;
+        }
+        Change::EraseAuthor { .. } => {
+            let mut select = transaction.prepare_cached("SELECT seq, event FROM events WHERE conversation = ?1")?;
+            erase(transaction, key, select.query([key])?, change)?;
+        }
+        Change::Expires { seq, at_ms, .. } => {
+            transaction.prepare_cached("INSERT OR REPLACE INTO expiring VALUES (?1, ?2, ?3)")?.execute([
+                key,
+                int(seq.0),
+                int(*at_ms),
+            ])?;
+        }
+        Change::Expired { seq, .. } => {
+            transaction
+                .prepare_cached("DELETE FROM expiring WHERE conversation = ?1 AND seq = ?2")?
+                .execute([key, int(seq.0)])?;
+        }
         Change::Forget(_) => {
+            transaction.prepare_cached("DELETE FROM expiring WHERE conversation = ?1")?.execute([key])?;
             transaction.prepare_cached("DELETE FROM events WHERE conversation = ?1")?.execute([key])?;
             transaction.prepare_cached("DELETE FROM unavailable WHERE conversation = ?1")?.execute([key])?;
             search::forget(transaction, key)?;
@@ -118,5 +121,64 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
             ])?;
         }
     }
+    Ok(())
+}
+
+/// Removes the texts that `change` erases among these events, also from the index.
+fn erase(transaction: &Transaction<'_>, key: i64, mut events: Rows<'_>, change: &Change) -> rusqlite::Result<()> {
+    let mut stubs = Vec::new();
+    while let Some(row) = events.next()? {
+        if let Some(stub) = erased(&blob(row, 1)?, change) {
+            stubs.push((Seq(uint(row, 0)?), stub));
+        }
+    }
+    let mut update = transaction.prepare_cached("UPDATE events SET event = ?3 WHERE conversation = ?1 AND seq = ?2")?;
+    for (seq, stub) in stubs {
+        update.execute(params![key, int(seq.0), &stub[..]])?;
+        search::remove(transaction, key, seq)?;
+    }
+    Ok(())
+}
+
+fn write_conversation(transaction: &Transaction<'_>, key: i64, row: &ConversationRow) -> rusqlite::Result<()> {
+    let standing = row.standing.to_line();
+    transaction
+        .prepare_cached(
+            "UPDATE conversations SET partition = ?2, kind = ?3, role = ?4, title = ?5, peer = ?6,
+             last_message_id = ?7, read = ?8, member_count = ?9, floor = ?10, cursor = ?11, head = ?12,
+             epoch = ?13, last_event = ?14, unheld = ?15, mentions = ?16, notify = ?17, draft = ?18,
+             read_sent = ?19, known_seq = ?20, known_id = ?21, standing = ?22, standing_by = ?23,
+             mentioned_by = ?24, flags = ?25, settings = ?26, asking = ?27, threads = ?28 WHERE conversation = ?1",
+        )?
+        .execute(params![
+            key,
+            row.partition.0,
+            row.kind.0,
+            row.role.0,
+            row.title,
+            int(row.peer.0),
+            int(row.last_message_id.0),
+            int(row.read.0),
+            row.member_count,
+            int(row.held.floor.0),
+            int(row.held.cursor.0),
+            int(row.held.head.0),
+            int(row.held.epoch),
+            &row.last_event[..],
+            row.server_count.unheld.map(int),
+            numbers_blob(row.server_count.mentions.iter().map(|(seq, _)| seq.0)),
+            &row.notify.to_bytes()[..],
+            row.draft,
+            int(row.read_sent.0),
+            int(row.held.known.map_or(0, |known| known.seq.0)),
+            int(row.held.known.map_or(0, |known| known.message_id.0)),
+            standing.map_or(0, |line| line.standing.0),
+            int(standing.map_or(0, |line| line.by.0)),
+            numbers_blob(row.server_count.mentions.iter().map(|(_, author)| author.0)),
+            &row.flags.to_bytes()[..],
+            &row.settings.to_bytes()[..],
+            numbers_blob(row.asking.iter().map(|account| account.0)),
+            numbers_blob(row.server_count.threads.iter().flat_map(|one| [one.seq.0, one.thread.0, one.author.0]))
+        ])?;
     Ok(())
 }

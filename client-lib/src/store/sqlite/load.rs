@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use rove_client_core::preference::Preference;
+use rove_client_core::consent::Standing;
 use rove_client_core::sync::Held;
 use rove_client_core::unread::{ServerCount, Unread};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
-use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{ConversationKind, Role};
+use rove_protocol::message::{Body as _, Event, KnownEvent, LineStanding, UnreadMention};
+use rove_protocol::registry::{self, ConversationKind, Role};
+use rove_protocol::wire::Wire;
 use rusqlite::{Connection, OptionalExtension, Row};
 
 use super::outbox;
@@ -48,6 +49,10 @@ pub(super) fn load(connection: &Connection) -> rusqlite::Result<Loaded> {
     let account = account(connection)?;
     let unread = account.as_ref().map_or(Ok(BTreeMap::new()), |account| load_unread(connection, account.account))?;
     let last_local = connection.query_row("SELECT last_local FROM writer", [], |row| uint(row, 0)).optional()?;
+    let expiring =
+        all(connection, "SELECT at_ms, id, seq FROM expiring JOIN conversations USING (conversation)", |row| {
+            Ok((uint(row, 0)?, ConversationId(sixteen(row, 1)?), Seq(uint(row, 2)?)))
+        })?;
     Ok(Loaded {
         account,
         writer: WriterId::default(),
@@ -70,6 +75,7 @@ pub(super) fn load(connection: &Connection) -> rusqlite::Result<Loaded> {
         nodes: all(connection, "SELECT address FROM nodes ORDER BY rank", |row| row.get(0))?,
         names: all(connection, "SELECT account, handle, name FROM names", load_name)?,
         last_local: last_local.unwrap_or(0),
+        expiring: expiring.into_iter().collect(),
     })
 }
 
@@ -97,6 +103,10 @@ fn load_name(row: &Row<'_>) -> rusqlite::Result<AccountInfo> {
 }
 
 fn load_conversation(row: &Row<'_>) -> rusqlite::Result<ConversationRow> {
+    // Older stores have mentions without authors.
+    let authors = numbers(row, 24)?.into_iter().chain(std::iter::repeat(0)).map(AccountId);
+    let standing = LineStanding { standing: registry::Standing(small(row, 22)?), by: AccountId(uint(row, 23)?) };
+    let thread = |one: &[u64]| UnreadMention { seq: Seq(one[0]), thread: Seq(one[1]), author: AccountId(one[2]) };
     Ok(ConversationRow {
         id: ConversationId(sixteen(row, 1)?),
         partition: PartitionId(row.get(2)?),
@@ -112,14 +122,21 @@ fn load_conversation(row: &Row<'_>) -> rusqlite::Result<ConversationRow> {
             cursor: Seq(uint(row, 11)?),
             head: Seq(uint(row, 12)?),
             epoch: uint(row, 13)?,
+            known: Some(KnownEvent { seq: Seq(uint(row, 20)?), message_id: MessageId(uint(row, 21)?) })
+                .filter(|known| known.seq > Seq(0)),
         },
         last_event: blob(row, 14)?,
         server_count: ServerCount {
             unheld: row.get::<_, Option<i64>>(15)?.map(i64::cast_unsigned),
-            mentions: numbers(row, 16)?.into_iter().map(Seq).collect(),
+            mentions: numbers(row, 16)?.into_iter().map(Seq).zip(authors).collect(),
+            threads: numbers(row, 28)?.chunks_exact(3).map(thread).collect(),
         },
-        notify: Preference::from_bytes(blob(row, 17)?),
+        notify: Wire::from_bytes(&blob(row, 17)?).unwrap_or_default(),
         draft: row.get(18)?,
         read_sent: Seq(uint(row, 19)?),
+        standing: Standing::from_line(standing),
+        flags: Wire::from_bytes(&blob(row, 25)?).unwrap_or_default(),
+        settings: Wire::from_bytes(&blob(row, 26)?).unwrap_or_default(),
+        asking: numbers(row, 27)?.into_iter().map(AccountId).collect(),
     })
 }

@@ -268,6 +268,10 @@ impl Inner {
                     }
                 },
             };
+            if matches!(change, Change::Erase { .. } | Change::EraseAuthor { .. }) {
+                // Otherwise the end of the transaction would add erased texts to the index.
+                std::mem::take(&mut texts).index(&transaction)?;
+            }
             apply(&transaction, key, change)?;
             match change {
                 Change::Event { encoded, .. } => texts.event(key, encoded),

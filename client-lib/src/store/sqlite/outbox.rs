@@ -2,8 +2,10 @@
 
 use rove_client_core::outbox::{self, Draft, Item};
 use rove_client_core::timeline::LocalId;
+use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
+use rove_protocol::wire::Wire as _;
 use rusqlite::{Row, Transaction, params};
 
 use super::values::{blob, int, numbers, numbers_blob, sixteen, small, uint};
@@ -18,7 +20,7 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &outbox::Ch
             transaction
                 .prepare_cached(
                     "INSERT OR REPLACE INTO outbox
-                     VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, NULL, ?13)",
+                     VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, NULL, ?13, ?14, ?15)",
                 )?
                 .execute(params![
                     int(item.local.0),
@@ -33,7 +35,9 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &outbox::Ch
                     mentions,
                     &draft.body[..],
                     item.void.map(|code| code.0),
-                    item.tag.map(|tag| tag.0)
+                    item.tag.map(|tag| tag.0),
+                    draft.forwarded,
+                    &draft.extensions.to_bytes()[..]
                 ])?;
             // Local ids must stay unique, but the rows of answered posts are deleted. So the last
             // id is stored separately.
@@ -63,7 +67,7 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &outbox::Ch
 pub(super) fn load(row: &Row<'_>) -> rusqlite::Result<OutboxRow> {
     let mentions = numbers(row, 9)?.into_iter().map(AccountId).collect();
     Ok(OutboxRow {
-        conversation: ConversationId(sixteen(row, 14)?),
+        conversation: ConversationId(sixteen(row, 16)?),
         refused: row.get::<_, Option<u32>>(12)?.map(ErrorCode),
         item: Item {
             local: LocalId(uint(row, 0)?),
@@ -78,6 +82,8 @@ pub(super) fn load(row: &Row<'_>) -> rusqlite::Result<OutboxRow> {
                 crypto_epoch: uint(row, 8)?,
                 mentions,
                 body: blob(row, 10)?,
+                forwarded: row.get(14)?,
+                extensions: Extensions::from_bytes(&blob(row, 15)?).unwrap_or_default(),
             },
             void: row.get::<_, Option<u32>>(11)?.map(ErrorCode),
         },

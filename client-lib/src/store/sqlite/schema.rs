@@ -1,14 +1,16 @@
 //! The tables, and the migration from earlier versions.
 
+use rove_client_core::timeline::thread_of;
+use rove_protocol::message::{Body as _, Event};
 use rusqlite::Connection;
 
 use super::search::{self, TEXTS};
-use super::values::failed;
+use super::values::{blob, failed, int};
 use crate::Error;
 
 /// The version of the tables, stored in `user_version`. A newer database is rejected, and an older
 /// one is migrated step by step.
-const SCHEMA_VERSION: i64 = 6;
+const SCHEMA_VERSION: i64 = 11;
 
 /// The large tables refer to a conversation by a small integer. That saves 16 bytes for each event,
 /// and again in its index.
@@ -27,7 +29,10 @@ CREATE TABLE conversations (
     member_count INTEGER NOT NULL DEFAULT 0, floor INTEGER NOT NULL DEFAULT 0, cursor INTEGER NOT NULL DEFAULT 0,
     head INTEGER NOT NULL DEFAULT 0, epoch INTEGER NOT NULL DEFAULT 0, last_event BLOB NOT NULL DEFAULT x'',
     unheld INTEGER, mentions BLOB NOT NULL DEFAULT x'', notify BLOB NOT NULL DEFAULT x'',
-    draft TEXT NOT NULL DEFAULT '', read_sent INTEGER NOT NULL DEFAULT 0
+    draft TEXT NOT NULL DEFAULT '', read_sent INTEGER NOT NULL DEFAULT 0,
+    known_seq INTEGER NOT NULL DEFAULT 0, known_id INTEGER NOT NULL DEFAULT 0,
+    standing INTEGER NOT NULL DEFAULT 0, standing_by INTEGER NOT NULL DEFAULT 0, mentioned_by BLOB NOT NULL DEFAULT x'',
+    flags BLOB NOT NULL DEFAULT x'', settings BLOB NOT NULL DEFAULT x'', asking BLOB NOT NULL DEFAULT x''
 ) STRICT;
 CREATE TABLE events (
     conversation INTEGER NOT NULL, seq INTEGER NOT NULL, refers_to INTEGER NOT NULL, event BLOB NOT NULL,
@@ -41,7 +46,8 @@ CREATE TABLE unavailable (
 CREATE TABLE outbox (
     local INTEGER PRIMARY KEY, conversation INTEGER NOT NULL, writer BLOB NOT NULL, number INTEGER, created_ms INTEGER NOT NULL,
     kind INTEGER NOT NULL, refers_to INTEGER NOT NULL, content_type INTEGER NOT NULL, crypto_epoch INTEGER NOT NULL,
-    mentions BLOB NOT NULL, body BLOB NOT NULL, void INTEGER, refused INTEGER, tag BLOB
+    mentions BLOB NOT NULL, body BLOB NOT NULL, void INTEGER, refused INTEGER, tag BLOB,
+    forwarded INTEGER NOT NULL DEFAULT 0
 ) STRICT;
 CREATE TABLE numbers (
     conversation INTEGER NOT NULL, writer BLOB NOT NULL, last INTEGER NOT NULL, PRIMARY KEY (conversation, writer)
@@ -76,20 +82,66 @@ ALTER TABLE conversations ADD COLUMN read_sent INTEGER NOT NULL DEFAULT 0;
 UPDATE conversations SET read_sent = read;
 ";
 
+/// Migrates version 6 to 7: adds the event that the client names when it opens a conversation.
+const KNOWN: &str = "
+ALTER TABLE conversations ADD COLUMN known_seq INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE conversations ADD COLUMN known_id INTEGER NOT NULL DEFAULT 0;
+";
+
+/// Migrates version 7 to 8: adds the standing, and the authors of mentions. Without inbox cursors,
+/// the server sends all entries again, and they fill the new columns.
+const STANDING: &str = "
+ALTER TABLE conversations ADD COLUMN standing INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE conversations ADD COLUMN standing_by INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE conversations ADD COLUMN mentioned_by BLOB NOT NULL DEFAULT x'';
+DELETE FROM inbox;
+";
+
+/// Migrates version 8 to 9: a queued post can be marked as forwarded.
+const FORWARDED: &str = "ALTER TABLE outbox ADD COLUMN forwarded INTEGER NOT NULL DEFAULT 0;";
+
+/// Migrates version 9 to 10: adds flags, settings, and the accounts that ask to join. As in
+/// [`STANDING`], the server sends all inbox entries again.
+const SETTINGS: &str = "
+ALTER TABLE conversations ADD COLUMN flags BLOB NOT NULL DEFAULT x'';
+ALTER TABLE conversations ADD COLUMN settings BLOB NOT NULL DEFAULT x'';
+ALTER TABLE conversations ADD COLUMN asking BLOB NOT NULL DEFAULT x'';
+DELETE FROM inbox;
+";
+
+/// Migrates version 10 to 11: adds unread threads, extensions of posts, and disappearing messages.
+const THREADS: &str = "
+ALTER TABLE conversations ADD COLUMN threads BLOB NOT NULL DEFAULT x'';
+ALTER TABLE outbox ADD COLUMN extensions BLOB NOT NULL DEFAULT x'';
+CREATE TABLE expiring (
+    conversation INTEGER NOT NULL, seq INTEGER NOT NULL, at_ms INTEGER NOT NULL, PRIMARY KEY (conversation, seq)
+) STRICT, WITHOUT ROWID;
+DELETE FROM inbox;
+";
+
+/// Removes the words of a deleted entry at once. Otherwise they stay in the file until the index is
+/// merged.
+const ERASES: &str = "INSERT INTO texts (texts, rank) VALUES ('secure-delete', 1)";
+
 /// All tables with data, except the index of texts and the writer.
 const TABLES: &[&str] =
-    &["account", "conversations", "events", "unavailable", "outbox", "numbers", "inbox", "names", "nodes"];
+    &["account", "conversations", "events", "unavailable", "outbox", "numbers", "inbox", "names", "nodes", "expiring"];
 
 /// Creates the tables, or migrates them to the current version.
 pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     let found: i64 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(failed)?;
     let steps: &[&str] = match found {
-        0 => &[SCHEMA, TEXTS],
-        1 => &[TAGS, NODES, COUNTS, DRAFTS, TEXTS, READ_SENT],
-        2 => &[NODES, COUNTS, DRAFTS, TEXTS, READ_SENT],
-        3 => &[COUNTS, DRAFTS, TEXTS, READ_SENT],
-        4 => &[DRAFTS, TEXTS, READ_SENT],
-        5 => &[READ_SENT],
+        0 => &[SCHEMA, TEXTS, THREADS],
+        1 => &[TAGS, NODES, COUNTS, DRAFTS, TEXTS, READ_SENT, KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
+        2 => &[NODES, COUNTS, DRAFTS, TEXTS, READ_SENT, KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
+        3 => &[COUNTS, DRAFTS, TEXTS, READ_SENT, KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
+        4 => &[DRAFTS, TEXTS, READ_SENT, KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
+        5 => &[READ_SENT, KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
+        6 => &[KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
+        7 => &[STANDING, FORWARDED, SETTINGS, THREADS],
+        8 => &[FORWARDED, SETTINGS, THREADS],
+        9 => &[SETTINGS, THREADS],
+        10 => &[THREADS],
         SCHEMA_VERSION => return Ok(()),
         _ => return Err(Error::StoreVersion { found, known: SCHEMA_VERSION }),
     };
@@ -100,8 +152,30 @@ pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     if steps.contains(&TEXTS) {
         search::index_all(&transaction).map_err(failed)?;
     }
+    if steps.contains(&THREADS) {
+        index_extensions(&transaction).map_err(failed)?;
+    }
+    transaction.execute_batch(ERASES).map_err(failed)?;
     transaction.pragma_update(None, "user_version", SCHEMA_VERSION).map_err(failed)?;
     transaction.commit().map_err(failed)
+}
+
+/// Indexes the replies and disappearing messages that an earlier version stored as plain messages.
+fn index_extensions(connection: &Connection) -> rusqlite::Result<()> {
+    let mut statement = connection.prepare("SELECT conversation, seq, event FROM events")?;
+    let mut rows = statement.query([])?;
+    while let Some(row) = rows.next()? {
+        let (key, seq): (i64, i64) = (row.get(0)?, row.get(1)?);
+        let Ok(event) = Event::decode_body(blob(row, 2)?) else { continue };
+        if let Some(at_ms) = event.expires_ms() {
+            connection.execute("INSERT OR REPLACE INTO expiring VALUES (?1, ?2, ?3)", [key, seq, int(at_ms)])?;
+        }
+        if let Some(root) = thread_of(&event).filter(|root| *root != event.refers_to) {
+            let update = "UPDATE events SET refers_to = ?3 WHERE conversation = ?1 AND seq = ?2";
+            connection.execute(update, [key, seq, int(root.0)])?;
+        }
+    }
+    Ok(())
 }
 
 /// Deletes all data except the store's writer, which detects copies of the store.
@@ -113,6 +187,7 @@ pub(super) fn empty(connection: &mut Connection) -> Result<(), Error> {
     // `DELETE` would leave the text of the entries in the file.
     transaction.execute_batch("DROP TABLE texts").map_err(failed)?;
     transaction.execute_batch(TEXTS).map_err(failed)?;
+    transaction.execute_batch(ERASES).map_err(failed)?;
     transaction.commit().map_err(failed)
 }
 
@@ -133,9 +208,13 @@ mod tests {
         migrate(&mut new).unwrap();
         let mut old = Connection::open_in_memory().unwrap();
         let counts = ",\n    unheld INTEGER, mentions BLOB NOT NULL DEFAULT x'', notify BLOB NOT NULL DEFAULT x'',
-    draft TEXT NOT NULL DEFAULT '', read_sent INTEGER NOT NULL DEFAULT 0";
+    draft TEXT NOT NULL DEFAULT '', read_sent INTEGER NOT NULL DEFAULT 0,
+    known_seq INTEGER NOT NULL DEFAULT 0, known_id INTEGER NOT NULL DEFAULT 0,
+    standing INTEGER NOT NULL DEFAULT 0, standing_by INTEGER NOT NULL DEFAULT 0, mentioned_by BLOB NOT NULL DEFAULT x'',
+    flags BLOB NOT NULL DEFAULT x'', settings BLOB NOT NULL DEFAULT x'', asking BLOB NOT NULL DEFAULT x''";
         assert!(SCHEMA.contains(counts));
-        old.execute_batch(&SCHEMA.replace(", tag BLOB", "").replace(NODES, "").replace(counts, "")).unwrap();
+        let outbox = ", tag BLOB,\n    forwarded INTEGER NOT NULL DEFAULT 0";
+        old.execute_batch(&SCHEMA.replace(outbox, "").replace(NODES, "").replace(counts, "")).unwrap();
         old.pragma_update(None, "user_version", 1).unwrap();
         old.execute_batch(
             "INSERT INTO outbox VALUES (1, 1, zeroblob(16), 7, 0, 1, 0, 1, 0, x'', x'68', NULL, NULL);

@@ -124,6 +124,10 @@ fn change(transaction: &Transaction<'_>, row: i64, of: Option<Event>, changes: &
     Ok(())
 }
 
+pub(super) fn remove(transaction: &Transaction<'_>, key: i64, seq: Seq) -> rusqlite::Result<()> {
+    transaction.prepare_cached("DELETE FROM texts WHERE rowid = ?1")?.execute([row(key, seq)]).map(|_| ())
+}
+
 pub(super) fn forget(transaction: &Transaction<'_>, key: i64) -> rusqlite::Result<()> {
     let (from, to) = (key << SEQ_BITS, (key + 1) << SEQ_BITS);
     transaction.execute("DELETE FROM texts WHERE rowid >= ?1 AND rowid < ?2", [from, to]).map(|_| ())
@@ -270,6 +274,36 @@ mod tests {
         assert_eq!((find(&store, &Wanted::new("old")), find(&store, &Wanted::new("new"))), (vec![], vec![(2, 6)]));
     }
 
+    fn bodies(store: &SqliteStore, room: u8) -> Vec<Bytes> {
+        let events = store.events_after(id(room), Seq(0), 10).unwrap();
+        events.into_iter().map(|(_, event)| Event::decode_body(event).unwrap().body).collect()
+    }
+
+    #[test]
+    fn a_reply_to_a_deleted_message_keeps_its_text() {
+        let (_folder, store) = store();
+        let changes = [
+            event(1, 1, EventKind::Message, 0, "secret"),
+            event(1, 2, EventKind::Edit, 1, "secrets"),
+            event(1, 3, EventKind::Message, 1, "reply"),
+            Change::Erase { conversation: id(1), seq: Seq(1) },
+        ];
+        store.write(&changes).unwrap();
+        assert_eq!(bodies(&store, 1), ["", "", "reply"]);
+        assert_eq!(find(&store, &Wanted::new("secret")), []);
+    }
+
+    #[test]
+    fn the_texts_of_an_erased_account_leave_the_log_and_the_index() {
+        let (_folder, store) = store();
+        let erase = |room, author| Change::EraseAuthor { conversation: id(room), author: AccountId(author) };
+        store.write(&[1, 2].map(|room| event(room, 1, EventKind::Message, 0, "boat"))).unwrap();
+        let (edit, new) = (event(1, 2, EventKind::Edit, 1, "boats"), event(1, 3, EventKind::Message, 0, "boat"));
+        store.write(&[edit, new, erase(1, 1), erase(2, 9)]).unwrap();
+        assert_eq!(bodies(&store, 1), ["", "", ""]);
+        assert_eq!(find(&store, &Wanted::new("boat")), [(2, 1)]);
+    }
+
     #[test]
     fn messages_of_a_store_from_before_the_index_are_found() {
         let (folder, store) = store();
@@ -280,12 +314,41 @@ mod tests {
             .connection
             .execute_batch(
                 "DROP TABLE texts; ALTER TABLE conversations DROP COLUMN draft;
-                 ALTER TABLE conversations DROP COLUMN read_sent; PRAGMA user_version = 4",
+                 ALTER TABLE conversations DROP COLUMN read_sent;
+                 ALTER TABLE conversations DROP COLUMN known_seq;
+                 ALTER TABLE conversations DROP COLUMN standing;
+                 ALTER TABLE conversations DROP COLUMN standing_by;
+                 ALTER TABLE conversations DROP COLUMN mentioned_by;
+                 ALTER TABLE conversations DROP COLUMN flags;
+                 ALTER TABLE conversations DROP COLUMN settings;
+                 ALTER TABLE conversations DROP COLUMN asking;
+                 ALTER TABLE outbox DROP COLUMN forwarded;
+                 ALTER TABLE outbox DROP COLUMN extensions;
+                 ALTER TABLE conversations DROP COLUMN threads; DROP TABLE expiring;
+                 ALTER TABLE conversations DROP COLUMN known_id; PRAGMA user_version = 4",
             )
             .unwrap();
         drop(store);
         let (store, _) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
         assert_eq!(find(&store, &Wanted::new("old")), [(1, 1)]);
+    }
+
+    #[test]
+    fn replies_and_expiries_of_an_older_store_are_indexed() {
+        let (folder, store) = store();
+        let mut reply = event(1, 3, EventKind::Message, 2, "old");
+        if let Change::Event { encoded, .. } = &mut reply {
+            let extensions = Extensions::default().with_thread(Some(Seq(1))).with_expiry(Some(5));
+            *encoded = Event { extensions, ..Event::decode_body(encoded.clone()).unwrap() }.encode_body().into();
+        }
+        store.write(&[reply]).unwrap();
+        let downgrade = "ALTER TABLE outbox DROP COLUMN extensions; ALTER TABLE conversations DROP COLUMN threads;
+                         DROP TABLE expiring; PRAGMA user_version = 10";
+        store.inner().unwrap().connection.execute_batch(downgrade).unwrap();
+        drop(store);
+        let (store, loaded) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
+        assert_eq!(loaded.expiring, [(5_000, id(1), Seq(3))].into());
+        assert_eq!(store.referring(id(1), Seq(1), Seq(1)).unwrap().len(), 1);
     }
 
     #[test]

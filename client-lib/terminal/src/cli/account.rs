@@ -1,38 +1,114 @@
-//! The commands `rove sign-up`, `rove log-in` and `rove log-out`.
+//! The commands for accounts: sign-up, log-in, log-out, passwords and deletion.
 
+use std::io::IsTerminal as _;
 use std::path::Path;
 
-use rove_client::Client;
+use jiff::tz::TimeZone;
+use rove_client::registry::ErrorCode;
+use rove_client::{Client, Error, Options, PasswordChange, Proof};
 
-use super::args::LogInArgs;
+use super::args::{
+    DeleteAccountArgs, DeviceArgs, LogInArgs, PasswordArgs, RecoveryCodesArgs, ResetPasswordArgs, SignUpArgs,
+};
 use super::error::Failure;
-use super::{password, profile};
+use super::{output, password, profile};
 
 /// Creates an account and logs in.
-pub async fn sign_up(at: Option<&Path>, args: LogInArgs) -> Result<(), Failure> {
-    enter(at, args, true).await
+pub async fn sign_up(at: Option<&Path>, args: SignUpArgs) -> Result<(), Failure> {
+    let options = Options { invitation: args.invitation, ..new_profile(at, &args.device)? };
+    let password = password::get(args.device.password_stdin, true)?;
+    let client = Client::sign_up(&args.device.server, &args.handle, &password, options).await?;
+    entered("signed up", client).await;
+    Ok(())
 }
 
-/// Logs in to an existing account, as a new device.
+/// Logs in as a new device.
 pub async fn log_in(at: Option<&Path>, args: LogInArgs) -> Result<(), Failure> {
-    enter(at, args, false).await
+    let (server, options) = (&args.device.server, new_profile(at, &args.device)?);
+    let client = if let Some(path) = &args.id_token_file {
+        let id_token = password::id_token(path)?;
+        match Client::log_in_with_id_token(server, &id_token, args.handle.as_deref(), options).await {
+            Err(error @ Error::Server { code: ErrorCode::NameTaken | ErrorCode::InvalidArgument, .. }) => {
+                return Err(Failure::rejected(format!("{error}: use `rove log-in --id-token-file PATH HANDLE`")));
+            }
+            client => client?,
+        }
+    } else {
+        let password = password::get(args.device.password_stdin, false)?;
+        Client::log_in(server, &args.handle.unwrap_or_default(), &password, options).await?
+    };
+    entered("logged in", client).await;
+    Ok(())
 }
 
-async fn enter(at: Option<&Path>, args: LogInArgs, new: bool) -> Result<(), Failure> {
+fn new_profile(at: Option<&Path>, args: &DeviceArgs) -> Result<Options, Failure> {
     let dir = profile::dir(at)?;
     profile::prepare(&dir)?;
-    let password = password::get(args.password_stdin, new)?;
-    let mut options = profile::options(&dir);
-    options.device_name = args.device_name;
-    let client = if new {
-        Client::sign_up(&args.server, &args.handle, &password, options).await?
-    } else {
-        Client::log_in(&args.server, &args.handle, &password, options).await?
-    };
-    let what = if new { "signed up" } else { "logged in" };
+    Ok(Options { device_name: args.device_name.clone(), ..profile::options(&dir) })
+}
+
+async fn entered(what: &str, client: Client) {
     println!("{what} as {} (account {}, device {})", client.handle(), client.account(), client.device());
     client.close().await;
+}
+
+/// Changes the password of the account.
+pub async fn change_password(at: Option<&Path>, args: &PasswordArgs) -> Result<(), Failure> {
+    let (password, new_password) = password::get_both(args.password_stdin)?;
+    let client = profile::open(at).await?;
+    let log_out_others = args.log_out_others;
+    let changed = client.change_password(PasswordChange { password, new_password, log_out_others }).await;
+    client.close().await;
+    changed?;
+    println!("the password is changed{}", if log_out_others { ", and all other devices are logged out" } else { "" });
+    eprintln!("rove: earlier recovery codes no longer work; `rove recovery-codes` creates new ones");
     Ok(())
+}
+
+/// Prints new recovery codes, one per line.
+pub async fn recovery_codes(at: Option<&Path>, args: &RecoveryCodesArgs) -> Result<(), Failure> {
+    let password = password::get(args.password_stdin, false)?;
+    let client = profile::open(at).await?;
+    let codes = client.recovery_codes(&password).await;
+    client.close().await;
+    println!("{}", codes?.join("\n"));
+    Ok(())
+}
+
+/// Sets a new password with a code.
+pub async fn reset_password(args: &ResetPasswordArgs) -> Result<(), Failure> {
+    let password = password::get(args.password_stdin, true)?;
+    let handle = Client::reset_password(&args.server, &args.code, &password).await?;
+    println!("the password of {handle} is changed: log in with `rove log-in {handle}`");
+    Ok(())
+}
+
+/// Prints everything that the server has about the account. Shows the progress if standard output
+/// is not the terminal.
+pub async fn export(at: Option<&Path>) -> Result<(), Failure> {
+    let shows_progress = std::io::stderr().is_terminal() && !std::io::stdout().is_terminal();
+    let client = profile::open(at).await?;
+    let (mut after, mut lines) = (None, 0);
+    let exported = loop {
+        let page = match client.export(after.as_deref()).await {
+            Ok(page) => page,
+            Err(error) => break Err(error),
+        };
+        println!("{}", page.lines);
+        lines += page.lines.lines().count();
+        if shows_progress {
+            eprint!("\r{lines} lines");
+        }
+        after = page.next;
+        if after.is_none() {
+            break Ok(());
+        }
+    };
+    if shows_progress {
+        eprintln!();
+    }
+    client.close().await;
+    Ok(exported?)
 }
 
 /// Logs this device out and deletes its data from the profile.
@@ -47,5 +123,24 @@ pub async fn log_out(at: Option<&Path>) -> Result<(), Failure> {
              until you remove it on another device"
         );
     }
+    Ok(())
+}
+
+/// Deletes the account, and its data from the profile.
+pub async fn delete(at: Option<&Path>, args: &DeleteAccountArgs) -> Result<(), Failure> {
+    let client = profile::open(at).await?;
+    let handle = client.handle().to_owned();
+    eprintln!(
+        "This deletes the account {handle}, and logs out all its devices at once.\n\
+         After a waiting period, the server erases the account and all its messages."
+    );
+    let proof = match &args.id_token_file {
+        Some(path) => Proof::IdToken(password::id_token(path)?),
+        None => Proof::Password(password::get(args.password_stdin, false)?),
+    };
+    let deleted = client.delete_account(proof).await;
+    client.close().await;
+    let time = output::local(deleted?, &TimeZone::system());
+    println!("{handle} will be erased on {time}: log in before that to keep it");
     Ok(())
 }

@@ -27,16 +27,52 @@ pub enum Command {
     #[command(after_help = "Examples:
   rove sign-up alice --server 'rove://localhost:7683?pin=…'
   pass show rove | rove sign-up alice --server rove://chat.example --password-stdin")]
-    SignUp(LogInArgs),
+    SignUp(SignUpArgs),
 
     /// Log in to your account on this device
     #[command(after_help = "Examples:
   rove log-in alice --server rove://chat.example
-  ROVE_PASSWORD=… rove --profile /tmp/second log-in alice --server rove://chat.example")]
+  ROVE_PASSWORD=… rove --profile /tmp/second log-in alice --server rove://chat.example
+  rove log-in --id-token-file token.jwt --server rove://chat.example")]
     LogIn(LogInArgs),
+
+    /// Change your password
+    #[command(after_help = "Examples:
+  rove password
+  rove password --log-out-others         also logs out all your other devices")]
+    Password(PasswordArgs),
+
+    /// Create codes with which you can set a new password if you forget it
+    #[command(after_help = "Write the codes down, and keep them in a safe place. Each works once.
+New codes replace the old ones.")]
+    RecoveryCodes(RecoveryCodesArgs),
+
+    /// Set a new password with a recovery code, or with a code from the operator
+    #[command(after_help = "Example:
+  rove reset-password 7KQ2-X9MD-4RTP-0HWV --server rove://chat.example
+
+All devices of the account are logged out. Log in again with the new password.")]
+    ResetPassword(ResetPasswordArgs),
+
+    /// Print everything that the server has about you
+    #[command(after_help = "Example:
+  rove export >my-data.jsonl
+
+Each line is a JSON object: your account, your devices, your conversations, and the messages in
+them.")]
+    Export,
 
     /// Log out, and delete the account's messages from this device
     LogOut,
+
+    /// Delete your account and all your messages
+    #[command(after_help = "Examples:
+  rove delete-account
+  rove delete-account --id-token-file token.jwt
+
+All your devices are logged out at once. The server erases the account and its
+messages later, usually after 14 days. Log in before that to keep the account.")]
+    DeleteAccount(DeleteAccountArgs),
 
     /// List your conversations
     List(ListArgs),
@@ -60,11 +96,20 @@ The signs after your messages:
     #[command(after_help = "Example:\n  rove new-group Lunch bob carla")]
     NewGroup(NewGroupArgs),
 
+    /// List, add or remove the members of a group, or change their roles
+    Members(super::members::MembersArgs),
+
     /// Leave a group
     #[command(after_help = "Examples:
   rove leave '#Lunch'
   rove leave '#Lunch' --owner bob        makes bob an owner first")]
     Leave(LeaveArgs),
+
+    #[command(flatten)]
+    Organize(super::organize::Command),
+
+    #[command(flatten)]
+    Consent(super::consent::Command),
 
     /// Mute a conversation on all your devices
     #[command(after_help = "Examples:
@@ -74,17 +119,19 @@ The signs after your messages:
   rove mute '#Lunch' --undo")]
     Mute(MuteArgs),
 
+    /// Show or set your name and status, or show those of another account
+    #[command(after_help = "Examples:
+  rove profile --name 'Alice Miller'
+  rove profile --status 'at lunch' --for 1h
+  rove profile bob")]
+    Profile(super::about::AboutArgs),
+
     /// Mark a conversation as read on all your devices
     #[command(after_help = "Example:\n  rove read bob")]
     Read(ReadArgs),
 
-    /// Send a message, and wait until the server has stored it
-    #[command(after_help = "Examples:
-  rove send bob See you at noon
-  make 2>&1 | tail -20 | rove send '#build' -
-  rove send bob done --json | jq .seq
-  rove send bob -- --text that begins with a hyphen")]
-    Send(SendArgs),
+    #[command(flatten)]
+    Post(super::send::Command),
 
     /// Print the events of a conversation as they arrive
     #[command(after_help = "Examples:
@@ -152,10 +199,79 @@ The exit code is 0 only if no message was lost, duplicated, altered or reordered
 }
 
 #[derive(Debug, Args)]
-pub struct LogInArgs {
+pub struct SignUpArgs {
     /// The handle of the account
     pub handle: String,
 
+    #[command(flatten)]
+    pub device: DeviceArgs,
+
+    /// An invitation from the operator, if the server requires one
+    #[arg(long, value_name = "CODE")]
+    pub invitation: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct PasswordArgs {
+    /// Log out all other devices of the account
+    #[arg(long)]
+    pub log_out_others: bool,
+
+    /// Read the present password and the new one from the first two lines of standard input
+    /// [default: ask]
+    #[arg(long)]
+    pub password_stdin: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct RecoveryCodesArgs {
+    /// Read the password from the first line of standard input [default: $ROVE_PASSWORD, or ask]
+    #[arg(long)]
+    pub password_stdin: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct ResetPasswordArgs {
+    /// The code
+    pub code: String,
+
+    /// The address of the server
+    #[arg(long, value_name = "rove://HOST:PORT?pin=…", env = "ROVE_SERVER")]
+    pub server: ServerAddress,
+
+    /// Read the new password from the first line of standard input [default: $ROVE_PASSWORD, or
+    /// ask]
+    #[arg(long)]
+    pub password_stdin: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct DeleteAccountArgs {
+    /// Read the password from the first line of standard input [default: $ROVE_PASSWORD, or ask]
+    #[arg(long)]
+    pub password_stdin: bool,
+
+    /// Use an OIDC ID token instead of a password; - reads it from standard input
+    #[arg(long, value_name = "PATH", conflicts_with = "password_stdin")]
+    pub id_token_file: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub struct LogInArgs {
+    /// The handle of the account; with an ID token, it is used only for a new account
+    #[arg(required_unless_present = "id_token_file")]
+    pub handle: Option<String>,
+
+    #[command(flatten)]
+    pub device: DeviceArgs,
+
+    /// Use an OIDC ID token instead of a password; - reads it from standard input
+    #[arg(long, value_name = "PATH", conflicts_with = "password_stdin")]
+    pub id_token_file: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub struct DeviceArgs {
     /// The address of the server, as printed by `rove-server init` or `rove-server dev`
     #[arg(long, value_name = "rove://HOST:PORT?pin=…", env = "ROVE_SERVER")]
     pub server: ServerAddress,
@@ -171,6 +287,10 @@ pub struct LogInArgs {
 
 #[derive(Debug, Args)]
 pub struct ListArgs {
+    /// List the archived conversations instead
+    #[arg(long)]
+    pub archived: bool,
+
     /// Print one JSON object per line
     #[arg(long)]
     pub json: bool,
@@ -239,24 +359,6 @@ pub struct ReadArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct SendArgs {
-    /// A handle, #TITLE for a group, or the id of a conversation
-    pub target: String,
-
-    /// The message; - reads it from standard input
-    #[arg(required = true, value_name = "TEXT")]
-    pub text: Vec<String>,
-
-    /// Print JSON
-    #[arg(long)]
-    pub json: bool,
-
-    /// Seconds to wait for the server; after that, the message stays queued in the profile
-    #[arg(long, value_name = "SECONDS", default_value_t = 30)]
-    pub timeout: u64,
-}
-
-#[derive(Debug, Args)]
 pub struct TailArgs {
     /// A handle, #TITLE for a group, or the id of a conversation
     pub target: String,
@@ -268,6 +370,10 @@ pub struct TailArgs {
     /// Start after this seq; 0 prints all events [default: print only new events]
     #[arg(long, value_name = "SEQ")]
     pub after: Option<u64>,
+
+    /// Start at this time: yesterday, 3d, 2026-11-24 or 2026-11-24T12:30
+    #[arg(long, value_name = "DATE", conflicts_with = "after")]
+    pub since: Option<String>,
 
     /// Stop after this number of events
     #[arg(long, value_name = "N")]
@@ -301,8 +407,12 @@ pub struct HistoryArgs {
     #[arg(long, value_name = "SEQ", conflicts_with = "since")]
     pub before: Option<u64>,
 
-    /// Print the first messages since this time: 2026-11-24 or 2026-11-24T12:30, in local time or
-    /// with an offset or Z
+    /// Print the thread that begins with the message with this seq
+    #[arg(long, value_name = "SEQ", conflicts_with_all = ["before", "since"])]
+    pub thread: Option<u64>,
+
+    /// Print the first messages since this time: yesterday, 3d, 2026-11-24 or 2026-11-24T12:30, in
+    /// local time or with an offset or Z
     #[arg(long, value_name = "DATE")]
     pub since: Option<String>,
 
@@ -342,16 +452,6 @@ mod tests {
     #[test]
     fn the_command_line_is_consistent() {
         Cli::command().debug_assert();
-    }
-
-    #[test]
-    fn options_may_follow_the_text_and_text_may_look_like_options() {
-        let cli = Cli::try_parse_from(["rove", "send", "bob", "all", "done", "--json"]).unwrap();
-        assert!(matches!(cli.command, Command::Send(args) if args.text == ["all", "done"] && args.json));
-        let cli = Cli::try_parse_from(["rove", "send", "bob", "--", "--json"]).unwrap();
-        assert!(matches!(cli.command, Command::Send(args) if args.text == ["--json"] && !args.json));
-        let cli = Cli::try_parse_from(["rove", "send", "bob", "-"]).unwrap();
-        assert!(matches!(cli.command, Command::Send(args) if args.text == ["-"]));
     }
 
     #[test]

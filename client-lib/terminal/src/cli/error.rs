@@ -55,6 +55,11 @@ impl Failure {
         Self { message: format!("the server rejected the command: {} ({code})", rove_client::describe(code)), code: 5 }
     }
 
+    /// Exit code 5, with a more exact reason than the error code gives.
+    pub fn rejected(message: impl Into<String>) -> Self {
+        Self { message: message.into(), code: 5 }
+    }
+
     /// Puts the context in front of the message.
     #[must_use]
     pub fn prefixed(self, about: &str) -> Self {

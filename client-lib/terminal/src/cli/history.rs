@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use rove_client::ids::Seq;
+use rove_client::registry::EventKind;
 use rove_client::{Client, Conversation, StoredEvent};
 
 use super::args::HistoryArgs;
 use super::error::Failure;
-use super::output::{author, event_json, event_text, print_json, print_line};
+use super::output::{author, event_json, print_json, print_line, shown_text};
 use super::{profile, target};
 
 /// Events per request (`limits::PAGE_EVENTS`).
@@ -19,19 +19,20 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
     let zone = TimeZone::system();
     let since = args.since.as_deref().map(|text| parse_date(text, &zone)).transpose()?;
     let client = profile::open(at).await?;
-    let id = target::find(&client, &args.target).await?;
+    let id = target::find_existing(&client, &args.target).await?;
     let conversation = client.open_conversation(id).await?;
     synchronize(&client, &conversation).await;
-    let events = match since {
-        Some(since) => first_since(&conversation, since, args.limit).await?,
-        None => last_before(&conversation, args.before.map(Seq), args.limit).await?,
+    let events = match (args.thread, since) {
+        (Some(root), _) => thread(&conversation, Seq(root), args.limit).await?,
+        (None, Some(since)) => first_since(&conversation, since, args.limit).await?,
+        (None, None) => last_before(&conversation, args.before.map(Seq), args.limit).await?,
     };
     for event in &events {
         let author = author(&client, event.event.author).await;
         if args.json {
-            print_json(&event_json(id, &author, event))?;
+            print_json(&event_json(id, client.account(), &author, event))?;
         } else {
-            print_line(&event_text(&author, event, &zone))?;
+            print_line(&shown_text(&conversation, &author, event, &zone))?;
         }
     }
     client.close().await;
@@ -73,7 +74,32 @@ async fn last_before(
     Ok(events)
 }
 
-async fn first_since(conversation: &Conversation, since_ms: u64, limit: usize) -> Result<Vec<StoredEvent>, Failure> {
+/// Returns the first events of a thread: its root, its replies, and the changes of both.
+async fn thread(conversation: &Conversation, root: Seq, limit: usize) -> Result<Vec<StoredEvent>, Failure> {
+    load_from(conversation, root).await?;
+    let (mut found, mut after) = (Vec::<StoredEvent>::new(), Seq(root.0.saturating_sub(1)));
+    while found.len() < limit {
+        let page = conversation.events_after(after, PAGE as usize).await?;
+        let Some(last) = page.last() else { break };
+        after = last.seq;
+        for stored in page {
+            let belongs = match stored.event.kind {
+                EventKind::Message => stored.seq == root || stored.event.extensions.thread() == Some(root),
+                _ => found.binary_search_by_key(&stored.event.refers_to, |found| found.seq).is_ok(),
+            };
+            found.extend(belongs.then_some(stored));
+        }
+    }
+    found.truncate(limit);
+    Ok(found)
+}
+
+/// Returns the first events at or after a time.
+pub async fn first_since(
+    conversation: &Conversation,
+    since_ms: u64,
+    limit: usize,
+) -> Result<Vec<StoredEvent>, Failure> {
     // Load older pages until one begins before `since_ms`. Then search forwards.
     loop {
         let first = conversation.events_after(Seq(0), 1).await?.first().map(|event| (event.seq, event.event.time_ms));
@@ -118,33 +144,7 @@ pub async fn load_from(conversation: &Conversation, first: Seq) -> Result<(), ro
     Ok(())
 }
 
-/// Parses a date or time, with an offset or in the user's time zone. Returns milliseconds of the
-/// Unix epoch.
-fn parse_date(text: &str, zone: &TimeZone) -> Result<u64, Failure> {
-    let at = text.parse::<jiff::Timestamp>().ok().or_else(|| {
-        let local: DateTime = text.parse().ok()?;
-        Some(local.to_zoned_datetime(zone.clone()).ok()?.timestamp())
-    });
-    let wrong = || {
-        Failure::usage(format!(
-            "{text:?} is not a date: \
-             write 2026-11-24, 2026-11-24T12:30 or 2026-11-24T12:30:00+01:00"
-        ))
-    };
-    at.and_then(|at| u64::try_from(at.as_millisecond()).ok()).ok_or_else(wrong)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_date_without_offset_is_in_the_local_time_zone() {
-        let zone = TimeZone::fixed(jiff::tz::offset(1));
-        let midnight = 1_795_478_400_000 - 3_600_000;
-        assert_eq!(parse_date("2026-11-24", &zone).unwrap(), midnight);
-        assert_eq!(parse_date("2026-11-24T09:30", &zone).unwrap(), midnight + 9 * 3_600_000 + 1_800_000);
-        assert_eq!(parse_date("2026-11-24T00:00:00Z", &zone).unwrap(), midnight + 3_600_000);
-        assert_eq!(parse_date("yesterday", &zone).unwrap_err().exit_code(), 2);
-    }
+/// Parses the value of `--since`. Returns milliseconds of the Unix epoch.
+pub fn parse_date(text: &str, zone: &TimeZone) -> Result<u64, Failure> {
+    crate::date::parse(text, zone, crate::ui::now_ms()).map_err(Failure::usage)
 }

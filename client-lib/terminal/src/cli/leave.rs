@@ -3,11 +3,12 @@
 use std::path::Path;
 
 use rove_client::Error;
-use rove_client::registry::{ErrorCode, Role};
+use rove_client::registry::ErrorCode;
 
 use super::args::LeaveArgs;
 use super::error::Failure;
 use super::{profile, target};
+use crate::group::MemberAction;
 
 /// Leaves a group. A repeated call succeeds too.
 pub async fn run(at: Option<&Path>, args: &LeaveArgs) -> Result<(), Failure> {
@@ -19,15 +20,7 @@ pub async fn run(at: Option<&Path>, args: &LeaveArgs) -> Result<(), Failure> {
     }
     let client = profile::open(at).await?;
     let id = target::find(&client, &args.group).await?;
-    let mut changes = Vec::new();
-    if let Some(handle) = &args.owner {
-        let handle = handle.trim_start_matches('@');
-        let found = client.find_accounts(&[handle]).await?;
-        let owner = found.first().ok_or_else(|| Error::NotFound(format!("an account with the handle \"{handle}\"")))?;
-        changes.push((owner.account, Role::Owner));
-    }
-    changes.push((client.account(), Role::None));
-    let left = client.change_members(id, &changes).await;
+    let left = MemberAction::Leave { owner: args.owner.clone() }.carry_out(&client, id).await.map(drop);
     client.close().await;
     match left {
         Err(Error::Server { code: ErrorCode::Forbidden, .. }) if args.owner.is_none() => {

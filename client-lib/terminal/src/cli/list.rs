@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use rove_client::registry::{ConversationKind, NotifyLevel};
-use rove_client::{Client, ConversationSummary, TimelineItem};
+use rove_client::{AccountInfo, Client, ConversationSummary, Filter, Standing, TimelineItem};
 use serde_json::json;
 
 use super::args::{ListArgs, NewGroupArgs};
 use super::error::Failure;
 use super::output::{local, print_json, print_line};
-use super::{profile, target};
+use super::{profile, settings, target};
 use crate::ui::wrap::{clean_line, cut, pad};
 
 /// Time limit to load the name of one account. After it, the number of the account is shown.
@@ -30,40 +30,65 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
     {
         eprintln!("rove: {failure}; using the data on this device");
     }
-    for mut summary in client.conversation_list() {
-        name_peer(&client, &mut summary).await;
+    for mut summary in client.conversation_list_of(if args.archived { Filter::Archived } else { Filter::All }) {
+        load_names(&client, &mut summary).await;
         if args.json {
             print_json(&to_json(&summary))?;
         } else {
             print_line(&to_text(&summary, &TimeZone::system()))?;
         }
     }
+    let requests = client.conversation_list_of(Filter::Requests).len();
+    if requests > 0 && !args.json {
+        eprintln!("requests that wait for your answer: {requests}; see `rove requests`");
+    }
+    let archived = client.conversation_list_of(Filter::Archived).len();
+    if archived > 0 && !args.json && !args.archived {
+        eprintln!("archived conversations: {archived}; see `rove list --archived`");
+    }
     client.close().await;
     if closed { synced } else { Ok(()) }
 }
 
-/// Loads the handle of the other account if the list does not have it yet.
-async fn name_peer(client: &Client, summary: &mut ConversationSummary) {
-    if let Some(peer) = summary.peer.as_mut().filter(|peer| peer.handle.is_empty())
-        && let Ok(Ok(info)) = tokio::time::timeout(NAMING, client.account_info(peer.account)).await
-    {
-        *peer = info;
+/// Loads the handles that the list does not have yet.
+pub async fn load_names(client: &Client, summary: &mut ConversationSummary) {
+    for info in summary.peer.iter_mut().chain(&mut summary.asked_by).chain(&mut summary.asking) {
+        load_name(client, info).await;
     }
 }
 
-fn to_json(summary: &ConversationSummary) -> serde_json::Value {
+pub async fn load_name(client: &Client, info: &mut AccountInfo) {
+    if let Ok(Ok(named)) = tokio::time::timeout(NAMING, client.account_info(info.account)).await {
+        *info = named;
+    }
+}
+
+pub fn account_json(info: &AccountInfo) -> serde_json::Value {
+    json!({ "account": info.account.0, "handle": info.handle })
+}
+
+pub fn to_json(summary: &ConversationSummary) -> serde_json::Value {
     json!({
         "conversation": summary.id.to_string(),
         "kind": summary.kind.to_string(),
         "title": summary.title,
         "role": summary.role.to_string(),
-        "peer": summary.peer.as_ref().map(|peer| json!({ "account": peer.account.0, "handle": peer.handle })),
+        "peer": summary.peer.as_ref().map(account_json),
+        "asked_by": summary.asked_by.as_ref().map(account_json),
         "head": summary.head.0,
         "read": summary.read.0,
         "unread": summary.unread,
         "mentions": summary.mentions,
         "notify": { "level": summary.notify.level.to_string(), "until_ms": summary.notify.until_ms },
         "queued": summary.queued,
+        "draft": summary.draft,
+        "archived": summary.archived,
+        "favourite": summary.favourite,
+        "marked_unread": summary.marked_unread,
+        "notes": summary.is_notes,
+        "asked_to_join": summary.standing == Standing::Asked,
+        "asking": summary.asking.iter().map(account_json).collect::<Vec<_>>(),
+        "settings": settings::to_json(summary),
         "last": summary.last.as_ref().map(|last| json!({
             "seq": last.seq.map(|seq| seq.0),
             "time_ms": last.time_ms,
@@ -76,16 +101,30 @@ fn to_json(summary: &ConversationSummary) -> serde_json::Value {
 /// The name of a conversation in the form that commands accept.
 pub fn name(summary: &ConversationSummary) -> String {
     match &summary.peer {
-        Some(peer) if !peer.handle.is_empty() => peer.handle.clone(),
-        Some(peer) => format!("account {}", peer.account),
+        Some(peer) => crate::consent::name(peer),
         None => format!("#{}", summary.title),
     }
+}
+
+/// Returns the labels in front of the last message: "[favourite, draft] ".
+fn labels(summary: &ConversationSummary) -> String {
+    let asking = format!("{} asking", summary.asking.len());
+    let labels = [
+        summary.favourite.then_some("favourite"),
+        (!summary.draft.is_empty()).then_some("draft"),
+        (summary.standing == Standing::Asked).then_some("asked to join"),
+        (!summary.asking.is_empty()).then_some(&asking),
+    ];
+    let labels: Vec<&str> = labels.into_iter().flatten().collect();
+    if labels.is_empty() { String::new() } else { format!("[{}] ", labels.join(", ")) }
 }
 
 fn to_text(summary: &ConversationSummary, zone: &TimeZone) -> String {
     let name = name(summary);
     let unread = match (summary.unread, summary.mentions) {
-        (0, _) => String::new(),
+        (0, 0) if summary.marked_unread => "unread".to_owned(),
+        (0, 0) => String::new(),
+        (0, mentions) => format!("@{mentions}"),
         (unread, 0) => unread.to_string(),
         (unread, mentions) => format!("{unread} @{mentions}"),
     };
@@ -96,15 +135,20 @@ fn to_text(summary: &ConversationSummary, zone: &TimeZone) -> String {
     };
     let last = summary.last.as_ref().and_then(TimelineItem::text).map(clean_line).unwrap_or_default();
     let when = summary.last.as_ref().map(|last| local(last.time_ms, zone)).unwrap_or_default();
-    let kind = if summary.kind == ConversationKind::Direct { "direct" } else { "group" };
+    let kind = match summary.kind {
+        ConversationKind::Direct => "direct",
+        _ if summary.is_notes => "notes",
+        _ => "group",
+    };
     let line = format!(
-        "{}  {}  {}  {:>9}  {}  {}  {}",
+        "{}  {}  {}  {:>9}  {}  {}  {}{}",
         summary.id,
         pad(kind, 6),
         pad(&cut(&clean_line(&name), TITLE, "…"), TITLE),
         unread,
         pad(notify, 8),
         pad(&when, 19),
+        labels(summary),
         cut(&last, LAST, "…"),
     );
     line.trim_end().to_owned()

@@ -1,19 +1,25 @@
 //! The commands. Small related commands share a file.
 
+pub mod about;
 pub mod account;
 pub mod args;
 pub mod chat;
+pub mod consent;
 pub mod error;
 pub mod history;
 pub mod leave;
+pub mod link;
 pub mod list;
+pub mod members;
 pub mod mute;
 pub mod notifications;
+pub mod organize;
 pub mod output;
 pub mod password;
 pub mod profile;
 pub mod search;
 pub mod send;
+pub mod settings;
 pub mod tail;
 pub mod target;
 pub mod trace;
@@ -29,14 +35,23 @@ pub async fn run(cli: Cli) -> ExitCode {
     let outcome = match cli.command {
         Command::SignUp(args) => account::sign_up(at, args).await,
         Command::LogIn(args) => account::log_in(at, args).await,
+        Command::Password(args) => account::change_password(at, &args).await,
+        Command::RecoveryCodes(args) => account::recovery_codes(at, &args).await,
+        Command::ResetPassword(args) => account::reset_password(&args).await,
+        Command::Export => account::export(at).await,
         Command::LogOut => account::log_out(at).await,
+        Command::DeleteAccount(args) => account::delete(at, &args).await,
         Command::List(args) => list::run(at, &args).await,
         Command::Open(args) => chat::run(at, args).await,
         Command::NewGroup(args) => list::new_group(at, &args).await,
+        Command::Members(args) => members::run(at, args).await,
         Command::Leave(args) => leave::run(at, &args).await,
+        Command::Organize(command) => Box::pin(organize::run(at, command)).await,
+        Command::Consent(command) => Box::pin(consent::run(at, command)).await,
+        Command::Profile(args) => about::run(at, args).await,
         Command::Mute(args) => mute::mute(at, &args).await,
         Command::Read(args) => mute::read(at, &args).await,
-        Command::Send(args) => send::run(at, args).await,
+        Command::Post(command) => send::run(at, command).await,
         Command::Tail(args) => tail::run(at, args).await,
         Command::Notifications(args) => notifications::run(at, args).await,
         Command::Trace(args) => trace::run(at, &args).await,

@@ -9,7 +9,7 @@ use rove_client::{Client, Filter, NotifyPreference};
 
 use super::args::{MuteArgs, ReadArgs};
 use super::error::Failure;
-use super::{history, profile, target};
+use super::{history, organize, profile, target};
 use crate::mute::{Mute, parse_time};
 use crate::ui::now_ms;
 
@@ -45,10 +45,9 @@ pub async fn mute(at: Option<&Path>, args: &MuteArgs) -> Result<(), Failure> {
 
 /// Waits until the server has answered, and returns the setting that applies now.
 async fn wait_until_stored(client: &Client, id: ConversationId) -> Result<NotifyPreference, Failure> {
-    let mut conversations = client.conversations(Filter::All);
+    let mut conversations = client.conversations(Filter::AnyStanding);
     loop {
-        let preference =
-            client.conversation_list().iter().find(|summary| summary.id == id).map(|summary| summary.notify);
+        let preference = client.summary(id).map(|summary| summary.notify);
         match preference {
             Some(preference) if preference.unsent => _ = conversations.next().await?,
             preference => return Ok(preference.unwrap_or_default()),
@@ -64,7 +63,8 @@ pub async fn read(at: Option<&Path>, args: &ReadArgs) -> Result<(), Failure> {
     conversation.mark_read(conversation.cursor()).await?;
     let result =
         match tokio::time::timeout(target::PATIENCE, conversation.read_acknowledged()).await {
-            Ok(result) => result.map_err(Failure::from),
+            Ok(Ok(())) => organize::flags_sent(&client, id).await,
+            Ok(Err(error)) => Err(error.into()),
             Err(_) => Err(Failure::unreachable(target::connection_problem(&client))
                 .prefixed("marked as read only on this device")),
         };

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 
 use jiff::tz::TimeZone;
 use rove_client::ids::{AccountId, ConversationId, Seq};
-use rove_client::registry::{ContentType, EventKind};
-use rove_client::{Client, StoredEvent};
+use rove_client::registry::{ContentType, EventKind, PostExtension};
+use rove_client::{Client, Conversation, SettingChange, StoredEvent};
 use serde_json::{Value, json};
 
 use super::error::Failure;
@@ -39,8 +39,10 @@ fn json_line(value: &Value) -> String {
 
 /// An event as JSON. The message id has 64 bits and is a string, because JSON numbers are exact
 /// only up to 53 bits.
-pub fn event_json(conversation: ConversationId, author: &str, stored: &StoredEvent) -> Value {
+pub fn event_json(conversation: ConversationId, me: AccountId, author: &str, stored: &StoredEvent) -> Value {
     let event = &stored.event;
+    let mentions: Vec<u64> = event.mentions.iter().map(|mention| mention.account.0).collect();
+    let everyone = event.extensions.has(PostExtension::Everyone);
     let mut value = json!({
         "type": "event",
         "conversation": conversation.to_string(),
@@ -55,6 +57,14 @@ pub fn event_json(conversation: ConversationId, author: &str, stored: &StoredEve
         "writer": event.writer.to_string(),
         "post_no": event.post_no.0,
         "refers_to": event.refers_to.0,
+        "forwarded": event.extensions.is_forwarded(),
+        "thread": event.extensions.thread().map(|root| root.0),
+        "mentions": mentions,
+        "everyone": everyone,
+        "mentions_me": event.author != me && (everyone || mentions.contains(&me.0)),
+        "formatted": event.extensions.is_formatted(),
+        "automatic": event.extensions.has(PostExtension::Automatic),
+        "expires_s": event.extensions.expires_s(),
         "content_type": event.content_type.to_string(),
     });
     match (event.content_type, stored.text()) {
@@ -70,7 +80,15 @@ pub fn unavailable_json(conversation: ConversationId, from: Seq, to: Seq) -> Val
     json!({ "type": "unavailable", "conversation": conversation.to_string(), "from": from.0, "to": to.0 })
 }
 
-pub fn event_text(author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
+/// An event as text, without what a blocked account has written. JSON always has the whole log.
+pub fn shown_text(conversation: &Conversation, author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
+    if stored.event.content_type == ContentType::Text && conversation.hides(stored.event.author) {
+        return format!("{} * a message of a blocked account", local(stored.event.time_ms, zone));
+    }
+    event_text(author, stored, zone)
+}
+
+fn event_text(author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
     let event = &stored.event;
     let time = local(event.time_ms, zone);
     let author = clean_line(author);
@@ -79,11 +97,25 @@ pub fn event_text(author: &str, stored: &StoredEvent, zone: &TimeZone) -> String
             // Other lines of the text are indented, so that they cannot look like a message from
             // another user.
             let text = clean(text).replace('\n', "\n    ");
-            format!("{time} {author}: {text}")
+            let marks = [
+                event.extensions.has(PostExtension::Automatic).then(|| " (automatic)".to_owned()),
+                event.extensions.is_forwarded().then(|| " (forwarded)".to_owned()),
+                event.extensions.thread().map(|root| format!(" (in thread {root})")),
+            ];
+            let mark: String = marks.into_iter().flatten().collect();
+            format!("{time} {author}{mark}: {text}")
         }
         (kind, ContentType::Text, Some(text)) => {
             format!("{time} * {author} {} {}: {}", describe(kind), event.refers_to, clean_line(text))
         }
+        (EventKind::Reaction, ContentType::None, _) => {
+            format!("{time} * {author} removed reactions to {}", event.refers_to)
+        }
+        (EventKind::SettingsChanged, ..) if event.extensions.changed_settings().is_some() => {
+            let changed = event.extensions.changed_settings().unwrap_or_default();
+            format!("{time} * {author} {}", clean_line(&SettingChange::describe(&SettingChange::all(&changed))))
+        }
+        (_, ContentType::Erased, _) => format!("{time} * {author}: a deleted message"),
         (kind, ..) => format!("{time} * {author} {}", describe(kind)),
     }
 }
@@ -131,6 +163,7 @@ pub async fn author(client: &Client, account: AccountId) -> String {
         return client.handle().to_owned();
     }
     match tokio::time::timeout(super::target::PATIENCE, client.account_info(account)).await {
+        Ok(Ok(info)) if info.is_deleted() => info.name,
         Ok(Ok(info)) => info.handle,
         _ => format!("#{account}"),
     }
@@ -167,7 +200,7 @@ mod tests {
 
     #[test]
     fn an_event_is_one_line_of_json_without_loss() {
-        let line = json_line(&event_json(ConversationId([2; 16]), "bob", &stored("a\n\u{9b}31m \"x\"")));
+        let line = json_line(&event_json(ConversationId([2; 16]), AccountId(1), "bob", &stored("a\n\u{9b}31m \"x\"")));
         assert!(!line.contains(['\n', '\u{9b}']));
         let value: Value = serde_json::from_str(&line).unwrap();
         assert_eq!(value["text"], "a\n\u{9b}31m \"x\"");

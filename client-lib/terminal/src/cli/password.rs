@@ -1,6 +1,7 @@
-//! Reads a password. On a terminal it is not shown.
+//! Reads a password or an ID token. On a terminal, a password is not shown.
 
 use std::io::{self, IsTerminal as _, Write as _, stderr, stdin};
+use std::path::Path;
 
 use crossterm::event::{Event, KeyCode, KeyEventKind, KeyModifiers, read};
 use crossterm::terminal::{disable_raw_mode, enable_raw_mode};
@@ -25,12 +26,35 @@ pub fn get(from_stdin: bool, new: bool) -> Result<String, Failure> {
             "there is no terminal to ask for the password: set {VARIABLE}, or use --password-stdin"
         )));
     }
-    let failed = |error: io::Error| Failure::failed(format!("could not read the password: {error}"));
-    let password = ask("Password: ").map_err(failed)?;
-    if new && ask("Repeat the password: ").map_err(failed)? != password {
-        return Err(Failure::usage("the passwords are not the same: try again"));
+    if new { ask_new() } else { ask("Password: ") }
+}
+
+/// Returns the present password and a new one, from standard input or from the user.
+pub fn get_both(from_stdin: bool) -> Result<(String, String), Failure> {
+    if from_stdin {
+        let mut input = stdin().lock();
+        return Ok((first_line(&mut input)?, first_line(&mut input)?));
     }
-    Ok(password)
+    if !stdin().is_terminal() || !stderr().is_terminal() {
+        return Err(Failure::usage("there is no terminal to ask for the passwords: use --password-stdin"));
+    }
+    Ok((ask("Present password: ")?, ask_new()?))
+}
+
+/// Returns the ID token in a file, or in standard input if the path is `-`.
+pub fn id_token(path: &Path) -> Result<String, Failure> {
+    let text = if path == Path::new("-") { io::read_to_string(stdin()) } else { std::fs::read_to_string(path) };
+    text.map(|text| text.trim().to_owned())
+        .map_err(|error| Failure::usage(format!("could not read the ID token from {}: {error}", path.display())))
+}
+
+/// Asks for a new password twice.
+fn ask_new() -> Result<String, Failure> {
+    let password = ask("New password: ")?;
+    if ask("Repeat the new password: ")? == password {
+        return Ok(password);
+    }
+    Err(Failure::usage("the passwords are not the same: try again"))
 }
 
 fn first_line(mut input: impl io::BufRead) -> Result<String, Failure> {
@@ -40,7 +64,7 @@ fn first_line(mut input: impl io::BufRead) -> Result<String, Failure> {
         .map_err(|error| Failure::usage(format!("could not read the password from standard input: {error}")))?;
     let password = line.trim_end_matches(['\n', '\r']);
     if password.is_empty() {
-        return Err(Failure::usage("the first line of standard input must be the password"));
+        return Err(Failure::usage("standard input must have the password on a line of its own"));
     }
     Ok(password.to_owned())
 }
@@ -56,7 +80,11 @@ impl Drop for Raw {
     }
 }
 
-fn ask(prompt: &str) -> io::Result<String> {
+fn ask(prompt: &str) -> Result<String, Failure> {
+    read_hidden(prompt).map_err(|error| Failure::failed(format!("could not read the password: {error}")))
+}
+
+fn read_hidden(prompt: &str) -> io::Result<String> {
     eprint!("{prompt}");
     stderr().flush()?;
     enable_raw_mode()?;

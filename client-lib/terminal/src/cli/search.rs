@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use jiff::tz::TimeZone;
-use rove_client::{Found, Wanted};
+use rove_client::{Filter, Found, Wanted};
 use serde_json::{Value, json};
 
 use super::args::SearchArgs;
@@ -16,12 +16,13 @@ use crate::ui::wrap::clean_line;
 pub async fn run(at: Option<&Path>, args: SearchArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let conversation = match &args.target {
-        Some(name) => Some(target::find(&client, name).await?),
+        Some(name) => Some(target::find_existing(&client, name).await?),
         None => None,
     };
     let wanted = Wanted { conversation, limit: args.limit, ..Wanted::new(args.words.join(" ")) };
     let all = client.search(wanted).await?;
-    let names: BTreeMap<_, _> = client.conversation_list().iter().map(|one| (one.id, list::name(one))).collect();
+    let names: BTreeMap<_, _> =
+        client.conversation_list_of(Filter::AnyStanding).iter().map(|one| (one.id, list::name(one))).collect();
     for found in &all {
         let author = author(&client, found.item.author).await;
         let conversation = names.get(&found.conversation).map_or_else(|| found.conversation.to_string(), Clone::clone);

@@ -1,50 +1,243 @@
-//! The command `rove send`.
+//! The commands that post: `rove send`, and those that act on a message. The doc comments of the
+//! arguments are the texts of `--help`.
 
 use std::io::Read as _;
 use std::path::Path;
 use std::time::Duration;
 
-use rove_client::Outcome;
+use clap::{Args, Subcommand};
+use rove_client::ids::Seq;
+use rove_client::registry::ErrorCode;
+use rove_client::{Client, Conversation, Error, Outcome, PostHandle, PostOptions};
 use serde_json::json;
 
-use super::args::SendArgs;
 use super::error::Failure;
 use super::output::{print_json, print_line};
-use super::{profile, target};
+use super::{history, profile, target};
 
-/// Sends one message and waits until the server has answered.
-pub async fn run(at: Option<&Path>, args: SendArgs) -> Result<(), Failure> {
-    let text = text(&args.text)?;
-    let client = profile::open(at).await?;
-    let id = target::find(&client, &args.target).await?;
-    let conversation = client.open_conversation(id).await?;
-    let post = conversation.post(&text).await?;
-    let outcome = tokio::time::timeout(Duration::from_secs(args.timeout), post.outcome()).await;
-    let Ok(outcome) = outcome else {
-        let why = target::connection_problem(&client);
-        client.close().await;
-        return Err(Failure::unreachable(format!(
-            "no answer after {} s ({why}): the message is queued, and is sent when rove runs again",
-            args.timeout
-        )));
-    };
-    let posted = match outcome? {
-        Outcome::Posted { seq, message_id, time_ms } => {
-            if args.json {
-                print_json(&json!({
-                    "conversation": id.to_string(),
-                    "seq": seq.0,
-                    "message_id": message_id.to_string(),
-                    "time_ms": time_ms,
-                }))
-            } else {
-                print_line(&format!("seq {seq}, message id {message_id}"))
-            }
+const NO_MESSAGE: &str = "no message has this seq; see `rove history --json`";
+
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Send a message, and wait until the server has stored it
+    #[command(after_help = "Examples:
+  rove send bob See you at noon
+  make 2>&1 | tail -20 | rove send '#build' -
+  rove send bob done --json | jq .seq
+  rove send bob --reply-to 17 Good idea
+  rove send '#build' --thread 17 --format --automatic 'Tests **passed**, @bob'
+  rove send bob --expires 10m The door code is 4711
+  rove send bob -- --text that begins with a hyphen")]
+    Send {
+        #[command(flatten)]
+        post: PostArgs,
+        /// The message; - reads it from standard input
+        #[arg(required = true, value_name = "TEXT")]
+        words: Vec<String>,
+        #[command(flatten)]
+        options: SendArgs,
+    },
+
+    /// Change the text of your message
+    #[command(after_help = "Example:
+  seq=$(rove send '#build' Building --json | jq .seq)
+  rove edit '#build' $seq The build has passed")]
+    Edit {
+        #[command(flatten)]
+        message: MessageArgs,
+        /// The new text; - reads it from standard input
+        #[arg(required = true, value_name = "TEXT")]
+        words: Vec<String>,
+    },
+
+    /// Delete a message for everybody
+    #[command(after_help = "Example:
+  rove delete bob 17
+
+Admins and owners of a group can also delete the messages of others.")]
+    Delete(MessageArgs),
+
+    /// React to a message
+    #[command(after_help = "Examples:\n  rove react bob 17 👍\n  rove react bob 17 --undo")]
+    React {
+        #[command(flatten)]
+        message: MessageArgs,
+        /// Usually one emoji
+        #[arg(required_unless_present = "undo")]
+        reaction: Option<String>,
+        /// Remove your reactions to the message
+        #[arg(long, conflicts_with = "reaction")]
+        undo: bool,
+    },
+
+    /// Forward a message to another conversation
+    #[command(after_help = "Example:
+  rove forward bob 17 '#Lunch'
+
+The copy is marked as forwarded. It does not name the author.")]
+    Forward {
+        #[command(flatten)]
+        message: MessageArgs,
+        /// The conversation that gets the copy
+        to: String,
+    },
+}
+
+#[derive(Debug, Args)]
+pub struct PostArgs {
+    /// A handle, #TITLE for a group, or the id of a conversation
+    target: String,
+
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+
+    /// Seconds to wait for the server; after that, the post stays queued in the profile
+    #[arg(long, value_name = "SECONDS", default_value_t = 30)]
+    timeout: u64,
+}
+
+#[derive(Debug, Args)]
+pub struct SendArgs {
+    /// Reply to the message with this seq
+    #[arg(long, value_name = "SEQ")]
+    reply_to: Option<u64>,
+
+    /// Reply in the thread of the message with this seq
+    #[arg(long, value_name = "SEQ", value_parser = clap::value_parser!(u64).range(1..))]
+    thread: Option<u64>,
+
+    /// Format the text: **bold**, __italic__, ~~struck~~, `code` and > quotes
+    #[arg(long)]
+    format: bool,
+
+    /// Mark the message as written by a program, so that bots do not answer it
+    #[arg(long)]
+    automatic: bool,
+
+    /// Let the message disappear after this time: 30s, 8h or 7d
+    #[arg(long, value_name = "TIME", value_parser = seconds)]
+    expires: Option<u32>,
+}
+
+impl SendArgs {
+    fn is_reply(&self) -> bool {
+        self.reply_to.or(self.thread).is_some()
+    }
+
+    fn to_options(&self) -> PostOptions {
+        PostOptions {
+            reply_to: self.reply_to.map(|seq| Seq(seq).into()),
+            thread: self.thread.map(Seq),
+            formatted: self.format,
+            automatic: self.automatic,
+            expires_s: self.expires,
+            ..PostOptions::default()
         }
-        Outcome::Refused(code) => Err(Failure::refused(code)),
+    }
+}
+
+fn seconds(text: &str) -> Result<u32, String> {
+    u32::try_from(crate::mute::parse_time(text)?.div_ceil(1_000)).map_err(|_| "the time is too long".to_owned())
+}
+
+#[derive(Debug, Args)]
+pub struct MessageArgs {
+    #[command(flatten)]
+    post: PostArgs,
+
+    /// The seq of the message, as printed by `rove send` and `rove history --json`
+    seq: u64,
+}
+
+/// Posts once, and waits until the server has answered.
+pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
+    // The program that writes to standard input may need the profile, so it is opened later.
+    let text = match &command {
+        Command::Send { words, .. } | Command::Edit { words, .. } => text(words)?,
+        _ => String::new(),
     };
+    let client = profile::open(at).await?;
+    let result = carry_out(&client, command, &text).await;
     client.close().await;
-    posted
+    result
+}
+
+async fn carry_out(client: &Client, command: Command, text: &str) -> Result<(), Failure> {
+    let args = match &command {
+        Command::Send { post, .. } => post,
+        Command::Edit { message, .. }
+        | Command::Delete(message)
+        | Command::React { message, .. }
+        | Command::Forward { message, .. } => &message.post,
+    };
+    let id = match &command {
+        Command::Send { options, .. } if !options.is_reply() => target::find(client, &args.target).await?,
+        _ => target::find_existing(client, &args.target).await?,
+    };
+    let mut conversation = client.open_conversation(id).await?;
+    let (what, post) = match &command {
+        Command::Send { options, .. } => (
+            if options.is_reply() { "reply" } else { "message" },
+            conversation.post_with(text, options.to_options()).await?,
+        ),
+        Command::Edit { message, .. } => ("edit", conversation.edit(Seq(message.seq), text).await?),
+        Command::Forward { message, to } => {
+            let text = text_of(&conversation, Seq(message.seq)).await?;
+            conversation = client.open_conversation(target::find(client, to).await?).await?;
+            ("message", conversation.forward(&text).await?)
+        }
+        Command::Delete(message) => ("deletion", conversation.delete(Seq(message.seq)).await?),
+        Command::React { message, reaction, .. } => {
+            ("reaction", conversation.react(Seq(message.seq), reaction.as_deref().unwrap_or_default()).await?)
+        }
+    };
+    match outcome(client, post, what, args.timeout).await? {
+        Outcome::Posted { seq, message_id, time_ms } if args.json => print_json(&json!({
+            "conversation": conversation.id().to_string(),
+            "seq": seq.0,
+            "message_id": message_id.to_string(),
+            "time_ms": time_ms,
+        })),
+        Outcome::Posted { seq, message_id, .. } => print_line(&format!("seq {seq}, message id {message_id}")),
+        Outcome::Refused(code) => {
+            let why = explain_refusal(&command, &conversation, code);
+            Err(Failure::rejected(format!("the server rejected the {what}: {why} ({code})")))
+        }
+    }
+}
+
+/// Returns the newest text of a message.
+async fn text_of(conversation: &Conversation, seq: Seq) -> Result<String, Failure> {
+    history::synchronize(conversation.client(), conversation).await;
+    history::load_from(conversation, seq).await?;
+    let items = conversation.items_before(Seq(seq.0.saturating_add(1)), 1).await?;
+    let text = items.iter().find(|item| item.seq == Some(seq)).and_then(|item| item.text());
+    text.map(str::to_owned).ok_or_else(|| Failure::usage(NO_MESSAGE))
+}
+
+async fn outcome(client: &Client, post: PostHandle, what: &str, seconds: u64) -> Result<Outcome, Failure> {
+    match tokio::time::timeout(Duration::from_secs(seconds), post.outcome()).await {
+        Ok(Err(Error::Server { message, .. })) => Err(Failure::rejected(format!("{message}, when rove runs again"))),
+        Ok(outcome) => Ok(outcome?),
+        Err(_) => Err(Failure::unreachable(format!(
+            "no answer after {seconds} s ({}): the {what} is queued, and is sent when rove runs again",
+            target::connection_problem(client)
+        ))),
+    }
+}
+
+fn explain_refusal(command: &Command, conversation: &Conversation, code: ErrorCode) -> String {
+    match (command, code) {
+        (Command::Edit { .. } | Command::Delete(_), ErrorCode::Forbidden) => {
+            "the message is not yours, or you may not write here".to_owned()
+        }
+        (Command::Send { options, .. }, ErrorCode::InvalidArgument) if options.is_reply() => NO_MESSAGE.to_owned(),
+        (Command::Edit { .. } | Command::Delete(_) | Command::React { .. }, ErrorCode::InvalidArgument) => {
+            NO_MESSAGE.to_owned()
+        }
+        _ => conversation.explain_refusal(code),
+    }
 }
 
 /// Joins the words, or reads standard input without its last line feed.
@@ -68,4 +261,23 @@ fn text(words: &[String]) -> Result<String, Failure> {
         return Err(Failure::usage("the message is empty: write some text"));
     }
     Ok(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use super::*;
+    use crate::cli::args::{self, Cli};
+
+    #[test]
+    fn options_may_follow_the_text_and_text_may_look_like_options() {
+        for (line, text, json) in
+            [("all done --json", "all done", true), ("-- --json", "--json", false), ("-", "-", false)]
+        {
+            let cli = Cli::try_parse_from(format!("rove send bob {line}").split(' ')).unwrap();
+            let args::Command::Post(Command::Send { post, words, .. }) = cli.command else { panic!("{line}") };
+            assert_eq!((words.join(" ").as_str(), post.json), (text, json));
+        }
+    }
 }

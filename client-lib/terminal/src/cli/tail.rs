@@ -8,7 +8,7 @@ use rove_client::ids::Seq;
 
 use super::args::TailArgs;
 use super::error::Failure;
-use super::output::{author, event_json, event_text, print_json, print_line, unavailable_json};
+use super::output::{author, event_json, print_json, print_line, shown_text, unavailable_json};
 use super::{history, profile, target};
 
 /// Events per read from the store.
@@ -39,6 +39,11 @@ async fn follow(client: &rove_client::Client, conversation: &Conversation, args:
         synchronize(client, conversation).await?;
         history::load_from(conversation, after.next()).await?;
         after
+    } else if let Some(since) = &args.since {
+        let since = history::parse_date(since, &zone)?;
+        synchronize(client, conversation).await?;
+        let stored = conversation.cursor();
+        history::first_since(conversation, since, 1).await?.first().map_or(stored, |first| Seq(first.seq.0 - 1))
     } else {
         synchronize(client, conversation).await?;
         conversation.head()
@@ -59,9 +64,9 @@ async fn follow(client: &rove_client::Client, conversation: &Conversation, args:
             pass_over(args, id, &mut cursor, Seq(event.seq.0 - 1))?;
             let author = author(client, event.event.author).await;
             if args.json {
-                print_json(&event_json(id, &author, &event))?;
+                print_json(&event_json(id, client.account(), &author, &event))?;
             } else {
-                print_line(&event_text(&author, &event, &zone))?;
+                print_line(&shown_text(conversation, &author, &event, &zone))?;
             }
             cursor = event.seq;
             left -= 1;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rove_client::ids::ConversationId;
 use rove_client::registry::{ConversationKind, ErrorCode, Role};
-use rove_client::{Client, ConnectionState, ConversationSummary, Error, Version};
+use rove_client::{Client, ConnectionState, Conversation, ConversationSummary, Error, Filter, Standing, Version};
 use tokio::sync::watch;
 
 use super::error::Failure;
@@ -58,22 +58,49 @@ fn listed(meaning: &Meaning, list: &[ConversationSummary]) -> Vec<ConversationId
     found.iter().filter(|summary| !joined || summary.role != Role::None).map(|summary| summary.id).collect()
 }
 
+/// Opens an existing conversation, and waits for its newest state.
+pub async fn open_synced(client: &Client, target: &str) -> Result<Conversation, Failure> {
+    let conversation = client.open_conversation(find_existing(client, target).await?).await?;
+    super::history::synchronize(client, &conversation).await;
+    Ok(conversation)
+}
+
+/// Like [`find`], but creates no conversation: reading must not send a request to a stranger.
+pub async fn find_existing(client: &Client, target: &str) -> Result<ConversationId, Failure> {
+    let meaning = meaning(target);
+    if let Meaning::Handle(handle) = &meaning
+        && listed(&meaning, &client.conversation_list_of(Filter::AnyStanding)).is_empty()
+        && let Ok(peer) = crate::consent::account(client, handle).await
+        && peer.account != client.account()
+    {
+        synced(client, PATIENCE).await?;
+        if client.summary(ConversationId::direct(client.account(), peer.account)).is_none() {
+            return Err(Failure::usage(format!("you have no conversation with {handle}: `rove send` starts one")));
+        }
+    }
+    find(client, target).await
+}
+
 /// Returns the conversation that `target` names: an id, `#TITLE` for a group, or a handle. The
-/// direct conversation with a handle is created if it does not exist.
+/// direct conversation with a handle is created if it does not exist. The user's own handle names
+/// the notes.
 ///
 /// # Errors
 /// No conversation or several groups match, or the device was logged out.
 pub async fn find(client: &Client, target: &str) -> Result<ConversationId, Failure> {
     let meaning = meaning(target);
-    let mut found = listed(&meaning, &client.conversation_list());
-    if found.is_empty() {
-        // A new device does not have the list yet.
+    if matches!(&meaning, Meaning::Handle(handle) if handle.to_lowercase() == client.handle().to_lowercase()) {
+        return Ok(client.notes().await?);
+    }
+    let mut found = listed(&meaning, &client.conversation_list_of(Filter::AnyStanding));
+    if !found.iter().filter_map(|id| client.summary(*id)).any(|summary| summary.standing == Standing::Normal) {
+        // A new device does not have the list yet, and another device may have changed a standing.
         if let Err(failure) = synced(client, PATIENCE).await
             && is_closed(client)
         {
             return Err(failure);
         }
-        found = listed(&meaning, &client.conversation_list());
+        found = listed(&meaning, &client.conversation_list_of(Filter::AnyStanding));
     }
     match (found.as_slice(), meaning) {
         ([one], _) => Ok(*one),
@@ -83,13 +110,33 @@ pub async fn find(client: &Client, target: &str) -> Result<ConversationId, Failu
         ))),
         ([], Meaning::Handle(handle)) => match client.create_direct(&handle).await {
             Err(Error::NotFound(_))
-                if !listed(&Meaning::Title(handle.clone()), &client.conversation_list()).is_empty() =>
+                if !listed(&Meaning::Title(handle.clone()), &client.conversation_list_of(Filter::AnyStanding))
+                    .is_empty() =>
             {
                 Err(Failure::usage(format!("there is no account {handle:?}: for the group, write '#{handle}'")))
             }
             made => Ok(made?),
         },
         (several, _) => Err(ambiguous(target, several)),
+    }
+}
+
+/// Returns the open or declined request that `target` names. Creates no conversation.
+pub async fn find_request(client: &Client, target: &str) -> Result<ConversationId, Failure> {
+    synced(client, PATIENCE).await?;
+    let meaning = match meaning(target) {
+        // The list may not have the handle of a stranger yet.
+        Meaning::Handle(handle) => {
+            let other = crate::consent::account(client, &handle).await?;
+            Meaning::Id(ConversationId::direct(client.account(), other.account))
+        }
+        meaning => meaning,
+    };
+    let requests = [Filter::Requests, Filter::Declined].map(|filter| client.conversation_list_of(filter)).concat();
+    match listed(&meaning, &requests).as_slice() {
+        [] => Err(Failure::usage(format!("there is no request from {target}: see `rove requests`"))),
+        [one] => Ok(*one),
+        _ => Err(Failure::usage("several groups have this title: use an id from `rove requests --json`")),
     }
 }
 
@@ -162,14 +209,25 @@ mod tests {
             role: Role::Member,
             title: title.into(),
             peer: direct.then(|| AccountInfo { account: AccountId(2), handle: peer.into(), name: String::new() }),
+            standing: Standing::Normal,
+            asked_by: None,
             head: Seq(0),
             read: Seq(0),
             unread: 0,
             mentions: 0,
+            unread_mentions: Vec::new(),
             notify: NotifyPreference::default(),
             last: None,
             queued: 0,
             draft: String::new(),
+            settings: rove_client::Settings::default(),
+            member_count: 2,
+            asking: Vec::new(),
+            archived: false,
+            favourite: false,
+            marked_unread: false,
+            flags_unsent: false,
+            is_notes: false,
         }
     }
 

@@ -13,7 +13,6 @@
 //! for this here.
 
 pub mod gather;
-pub mod irc;
 pub mod people;
 pub mod plan;
 pub mod post;
@@ -27,6 +26,7 @@ use std::str::FromStr;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use rove_client::{Client, ServerAddress};
+use rove_import::irc;
 
 use crate::cli::error::Failure;
 use people::People;

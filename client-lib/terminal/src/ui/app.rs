@@ -1,5 +1,8 @@
 //! Runs the chat: connects the screen with the terminal and the client.
 
+mod actions;
+mod list;
+mod places;
 mod shown;
 
 use std::collections::BTreeSet;
@@ -10,24 +13,21 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use crossterm::event::{Event, EventStream};
 use futures::StreamExt as _;
 use jiff::tz::TimeZone;
-use rove_client::ids::{AccountId, ConversationId};
-use rove_client::registry::ErrorCode;
-use rove_client::{Change, Client, ConnectionState, ConversationSummary, Feed, Filter, PresenceMap};
+use rove_client::ids::{AccountId, ConversationId, Seq};
+use rove_client::registry::{ErrorCode, Role};
+use rove_client::{AccountInfo, Change, Client, ConnectionState, ConversationSummary, Feed, Filter, PresenceMap};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::render;
-use super::screen::Screen;
-use super::state::{Action, Connection, Glyphs, MoreItems, State};
+use super::screen::{self, Screen};
+use super::state::{Action, Connection, Glyphs, MoreItems, Page, State};
 use super::view::{self, Names};
 use crate::explain;
-use crate::mute::Mute;
 
 /// Timeline items, and conversations, per page: several screens of the tallest terminal.
 const PAGE: usize = 200;
-/// Accounts whose presence a session may watch (`limits::WATCHED_ACCOUNTS`).
-const WATCHED: usize = 256;
 /// A typing notice expires after 6 s and is renewed before that.
 const TYPING_RENEW: Duration = Duration::from_secs(3);
 /// After this time without a key, the user no longer counts as typing.
@@ -88,10 +88,27 @@ pub async fn run_with(client: Client, first: Option<ConversationId>, look: Look)
 enum Done {
     Named(AccountId, Result<String, rove_client::Error>),
     Made(Result<ConversationId, rove_client::Error>),
+    Decided(Result<String, rove_client::Error>),
     Older(ConversationId, Result<bool, rove_client::Error>),
     Newer(ConversationId, Result<bool, rove_client::Error>),
     Conversations(Result<bool, rove_client::Error>),
     Others(ConversationId, Result<u32, rove_client::Error>),
+    Members(Result<Vec<(AccountInfo, Role)>, rove_client::Error>),
+    Handles(ConversationId, Result<Vec<(AccountInfo, Role)>, rove_client::Error>),
+    /// A post without an item in the timeline has failed.
+    NotPosted(String),
+    EditRejected {
+        id: ConversationId,
+        seq: Seq,
+        text: String,
+        why: String,
+    },
+    LinkCreated(ConversationId),
+    /// With the [`App::visit`] in which the task began.
+    Loaded(u64, Result<places::Loaded, rove_client::Error>),
+    Following(u64, bool),
+    ThreadNotMarked,
+    Nothing,
 }
 
 struct App {
@@ -101,11 +118,15 @@ struct App {
     connection: watch::Receiver<ConnectionState>,
     conversations: Feed<ConversationSummary>,
     list: Vec<ConversationSummary>,
+    request_feed: Feed<ConversationSummary>,
+    requests: Vec<ConversationSummary>,
     /// Whether all conversations are in the list, or more are being loaded.
     is_whole: bool,
     presence: watch::Receiver<Arc<PresenceMap>>,
     watched: BTreeSet<AccountId>,
     open: Option<shown::Open>,
+    /// Counts the moves to another conversation, thread or part of a timeline.
+    visit: u64,
     jobs: JoinSet<Done>,
     typing: Option<(Instant, Instant)>,
 }
@@ -126,10 +147,13 @@ impl App {
             connection,
             conversations: client.conversations(Filter::All),
             list: Vec::new(),
+            request_feed: client.conversations(Filter::Requests),
+            requests: Vec::new(),
             is_whole: false,
             presence: client.presence()?,
             watched: BTreeSet::new(),
             open: None,
+            visit: 0,
             jobs: JoinSet::new(),
             typing: None,
             client,
@@ -145,6 +169,7 @@ impl App {
         self.state.resize(size.width, size.height);
         loop {
             self.ask_for_names();
+            self.state.see_mentions();
             screen.terminal().draw(|frame| render::render(&self.state, frame))?;
             let go_on = tokio::select! {
                 event = keys.next() => match event {
@@ -159,6 +184,12 @@ impl App {
                 changes = self.conversations.next() => {
                     apply(changes.map_err(|_| self.closed())?, &mut self.list);
                     self.refresh_rows();
+                    self.mark_read().await?;
+                    true
+                }
+                changes = self.request_feed.next() => {
+                    apply(changes.map_err(|_| self.closed())?, &mut self.requests);
+                    self.refresh_rows();
                     true
                 }
                 changed = self.presence.changed() => {
@@ -168,6 +199,7 @@ impl App {
                 }
                 changed = shown::changed(&mut self.open) => {
                     changed.map_err(|_| self.closed())?;
+                    self.refresh_details();
                     self.refresh_pane().await?;
                     true
                 }
@@ -179,6 +211,8 @@ impl App {
                 }
                 _ = tick.tick() => {
                     self.tick();
+                    // An archived conversation is in no list that reports its changes.
+                    self.refresh_details();
                     self.save_draft().await?;
                     true
                 }
@@ -225,6 +259,7 @@ impl App {
         };
         self.mark_read().await?;
         self.more_conversations();
+        self.load_handles();
         Ok(go_on)
     }
 
@@ -232,17 +267,50 @@ impl App {
         match action {
             Action::Quit => return Ok(false),
             Action::Open(id) => self.open(id).await?,
-            Action::OpenHandle(handle) => {
-                self.state.notice = Some(format!("looking for {handle}"));
-                let client = self.client.clone();
-                self.jobs.spawn(async move { Done::Made(client.create_direct(&handle).await) });
-            }
+            Action::OpenHandle(handle) => self.make(|client| async move { client.create_direct(&handle).await }),
             Action::NewGroup(title, handles) => {
-                self.state.notice = Some(format!("creating the group {title}"));
-                let client = self.client.clone();
-                self.jobs.spawn(async move { Done::Made(crate::group::create(&client, &title, &handles).await) });
+                self.make(|client| async move { crate::group::create(&client, &title, &handles).await });
             }
-            Action::Send(text) => self.send(&text).await?,
+            Action::OpenNotes => self.make(|client| async move { client.notes().await }),
+            Action::Join(link) => {
+                self.make(|client| async move { Ok(client.join(&link.parse()?).await?.conversation) });
+            }
+            Action::Send { text, reply_to, formatted } => self.send(&text, reply_to, formatted).await?,
+            Action::Thread(root) => self.open_thread(root, None, None),
+            Action::LeaveThread => {
+                self.leave_thread();
+                self.refresh_pane().await?;
+            }
+            Action::Follow(follow) => self.follow(follow),
+            Action::ReadThreads => {
+                self.confirm("all threads are read", |open| async move { open.mark_threads_read().await });
+            }
+            Action::Mention(id, mention) => self.go_to_mention(id, mention).await?,
+            Action::Jump(seq) => self.jump(seq),
+            Action::JumpToTime(time_ms) => self.jump_to_time(time_ms),
+            Action::Newest => self.show_newest().await?,
+            Action::ShowPins => self.show_pins(),
+            Action::Set(change) => self.set(change),
+            Action::Link(link) => self.create_link(link),
+            Action::Copy(text) => {
+                screen::copy(&text)?;
+                self.state.notice = Some("copied, if your terminal lets programs use the clipboard".to_owned());
+            }
+            Action::Toggle(id, flag) => self.toggle(id, flag).await?,
+            Action::ShowArchive(archive) => self.show_archive(archive),
+            Action::Message(seq, action) => match self.act_on_message(seq, action).await {
+                Ok(()) => self.state.deselect(),
+                Err(error @ rove_client::Error::Store(_)) => return Err(error.into()),
+                Err(error) => self.state.notice = Some(explain::error(&error)),
+            },
+            Action::ShowMembers => {
+                self.request(
+                    |open| async move { Done::Members(crate::group::members(open.client(), open.id()).await) },
+                );
+            }
+            Action::Members(action) => {
+                self.request(|open| async move { Done::Decided(action.carry_out(open.client(), open.id()).await) });
+            }
             Action::Older => self.fetch_older(),
             Action::Newer => self.load_newer(),
             Action::Typing(true) => self.start_typing(),
@@ -255,69 +323,18 @@ impl App {
                 }
             }
             Action::Mute(mute) => self.mute(mute).await?,
-            Action::Cancel(local) => {
-                if let Some(open) = &self.open {
-                    self.state.notice = Some(
-                        match open.conversation.cancel(local).await? {
-                            rove_client::Cancel::Done => "cancelled",
-                            rove_client::Cancel::Requested => {
-                                "already sent: cancelled only if the server has not stored it yet"
-                            }
-                            rove_client::Cancel::TooLate => "too late: the server has stored the message",
-                        }
-                        .to_owned(),
-                    );
-                }
+            Action::About(about) => {
+                let client = self.client.clone();
+                self.jobs.spawn(async move { Done::Decided(about.set(&client, now_ms()).await) });
             }
+            Action::Decide(decision) => {
+                self.state.notice = Some("waiting for the server".to_owned());
+                let (client, open) = (self.client.clone(), self.open.as_ref().map(|open| open.conversation.clone()));
+                self.jobs.spawn(async move { Done::Decided(decision.carry_out(&client, open.as_ref()).await) });
+            }
+            Action::Cancel(local) => self.cancel(local).await?,
         }
         Ok(true)
-    }
-
-    async fn mute(&mut self, mute: Mute) -> Result<(), UiError> {
-        let Some(open) = &self.open else {
-            self.state.notice = Some("open a conversation first: press Tab, then Enter".to_owned());
-            return Ok(());
-        };
-        mute.set(&self.client, open.conversation.id(), self.state.now_ms).await?;
-        self.state.notice = Some(mute.words().to_owned());
-        self.refresh_rows();
-        Ok(())
-    }
-
-    /// Loads more conversations before the user reaches the end of the list.
-    fn more_conversations(&mut self) {
-        if !self.is_whole && self.state.selected + PAGE / 4 >= self.list.len() {
-            self.is_whole = true;
-            let more = self.conversations.older(PAGE);
-            self.jobs.spawn(async move { Done::Conversations(more.await) });
-        }
-    }
-
-    /// Updates the list, the title of the open conversation, and the accounts whose presence is
-    /// watched.
-    fn refresh_rows(&mut self) {
-        let list = &self.list;
-        let online = self.presence.borrow_and_update().clone();
-        for peer in list.iter().filter_map(|summary| summary.peer.as_ref()) {
-            self.names.learn(peer.account, peer.handle.clone());
-        }
-        let rows = list.iter().map(|summary| view::row(summary, &mut self.names, &online)).collect();
-        self.state.set_rows(rows);
-        if let Some(pane) = &mut self.state.pane
-            && let Some(summary) = list.iter().find(|summary| summary.id == pane.id)
-        {
-            pane.title = view::title(summary, &mut self.names);
-            pane.group = view::is_group(summary);
-            pane.presence = view::peer_presence(summary, &online);
-        }
-        let peers: BTreeSet<AccountId> =
-            list.iter().filter_map(|summary| summary.peer.as_ref()).map(|peer| peer.account).take(WATCHED).collect();
-        if peers != self.watched {
-            let accounts: Vec<AccountId> = peers.iter().copied().collect();
-            if self.client.watch_presence(&accounts).is_ok() {
-                self.watched = peers;
-            }
-        }
     }
 
     async fn done(&mut self, done: Done) -> Result<(), UiError> {
@@ -327,12 +344,37 @@ impl App {
                 self.refresh_rows();
                 self.refresh_pane().await?;
             }
+            // The server does not name this account, so another request is useless.
+            Done::Named(account, Err(rove_client::Error::NotFound(_))) => {
+                self.names.learn(account, format!("#{account}"));
+            }
             Done::Named(account, Err(_)) => self.names.forget(account),
+            Done::Decided(result) => {
+                self.state.notice = Some(result.unwrap_or_else(|error| explain::error(&error)));
+                self.refresh_rows();
+                // An invited account could not count the members.
+                self.count_members();
+            }
             Done::Made(Ok(id)) => {
                 self.state.notice = None;
                 self.open(id).await?;
             }
-            Done::Made(Err(error)) => self.state.notice = Some(explain::error(&error)),
+            Done::Members(Ok(members)) => self.show_members(&members),
+            Done::Handles(id, result) => self.handles_loaded(id, result.unwrap_or_default()),
+            Done::NotPosted(notice) => self.state.notice = Some(notice),
+            Done::EditRejected { id, seq, text, why } => self.restore_edit(id, seq, &text, &why).await,
+            Done::LinkCreated(id) if self.is_open(id) => {
+                self.refresh_details();
+                self.state.show_page(Page::Link);
+            }
+            Done::Loaded(visit, result) if visit == self.visit => self.loaded(result).await?,
+            Done::Following(visit, following) if visit == self.visit => self.set_following(following),
+            Done::ThreadNotMarked => {
+                if let Some(open) = &mut self.open {
+                    open.thread_marked = Seq(0);
+                }
+            }
+            Done::Made(Err(error)) | Done::Members(Err(error)) => self.state.notice = Some(explain::error(&error)),
             Done::Older(id, result) => {
                 if let Some(pane) = self.state.pane.as_mut().filter(|pane| pane.id == id) {
                     pane.older = MoreItems::More;
@@ -364,7 +406,8 @@ impl App {
                 }
             }
             // Without the number of members, no message is marked as received or read by all.
-            Done::Others(_, Err(_)) => {}
+            Done::Others(_, Err(_)) | Done::LinkCreated(_) | Done::Loaded(..) | Done::Following(..) | Done::Nothing => {
+            }
         }
         Ok(())
     }
@@ -372,7 +415,7 @@ impl App {
     fn ask_for_names(&mut self) {
         for account in self.names.to_request() {
             let client = self.client.clone();
-            self.jobs.spawn(async move { Done::Named(account, client.name_of(account).await) });
+            self.jobs.spawn(async move { Done::Named(account, shown::clear_name(&client, account).await) });
         }
     }
 

@@ -1,32 +1,225 @@
 //! Commands in the chat: lines that begin with `/`.
 
-use super::state::Action;
-use crate::mute::Mute;
+use clap::ValueEnum as _;
+use jiff::tz::TimeZone;
+use rove_client::{Flag, SettingChange};
+
+use super::state::{Action, Completion, Page};
+use crate::about::About;
+use crate::consent::{Decision, Reason};
+use crate::group::{MemberAction, NewRole};
+use crate::mute::{Mute, parse_time};
+
+/// The name of a command, its arguments, its description, and other words by which the menu finds
+/// it. Name and arguments have at most 23 columns, and the description has at most 33.
+type Entry = (&'static str, &'static str, &'static str, &'static str);
+
+/// All commands, in the sections of the help.
+pub const SECTIONS: &[(&str, &[Entry])] = &[
+    (
+        "Chats",
+        &[
+            ("open", "@HANDLE", "chat with a person", "dm msg new direct"),
+            ("group", "TITLE @HANDLE...", "create a group", "new channel"),
+            ("join", "LINK", "join a group with a link", ""),
+            ("notes", "", "your notes and saved messages", "starred bookmarks self"),
+        ],
+    ),
+    (
+        "Messages",
+        &[
+            ("select", "", "reply, thread, pin, save, seen by", "react edit delete forward quote unpin read receipts"),
+            ("mentions", "", "next unread mention or thread", "threads activity"),
+            ("pins", "", "list the pinned messages", ""),
+            ("date", "DATE", "jump to 2026-11-24, yesterday, 3d", "goto history"),
+            ("newest", "", "jump back to the newest message", "latest bottom"),
+            ("follow", "", "be notified of the open thread", ""),
+            ("unfollow", "", "stop following the open thread", ""),
+            ("read", "", "mark all threads here as read", ""),
+        ],
+    ),
+    (
+        "This chat",
+        &[
+            ("settings", "", "topic, rights, link and more", "info permissions admins"),
+            ("favourite", "", "keep this chat on top, or undo it", "favorite star unfavourite"),
+            ("archive", "", "archive this chat, or undo it", "unarchive hide"),
+            ("archived", "", "show the archive", ""),
+            ("unread", "", "mark this chat as unread", ""),
+            ("mute", "[8h|mentions|off]", "no notifications", "unmute"),
+            ("disappear", "", "let new messages disappear", "disappearing timer expire keep"),
+        ],
+    ),
+    (
+        "Group",
+        &[
+            ("title", "TEXT", "rename the group", ""),
+            ("topic", "TEXT|off", "set the topic of the group", "description"),
+            ("link", "", "invite people with a link", "share revoke"),
+            ("approve", "", "answer requests to join", ""),
+            ("members", "", "list the members", "who"),
+            ("add", "@HANDLE...", "add members", "invite"),
+            ("remove", "@HANDLE...", "remove members", "kick"),
+            ("role", "@HANDLE ROLE", "owner, admin, member or read-only", ""),
+            ("leave", "[@NEW-OWNER]", "leave the group", ""),
+        ],
+    ),
+    (
+        "Strangers",
+        &[
+            ("accept", "", "accept a request or invitation", ""),
+            ("decline", "", "decline a request or invitation", ""),
+            ("block", "[@HANDLE]", "block an account", ""),
+            ("unblock", "[@HANDLE]", "end a block", ""),
+            ("report", "[@WHO] REASON", "report abuse to the operators", "spam"),
+        ],
+    ),
+    (
+        "You",
+        &[
+            ("name", "NAME|off", "set your name", "nick profile"),
+            ("status", "[2h] TEXT|off", "set your status", "away"),
+            ("help", "", "keys and formatting", "bold italic code"),
+            ("quit", "", "end the program", "exit"),
+        ],
+    ),
+];
+
+fn entries() -> impl Iterator<Item = &'static Entry> {
+    SECTIONS.iter().flat_map(|(_, entries)| *entries)
+}
+
+/// Returns the commands whose name begins with `start`, and then those with another such word.
+pub fn find(start: &str) -> Vec<Completion> {
+    let has_word = |text: &&str| text.split(' ').any(|word| word.starts_with(start));
+    let mut found: Vec<_> =
+        entries().filter(|(name, _, about, more)| [*name, *about, *more].iter().any(has_word)).collect();
+    found.sort_by_key(|(name, ..)| !name.starts_with(start));
+    found
+        .into_iter()
+        .map(|(name, arguments, about, _)| Completion { word: format!("/{name}"), arguments, about })
+        .collect()
+}
+
+/// Explains the command at the beginning of a line, which has no `/`.
+pub fn usage(line: &str) -> Option<String> {
+    let (name, arguments, about, _) = entries().find(|(name, ..)| line.split_whitespace().next() == Some(name))?;
+    // The menu runs these two without arguments, which opens a page.
+    let arguments = match *name {
+        "link" => "[TIME] [USES] [approval] | off",
+        "disappear" => "[30m|8h|7d|off]",
+        _ => arguments,
+    };
+    Some(format!("/{name} {arguments}  {about}"))
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
     Help,
+    Page(Page),
+    /// Put this command into the input, where the user completes it.
+    Write(String),
+    Select,
+    NextMention,
+    Newest,
     Do(Action),
 }
 
+/// The limits of a new join link.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct NewLink {
+    pub for_ms: Option<u64>,
+    pub max_uses: Option<u32>,
+    pub approval: bool,
+}
+
 /// Parses a command without its `/`. An error is a message for the user.
-pub fn parse(command: &str) -> Result<Command, String> {
-    let mut words = command.split_whitespace();
-    let account = |handle: &str| handle.trim_start_matches('@').to_owned();
-    let action = match words.next() {
-        Some("mute" | "m") => Action::Mute(Mute::parse(words)?),
-        name => match (name, words.next()) {
-            (Some("quit" | "q"), None) => Action::Quit,
-            (Some("help" | "h"), None) => return Ok(Command::Help),
-            (Some("open" | "o"), Some(handle)) => Action::OpenHandle(account(handle)),
-            (Some("group" | "g"), Some(title)) => Action::NewGroup(title.to_owned(), words.map(account).collect()),
-            _ => {
-                return Err(format!(
-                    "unknown command: /{command}; see /help, \
-                     or begin with // to send it as text"
-                ));
-            }
-        },
-    };
-    Ok(Command::Do(action))
+pub fn parse(line: &str, zone: &TimeZone, now_ms: u64) -> Result<Command, String> {
+    let words: Vec<&str> = line.split_whitespace().collect();
+    let account = |handle: &&str| handle.trim_start_matches('@').to_owned();
+    let (name, rest) = words.split_first().unwrap_or((&"", &[]));
+    let accounts = || rest.iter().map(account);
+    Ok(Command::Do(match (*name, rest) {
+        ("help", []) => return Ok(Command::Help),
+        ("select", []) => return Ok(Command::Select),
+        ("mentions", []) => return Ok(Command::NextMention),
+        ("newest", []) => return Ok(Command::Newest),
+        ("settings", []) => return Ok(Command::Page(Page::Settings)),
+        ("disappear", []) => return Ok(Command::Page(Page::Disappear)),
+        ("link", []) => return Ok(Command::Page(Page::Link)),
+        ("approve", []) => return Ok(Command::Page(Page::Asking)),
+        ("quit", []) => Action::Quit,
+        ("open" | "o", [handle]) => Action::OpenHandle(account(handle)),
+        ("group" | "g", [title, ..]) => Action::NewGroup((*title).to_owned(), accounts().skip(1).collect()),
+        // A link that was copied from two rows of a terminal has a line break.
+        ("join", [_, ..]) => Action::Join(rest.concat()),
+        ("notes", []) => Action::OpenNotes,
+        ("archived", []) => Action::ShowArchive(true),
+        ("pins", []) => Action::ShowPins,
+        ("date", [_, ..]) => Action::JumpToTime(crate::date::parse(&rest.join(" "), zone, now_ms)?),
+        ("follow" | "unfollow", []) => Action::Follow(*name == "follow"),
+        ("read", []) => Action::ReadThreads,
+        ("favourite", []) => Action::Toggle(None, Flag::Favourite),
+        ("archive", []) => Action::Toggle(None, Flag::Archived),
+        ("unread", []) => Action::Toggle(None, Flag::MarkedUnread),
+        ("mute" | "m", _) => Action::Mute(Mute::parse(rest.iter().copied())?),
+        ("disappear", ["off"]) => Action::Set(SettingChange::Keep(None)),
+        ("disappear", _) => Action::Set(SettingChange::Keep(Some(parse_time(&rest.join(" "))?.div_ceil(1_000)))),
+        ("title", [_, ..]) => Action::Set(SettingChange::Title(rest.join(" "))),
+        ("topic", ["off"]) => Action::Set(SettingChange::Topic(String::new())),
+        ("topic", [_, ..]) => Action::Set(SettingChange::Topic(rest.join(" "))),
+        ("link", ["off"]) => Action::Set(SettingChange::Link(None)),
+        ("link", _) => Action::Link(link(rest)?),
+        ("approve", _) => Action::Members(MemberAction::Approve { handles: accounts().collect() }),
+        ("members", []) => Action::ShowMembers,
+        ("add" | "remove" | "role" | "leave", _) => Action::Members(members(name, accounts().collect())?),
+        ("accept", []) => Action::Decide(Decision::Accept),
+        ("decline", []) => Action::Decide(Decision::Decline),
+        ("decline", _) => Action::Members(MemberAction::Decline { handles: accounts().collect() }),
+        ("block", _) => Action::Decide(Decision::Block(accounts().next())),
+        ("unblock", _) => Action::Decide(Decision::Unblock(accounts().next())),
+        ("report", _) => Action::Decide(report(rest.iter().copied())?),
+        ("name" | "status", _) => Action::About(About::parse(name, rest)?),
+        _ => {
+            let unknown = || format!("unknown command: /{name}; see /help, or begin with // to send it as text");
+            return Err(usage(line).unwrap_or_else(unknown));
+        }
+    }))
+}
+
+/// Parses `[TIME] [USES] [approval]`, in any order.
+fn link(words: &[&str]) -> Result<NewLink, String> {
+    let mut link = NewLink::default();
+    for word in words {
+        match (*word, word.parse()) {
+            ("approval", _) => link.approval = true,
+            (_, Ok(uses @ 1..)) => link.max_uses = Some(uses),
+            _ => link.for_ms = Some(parse_time(word)?),
+        }
+    }
+    Ok(link)
+}
+
+fn members(command: &str, mut words: Vec<String>) -> Result<MemberAction, String> {
+    const ROLE: &str = "/role @HANDLE owner|admin|member|read-only";
+    match (command, words.as_slice()) {
+        ("add", [_, ..]) => Ok(MemberAction::Add { handles: words }),
+        ("remove", [_, ..]) => Ok(MemberAction::Remove { handles: words }),
+        ("role", [handle, role]) => {
+            Ok(MemberAction::Role { handle: handle.clone(), role: NewRole::from_str(role, true).map_err(|_| ROLE)? })
+        }
+        ("role", _) => Err(ROLE.to_owned()),
+        ("leave", [] | [_]) => Ok(MemberAction::Leave { owner: words.pop() }),
+        ("leave", _) => Err("/leave [@NEW-OWNER]".to_owned()),
+        _ => Err(format!("/{command} @HANDLE...")),
+    }
+}
+
+/// Parses `[@HANDLE] REASON [COMMENT]`.
+fn report<'a>(words: impl Iterator<Item = &'a str>) -> Result<Decision, String> {
+    const USAGE: &str = "/report [@HANDLE] spam|harassment|illegal|impersonation|other [COMMENT]";
+    let mut words = words.peekable();
+    let handle = words.next_if(|word| word.starts_with('@')).map(str::to_owned);
+    let reason = words.next().and_then(|word| Reason::from_str(word, true).ok()).ok_or(USAGE)?;
+    Ok(Decision::Report { handle, reason, comment: words.collect::<Vec<_>>().join(" "), seqs: Vec::new() })
 }

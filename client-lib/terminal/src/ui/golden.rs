@@ -3,6 +3,11 @@
 //! `UPDATE_GOLDEN=1 cargo test -p rove-terminal` writes the files again. Check the difference
 //! before you commit it.
 
+mod actions;
+mod composer;
+mod pages;
+mod places;
+
 use std::path::PathBuf;
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
@@ -10,11 +15,16 @@ use jiff::tz::TimeZone;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::style::{Color, Modifier};
-use rove_client::LocalId;
 use rove_client::ids::{AccountId, ConversationId, Seq};
+use rove_client::registry::{Role, Setting};
+use rove_client::{LocalId, Replies, Standing};
 
 use super::render::render;
-use super::state::{Action, Body, Connection, Focus, Glyphs, Item, Mark, MoreItems, Pane, Presence, Row, State};
+use super::state::{
+    Action, Body, Connection, Focus, Glyphs, Item, Mark, MessageAction, MoreItems, Pane, Presence, Row, State,
+};
+use super::view;
+use crate::consent::{Decision, Reason};
 
 /// Tuesday, 24 November 2026, 09:00 UTC.
 const MORNING: u64 = 1_795_510_800_000;
@@ -37,6 +47,9 @@ fn text(state: &State) -> String {
         let mut x = 0;
         while x < buffer.area.width {
             let symbol = buffer[(x, y)].symbol();
+            // The first cell of a link has its text between two escape sequences.
+            let symbol =
+                if symbol.starts_with("\x1b]8;") { &symbol.split('\x1b').nth(2).unwrap()[1..] } else { symbol };
             line.push_str(symbol);
             // Skip the second cell of a wide character.
             x += u16::try_from(super::wrap::width(symbol)).unwrap().max(1);
@@ -66,7 +79,22 @@ fn id(number: u8) -> ConversationId {
 
 fn row(number: u8, title: &str, group: bool, unread: u64) -> Row {
     let presence = (!group).then_some(Presence::Online);
-    Row { id: id(number), title: title.into(), group, presence, unread, mentions: 0, muted: false, queued: 0 }
+    Row {
+        id: id(number),
+        title: title.into(),
+        group,
+        presence,
+        unread,
+        mentions: 0,
+        first_mention: None,
+        favourite: false,
+        marked_unread: false,
+        has_draft: false,
+        asking: 0,
+        muted: false,
+        request: false,
+        queued: 0,
+    }
 }
 
 fn item(seq: u64, minutes: u64, author: &str, text: &str) -> Item {
@@ -77,10 +105,18 @@ fn item(seq: u64, minutes: u64, author: &str, text: &str) -> Item {
         author: author.into(),
         mine: author == "alice",
         body: Body::Text(text.into()),
+        spans: rove_client::spans(text, true),
+        formatted: true,
+        mentions_me: false,
+        automatic: false,
+        expires_ms: None,
+        replies: None,
         mark: if author == "alice" { Mark::Read } else { Mark::None },
         reply_to: None,
         edited: false,
+        forwarded: false,
         reactions: Vec::new(),
+        own_reactions: Vec::new(),
     }
 }
 
@@ -90,16 +126,12 @@ fn pending(local: u64, minutes: u64, text: &str, mark: Mark) -> Item {
 
 fn pane(items: Vec<Item>) -> Pane {
     Pane {
-        id: id(1),
         title: "bob".into(),
         group: false,
         presence: Some(Presence::Online),
+        role: Role::Member,
         items,
-        typing: Vec::new(),
-        older: MoreItems::More,
-        read_before: None,
-        newer: MoreItems::Nothing,
-        scroll: 0,
+        ..Pane::new(id(1))
     }
 }
 
@@ -127,8 +159,9 @@ fn busy() -> State {
         "Half past twelve, by the station? I could also do one o'clock if your meeting takes \
          longer than you think, as it always does.",
     );
-    replied.reply_to = Some("alice: Are we still on for lunch?".into());
+    replied.reply_to = Some((Seq(6), "alice: Are we still on for lunch?".into()));
     replied.reactions = vec![("👍".into(), 1), ("🚉".into(), 2)];
+    replied.own_reactions = vec!["👍".into(), "🚉".into()];
     let mut edited = item(
         8,
         3,
@@ -156,6 +189,59 @@ fn busy() -> State {
 
 fn press(state: &mut State, code: KeyCode, modifiers: KeyModifiers) -> Option<Action> {
     state.key(KeyEvent::new(code, modifiers))
+}
+
+/// Presses each key, and returns the action of the last one.
+fn keys(state: &mut State, keys: &str) -> Option<Action> {
+    let code = |key| match key {
+        '↑' => KeyCode::Up,
+        '↓' => KeyCode::Down,
+        '⎋' => KeyCode::Esc,
+        '\n' => KeyCode::Enter,
+        '\t' => KeyCode::Tab,
+        key => KeyCode::Char(key),
+    };
+    keys.chars().fold(None, |_, key| press(state, code(key), KeyModifiers::NONE))
+}
+
+/// Returns the highlighted text below the first line.
+fn highlighted(state: &State) -> String {
+    let terminal = draw(state);
+    let cells = terminal.backend().buffer().content().iter().skip(state.size().0.into());
+    let text: String =
+        cells.filter(|cell| cell.modifier.contains(Modifier::REVERSED)).map(ratatui::buffer::Cell::symbol).collect();
+    text.trim_end().to_owned()
+}
+
+fn on(seq: u64, action: MessageAction) -> Action {
+    Action::Message(Seq(seq), action)
+}
+
+fn send(text: &str) -> Action {
+    Action::Send { text: text.into(), reply_to: None, formatted: true }
+}
+
+/// A group with a topic, a pin, a thread, a mention and formatting.
+fn group(role: Role) -> State {
+    let replies = Some(Replies { count: 3, last_ms: MORNING, unread: true });
+    let items = vec![
+        item(2, 0, "bob", "The **menu** is at https://lunch.example/menu"),
+        Item { replies, ..item(3, 1, "alice", "Who books the table?") },
+        Item { mentions_me: true, ..item(7, 2, "carla", "> no fish\n@everyone is that `still` true?") },
+        Item { automatic: true, ..item(8, 3, "weather", "Rain at noon") },
+        Item {
+            expires_ms: Some(MORNING + 180 * MINUTE),
+            reply_to: Some((Seq(1), "an earlier message".into())),
+            ..item(9, 4, "bob", "The door code is 4711")
+        },
+    ];
+    let mut pane = Pane { title: "Lunch".into(), role, member_count: 4, items, ..Pane::new(id(2)) };
+    pane.settings.set(Setting::Topic.to_text("Tuesdays at noon"));
+    pane.settings.set_pins(&[Seq(2)]);
+    let mut state = state();
+    state.show(pane, "");
+    state.members = ["bob".into(), "carla".into()].into();
+    state
 }
 
 #[test]
@@ -217,6 +303,12 @@ fn terminals_of_any_size_can_be_drawn() {
     let mut state = busy();
     for (columns, rows) in [(1, 1), (10, 3), (20, 8), (21, 9), (60, 8), (61, 200), (300, 10)] {
         state.resize(columns, rows);
+        for typed in ["/", "@", "↑", "/settings\n↓↓↓↓↓↓↓↓", &"**long** ".repeat(30)] {
+            let mut state = group(Role::Owner);
+            state.resize(columns, rows);
+            keys(&mut state, typed);
+            draw(&state);
+        }
         draw(&state);
         press(&mut state, KeyCode::F(1), KeyModifiers::NONE);
         draw(&state);
@@ -230,7 +322,7 @@ fn the_help_shows_the_keys() {
     press(&mut state, KeyCode::F(1), KeyModifiers::NONE);
     golden("help", &state);
     press(&mut state, KeyCode::Char('x'), KeyModifiers::NONE);
-    assert!(!state.help && !state.input.text().ends_with('x'));
+    assert!(state.overlay.is_none() && !state.input.text().ends_with('x'));
 }
 
 #[test]
@@ -328,7 +420,7 @@ fn enter_sends_and_drafts_belong_to_conversations() {
     assert_eq!(press(&mut state, KeyCode::Enter, KeyModifiers::NONE), None, "nothing to send");
     state.show(pane(Vec::new()), "Take an umbrella, it looks like rain");
     let sent = press(&mut state, KeyCode::Enter, KeyModifiers::NONE);
-    assert_eq!(sent, Some(Action::Send("Take an umbrella, it looks like rain".into())));
+    assert_eq!(sent, Some(send("Take an umbrella, it looks like rain")));
     assert!(state.input.is_empty());
 }
 
@@ -342,7 +434,7 @@ fn commands_are_posted_only_after_a_double_slash() {
     };
     assert_eq!(enter("/open @dora").0, Some(Action::OpenHandle("dora".into())));
     assert_eq!(enter("/group tea bo @cy").0, Some(Action::NewGroup("tea".into(), vec!["bo".into(), "cy".into()])));
-    assert_eq!(enter("//shrug").0, Some(Action::Send("/shrug".into())));
+    assert_eq!(enter("//shrug").0, Some(send("/shrug")));
     assert_eq!(enter("/quit").0, Some(Action::Quit));
     let (action, notice) = enter("/etc/passwd is a file");
     assert_eq!(action, None);
@@ -386,4 +478,36 @@ fn the_first_conversation_can_start_from_an_empty_screen() {
     state.input.insert("hello?");
     assert_eq!(press(&mut state, KeyCode::Enter, KeyModifiers::NONE), None, "no conversation is open");
     assert_eq!(state.input.text(), "hello?");
+}
+
+#[test]
+fn requests_are_listed_apart_and_say_what_to_do() {
+    let mut state = state();
+    let requests = [row(5, "dora", false, 1), row(6, "Chess", true, 0)];
+    let requests = requests.map(|row| Row { request: true, presence: None, ..row });
+    state.set_rows([&requests[..], &state.rows].concat());
+    let mut names = view::Names::default();
+    names.learn(AccountId(5), "dora-with-a-very-long-handle");
+    let mut hint = |group| view::hint(Standing::Request(AccountId(5)), group, &mut names);
+    let items = vec![item(2, 0, "dora", "Hello, we met on the train")];
+    state.show(Pane { id: id(5), title: "dora".into(), presence: None, hint: hint(false), ..pane(items) }, "");
+    golden("request", &state);
+    state.show(Pane { id: id(6), title: "Chess".into(), group: true, hint: hint(true), ..pane(Vec::new()) }, "");
+    golden("invitation", &state);
+}
+
+#[test]
+fn a_report_needs_a_reason() {
+    let mut state = state();
+    state.show(pane(Vec::new()), "/report @bob");
+    assert_eq!(press(&mut state, KeyCode::Enter, KeyModifiers::NONE), None);
+    assert!(text(&state).contains("spam|harassment|illegal|impersonation|other [COMMENT]"));
+    state.input.insert(" spam every day");
+    let report = Decision::Report {
+        handle: Some("@bob".into()),
+        reason: Reason::Spam,
+        comment: "every day".into(),
+        seqs: Vec::new(),
+    };
+    assert_eq!(press(&mut state, KeyCode::Enter, KeyModifiers::NONE), Some(Action::Decide(report)));
 }

@@ -9,6 +9,8 @@ pub struct Input {
     text: String,
     /// A byte index.
     cursor: usize,
+    /// If true, marks such as `**` are ordinary characters.
+    pub is_literal: bool,
 }
 
 impl Input {
@@ -25,7 +27,7 @@ impl Input {
     }
 
     pub fn take(&mut self) -> String {
-        self.cursor = 0;
+        (self.cursor, self.is_literal) = (0, false);
         std::mem::take(&mut self.text)
     }
 
@@ -33,6 +35,26 @@ impl Input {
         self.text.insert_str(self.cursor, text);
         self.cursor += text.len();
         self.settle();
+    }
+
+    /// Inserts text that the user has not typed. If it has marks, the whole input becomes literal,
+    /// because formatting would damage a password or a program.
+    pub fn paste(&mut self, text: &str) {
+        self.is_literal |= ["**", "__", "~~", "`"].iter().any(|mark| text.contains(mark))
+            || text.lines().any(|line| line.starts_with('>'));
+        self.insert(text);
+    }
+
+    /// Adds a line at the end. The cursor stays in the text that the user is writing.
+    pub fn append(&mut self, line: &str) {
+        if self.is_empty() {
+            self.paste(line);
+        } else {
+            let cursor = self.cursor;
+            self.end();
+            self.paste(&format!("\n{line}"));
+            self.cursor = cursor;
+        }
     }
 
     /// Moves the cursor to the next boundary. An edit may have joined the characters around it into

@@ -1,10 +1,13 @@
 //! Computes the layout of the screen and the rows of the timeline. Rows are plain values here.
 //! [`super::render`] adds the colours.
 
+use std::ops::Range;
+
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
 use rove_client::ids::Seq;
 
+use super::rich::{self, Piece};
 use super::state::{Body, Focus, Glyphs, Item, Mark, MoreItems, Pane, State};
 use super::wrap::{clean, clean_line, cut, pad, width, wrap};
 
@@ -16,7 +19,7 @@ const SIDE_BY_SIDE: u16 = 60;
 const INPUT_ROWS: usize = 5;
 /// The largest width of a nick in the timeline. A group always uses it, so that the text does not
 /// move when another member writes.
-const NICK: usize = 10;
+pub(super) const NICK: usize = 10;
 /// `HH:MM` and a space.
 const CLOCK: usize = 6;
 /// A space and two characters.
@@ -120,24 +123,20 @@ pub fn timeline_rows_after(state: &State, seq: Option<Seq>) -> usize {
 pub enum TimelineRow {
     /// A new day, or the start of the new messages.
     Separator(String),
-    /// The first row of a message.
-    First {
-        /// `HH:MM`.
+    /// A row of a message.
+    Text {
+        /// `HH:MM` in the first row, and spaces in the others.
         clock: String,
-        /// Padded to the width of the column.
+        /// Padded to the width of the column. Only spaces after the first row.
         nick: String,
         mine: bool,
-        text: String,
+        mentions_me: bool,
+        pieces: Vec<Piece>,
         /// Only on the last row of the text.
         mark: Option<Mark>,
     },
-    /// Another row of a message.
-    More {
-        /// With spaces in front, up to the column of the text.
-        text: String,
-        /// Only on the last row of the text.
-        mark: Option<Mark>,
-    },
+    /// The number of replies, below the root of a thread.
+    Replies { text: String, unread: bool },
     /// An event, or a note about the timeline.
     Notice(String),
     /// Belongs to a message: its reactions, the message it replies to, or the reason why it was
@@ -150,26 +149,54 @@ pub enum TimelineRow {
     },
 }
 
-/// Returns at least the last `most` rows of the timeline. Items are always complete.
-pub fn timeline_rows(state: &State, pane: &Pane, most: usize) -> Vec<TimelineRow> {
+/// Returns each item with its rows and the separators above it, newest first.
+fn item_blocks<'a>(state: &'a State, pane: &'a Pane) -> impl Iterator<Item = (&'a Item, Vec<TimelineRow>)> {
     let columns = pane_width(state);
     let nick = if pane.group {
         NICK
     } else {
         width(&clean_line(&pane.title)).max(width(&clean_line(&state.handle))).min(NICK)
     };
-    let mut blocks: Vec<Vec<TimelineRow>> = Vec::new();
-    let mut rows = 0;
-    for (index, item) in pane.items.iter().enumerate().rev() {
+    let pins = pane.settings.pins();
+    pane.items.iter().enumerate().rev().map(move |(index, item)| {
         let before = index.checked_sub(1).and_then(|index| pane.items.get(index));
         let mut block = Vec::new();
-        if before.is_none_or(|before| day(before.time_ms, &state.zone) != day(item.time_ms, &state.zone)) {
+        // Unavailable messages have no time.
+        if item.time_ms > 0
+            && before.is_none_or(|before| day(before.time_ms, &state.zone) != day(item.time_ms, &state.zone))
+        {
             block.push(TimelineRow::Separator(day(item.time_ms, &state.zone)));
         }
         if starts_the_new(pane, before, item) {
             block.push(TimelineRow::Separator("new".to_owned()));
         }
-        item_rows(state, item, nick, columns, &mut block);
+        let is_pinned = item.seq.is_some_and(|seq| pins.contains(&seq));
+        item_rows(state, item, is_pinned, nick, columns, &mut block);
+        block.extend(replies_row(state, pane, item, CLOCK + nick + 1));
+        (item, block)
+    })
+}
+
+/// Returns each item with the numbers of its rows, newest first. The last row has the number 0.
+pub fn spans<'a>(state: &'a State, pane: &'a Pane) -> impl Iterator<Item = (&'a Item, Range<usize>)> {
+    item_blocks(state, pane).scan(0, |below, (item, block)| {
+        let start = *below;
+        *below += block.len();
+        Some((item, start..*below))
+    })
+}
+
+/// Returns the rows of the selected message, numbered as in [`spans`].
+pub fn selected_rows(state: &State) -> Option<Range<usize>> {
+    let seq = state.selection.as_ref()?.seq;
+    spans(state, state.pane.as_ref()?).find(|(item, _)| item.seq == Some(seq)).map(|(_, rows)| rows)
+}
+
+/// Returns at least the last `most` rows of the timeline. Items are always complete.
+pub fn timeline_rows(state: &State, pane: &Pane, most: usize) -> Vec<TimelineRow> {
+    let mut blocks: Vec<Vec<TimelineRow>> = Vec::new();
+    let mut rows = 0;
+    for (_, block) in item_blocks(state, pane) {
         rows += block.len();
         blocks.push(block);
         if rows >= most {
@@ -179,6 +206,7 @@ pub fn timeline_rows(state: &State, pane: &Pane, most: usize) -> Vec<TimelineRow
     if rows < most {
         match pane.older {
             MoreItems::More => {}
+            MoreItems::Nothing if pane.thread.is_some() => {}
             MoreItems::Loading => blocks.push(vec![TimelineRow::Notice(ellipsis(state, "fetching older messages"))]),
             MoreItems::Nothing => {
                 blocks.push(vec![TimelineRow::Notice("the beginning of this conversation".to_owned())]);
@@ -195,46 +223,77 @@ fn starts_the_new(pane: &Pane, before: Option<&Item>, item: &Item) -> bool {
     is_new(item) && before.is_some_and(|before| before.seq.is_some_and(|seq| seq <= read))
 }
 
-fn item_rows(state: &State, item: &Item, nick: usize, columns: usize, out: &mut Vec<TimelineRow>) {
-    let clock = clock(item.time_ms, &state.zone);
-    let indent = CLOCK + nick + 1;
-    let text = match &item.body {
-        Body::Notice(text) => {
-            let lines = wrap(&clean_line(text), columns.saturating_sub(CLOCK + 2));
-            out.extend(lines.into_iter().enumerate().map(|(index, line)| {
-                let lead = if index == 0 { format!("{clock} * ") } else { " ".repeat(CLOCK + 2) };
-                TimelineRow::Notice(format!("{lead}{line}"))
-            }));
-            return;
-        }
-        Body::Text(text) => text,
+/// Returns the row below the root of a thread.
+fn replies_row(state: &State, pane: &Pane, item: &Item, indent: usize) -> Option<TimelineRow> {
+    let count = || match item.replies.map_or(0, |replies| replies.count) {
+        0 => "no replies yet".to_owned(),
+        1 => "1 reply".to_owned(),
+        count => format!("{count} replies"),
     };
+    if let Some(thread) = pane.thread {
+        return (item.seq == Some(thread.root)).then(|| TimelineRow::Separator(count()));
+    }
+    let replies = item.replies?;
+    let sign = if state.glyphs == Glyphs::Unicode { "└" } else { "\\" };
+    let news = if replies.unread { "unread".to_owned() } else { format!("last {}", when(state, replies.last_ms)) };
+    let text = cut(&format!("{:indent$}{sign} {}, {news}", "", count()), pane_width(state), dots(state));
+    Some(TimelineRow::Replies { text, unread: replies.unread })
+}
+
+fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: usize, out: &mut Vec<TimelineRow>) {
+    let clock = if item.time_ms > 0 { clock(item.time_ms, &state.zone) } else { " ".repeat(CLOCK - 1) };
+    let indent = CLOCK + nick + 1;
+    if let Body::Notice(text) = &item.body {
+        let lines = wrap(&clean_line(text), columns.saturating_sub(CLOCK + 2));
+        out.extend(lines.into_iter().enumerate().map(|(index, line)| {
+            let lead = if index == 0 { format!("{clock} * ") } else { " ".repeat(CLOCK + 2) };
+            TimelineRow::Notice(format!("{lead}{line}"))
+        }));
+        return;
+    }
     let room = columns.saturating_sub(indent + MARK);
-    if let Some(reply) = &item.reply_to {
+    if let Some((_, reply)) = &item.reply_to {
         let text = cut(&format!("> {}", clean_line(reply)), room, dots(state));
         out.push(TimelineRow::Aside { text: format!("{}{text}", " ".repeat(indent)), bad: false });
     }
-    let mut text = clean(text);
-    if item.edited {
-        text.push_str(" (edited)");
-    }
-    match item.mark {
-        Mark::Queued => text.push_str(" (queued)"),
-        Mark::Sent => text.push_str(" (sent)"),
-        _ => {}
-    }
-    let lines = wrap(&text, room);
+    let left = item.expires_ms.map(|end| format!(" ({} left)", short_time(end.saturating_sub(state.now_ms))));
+    let notes = |notes: &[(bool, &str)]| {
+        rich::plain(notes.iter().filter(|(applies, _)| *applies).map(|(_, note)| *note).collect::<String>())
+    };
+    let before = notes(&[(item.automatic, "(automatic) "), (item.forwarded, "(forwarded) ")]);
+    let after = notes(&[
+        (item.edited, " (edited)"),
+        (is_pinned, " (pinned)"),
+        (true, &left.unwrap_or_default()),
+        (item.mark == Mark::Queued, " (queued)"),
+        (item.mark == Mark::Sent, " (sent)"),
+    ]);
+    let lines = rich::wrap([&before].into_iter().chain(&item.spans).chain([&after]), room, quote_bar(state));
     let last = lines.len() - 1;
-    let author = pad(&cut(&clean_line(&item.author), nick, dots(state)), nick);
-    for (index, text) in lines.into_iter().enumerate() {
-        let mark = (index == last && item.mark != Mark::None).then(|| item.mark.clone());
-        out.push(if index == 0 {
-            TimelineRow::First { clock: clock.clone(), nick: author.clone(), mine: item.mine, text, mark }
-        } else {
-            TimelineRow::More { text: format!("{}{text}", " ".repeat(indent)), mark }
+    let author = cut(&clean_line(&item.author), nick, dots(state));
+    for (index, pieces) in lines.into_iter().enumerate() {
+        let (clock, author) = if index == 0 { (clock.as_str(), author.as_str()) } else { ("", "") };
+        out.push(TimelineRow::Text {
+            clock: pad(clock, CLOCK - 1),
+            nick: pad(author, nick),
+            mine: item.mine,
+            mentions_me: item.mentions_me && index == 0,
+            pieces,
+            mark: (index == last && item.mark != Mark::None).then(|| item.mark.clone()),
         });
     }
     asides(state, item, indent, room, out);
+}
+
+pub fn quote_bar(state: &State) -> &'static str {
+    if state.glyphs == Glyphs::Unicode { "▎ " } else { "| " }
+}
+
+/// Formats a duration in its largest unit, rounded: `7d`, `5m`.
+pub fn short_time(ms: u64) -> String {
+    let units = [(86_400_000, 'd'), (3_600_000, 'h'), (60_000, 'm')];
+    let (unit, name) = units.into_iter().find(|(unit, _)| ms >= *unit).unwrap_or((1_000, 's'));
+    format!("{}{name}", ms.saturating_add(unit / 2) / unit)
 }
 
 fn asides(state: &State, item: &Item, indent: usize, room: usize, out: &mut Vec<TimelineRow>) {
@@ -248,8 +307,9 @@ fn asides(state: &State, item: &Item, indent: usize, room: usize, out: &mut Vec<
             .reactions
             .iter()
             .map(|(reaction, count)| {
-                let reaction = clean_line(reaction);
-                if *count > 1 { format!("{reaction} {count}") } else { reaction }
+                let text = clean_line(reaction);
+                let text = if *count > 1 { format!("{text} {count}") } else { text };
+                if item.own_reactions.contains(reaction) { format!("[{text}]") } else { text }
             })
             .collect();
         aside(&all.join("  "), false);
@@ -299,4 +359,12 @@ pub fn clock(ms: u64, zone: &TimeZone) -> String {
 /// Formats a date as `Monday, 24 November 2026` in the user's time zone.
 pub fn day(ms: u64, zone: &TimeZone) -> String {
     zoned(ms, zone).map_or_else(|| "unknown date".to_owned(), |time| time.strftime("%A, %-d %B %Y").to_string())
+}
+
+/// Formats a time of today as `HH:MM`, and another one as `24 Nov 2026`.
+pub fn when(state: &State, ms: u64) -> String {
+    match (zoned(ms, &state.zone), zoned(state.now_ms, &state.zone)) {
+        (Some(time), Some(now)) if time.date() != now.date() => time.strftime("%-d %b %Y").to_string(),
+        _ => clock(ms, &state.zone),
+    }
 }

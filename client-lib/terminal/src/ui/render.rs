@@ -1,16 +1,20 @@
 //! Draws [`State`]. Decisions about the contents are in [`super::layout`], where tests can check
 //! them.
 
+mod composer;
+mod timeline;
+
 use std::fmt::Write as _;
 
 use ratatui::Frame;
-use ratatui::layout::{Position, Rect};
+use ratatui::layout::Rect;
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Clear, Paragraph};
 
-use super::layout::{self, TimelineRow, mark_sign};
-use super::state::{Connection, Focus, Glyphs, Mark, Pane, Presence, Row, State};
+use super::layout::{self, when};
+use super::overlay;
+use super::state::{Connection, Focus, Glyphs, MoreItems, Overlay, Pane, Presence, Row, State};
 use super::wrap::{clean_line, cut, pad, width};
 
 pub fn render(state: &State, frame: &mut Frame<'_>) {
@@ -21,10 +25,8 @@ pub fn render(state: &State, frame: &mut Frame<'_>) {
         return;
     }
     let top = Rect { height: 1, ..area };
-    let bottom = Rect { y: area.bottom() - 1, height: 1, ..area };
     let middle = Rect { y: area.y + 1, height: area.height - 2, ..area };
     frame.render_widget(status_line(state, area.width), top);
-    frame.render_widget(bottom_line(state, area.width), bottom);
     let beside = layout::list_width(area.width);
     let (list, conversation) = layout::shown(state);
     if list {
@@ -42,8 +44,9 @@ pub fn render(state: &State, frame: &mut Frame<'_>) {
         let pane = Rect { x: area.x + x, width: area.width - x, ..middle };
         render_pane(state, frame, pane);
     }
-    if state.help {
-        render_help(state, frame, area);
+    composer::render_keys(state, frame);
+    if let Some(overlay) = &state.overlay {
+        render_overlay(state, overlay, frame);
     }
 }
 
@@ -78,8 +81,12 @@ fn status_line(state: &State, columns: u16) -> Line<'static> {
     };
     let columns = usize::from(columns);
     let right = cut(&clean_line(&right), columns, layout::dots(state));
+    let mentions = match state.mention_count() {
+        0 => String::new(),
+        count => format!("   @{count} for you: ^G goes there"),
+    };
     let left = cut(
-        &format!(" rove  {}", clean_line(&state.handle)),
+        &format!(" rove  {}{mentions}", clean_line(&state.handle)),
         columns.saturating_sub(width(&right) + 1),
         layout::dots(state),
     );
@@ -87,64 +94,57 @@ fn status_line(state: &State, columns: u16) -> Line<'static> {
     Line::styled(format!("{left}{}{right}", " ".repeat(fill)), reversed())
 }
 
-/// The last line: a message for the user, or else the most important keys.
-fn bottom_line(state: &State, columns: u16) -> Line<'static> {
-    let columns = usize::from(columns);
-    if let Some(notice) = &state.notice {
-        let text = cut(&format!(" {}", clean_line(notice)), columns, layout::dots(state));
-        return Line::styled(text, colour(state, Color::Yellow).add_modifier(Modifier::BOLD));
-    }
-    let keys = match state.focus {
-        Focus::List => " Up/Down choose  Enter open  Tab write  F1 help  ^C quit",
-        Focus::Input => " Enter send  PgUp/PgDn history  ^N/^P other conversation  F1 help  ^C quit",
-    };
-    Line::styled(cut(keys, columns, ""), dim(state))
-}
-
 fn list_lines(state: &State, columns: u16, rows: u16) -> Vec<Line<'static>> {
-    if state.rows.is_empty() {
-        return ["", " No conversations", " yet. Start one:", " /open HANDLE, or", " rove open HANDLE"]
+    if state.rows.is_empty() && !state.in_archive {
+        return ["", " No conversations", " yet. Start one:", " /open HANDLE, or", " /join LINK"]
             .iter()
             .map(|text| Line::styled(*text, dim(state)))
             .collect();
     }
-    // The selected row is always visible.
-    let rows = usize::from(rows).max(1);
-    let first = (state.selected + 1).saturating_sub(rows);
     let shown = state.pane.as_ref().map(|pane| pane.id);
-    state
-        .rows
-        .iter()
-        .enumerate()
-        .skip(first)
-        .take(rows)
-        .map(|(index, row)| {
-            let line = list_line(state, row, usize::from(columns));
-            let mut style = Style::new();
-            if row.unread > 0 && !row.muted {
-                style = style.patch(bold());
-            }
-            if shown == Some(row.id) {
-                style = style.patch(colour(state, Color::Cyan));
-            }
-            if state.focus == Focus::List && index == state.selected {
-                style = style.patch(reversed());
-            }
-            Line::styled(line, style)
-        })
-        .collect()
+    let (mut lines, mut up_to_selected, mut in_requests) = (Vec::new(), 0_usize, false);
+    if state.in_archive {
+        lines.push(Line::styled(if state.rows.is_empty() { " Archive: empty" } else { " Archive" }, dim(state)));
+    }
+    for (index, row) in state.rows.iter().enumerate().take(state.selected + usize::from(rows)) {
+        if std::mem::replace(&mut in_requests, row.request) != row.request {
+            lines.push(Line::styled(if row.request { " Requests" } else { " Conversations" }, dim(state)));
+        }
+        let mut style = Style::new();
+        if row.marked_unread || (row.unread + row.mentions > 0 && !row.muted) {
+            style = style.patch(bold());
+        }
+        if shown == Some(row.id) {
+            style = style.patch(colour(state, Color::Cyan));
+        }
+        if state.focus == Focus::List && index == state.selected {
+            style = style.patch(reversed());
+        }
+        lines.push(Line::styled(list_line(state, row, usize::from(columns)), style));
+        if index == state.selected {
+            up_to_selected = lines.len();
+        }
+    }
+    // The selected row is always visible.
+    lines.split_off(up_to_selected.saturating_sub(usize::from(rows)))
 }
 
-/// Formats a row of the list: the presence, the title, and at the right unsent messages, unread
-/// messages, mentions and the sign for muted.
+/// Formats a row of the list: the presence, the title, and at the right its signs and numbers.
 fn list_line(state: &State, row: &Row, columns: usize) -> String {
     let sign = match (row.group, row.presence) {
         (true, _) => "#",
         (false, presence) => presence.map_or(" ", |presence| presence_sign(state, presence)),
     };
     let mut right = String::new();
-    if row.queued > 0 {
-        right.push_str(if state.glyphs == Glyphs::Unicode { "↑" } else { "^" });
+    for (applies, unicode, plain) in [
+        (row.favourite, "★", "*"),
+        (row.has_draft && state.pane.as_ref().is_none_or(|pane| pane.id != row.id), "✎", "~"),
+        (row.queued > 0, "↑", "^"),
+        (row.marked_unread && row.unread == 0, "•", "!"),
+    ] {
+        if applies {
+            right.push_str(if state.glyphs == Glyphs::Unicode { unicode } else { plain });
+        }
     }
     match row.unread {
         0 => {}
@@ -154,10 +154,13 @@ fn list_line(state: &State, row: &Row, columns: usize) -> String {
     if row.mentions > 0 {
         let _ = write!(right, " @{}", row.mentions);
     }
+    if row.asking > 0 {
+        let _ = write!(right, " +{}", row.asking);
+    }
     if row.muted {
         right.push_str(if state.glyphs == Glyphs::Unicode { "ø" } else { "x" });
     }
-    if !right.is_empty() {
+    if !right.is_empty() && !right.starts_with(' ') {
         right.insert(0, ' ');
     }
     let room = columns.saturating_sub(4 + width(&right));
@@ -176,7 +179,6 @@ fn presence_sign(state: &State, presence: Presence) -> &'static str {
 
 fn render_pane(state: &State, frame: &mut Frame<'_>, area: Rect) {
     let columns = usize::from(area.width);
-    let (input, cursor_row, cursor_column) = layout::input_rows(state);
     let height = layout::timeline_height(state);
     let row = |at: usize, height: usize| Rect {
         y: area.y.saturating_add(u16::try_from(at).unwrap_or(u16::MAX)),
@@ -185,29 +187,19 @@ fn render_pane(state: &State, frame: &mut Frame<'_>, area: Rect) {
     };
     if let Some(pane) = &state.pane {
         frame.render_widget(title_line(state, pane, columns), row(0, 1));
-        frame.render_widget(Paragraph::new(timeline_lines(state, pane, height)), row(1, height));
-        frame.render_widget(typing_line(state, pane, columns), row(1 + height, 1));
+        timeline::render(state, pane, frame, row(1, height));
+        frame.render_widget(composer::hint_line(state, pane, columns), row(1 + height, 1));
     } else {
         frame.render_widget(Line::styled(" Choose a conversation, or type /open HANDLE", dim(state)), row(0, 1));
     }
     let rule = if state.glyphs == Glyphs::Unicode { "─" } else { "-" };
     frame.render_widget(Line::styled(rule.repeat(columns), dim(state)), row(2 + height, 1));
-    let rows = input.len();
-    let lines: Vec<Line<'_>> = input
-        .into_iter()
-        .enumerate()
-        .map(|(index, text)| Line::raw(format!("{} {text}", if index == 0 { ">" } else { " " })))
-        .collect();
-    let input_area = row(3 + height, rows);
-    frame.render_widget(Paragraph::new(lines), input_area);
-    if state.focus == Focus::Input && !state.help {
-        let x = input_area.x + 2 + u16::try_from(cursor_column).unwrap_or(0);
-        let y = input_area.y + u16::try_from(cursor_row).unwrap_or(0);
-        frame.set_cursor_position(Position { x: x.min(area.right().saturating_sub(1)), y });
-    }
+    composer::render_input(state, frame, row(3 + height, usize::from(area.height)).intersection(area));
+    composer::render_menu(state, frame, row(1, height + 1));
 }
 
 fn title_line(state: &State, pane: &Pane, columns: usize) -> Line<'static> {
+    let place = if pane.thread.is_some() { "Thread in " } else { "" };
     let sign = if pane.group { "#" } else { "" };
     let about = match pane.presence {
         _ if pane.group => String::new(),
@@ -220,121 +212,56 @@ fn title_line(state: &State, pane: &Pane, columns: usize) -> Line<'static> {
             format!("  {} offline, last seen {}", presence_sign(state, presence), when(state, last_seen_ms))
         }
     };
-    let scrolled = if pane.scroll > 0 { format!("  [{} rows up]", pane.scroll) } else { String::new() };
-    let title =
-        cut(&format!(" {sign}{}", clean_line(&pane.title)), columns.saturating_sub(width(&about)), layout::dots(state));
+    let title = cut(
+        &format!(" {place}{sign}{}", clean_line(&pane.title)),
+        columns.saturating_sub(width(&about)),
+        layout::dots(state),
+    );
     let room = columns.saturating_sub(width(&title));
     let style = if pane.presence == Some(Presence::Online) { colour(state, Color::Green) } else { dim(state) };
     Line::from(vec![
         Span::styled(title, bold()),
-        Span::styled(cut(&format!("{about}{scrolled}"), room, layout::dots(state)), style),
+        Span::styled(
+            cut(clean_line(&format!("{about}  {}", details(pane).join("  "))).trim_end(), room, layout::dots(state)),
+            style,
+        ),
     ])
 }
 
-/// Formats a time of today, or another day.
-fn when(state: &State, ms: u64) -> String {
-    let day = layout::day(ms, &state.zone);
-    if day == layout::day(state.now_ms, &state.zone) { layout::clock(ms, &state.zone) } else { day }
+/// Returns the facts after the title. The last ones may not fit.
+fn details(pane: &Pane) -> Vec<String> {
+    let mut details = Vec::new();
+    if pane.newer != MoreItems::Nothing {
+        details.push("[older messages]".to_owned());
+    } else if pane.scroll > 0 {
+        details.push(format!("[{} rows up]", pane.scroll));
+    }
+    if let Some(thread) = pane.thread {
+        let words = |following| if following { "following (/unfollow)" } else { "not following (/follow)" };
+        details.extend(thread.following.map(words).map(str::to_owned));
+        return details;
+    }
+    if let pins @ 1.. = pane.settings.pins().len() {
+        details.push(format!("[/pins: {pins}]"));
+    }
+    details.extend(pane.status.as_ref().map(|text| format!("\"{text}\"")));
+    details.push(pane.settings.topic().to_owned());
+    details
 }
 
-fn timeline_lines(state: &State, pane: &Pane, height: usize) -> Vec<Line<'static>> {
-    let columns = layout::pane_width(state);
-    let rows = layout::timeline_rows(state, pane, height + pane.scroll);
-    let end = rows.len().saturating_sub(pane.scroll);
-    let start = end.saturating_sub(height);
-    let mut lines: Vec<Line<'static>> = Vec::with_capacity(height);
-    // A short conversation is at the bottom, next to the input.
-    lines.extend((end - start..height).map(|_| Line::raw("")));
-    lines.extend(rows[start..end].iter().map(|row| timeline_line(state, row, columns)));
-    lines
-}
-
-fn timeline_line(state: &State, row: &TimelineRow, columns: usize) -> Line<'static> {
-    match row {
-        TimelineRow::Separator(text) => {
-            let rule = if state.glyphs == Glyphs::Unicode { "─" } else { "-" };
-            let text = format!(" {} ", cut(text, columns.saturating_sub(4), ""));
-            let left = columns.saturating_sub(width(&text)) / 2;
-            let right = columns.saturating_sub(width(&text) + left);
-            Line::styled(format!("{}{text}{}", rule.repeat(left), rule.repeat(right)), dim(state))
-        }
-        TimelineRow::Notice(text) => Line::styled(text.clone(), dim(state)),
-        TimelineRow::Aside { text, bad } => {
-            Line::styled(text.clone(), if *bad { colour(state, Color::Red) } else { dim(state) })
-        }
-        TimelineRow::First { clock, nick, mine, text, mark } => {
-            let style = if *mine { colour(state, Color::Cyan) } else { colour(state, nick_colour(nick)) };
-            let used = width(clock) + 2 + width(nick) + width(text);
-            let mut spans = vec![
-                Span::styled(format!("{clock} "), dim(state)),
-                Span::styled(format!("{nick} "), style),
-                Span::raw(text.clone()),
-            ];
-            spans.extend(mark_spans(state, mark.as_ref(), columns, used));
-            Line::from(spans)
-        }
-        TimelineRow::More { text, mark } => {
-            let mut spans = vec![Span::raw(text.clone())];
-            spans.extend(mark_spans(state, mark.as_ref(), columns, width(text)));
-            Line::from(spans)
+fn render_overlay(state: &State, overlay: &Overlay, frame: &mut Frame<'_>) {
+    let area = frame.area();
+    let (columns, rows) = (usize::from(area.width), usize::from(area.height) - 2);
+    let sheet = overlay::sheet(overlay, columns - 1, rows);
+    frame.render_widget(Clear, area);
+    frame.render_widget(Line::styled(format!(" {}", sheet.title), reversed()), Rect { height: 1, ..area });
+    for (index, (pieces, row)) in sheet.lines.iter().zip(area.rows().skip(1)).take(rows).enumerate() {
+        timeline::render_pieces(state, frame, row, vec![Span::raw(" ")], pieces);
+        if sheet.chosen == Some(index) {
+            frame.buffer_mut().set_style(row, reversed());
         }
     }
-}
-
-fn mark_spans(state: &State, mark: Option<&Mark>, columns: usize, used: usize) -> Vec<Span<'static>> {
-    let Some(mark) = mark else { return Vec::new() };
-    let sign = mark_sign(mark, state.glyphs);
-    let fill = columns.saturating_sub(used + 2);
-    let style = match mark {
-        Mark::Read => colour(state, Color::Cyan).add_modifier(Modifier::BOLD),
-        Mark::Failed(_) => colour(state, Color::Red),
-        _ => dim(state),
-    };
-    vec![Span::raw(" ".repeat(fill)), Span::styled(pad(sign, 2), style)]
-}
-
-/// Returns the colour of a nick, which is the same everywhere.
-fn nick_colour(nick: &str) -> Color {
-    const COLOURS: [Color; 5] = [Color::Green, Color::Yellow, Color::Magenta, Color::Blue, Color::LightRed];
-    let sum = nick.trim_end().bytes().fold(0_usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(usize::from(byte)));
-    COLOURS[sum % COLOURS.len()]
-}
-
-fn typing_line(state: &State, pane: &Pane, columns: usize) -> Line<'static> {
-    let dots = if state.glyphs == Glyphs::Unicode { "…" } else { "..." };
-    let text = match pane.typing.as_slice() {
-        [] => String::new(),
-        [one] => format!(" {} is typing{dots}", clean_line(one)),
-        [one, other] => format!(" {} and {} are typing{dots}", clean_line(one), clean_line(other)),
-        [one, others @ ..] => format!(" {} and {} others are typing{dots}", clean_line(one), others.len()),
-    };
-    Line::styled(cut(&text, columns, layout::dots(state)), dim(state))
-}
-
-/// The keys and commands in the help. A line has at most 45 columns.
-const HELP: &[&str] = &[
-    "Enter          send",
-    "Alt-Enter      new line (also ^J)",
-    "Tab, Esc       to the list and back",
-    "^N ^P          next, previous conversation",
-    "PgUp PgDn      scroll (also Up, Down)",
-    "^R             retry a rejected message",
-    "^X             cancel an unsent message",
-    "^A ^E ^W ^U ^K edit, as in a shell",
-    "/open HANDLE   chat with a person",
-    "/group TITLE HANDLE...  create a group",
-    "/mute 8h, /mute off     no notifications",
-    "//text         send text that begins with /",
-    "^C or /quit    quit",
-];
-
-fn render_help(state: &State, frame: &mut Frame<'_>, area: Rect) {
-    let width = 46.min(area.width);
-    let height = u16::try_from(HELP.len() + 2).unwrap_or(u16::MAX).min(area.height);
-    let place = Rect { x: (area.width - width) / 2, y: (area.height - height) / 2, width, height };
-    frame.render_widget(Clear, place);
-    let mut lines = vec![Line::styled(pad(" Keys", usize::from(width)), reversed())];
-    lines.extend(HELP.iter().map(|text| Line::raw(format!(" {text}"))));
-    lines.push(Line::styled(" any key closes this help", dim(state)));
-    frame.render_widget(Paragraph::new(lines), place);
+    let keys =
+        if sheet.chosen.is_some() { " Up/Down move  Enter choose  Esc close" } else { " any key closes this page" };
+    frame.render_widget(Line::styled(keys, dim(state)), Rect { y: area.bottom() - 1, height: 1, ..area });
 }

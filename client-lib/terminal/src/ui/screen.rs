@@ -2,8 +2,10 @@
 
 use std::io::{self, Stdout, stdout};
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use crossterm::event::{DisableBracketedPaste, EnableBracketedPaste};
 use crossterm::execute;
+use crossterm::style::Print;
 use ratatui::Terminal;
 use ratatui::backend::CrosstermBackend;
 
@@ -35,4 +37,9 @@ impl Drop for Screen {
         let _ = execute!(stdout(), DisableBracketedPaste);
         ratatui::restore();
     }
+}
+
+/// Asks the terminal to put a text into the clipboard (OSC 52). The terminal does not answer.
+pub(super) fn copy(text: &str) -> io::Result<()> {
+    execute!(stdout(), Print(format!("\x1b]52;c;{}\x1b\\", BASE64_STANDARD.encode(text))))
 }

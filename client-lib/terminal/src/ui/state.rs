@@ -1,15 +1,32 @@
 //! The contents of the screen, and the effect of each key. This module uses no terminal, client or
 //! clock: the caller passes in all data.
 
-use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
-use jiff::tz::TimeZone;
-use rove_client::LocalId;
-use rove_client::ids::{AccountId, ConversationId, Seq};
+mod keys;
+mod menu;
+mod pages;
+mod places;
+mod selection;
 
-use super::command::{self, Command};
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::tz::TimeZone;
+use rove_client::ids::{AccountId, ConversationId, Seq};
+use rove_client::registry::{ConversationKind, Role};
+use rove_client::{Flag, LocalId, Replies, Right, SettingChange, Settings, Span, UnreadMention};
+
+pub use self::menu::Completion;
+pub use self::pages::{Page, Picker};
+pub use self::places::Thread;
+pub use self::selection::{MessageAction, Selection, Step};
+use super::command::NewLink;
 use super::input::Input;
 use super::layout;
+use crate::about::About;
+use crate::consent::Decision;
+use crate::group::MemberAction;
 use crate::mute::Mute;
+
+pub(super) const NOT_OPEN: &str = "open a conversation first: press Tab, then Enter";
 
 /// The characters for marks and symbols.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,9 +76,17 @@ pub struct Row {
     /// `None` for a group, or if unknown.
     pub presence: Option<Presence>,
     pub unread: u64,
-    /// Unread messages that mention the user.
+    /// Unread messages that mention the user, and unread threads that the user follows.
     pub mentions: u64,
+    pub first_mention: Option<UnreadMention>,
+    pub favourite: bool,
+    pub marked_unread: bool,
+    pub has_draft: bool,
+    /// The number of accounts that ask to join.
+    pub asking: usize,
     pub muted: bool,
+    /// Whether it waits for an answer. Such rows come first.
+    pub request: bool,
     /// Own messages that are not sent yet.
     pub queued: usize,
 }
@@ -106,12 +131,22 @@ pub struct Item {
     /// Whether the user is the author.
     pub mine: bool,
     pub body: Body,
+    /// The text of a message as it is shown. [`Body::Text`] has its source.
+    pub spans: Vec<Span>,
+    pub formatted: bool,
+    pub mentions_me: bool,
+    pub automatic: bool,
+    pub expires_ms: Option<u64>,
+    /// The thread that begins with this message.
+    pub replies: Option<Replies>,
     pub mark: Mark,
-    /// The beginning of the message that this one replies to.
-    pub reply_to: Option<String>,
+    /// The seq and the beginning of the message that this one replies to.
+    pub reply_to: Option<(Seq, String)>,
     pub edited: bool,
+    pub forwarded: bool,
     /// Each reaction with its count.
     pub reactions: Vec<(String, usize)>,
+    pub own_reactions: Vec<String>,
 }
 
 /// Whether there are more items before the first one, or after the last one.
@@ -133,10 +168,25 @@ pub struct Pane {
     pub group: bool,
     /// `None` for a group, or if unknown.
     pub presence: Option<Presence>,
+    /// The role of the user.
+    pub role: Role,
+    pub settings: Settings,
+    pub member_count: u32,
+    /// The join link, if the user may see it.
+    pub link: Option<String>,
+    /// The handles of the accounts that ask to join.
+    pub asking: Vec<String>,
+    /// The reason why the user may not post.
+    pub read_only: Option<String>,
+    pub thread: Option<Thread>,
     /// Oldest first.
     pub items: Vec<Item>,
     /// The names of the people who are typing.
     pub typing: Vec<String>,
+    /// The status of the other account in a direct conversation.
+    pub status: Option<String>,
+    /// What the user can do about a request or a block. It replaces the typing notice.
+    pub hint: Option<String>,
     /// Whether there are items before the first one.
     pub older: MoreItems,
     /// The last read seq when the conversation was opened. Later messages are marked as new.
@@ -149,11 +199,52 @@ pub struct Pane {
     pub scroll: usize,
 }
 
+impl Pane {
+    /// Returns the pane of a group about which nothing is known yet.
+    pub fn new(id: ConversationId) -> Self {
+        Self {
+            id,
+            title: id.to_string(),
+            group: true,
+            presence: None,
+            role: Role::None,
+            settings: Settings::default(),
+            member_count: 0,
+            link: None,
+            asking: Vec::new(),
+            read_only: None,
+            thread: None,
+            items: Vec::new(),
+            typing: Vec::new(),
+            status: None,
+            hint: None,
+            older: MoreItems::More,
+            read_before: None,
+            newer: MoreItems::Nothing,
+            scroll: 0,
+        }
+    }
+
+    pub fn can(&self, right: Right) -> bool {
+        let kind = if self.group { ConversationKind::Group } else { ConversationKind::Direct };
+        self.settings.allows(right, self.role, kind, self.member_count)
+    }
+}
+
 /// The part of the screen that receives the keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Focus {
     List,
     Input,
+}
+
+/// A page that covers the screen.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Overlay {
+    Help,
+    /// Handles and roles, with the highest role first.
+    Members(Vec<(String, Role)>),
+    Picker(Picker),
 }
 
 /// A request to the program, caused by a key.
@@ -165,8 +256,44 @@ pub enum Action {
     OpenHandle(String),
     /// Create a group with this title and these handles, and open it.
     NewGroup(String, Vec<String>),
-    /// Post this text in the open conversation.
-    Send(String),
+    OpenNotes,
+    /// Join a group with this link.
+    Join(String),
+    /// Post a text in the open conversation, or in its open thread.
+    Send {
+        text: String,
+        reply_to: Option<Seq>,
+        formatted: bool,
+    },
+    /// Open the thread with this root.
+    Thread(Seq),
+    LeaveThread,
+    /// Follow the open thread, or stop following it.
+    Follow(bool),
+    /// Mark all threads of the open conversation as read.
+    ReadThreads,
+    /// Go to an unread mention or thread.
+    Mention(ConversationId, UnreadMention),
+    /// Show and select a message of the open conversation.
+    Jump(Seq),
+    /// Show the first message since this time, in milliseconds of the Unix epoch.
+    JumpToTime(u64),
+    /// Load the newest messages in place of the present ones.
+    Newest,
+    ShowPins,
+    /// Change a setting of the open conversation.
+    Set(SettingChange),
+    Link(NewLink),
+    /// Put a text into the clipboard.
+    Copy(String),
+    /// Set or clear a flag of a conversation. `None` means the open one.
+    Toggle(Option<ConversationId>, Flag),
+    /// List the archived conversations, or the others again.
+    ShowArchive(bool),
+    /// Act on the selected message. The program calls [`State::deselect`] unless this fails.
+    Message(Seq, MessageAction),
+    ShowMembers,
+    Members(MemberAction),
     /// Load older items of the open conversation.
     Older,
     /// Load newer items of the open conversation.
@@ -178,6 +305,8 @@ pub enum Action {
     Cancel(LocalId),
     /// Change the mute setting of the open conversation.
     Mute(Mute),
+    About(About),
+    Decide(Decision),
 }
 
 /// The contents of the screen.
@@ -188,6 +317,8 @@ pub struct State {
     pub connection: Connection,
     /// The list of conversations, in the order of the client.
     pub rows: Vec<Row>,
+    /// True while the list has the archived conversations.
+    pub in_archive: bool,
     /// The index of the selected row.
     pub selected: usize,
     pub focus: Focus,
@@ -197,7 +328,12 @@ pub struct State {
     pub input: Input,
     /// A message for the user, shown until the next key.
     pub notice: Option<String>,
-    pub help: bool,
+    pub overlay: Option<Overlay>,
+    pub selection: Option<Selection>,
+    /// The handles of the other members of the open conversation, once they are loaded.
+    pub members: BTreeSet<String>,
+    /// The handles of the accounts with which the user has a direct conversation.
+    pub contacts: BTreeSet<String>,
     pub glyphs: Glyphs,
     pub colour: bool,
     pub zone: TimeZone,
@@ -205,6 +341,18 @@ pub struct State {
     pub now_ms: u64,
     /// Columns and rows of the terminal.
     size: (u16, u16),
+    /// The chosen entry of the menu. `None` if the user has closed the menu.
+    menu_at: Option<usize>,
+    /// The timeline and its draft, while a thread is open.
+    behind: Option<(Pane, Input)>,
+    /// Unsent replies, by conversation and root.
+    thread_drafts: BTreeMap<(ConversationId, Seq), Input>,
+    /// The message to select when the items of a jump arrive.
+    target: Option<Seq>,
+    /// The mentions and threads of the open conversation that the user has not seen.
+    unseen: Vec<UnreadMention>,
+    /// The newest mention outside of threads that was added to `unseen`.
+    newest_mention: Seq,
 }
 
 impl State {
@@ -219,12 +367,22 @@ impl State {
             pane: None,
             input: Input::default(),
             notice: None,
-            help: false,
+            overlay: None,
+            selection: None,
+            members: BTreeSet::new(),
+            contacts: BTreeSet::new(),
             glyphs: Glyphs::Unicode,
             colour: true,
             zone,
             now_ms: 0,
             size: (80, 24),
+            in_archive: false,
+            menu_at: Some(0),
+            behind: None,
+            thread_drafts: BTreeMap::new(),
+            target: None,
+            unseen: Vec::new(),
+            newest_mention: Seq(0),
         }
     }
 
@@ -235,6 +393,7 @@ impl State {
     pub fn resize(&mut self, columns: u16, rows: u16) {
         self.size = (columns, rows);
         self.clamp_scroll();
+        self.refresh_selection();
     }
 
     /// Replaces the list. The same conversation stays selected.
@@ -250,9 +409,10 @@ impl State {
     /// Opens a conversation with its draft.
     pub fn show(&mut self, pane: Pane, draft: &str) {
         let id = pane.id;
+        self.close();
         self.pane = Some(pane);
-        self.input.take();
-        self.input.insert(draft);
+        // The store does not say whether the draft was typed.
+        self.input.paste(draft);
         self.focus = Focus::Input;
         if let Some(at) = self.rows.iter().position(|row| row.id == id) {
             self.selected = at;
@@ -278,6 +438,10 @@ impl State {
             }
         }
         self.clamp_scroll();
+        self.refresh_selection();
+        if self.target.is_some_and(|seq| self.select_from(seq)) {
+            self.target = None;
+        }
     }
 
     fn clamp_scroll(&mut self) {
@@ -290,205 +454,5 @@ impl State {
     /// Returns whether the newest item is visible, which marks the conversation as read.
     pub fn at_bottom(&self) -> bool {
         self.pane.as_ref().is_some_and(|pane| pane.scroll == 0 && pane.newer == MoreItems::Nothing)
-    }
-
-    pub fn paste(&mut self, text: &str) -> Option<Action> {
-        self.focus = Focus::Input;
-        self.notice = None;
-        self.input.insert(&text.replace("\r\n", "\n").replace('\r', "\n"));
-        Some(Action::Typing(true))
-    }
-
-    /// Handles a key. Returns the action that the program must carry out.
-    pub fn key(&mut self, key: KeyEvent) -> Option<Action> {
-        if key.kind == KeyEventKind::Release {
-            return None;
-        }
-        self.notice = None;
-        let control = key.modifiers.contains(KeyModifiers::CONTROL);
-        let alt = key.modifiers.contains(KeyModifiers::ALT);
-        match key.code {
-            KeyCode::Char('c' | 'q') if control => return Some(Action::Quit),
-            KeyCode::F(1) => {
-                self.help = !self.help;
-                return None;
-            }
-            _ if self.help => {
-                self.help = false;
-                return None;
-            }
-            KeyCode::Char('n') if control => return self.open_neighbour(1),
-            KeyCode::Down if alt => return self.open_neighbour(1),
-            KeyCode::Char('p') if control => return self.open_neighbour(-1),
-            KeyCode::Up if alt => return self.open_neighbour(-1),
-            KeyCode::Tab => {
-                self.focus = if self.focus == Focus::List { Focus::Input } else { Focus::List };
-                return None;
-            }
-            KeyCode::PageUp => return self.scroll_up(layout::timeline_height(self).saturating_sub(1).max(1)),
-            KeyCode::PageDown => {
-                return self.scroll_down(layout::timeline_height(self).saturating_sub(1).max(1));
-            }
-            _ => {}
-        }
-        match self.focus {
-            Focus::List => self.key_in_list(key),
-            Focus::Input => self.key_in_input(key, control, alt),
-        }
-    }
-
-    fn key_in_list(&mut self, key: KeyEvent) -> Option<Action> {
-        match key.code {
-            KeyCode::Up | KeyCode::Char('k') => self.selected = self.selected.saturating_sub(1),
-            KeyCode::Down | KeyCode::Char('j') => {
-                self.selected = (self.selected + 1).min(self.rows.len().saturating_sub(1));
-            }
-            KeyCode::Home => self.selected = 0,
-            KeyCode::End => self.selected = self.rows.len().saturating_sub(1),
-            KeyCode::Enter | KeyCode::Right => {
-                return self.rows.get(self.selected).map(|row| Action::Open(row.id));
-            }
-            KeyCode::Esc => self.focus = Focus::Input,
-            // The user can type a command without changing the focus first.
-            KeyCode::Char('/') => {
-                self.focus = Focus::Input;
-                self.input.insert("/");
-            }
-            KeyCode::Char('q') => return Some(Action::Quit),
-            _ => {}
-        }
-        None
-    }
-
-    fn key_in_input(&mut self, key: KeyEvent, control: bool, alt: bool) -> Option<Action> {
-        match key.code {
-            KeyCode::Enter if alt => self.input.insert("\n"),
-            KeyCode::Char('j') if control => self.input.insert("\n"),
-            KeyCode::Enter => return self.submit(),
-            KeyCode::Esc => {
-                self.focus = Focus::List;
-                return None;
-            }
-            KeyCode::Char('a') if control => self.input.home(),
-            KeyCode::Char('e') if control => self.input.end(),
-            KeyCode::Char('w') if control => self.input.delete_word(),
-            KeyCode::Char('u') if control => self.input.delete_to_home(),
-            KeyCode::Char('k') if control => self.input.delete_to_end(),
-            KeyCode::Char('r') if control => return self.retry(),
-            KeyCode::Char('x') if control => return self.cancel(),
-            KeyCode::Char(character) if !control => {
-                self.input.insert(character.encode_utf8(&mut [0; 4]));
-                // While the user types a command, the others get no typing notice.
-                let is_message = self.pane.is_some() && !self.input.text().starts_with('/');
-                return is_message.then_some(Action::Typing(true));
-            }
-            KeyCode::Backspace => {
-                self.input.backspace();
-                return self.input.is_empty().then_some(Action::Typing(false));
-            }
-            KeyCode::Delete => self.input.delete(),
-            KeyCode::Left => self.input.left(),
-            KeyCode::Right => self.input.right(),
-            KeyCode::Home => self.input.home(),
-            KeyCode::End => self.input.end(),
-            KeyCode::Up => return self.scroll_up(1),
-            KeyCode::Down => return self.scroll_down(1),
-            _ => {}
-        }
-        None
-    }
-
-    /// Opens the conversation above or below the open one.
-    fn open_neighbour(&mut self, step: isize) -> Option<Action> {
-        let shown = self.pane.as_ref().and_then(|pane| self.rows.iter().position(|row| row.id == pane.id));
-        let next = match shown {
-            Some(at) => at.checked_add_signed(step)?,
-            None => self.selected,
-        };
-        self.rows.get(next).map(|row| Action::Open(row.id))
-    }
-
-    fn scroll_up(&mut self, rows: usize) -> Option<Action> {
-        let most = layout::most_scroll(self);
-        let pane = self.pane.as_mut()?;
-        pane.scroll = (pane.scroll + rows).min(most);
-        // Load one screen ahead, so that scrolling rarely waits.
-        let near_top = pane.scroll + rows >= most;
-        if near_top && pane.older == MoreItems::More {
-            pane.older = MoreItems::Loading;
-            return Some(Action::Older);
-        }
-        None
-    }
-
-    fn scroll_down(&mut self, rows: usize) -> Option<Action> {
-        let pane = self.pane.as_mut()?;
-        pane.scroll = pane.scroll.saturating_sub(rows);
-        if pane.scroll <= rows && pane.newer == MoreItems::More {
-            pane.newer = MoreItems::Loading;
-            return Some(Action::Newer);
-        }
-        None
-    }
-
-    /// Sends the last rejected message again.
-    fn retry(&mut self) -> Option<Action> {
-        let is_refused = |item: &&Item| matches!((&item.mark, &item.body), (Mark::Failed(_), Body::Text(_)));
-        let found = self.pane.as_ref()?.items.iter().rev().find(is_refused).and_then(|item| item.local);
-        if found.is_none() {
-            self.notice = Some("there is no rejected message".to_owned());
-        }
-        found.map(Action::Retry)
-    }
-
-    /// Cancels the last message that is pending or rejected.
-    fn cancel(&mut self) -> Option<Action> {
-        let waits = |mark: &Mark| matches!(mark, Mark::Queued | Mark::Sent | Mark::Failed(_));
-        let found = self.pane.as_ref()?.items.iter().rev().find(|item| waits(&item.mark)).and_then(|item| item.local);
-        if found.is_none() {
-            self.notice = Some("there is no message to cancel".to_owned());
-        }
-        found.map(Action::Cancel)
-    }
-
-    /// Handles Enter: sends the message, or runs the command.
-    fn submit(&mut self) -> Option<Action> {
-        let text = self.input.text();
-        if text.trim().is_empty() {
-            return None;
-        }
-        if let Some(message) = text.strip_prefix("//") {
-            let message = format!("/{message}");
-            self.input.take();
-            return self.send(message);
-        }
-        if let Some(command) = text.strip_prefix('/') {
-            let action = match command::parse(command) {
-                Ok(Command::Do(action)) => Some(action),
-                Ok(Command::Help) => {
-                    self.help = true;
-                    None
-                }
-                Err(notice) => {
-                    self.notice = Some(notice);
-                    return None;
-                }
-            };
-            self.input.take();
-            return action;
-        }
-        let message = self.input.take();
-        self.send(message)
-    }
-
-    fn send(&mut self, text: String) -> Option<Action> {
-        let Some(pane) = &mut self.pane else {
-            self.notice = Some("open a conversation first: press Tab, then Enter".to_owned());
-            self.input.insert(&text);
-            return None;
-        };
-        // Scroll to the end, to show the new message and the answers.
-        pane.scroll = 0;
-        Some(Action::Send(text))
     }
 }

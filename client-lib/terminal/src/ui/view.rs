@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use rove_client::ids::{AccountId, Seq};
 use rove_client::registry::{ConversationKind, ErrorCode, NotifyLevel, PresenceStatus, Role, UnavailableReason};
 use rove_client::{
-    ConnectionState, Content, ConversationSummary, Delivery, Person, PresenceInfo, PresenceMap, TimelineItem,
+    ConnectionState, Content, ConversationSummary, Delivery, Person, PresenceInfo, PresenceMap, SettingChange,
+    Standing, TimelineItem,
 };
 
+use super::rich;
 use super::state::{Body, Connection, Item, Mark, Presence, Row};
 use super::wrap::{clean_line, cut};
 
@@ -66,7 +68,7 @@ pub fn connection(state: &ConnectionState, now_ms: u64) -> Connection {
     }
 }
 
-pub fn presence(info: PresenceInfo) -> Presence {
+pub fn presence(info: &PresenceInfo) -> Presence {
     if info.status == PresenceStatus::Online {
         Presence::Online
     } else {
@@ -78,6 +80,7 @@ pub fn presence(info: PresenceInfo) -> Presence {
 pub fn title(summary: &ConversationSummary, names: &mut Names) -> String {
     match &summary.peer {
         Some(peer) if !peer.handle.is_empty() => peer.handle.clone(),
+        Some(peer) if peer.is_deleted() => peer.name.clone(),
         Some(peer) => names.get(peer.account),
         None if summary.title.is_empty() => "(no title)".to_owned(),
         None => summary.title.clone(),
@@ -97,14 +100,35 @@ pub fn row(summary: &ConversationSummary, names: &mut Names, online: &PresenceMa
         presence: peer_presence(summary, online),
         unread: summary.unread,
         mentions: summary.mentions,
+        first_mention: summary.unread_mentions.first().cloned(),
+        favourite: summary.favourite,
+        marked_unread: summary.marked_unread,
+        has_draft: !summary.draft.is_empty(),
+        asking: summary.asking.len(),
         muted: summary.notify.level == NotifyLevel::Muted,
+        request: matches!(summary.standing, Standing::Request(_)),
         queued: summary.queued,
+    }
+}
+
+/// Returns what the user can do about a request or a block. It fits beside the list in 80 columns.
+pub fn hint(standing: Standing, group: bool, names: &mut Names) -> Option<String> {
+    const CHOICES: &str = "/accept /decline /block /report";
+    match standing {
+        Standing::Normal => None,
+        Standing::Asked => Some("You have asked to join. An admin must approve".to_owned()),
+        Standing::Request(by) if group => {
+            Some(format!("Invited by {}: {CHOICES}", cut(&clean_line(&names.get(by)), 14, "...")))
+        }
+        Standing::Request(_) => Some(format!("A request to chat: {CHOICES}")),
+        Standing::Declined(_) => Some("You have declined. You can still /accept".to_owned()),
+        Standing::Blocked(_) => Some("You have blocked this account. /unblock ends the block".to_owned()),
     }
 }
 
 /// Returns the presence of the other account in a direct conversation.
 pub fn peer_presence(summary: &ConversationSummary, online: &PresenceMap) -> Option<Presence> {
-    summary.peer.as_ref().and_then(|peer| online.get(&peer.account)).copied().map(presence)
+    summary.peer.as_ref().and_then(|peer| online.get(&peer.account)).map(presence)
 }
 
 /// Returns the progress of an own message. `others` is the number of other members, if it is known.
@@ -133,29 +157,56 @@ pub fn mark(item: &TimelineItem, receipts: &[Person], others: Option<usize>) -> 
     }
 }
 
-/// Returns the items of a conversation. Posts that the user has cancelled are left out.
-pub fn items(timeline: &[TimelineItem], names: &mut Names, receipts: &[Person], others: Option<usize>) -> Vec<Item> {
+/// Returns the items of a conversation. Posts that the user has cancelled are left out, and
+/// consecutive messages of blocked accounts become one item. `forbidden` explains that refusal.
+pub fn items(
+    timeline: &[TimelineItem],
+    me: AccountId,
+    names: &mut Names,
+    receipts: &[Person],
+    others: Option<usize>,
+    forbidden: &str,
+) -> Vec<Item> {
     let texts: BTreeMap<Seq, &TimelineItem> = timeline.iter().filter_map(|item| Some((item.seq?, item))).collect();
-    let shown = timeline.iter().filter(|item| item.delivery != Delivery::Refused(ErrorCode::Cancelled));
-    shown
-        .map(|item| Item {
+    timeline
+        .chunk_by(|one, next| one.content == Content::Blocked && next.content == Content::Blocked)
+        .map(|run| (&run[0], run.len()))
+        .filter(|(item, _)| item.delivery != Delivery::Refused(ErrorCode::Cancelled))
+        .map(|(item, count)| Item {
             seq: item.seq,
             local: item.local,
             time_ms: item.time_ms,
             author: names.get(item.author),
             mine: item.mine,
-            body: body(item, names),
-            mark: mark(item, receipts, others),
-            reply_to: (item.refers_to > Seq(0)).then(|| reply_words(texts.get(&item.refers_to).copied(), names)),
+            body: if count > 1 {
+                Body::Notice(format!("{count} messages of blocked accounts"))
+            } else {
+                body(item, names)
+            },
+            mark: match item.delivery {
+                Delivery::Refused(ErrorCode::Forbidden) => Mark::Failed(forbidden.to_owned()),
+                _ => mark(item, receipts, others),
+            },
+            reply_to: (item.refers_to > Seq(0))
+                .then(|| (item.refers_to, reply_words(texts.get(&item.refers_to).copied(), names))),
+            spans: item.spans.clone(),
+            formatted: item.formatted,
+            mentions_me: item.mentions_me,
+            automatic: item.automatic,
+            expires_ms: item.expires_ms,
+            replies: item.replies,
             edited: item.edited,
+            forwarded: item.forwarded,
             reactions: reactions(item),
+            own_reactions: item.reactions.iter().filter(|(by, _)| *by == me).map(|(_, text)| text.clone()).collect(),
         })
         .collect()
 }
 
 fn reply_words(to: Option<&TimelineItem>, names: &mut Names) -> String {
-    match to.and_then(|item| Some((item.author, item.text()?))) {
+    match to.filter(|item| item.text().is_some()).map(|item| (item.author, rich::text(&item.spans))) {
         Some((author, text)) => cut(&clean_line(&format!("{}: {text}", names.get(author))), REPLY_WORDS, "…"),
+        None if to.is_some_and(|item| item.content == Content::Deleted) => "a deleted message".to_owned(),
         None => "an earlier message".to_owned(),
     }
 }
@@ -175,7 +226,8 @@ fn body(item: &TimelineItem, names: &mut Names) -> Body {
     let author = if item.author == AccountId(0) { String::new() } else { names.get(item.author) };
     Body::Notice(match &item.content {
         Content::Text(text) => return Body::Text(text.clone()),
-        Content::Deleted => format!("{author} deleted a message"),
+        Content::Deleted => format!("a message of {author} was deleted"),
+        Content::Blocked => "a message of a blocked account".to_owned(),
         Content::Created { title, members } => {
             let with: Vec<AccountId> =
                 members.iter().map(|(account, _)| *account).filter(|account| *account != item.author).collect();
@@ -187,6 +239,8 @@ fn body(item: &TimelineItem, names: &mut Names) -> Body {
             }
         }
         Content::MembersChanged(changes) => members_changed(&author, item.author, changes, names),
+        Content::RolesChanged(changes) => roles_changed(&author, item.author, changes, names),
+        Content::SettingsChanged(changes) => format!("{author} {}", SettingChange::describe(changes)),
         Content::TitleChanged(title) => format!("{author} renamed the group to \"{title}\""),
         Content::Unavailable { to, reason } => {
             let count = to.0.saturating_sub(item.seq.unwrap_or(*to).0) + 1;
@@ -209,7 +263,13 @@ fn members_changed(author: &str, by: AccountId, changes: &[(AccountId, Role)], n
     };
     let (added, removed) = (of(|role| role != Role::None), of(|role| role == Role::None));
     let mut parts = Vec::new();
-    if !added.is_empty() {
+    if changes == [(by, Role::Member)] {
+        parts.push("joined".to_owned());
+    } else if !added.is_empty() && added == of(|role| role == Role::Owner) {
+        parts.push(format!("made {} owner", people(&added, names)));
+    } else if let [(account, role @ (Role::Admin | Role::ReadOnly))] = changes {
+        parts.push(format!("made {} {}", names.get(*account), crate::group::role_name(*role)));
+    } else if !added.is_empty() {
         parts.push(format!("added {}", people(&added, names)));
     }
     if removed == [by] {
@@ -218,6 +278,20 @@ fn members_changed(author: &str, by: AccountId, changes: &[(AccountId, Role)], n
         parts.push(format!("removed {}", people(&removed, names)));
     }
     format!("{author} {}", parts.join(" and "))
+}
+
+fn roles_changed(author: &str, by: AccountId, changes: &[(AccountId, Role)], names: &mut Names) -> String {
+    let mut by_role: BTreeMap<Role, Vec<AccountId>> = BTreeMap::new();
+    for (account, role) in changes {
+        by_role.entry(*role).or_default().push(*account);
+    }
+    let parts = by_role.into_iter().rev().map(|(role, accounts)| match (role, accounts == [by]) {
+        (Role::None, true) => "left".to_owned(),
+        (Role::None, false) => format!("removed {}", people(&accounts, names)),
+        (_, true) => format!("is now {}", crate::group::role_name(role)),
+        (_, false) => format!("changed the role of {} to {}", people(&accounts, names), crate::group::role_name(role)),
+    });
+    format!("{author} {}", parts.collect::<Vec<_>>().join(" and "))
 }
 
 /// Joins the first names, and adds the number of the others.
@@ -236,23 +310,12 @@ fn people(accounts: &[AccountId], names: &mut Names) -> String {
 mod tests {
     use super::*;
     use rove_client::ItemId;
-    use rove_client::ids::MessageId;
 
     fn own(delivery: Delivery, seq: Option<u64>) -> TimelineItem {
         TimelineItem {
-            id: ItemId::Event(Seq(0)),
-            seq: seq.map(Seq),
-            local: None,
-            message_id: MessageId(0),
-            time_ms: 0,
-            author: AccountId(1),
-            author_name: String::new(),
             mine: true,
-            refers_to: Seq(0),
-            content: Content::Text("hi".into()),
-            edited: false,
-            reactions: Vec::new(),
             delivery,
+            ..TimelineItem::new(ItemId::Event(Seq(0)), seq.map(Seq), AccountId(1), Content::Text("hi".into()))
         }
     }
 
@@ -280,7 +343,15 @@ mod tests {
         assert_eq!(mark(&refused, &[], Some(1)), Mark::Failed("not a member, or no permission".into()));
         let mut names = Names::default();
         let cancelled = own(Delivery::Refused(ErrorCode::Cancelled), None);
-        assert_eq!(items(&[cancelled], &mut names, &[], Some(1)), []);
+        assert_eq!(items(&[cancelled], AccountId(1), &mut names, &[], Some(1), ""), []);
+    }
+
+    #[test]
+    fn consecutive_messages_of_blocked_accounts_are_folded() {
+        let blocked = |seq| TimelineItem { content: Content::Blocked, ..own(Delivery::Posted, Some(seq)) };
+        let timeline = [blocked(1), blocked(2), own(Delivery::Posted, Some(3)), blocked(4)];
+        let items = items(&timeline, AccountId(1), &mut Names::default(), &[], None, "");
+        assert_eq!((items.len(), &items[0].body), (3, &Body::Notice("2 messages of blocked accounts".into())));
     }
 
     #[test]
@@ -315,6 +386,9 @@ mod tests {
             "ada added bo and removed cy"
         );
         assert_eq!(text_of(Content::MembersChanged(vec![(AccountId(1), Role::None)])), "ada left");
+        assert_eq!(text_of(Content::MembersChanged(vec![role(1)])), "ada joined");
+        assert_eq!(text_of(Content::RolesChanged(vec![role(1)])), "ada is now member");
+        assert_eq!(text_of(Content::RolesChanged(vec![role(2)])), "ada changed the role of bo to member");
         assert_eq!(
             text_of(Content::Unavailable { to: Seq(9), reason: UnavailableReason::NotMember }),
             "7 messages from when you were not a member"

@@ -144,9 +144,11 @@ private fun Line(item: TimelineItem, onRetry: () -> Unit) {
     val text = when (item.kind) {
         ItemKind.MESSAGE -> item.text
         ItemKind.DELETED -> "Message deleted"
+        ItemKind.BLOCKED -> "Message of a blocked account"
         ItemKind.CREATED -> "The conversation begins"
-        ItemKind.MEMBERS_CHANGED -> "The members have changed"
+        ItemKind.MEMBERS_CHANGED, ItemKind.ROLES_CHANGED -> "The members have changed"
         ItemKind.TITLE_CHANGED -> "The group is now called ${item.text}"
+        ItemKind.SETTINGS_CHANGED -> "${item.authorName} ${item.text}"
         ItemKind.MISSING -> "Earlier messages are not here"
         ItemKind.UNKNOWN -> "Update the app to see this"
     }

@@ -112,8 +112,10 @@ private struct Line: View {
         switch item.kind {
         case .message: item.text
         case .deleted: "Message deleted"
+        case .blocked: "Message of a blocked account"
         case .created: "The conversation begins"
-        case .membersChanged: "The members have changed"
+        case .membersChanged, .rolesChanged: "The members have changed"
+        case .settingsChanged: "\(item.authorName) \(item.text)"
         case .titleChanged: "The group is now called \(item.text)"
         case .missing: "Earlier messages are not here"
         case .unknown: "Update the app to see this"

@@ -80,6 +80,14 @@ impl Runs {
         self.0.push(Run { boot, seconds: 0, stopped: false });
     }
 
+    /// Notes that the replicas start. From now on the directory is not new: a copy of it may lack
+    /// votes and posts, even if it is made before the first second is over.
+    pub fn start_replicas(&mut self) {
+        if self.0.iter().all(|run| run.seconds == 0 && !run.stopped) {
+            self.count_second();
+        }
+    }
+
     pub fn count_second(&mut self) {
         if let Some(run) = self.0.last_mut() {
             run.seconds += 1;

@@ -8,6 +8,8 @@
 //!   at least q = n / 2 + 1 are right, so the true time is between the q-th highest and the q-th
 //!   lowest one, also if some of them are unknown. The node follows its wall clock as long as that
 //!   changes by less than a second and stays within a second of this range.
+//! - Short jumps of two clocks can look like a majority, because reports are up to a second old. So
+//!   the time jumps into that range only if another node has this time already, or after a minute.
 //! - With fewer nodes, the node follows its wall clock. After a jump, the wall clock must first run
 //!   evenly for a minute.
 //!
@@ -49,6 +51,8 @@ pub struct SteadyClock {
     /// The same, according to the wall clock at the last look.
     wall_offset_ms: i64,
     jumped_at: Option<Duration>,
+    /// Since when the time has been outside the range of the majority.
+    outvoted_at: Option<Duration>,
     began: Duration,
     /// Set when the time has been compared with that of other nodes, if there are enough.
     known: bool,
@@ -58,7 +62,7 @@ impl SteadyClock {
     /// Starts with the time of the wall clock. `clock` is the monotonic clock.
     pub fn new(wall_ms: u64, clock: Duration) -> Self {
         let offset_ms = offset(wall_ms, clock);
-        Self { offset_ms, wall_offset_ms: offset_ms, jumped_at: None, began: clock, known: false }
+        Self { offset_ms, wall_offset_ms: offset_ms, jumped_at: None, outvoted_at: None, began: clock, known: false }
     }
 
     /// Returns the time in milliseconds of the Unix epoch.
@@ -88,7 +92,8 @@ impl SteadyClock {
         }
         let majority = others.nodes / 2 + 1;
         let mut all: Vec<i64> = others.ahead_ms.iter().copied().chain([0]).collect();
-        if !self.known {
+        let (is_starting, outvoted_at) = (!self.known, self.outvoted_at.take());
+        if is_starting {
             let waits_for = if clock.saturating_sub(self.began) < WAIT_FOR_ALL { others.nodes } else { AT_LEAST };
             self.known = others.time_ahead_ms.is_some() || all.len() >= waits_for;
             self.offset_ms = wall_offset_ms.saturating_add(others.time_ahead_ms.unwrap_or(0));
@@ -102,7 +107,11 @@ impl SteadyClock {
             let highest = wall_offset_ms.saturating_add(all[majority - 1]);
             let nearest = self.offset_ms.max(lowest).min(highest);
             if nearest.abs_diff(self.offset_ms) >= JUMP_MS {
-                self.offset_ms = nearest;
+                let since = *self.outvoted_at.insert(outvoted_at.unwrap_or(clock));
+                let agrees = |ahead| wall_offset_ms.saturating_add(ahead).abs_diff(nearest) < JUMP_MS;
+                if is_starting || others.time_ahead_ms.is_some_and(agrees) || clock.saturating_sub(since) >= EVEN_FOR {
+                    self.offset_ms = nearest;
+                }
             }
         }
     }
@@ -149,6 +158,25 @@ mod tests {
             let mut clock = SteadyClock::new(START_MS, Duration::ZERO);
             assert_eq!(run(&mut clock, 0, 200_000, jump, others), 0, "{others:?}");
         }
+    }
+
+    #[test]
+    fn two_clocks_that_jump_move_the_time_only_after_a_minute() {
+        let mut clock = SteadyClock::new(START_MS, Duration::ZERO);
+        for from in [0, 65_000] {
+            assert_eq!(run(&mut clock, from, from + 5_000, |_| 0, &[0, 0]), 0);
+            assert_eq!(run(&mut clock, from + 5_000, from + 65_000, |_| DAY_MS, &[DAY, 0]), 0);
+        }
+        assert_eq!(run(&mut clock, 130_000, 131_000, |_| DAY_MS, &[DAY, 0]), DAY_MS);
+    }
+
+    #[test]
+    fn a_node_whose_machine_has_slept_follows_the_others_at_once() {
+        let mut clock = SteadyClock::new(START_MS, Duration::ZERO);
+        let others = Others { nodes: 3, ahead_ms: vec![0, 0], time_ahead_ms: Some(0) };
+        clock.look(START_MS, Duration::ZERO, &others);
+        clock.look(START_MS + DAY_MS, Duration::ZERO, &others);
+        assert_eq!(clock.now_ms(Duration::ZERO), START_MS + DAY_MS);
     }
 
     #[test]

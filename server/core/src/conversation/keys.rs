@@ -3,9 +3,9 @@
 //! A key is `partition (2 bytes) | table (1 byte) | …`. All parts are big endian and of fixed
 //! length, so keys have the same order as the ids and numbers in them.
 
-use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq, WriterId};
 
-use crate::command::Gate;
+use crate::command::{Expiry, Gate};
 
 /// The tables, in the order of their keys. The numbers are on disk and never change.
 mod table {
@@ -19,6 +19,13 @@ mod table {
     pub(super) const GATE: u8 = 8;
     pub(super) const REFERENCE: u8 = 9;
     pub(super) const PUSH: u8 = 10;
+    pub(super) const EDITED: u8 = 11;
+    pub(super) const BLOCK: u8 = 12;
+    pub(super) const PRIVACY: u8 = 13;
+    pub(super) const REPORT: u8 = 14;
+    pub(super) const THREAD: u8 = 15;
+    pub(super) const EXPIRY: u8 = 16;
+    pub(super) const IMPORT: u8 = 17;
 }
 
 fn key(partition: PartitionId, table: u8, parts: &[&[u8]]) -> Vec<u8> {
@@ -100,15 +107,77 @@ pub(crate) fn event(partition: PartitionId, id: ConversationId, seq: Seq) -> Vec
     key(partition, table::EVENT, &[&id.0, &seq.0.to_be_bytes()])
 }
 
-/// Returns the key which records that the event at `seq` edits, deletes or reacts to the event at
-/// `target`.
+/// Returns the key which records that the event at `seq` belongs to the event at `target`.
 pub(crate) fn reference(partition: PartitionId, id: ConversationId, target: Seq, seq: Seq) -> Vec<u8> {
     key(partition, table::REFERENCE, &[&id.0, &target.0.to_be_bytes(), &seq.0.to_be_bytes()])
+}
+
+/// Returns the seq at the end of a key.
+pub(crate) fn seq_of(key: &[u8]) -> Option<Seq> {
+    key.last_chunk::<8>().map(|bytes| Seq(u64::from_be_bytes(*bytes)))
+}
+
+pub(crate) fn thread(partition: PartitionId, id: ConversationId, root: Seq) -> Vec<u8> {
+    key(partition, table::THREAD, &[&id.0, &root.0.to_be_bytes()])
+}
+
+pub(crate) fn expiry(partition: PartitionId, Expiry { time_ms, conversation, seq }: Expiry) -> Vec<u8> {
+    key(partition, table::EXPIRY, &[&time_ms.to_be_bytes(), &conversation.0, &seq.0.to_be_bytes()])
+}
+
+/// Returns the range `[from, to)` of the expiries up to a time.
+pub(crate) fn expiries(partition: PartitionId, until_ms: u64) -> (Vec<u8>, Vec<u8>) {
+    (key(partition, table::EXPIRY, &[]), key(partition, table::EXPIRY, &[&until_ms.saturating_add(1).to_be_bytes()]))
+}
+
+pub(crate) fn expiry_of(key: &[u8]) -> Option<Expiry> {
+    let (rest, conversation) = key.split_last_chunk::<8>()?.0.split_last_chunk()?;
+    let time_ms = u64::from_be_bytes(*rest.last_chunk()?);
+    Some(Expiry { time_ms, conversation: ConversationId(*conversation), seq: seq_of(key)? })
+}
+
+/// Returns the key of the row with the last edit of the message at `target`.
+pub(crate) fn edited(partition: PartitionId, id: ConversationId, target: Seq) -> Vec<u8> {
+    key(partition, table::EDITED, &[&id.0, &target.0.to_be_bytes()])
 }
 
 /// Returns the key of the row with the state of the partition's push notifications.
 pub(crate) fn push(partition: PartitionId) -> Vec<u8> {
     key(partition, table::PUSH, &[])
+}
+
+pub(crate) fn import(partition: PartitionId, id: ConversationId) -> Vec<u8> {
+    key(partition, table::IMPORT, &[&id.0])
+}
+
+pub(crate) fn block(partition: PartitionId, blocker: AccountId, blocked: AccountId) -> Vec<u8> {
+    key(partition, table::BLOCK, &[&blocker.0.to_be_bytes(), &blocked.0.to_be_bytes()])
+}
+
+pub(crate) fn blocks(partition: PartitionId) -> (Vec<u8>, Vec<u8>) {
+    (key(partition, table::BLOCK, &[]), key(partition, table::BLOCK + 1, &[]))
+}
+
+/// Returns the blocker and the blocked account from the key of a block.
+pub(crate) fn accounts_of_block(key: &[u8]) -> Option<(AccountId, AccountId)> {
+    let (rest, blocked) = key.split_last_chunk::<8>()?;
+    Some((account_of_member(rest)?, AccountId(u64::from_be_bytes(*blocked))))
+}
+
+pub(crate) fn privacy(partition: PartitionId, account: AccountId) -> Vec<u8> {
+    key(partition, table::PRIVACY, &[&account.0.to_be_bytes()])
+}
+
+pub(crate) fn privacies(partition: PartitionId) -> (Vec<u8>, Vec<u8>) {
+    (key(partition, table::PRIVACY, &[]), key(partition, table::PRIVACY + 1, &[]))
+}
+
+pub(crate) fn report(partition: PartitionId, number: MessageId) -> Vec<u8> {
+    key(partition, table::REPORT, &[&number.0.to_be_bytes()])
+}
+
+pub(crate) fn reports(partition: PartitionId) -> (Vec<u8>, Vec<u8>) {
+    (key(partition, table::REPORT, &[]), key(partition, table::REPORT + 1, &[]))
 }
 
 /// The subject of a gate: [`GATE_DEVICE`] or [`GATE_ACCOUNT`], and the id.

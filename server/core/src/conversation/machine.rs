@@ -1,6 +1,6 @@
 //! The state machine of one partition.
 
-use crate::apply_version::WITH_MESSAGE_COUNTS;
+use crate::apply_version::{WITH_MESSAGE_COUNTS, WITH_THREADS};
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -53,8 +53,8 @@ pub(super) struct Rows {
     pub(super) members: Cache<(ConversationId, AccountId)>,
     pub(super) writers: Cache<(ConversationId, WriterId)>,
     pub(super) gates: Cache<GateSubject>,
-    /// Rows of this round that never change after they are written: events, memberships, full pages
-    /// of outcomes.
+    /// Rows of this round without a cache, such as events and memberships. An empty value deletes
+    /// the row.
     pub(super) appended: BTreeMap<Bytes, Bytes>,
 }
 
@@ -183,7 +183,11 @@ impl PartitionMachine {
         let (rows, apply) = (&mut self.rows, self.row.apply_version);
         batch.ops.reserve(rows.appended.len() + 8);
         for (key, value) in std::mem::take(&mut rows.appended) {
-            batch.put(key, value);
+            if value.is_empty() {
+                batch.delete(key);
+            } else {
+                batch.put(key, value);
+            }
         }
         rows.conversations.take(rows.partition, apply, &mut batch);
         rows.members.take(rows.partition, apply, &mut batch);
@@ -237,16 +241,37 @@ impl End {
 
 impl<S: StateRead> Applier<'_, S> {
     fn command(&mut self, origin: Origin, command: ConversationCommand) -> Result<(), ApplyError> {
+        // The gate that raises the version reaches each partition a little later than the
+        // directory.
+        if self.row.apply_version < command.first_version() {
+            self.answer_to(origin, failed(ErrorCode::Unavailable));
+            return Ok(());
+        }
+        let (strangers, command) = match command {
+            ConversationCommand::Ask { strangers, command } => (Some(strangers), *command),
+            command => (None, command),
+        };
+        let strangers = strangers.as_deref();
         let outcome = match command {
             ConversationCommand::Post { conversation, actor, writer, post } => {
-                self.post(conversation, actor, writer, &post)?
+                self.post(conversation, actor, writer, &post, u64::MAX)?
             }
-            ConversationCommand::CreateDirect { actor, peer } => self.create_direct(actor, peer)?,
+            ConversationCommand::FencedPost { conversation, actor, writer, post, fence } => {
+                self.post(conversation, actor, writer, &post, fence)?
+            }
+            ConversationCommand::RaiseFence { conversation, account } => self.raise_fence(conversation, account)?,
+            ConversationCommand::EraseEvents { conversation, account, seqs } => {
+                self.erase_events(conversation, account, &seqs)?
+            }
+            ConversationCommand::EraseMember { conversation, account, heir } => {
+                self.erase_member(conversation, account, heir)?
+            }
+            ConversationCommand::CreateDirect { actor, peer } => self.create_direct(actor, peer, strangers)?,
             ConversationCommand::CreateGroup { actor, nonce, title, members } => {
-                self.create_group(actor, nonce, title, members)?
+                self.create_group(actor, nonce, title, members, strangers)?
             }
             ConversationCommand::ChangeMembers { actor, conversation, changes } => {
-                self.change_members(actor, conversation, changes)?
+                self.change_members(actor, conversation, changes, strangers)?
             }
             ConversationCommand::MarkRead { conversation, account, read } => {
                 self.mark_read(conversation, account, read)?
@@ -257,11 +282,35 @@ impl<S: StateRead> Applier<'_, S> {
                 self.set_preferences(conversation, account, preferences)?
             }
             ConversationCommand::PushSettled { service, up_to } => self.push_settled(service, up_to)?,
+            // The commands that name strangers never contain each other.
+            ConversationCommand::Ask { .. } => failed(ErrorCode::InvalidArgument),
+            ConversationCommand::Answer { actor, conversation, accept } => self.answer(actor, conversation, accept)?,
+            ConversationCommand::Block { actor, peer, blocked } => self.block(actor, peer, blocked)?,
+            ConversationCommand::Report { actor, conversation, account, seqs, reason, comment } => {
+                self.report(actor, conversation, account, &seqs, (reason, comment))?
+            }
+            ConversationCommand::ChangeSettings { actor, conversation, changes } => {
+                self.change_settings(actor, conversation, &changes)?
+            }
+            ConversationCommand::Join { actor, conversation, secret } => self.join(actor, conversation, secret)?,
+            ConversationCommand::MarkThread { conversation, account, thread, read, follow } => {
+                self.mark_thread(conversation, account, thread, read, follow)?
+            }
+            ConversationCommand::Expire { due } => self.expire(&due)?,
+            ConversationCommand::Import { import, readers } => self.import(*import, &readers)?,
+            ConversationCommand::CloseReport { report } => self.close_report(report)?,
+            ConversationCommand::SetPrivacy { actor, presence, activity } => {
+                self.set_privacy(actor, presence, activity)?
+            }
         };
+        self.answer_to(origin, outcome);
+        Ok(())
+    }
+
+    fn answer_to(&mut self, origin: Origin, outcome: ConversationOutcome) {
         if origin.ticket != 0 {
             self.effects.push(Effect::Answer { origin, outcome });
         }
-        Ok(())
     }
 
     /// Applies all later commands with `version`. The version is never lowered, so a repeat changes
@@ -317,7 +366,8 @@ impl<S: StateRead> Applier<'_, S> {
         event.seq = end.head.next();
         event.message_id = message_id;
         event.time_ms = self.row.last_time_ms;
-        let message_of = (event.kind == EventKind::Message).then_some(event.author);
+        let is_reply = self.row.apply_version >= WITH_THREADS && event.extensions.thread().is_some();
+        let message_of = (event.kind == EventKind::Message && !is_reply).then_some(event.author);
         let messages = end.messages + u64::from(message_of.is_some());
         let row = EventRow::new(&event, messages, self.row.apply_version);
         Draft { seq: event.seq, message_id, hi, row, message_of }
@@ -339,12 +389,48 @@ impl<S: StateRead> Applier<'_, S> {
         self.rows.appended.insert(key.into(), value.into());
     }
 
-    /// Returns a row that never changes, from this round or from the store.
+    pub(super) fn delete_row(&mut self, key: Vec<u8>) {
+        self.append_row(key, Vec::new());
+    }
+
+    /// Returns a row without a cache of its own, from this round or from the store.
     pub(super) fn appended_row(&self, key: &[u8]) -> Result<Option<Bytes>, ReadError> {
         match self.rows.appended.get(key) {
-            Some(value) => Ok(Some(value.clone())),
+            Some(value) => Ok((!value.is_empty()).then(|| value.clone())),
             None => Ok(self.store.get(key)?),
         }
+    }
+
+    pub(super) fn conversation(&mut self, id: ConversationId) -> Result<&ConversationRow, ReadError> {
+        let row = self.rows.conversations.get(self.store, self.rows.partition, id)?;
+        row.ok_or(ReadError::Inconsistent("a conversation's row is missing"))
+    }
+
+    /// Changes the row of a conversation, and hashes it as a whole.
+    pub(super) fn change_conversation(
+        &mut self,
+        id: ConversationId,
+        change: impl FnOnce(&mut ConversationRow),
+    ) -> Result<(), ReadError> {
+        let row = self.rows.conversations.get_mut(self.store, self.rows.partition, id)?;
+        let row = row.ok_or(ReadError::Inconsistent("a conversation's row is missing"))?;
+        change(row);
+        self.hash.row(&id.0, &row.encode(self.row.apply_version));
+        Ok(())
+    }
+
+    /// Changes the row of a conversation without an event, and tells the devices of its members.
+    pub(super) fn shared_change(
+        &mut self,
+        id: ConversationId,
+        change: impl FnOnce(&mut ConversationRow),
+    ) -> Result<(), ReadError> {
+        let changed = self.change(id);
+        self.effects.push(Effect::Shared { conversation: id, changed });
+        self.change_conversation(id, |row| {
+            change(row);
+            row.changed = changed;
+        })
     }
 
     pub(super) fn event(&self, conversation: ConversationId, seq: Seq) -> Result<EventRow, ReadError> {

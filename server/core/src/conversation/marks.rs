@@ -1,16 +1,11 @@
 //! Applies changes of a member's own state: the read position, mentions and preferences. Also
 //! records which push notifications are settled.
-//!
-//! Unread messages are computed and not stored. A conversation counts its messages, and the row of
-//! a member contains how many of them the member has seen. So a message changes no rows of members
-//! who have not read it, unless it mentions them.
 
 use crate::versioned::RowField;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{AccountRef, Body, Event};
+use rove_protocol::message::{AccountRef, Event};
 use rove_protocol::registry::ErrorCode;
-use rove_protocol::wire::List;
 
 use super::machine::{Applier, End, failed};
 use super::rows::{Mention, PushRow, Row};
@@ -35,65 +30,46 @@ impl<S: StateRead> Applier<'_, S> {
         if read <= before {
             return Ok(ConversationOutcome::Done);
         }
-        let seen = if !self.counts() {
-            read.0
-        } else if read == end.head {
-            end.messages
-        } else {
-            self.event(id, read)?.messages(read)
-        };
+        let seen = self.seen_after_mark(id, account, read, end)?;
         let changed = self.change(id);
         let member = self.member(id, account)?;
         member.read = read;
         member.seen = member.seen.max(seen);
-        member.mentions.retain(|mention| mention.seq > read);
+        member.mentions.retain(|mention| mention.seq > read || mention.thread != Seq(0));
         member.changed = changed;
         self.hash_mark(id, account, read, changed);
         self.effects.push(Effect::Read { conversation: id, account, read, changed });
         Ok(ConversationOutcome::Done)
     }
 
-    /// Moves the author's read position to the new message at `seq`. The author has seen every
-    /// message before it. The change follows from the event, so it is not hashed.
-    pub(super) fn read_own(&mut self, id: ConversationId, account: AccountId, seq: Seq) -> Result<(), ReadError> {
-        let member = self.member(id, account)?;
-        (member.read, member.seen) = (seq, member.seen + 1);
-        Ok(())
-    }
-
-    /// Records the mentions of the message at `seq`. Accounts that are not members are ignored.
+    /// Records a mention by the newest message, unless the account is its author or not a member.
     pub(super) fn mention(
         &mut self,
         id: ConversationId,
-        author: AccountId,
-        seq: Seq,
-        mentioned: &List<AccountRef>,
+        account: AccountId,
+        mention: Mention,
     ) -> Result<(), ReadError> {
-        let partition = self.rows.partition;
-        for AccountRef { account } in mentioned.iter().filter(|one| one.account != author) {
-            let key = (id, *account);
-            // A second mention in the same message changes nothing.
-            let is_new_mention =
-                |row: &MemberRow| row.is_member() && row.mentions.last().is_none_or(|last| last.seq < seq);
-            if !self.rows.members.get(self.store, partition, key)?.is_some_and(is_new_mention) {
-                continue;
-            }
-            let member = self.member(id, *account)?;
-            if member.mentions.len() == limits::UNREAD_MENTIONS {
-                member.mentions.remove(0);
-            }
-            member.mentions.push(Mention { seq, thread: Seq(0), author });
-            self.hash
-                .row(&keys::member(partition, id, *account), &[&[HASH_MENTION][..], &seq.0.to_le_bytes()].concat());
+        let seq = mention.seq;
+        // A second mention in the same message changes nothing.
+        let is_new = |row: &MemberRow| {
+            row.is_member() && row.may_see(seq) && row.mentions.last().is_none_or(|last| last.seq < seq)
+        };
+        if account == mention.author || !self.find_member(id, account)?.is_some_and(is_new) {
+            return Ok(());
         }
+        let member = self.member(id, account)?;
+        if member.mentions.len() == limits::UNREAD_MENTIONS {
+            member.mentions.remove(0);
+        }
+        member.mentions.push(mention);
+        let key = keys::member(self.rows.partition, id, account);
+        self.hash.row(&key, &[&[HASH_MENTION][..], &seq.0.to_le_bytes()].concat());
         Ok(())
     }
 
-    /// Removes the mentions of the message at `seq`, which was deleted.
-    pub(super) fn unmention(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
-        let partition = self.rows.partition;
-        let event = Event::decode_body(self.event(id, seq)?.body());
-        let event = event.map_err(|_| ReadError::Inconsistent("an event does not decode"))?;
+    /// Removes the mentions of a message that was deleted.
+    pub(super) fn unmention(&mut self, id: ConversationId, event: &Event) -> Result<(), ReadError> {
+        let (partition, seq) = (self.rows.partition, event.seq);
         for AccountRef { account } in event.mentions.iter() {
             let named = |row: &MemberRow| row.mentions.iter().any(|mention| mention.seq == seq);
             if self.rows.members.get(self.store, partition, (id, *account))?.is_some_and(named) {
@@ -138,9 +114,9 @@ impl<S: StateRead> Applier<'_, S> {
         let changed = self.change(id);
         let member = self.member(id, account)?;
         (member.preferences, member.changed) = (merged, changed);
-        let row = member.encode(crate::apply_version::WITH_MESSAGE_COUNTS);
+        let (row, member_hidden) = (member.encode(crate::apply_version::WITH_MESSAGE_COUNTS), member.hidden.clone());
         self.hash.row(&keys::member(self.rows.partition, id, account), &row);
-        self.effects.push(Effect::Preferences { conversation: id, account, changed });
+        self.effects.push(Effect::Own { conversation: id, account, changed, hidden: member_hidden });
         Ok(ConversationOutcome::Done)
     }
 
@@ -159,7 +135,11 @@ impl<S: StateRead> Applier<'_, S> {
     }
 
     /// Returns the end of the log if the account is a member and may act, and otherwise the reason.
-    fn end_for_member(&mut self, id: ConversationId, account: AccountId) -> Result<Result<End, ErrorCode>, ReadError> {
+    pub(super) fn end_for_member(
+        &mut self,
+        id: ConversationId,
+        account: AccountId,
+    ) -> Result<Result<End, ErrorCode>, ReadError> {
         let partition = self.rows.partition;
         if self.is_account_suspended(account)? {
             return Ok(Err(ErrorCode::Revoked));
@@ -174,14 +154,23 @@ impl<S: StateRead> Applier<'_, S> {
         })
     }
 
-    fn member(&mut self, id: ConversationId, account: AccountId) -> Result<&mut MemberRow, ReadError> {
+    pub(super) fn find_member(
+        &mut self,
+        id: ConversationId,
+        account: AccountId,
+    ) -> Result<Option<&MemberRow>, ReadError> {
+        self.rows.members.get(self.store, self.rows.partition, (id, account))
+    }
+
+    /// Returns the row of a member for a change.
+    pub(super) fn member(&mut self, id: ConversationId, account: AccountId) -> Result<&mut MemberRow, ReadError> {
         let member = self.rows.members.get_mut(self.store, self.rows.partition, (id, account))?;
         member.ok_or(ReadError::Inconsistent("a member's row is missing"))
     }
 
     /// Returns the message id for a change of a member's own state. 0 in apply versions without
     /// such ids.
-    fn change(&mut self, id: ConversationId) -> MessageId {
+    pub(super) fn change(&mut self, id: ConversationId) -> MessageId {
         if !self.counts() {
             return MessageId(0);
         }

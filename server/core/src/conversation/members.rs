@@ -3,13 +3,17 @@
 //! The rules of a group:
 //!
 //! - Admins add and remove ordinary and read-only members, and change these two roles.
+//! - A setting decides which roles add members ([`Right::Add`]).
 //! - Owners may give and take every role.
 //! - Every member may lower their own role or leave.
 //! - A group with members has an owner. The last owner cannot leave or step down while there are
 //!   other members, unless the same request makes another member an owner.
 //! - When the only member leaves, the group stays empty.
 //!
-//! A direct conversation never changes.
+//! A direct conversation changes only when one of its accounts is erased.
+//!
+//! A request can name *strangers*: accounts that must consent before they take part (`consent`).
+//! The node that proposes the request knows them, because consent may be in another partition.
 //!
 //! Either all changes of a request are made or none. Changes that are already in effect are
 //! skipped. If no change is left, no event is appended.
@@ -17,23 +21,25 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
-use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged};
-use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, Role};
+use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged, Right};
+use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, PostExtension, Role};
 use rove_protocol::wire::List;
 
 use super::machine::{Applier, End, advance, failed};
-use super::rows::{EARLIER_STAYS, MembershipRow, Rights, Row};
-use super::{ConversationRow, MemberRow, ReadError, keys};
+use super::rows::{Departure, EARLIER_STAYS, MembershipRow, Row, Standing};
+use super::{Consent, ConversationRow, MemberRow, ReadError, keys};
+use crate::apply_version::WITH_SETTINGS;
 use crate::command::{Actor, ConversationOutcome, Effect};
 use crate::store::StateRead;
 
 #[derive(Clone, Copy)]
-struct Change {
-    account: AccountId,
-    old: Role,
-    new: Role,
+pub(super) struct Change {
+    pub(super) account: AccountId,
+    pub(super) old: Role,
+    pub(super) new: Role,
 }
 
 /// A count while changes are collected. Increases and decreases are summed separately, because only
@@ -63,7 +69,12 @@ impl Count {
 }
 
 impl<S: StateRead> Applier<'_, S> {
-    pub(super) fn create_direct(&mut self, actor: Actor, peer: AccountId) -> Result<ConversationOutcome, ReadError> {
+    pub(super) fn create_direct(
+        &mut self,
+        actor: Actor,
+        peer: AccountId,
+        strangers: Option<&[AccountId]>,
+    ) -> Result<ConversationOutcome, ReadError> {
         if self.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
@@ -72,12 +83,27 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(failed(ErrorCode::InvalidArgument));
         }
         let id = ConversationId::direct(actor.account, peer);
-        if self.rows.conversations.get(self.store, self.rows.partition, id)?.is_some() {
+        let known = self.rows.conversations.get(self.store, self.rows.partition, id)?;
+        if known.is_some_and(|row| row.head > Seq(0)) {
             return Ok(ConversationOutcome::Conversation(id));
         }
+        if known.is_some_and(|row| row.is_blocked_by(actor.account)) {
+            return Ok(failed(ErrorCode::Forbidden));
+        }
+        // The other account may have blocked this one before there was a conversation.
+        let blocks = known.map_or(Consent::NONE, |row| row.consent.blocks());
         let peers = [actor.account.min(peer), actor.account.max(peer)];
+        let consent = match strangers {
+            Some(strangers) if strangers.contains(&peer) => Consent::asked_by_second(actor.account == peers[1]),
+            _ => Consent::ACCEPTED,
+        };
+        let row = ConversationRow {
+            consent: consent.with(blocks),
+            ..ConversationRow::empty(ConversationKind::Direct, peers)
+        };
         let members = peers.map(|account| (account, Role::Member)).to_vec();
-        Ok(self.create(id, actor.account, ConversationKind::Direct, String::new(), peers, members))
+        self.create(id, actor.account, row, members)?;
+        Ok(ConversationOutcome::Conversation(id))
     }
 
     pub(super) fn create_group(
@@ -86,6 +112,7 @@ impl<S: StateRead> Applier<'_, S> {
         nonce: [u8; 16],
         title: String,
         members: Vec<(AccountId, Role)>,
+        strangers: Option<&[AccountId]>,
     ) -> Result<ConversationOutcome, ReadError> {
         if self.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
@@ -109,54 +136,50 @@ impl<S: StateRead> Applier<'_, S> {
         }
         let mut all = Vec::with_capacity(members.len() + 1);
         all.push((actor.account, Role::Owner));
-        all.extend(members);
-        Ok(self.create(id, actor.account, ConversationKind::Group, title, [AccountId(0); 2], all))
+        let is_stranger = |(account, _): &(AccountId, Role)| strangers.is_some_and(|all| all.contains(account));
+        let (invited, known): (Vec<_>, Vec<_>) = members.into_iter().partition(is_stranger);
+        all.extend(known);
+        let row = ConversationRow { title, ..ConversationRow::empty(ConversationKind::Group, [AccountId(0); 2]) };
+        self.create(id, actor.account, row, all)?;
+        for member in invited {
+            self.invite(id, actor.account, member)?;
+        }
+        Ok(ConversationOutcome::Conversation(id))
     }
 
-    /// Creates a conversation, which must not exist yet, with its first event.
-    fn create(
+    /// Creates a conversation with its first event. `row` has no events yet.
+    pub(super) fn create(
         &mut self,
         id: ConversationId,
         creator: AccountId,
-        kind: ConversationKind,
-        title: String,
-        peers: [AccountId; 2],
+        mut row: ConversationRow,
         members: Vec<(AccountId, Role)>,
-    ) -> ConversationOutcome {
-        let created = Created { kind, title, members: list(&members) };
+    ) -> Result<(), ReadError> {
+        let created = Created { kind: row.kind, title: row.title.clone(), members: list(&members) };
         let event = system_event(EventKind::Created, creator, created.encode_body());
         let draft = self.draft(id, End::EMPTY, event);
-        let mut row = ConversationRow {
-            kind,
-            title: created.title,
-            head: Seq(0),
-            last_message_id: MessageId(0),
-            last_event_time_ms: 0,
-            member_count: count(&members, |_| true),
-            owner_count: count(&members, |role| role == Role::Owner),
-            peers,
-            messages: 0,
-            last_message: Seq(0),
-            last_author: AccountId(0),
-            accepted: true,
-            everyone: Vec::new(),
-            rights: Rights::default(),
-            settings: Seq(0),
-            asked: 0,
-            keep_s: 0,
-            more: Vec::new(),
-        };
+        row.member_count = count(&members, |_| true);
+        row.owner_count = count(&members, |role| role == Role::Owner);
         advance(&mut row, &draft, self.row.last_time_ms, self.counts());
-        let first = row.head;
+        let (first, consent) = (row.head, row.consent);
         self.hash_counts(id, &row);
+        if consent != Consent::ACCEPTED {
+            self.hash.row(&id.0, &consent.bits());
+        }
         self.rows.conversations.put(id, row);
         self.append(id, draft);
         for (account, role) in &members {
             let read = if *account == creator { first } else { Seq(0) };
-            self.put_new_member(id, *account, MemberRow::new(*role, first, read, self.seen(read, 0)));
+            let mut member = MemberRow::new(*role, first, read, self.seen(read, 0));
+            if consent.blocks() != Consent::NONE
+                && let Some(blocker) = self.rows.members.get(self.store, self.rows.partition, (id, *account))?
+            {
+                (member.hidden, member.changed) = (blocker.hidden.clone(), blocker.changed);
+            }
+            self.put_new_member(id, *account, member);
         }
         self.effects.push(Effect::Members { conversation: id, changes: members });
-        ConversationOutcome::Conversation(id)
+        Ok(())
     }
 
     pub(super) fn change_members(
@@ -164,6 +187,7 @@ impl<S: StateRead> Applier<'_, S> {
         actor: Actor,
         id: ConversationId,
         changes: Vec<(AccountId, Role)>,
+        strangers: Option<&[AccountId]>,
     ) -> Result<ConversationOutcome, ReadError> {
         let partition = self.rows.partition;
         if self.is_actor_blocked(actor)? {
@@ -190,22 +214,28 @@ impl<S: StateRead> Applier<'_, S> {
 
         let (mut members, mut owners) = (Count::of(row.member_count), Count::of(row.owner_count));
         let end = End::of(row);
-        let mut effective = Vec::with_capacity(changes.len());
+        let (mut effective, mut invited, mut withdrawn) = (Vec::with_capacity(changes.len()), Vec::new(), Vec::new());
         for (account, new) in changes {
             let old = self.rows.members.get(self.store, partition, (id, account))?.map_or(Role::None, |row| row.role);
             let change = Change { account, old, new };
             if old == new {
+                withdrawn.extend((new == Role::None && own.may_manage()).then_some(account));
                 continue;
             }
-            if !may_change(actor.account, own, change) {
+            if !self.may_change(id, (actor.account, own), change)? {
                 return Ok(failed(ErrorCode::Forbidden));
+            }
+            if old == Role::None
+                && let Some(strangers) = strangers
+                && !self.is_asking(id, account)?
+                && (strangers.contains(&account) || self.has_left_by_itself(id, account)?)
+            {
+                invited.push((account, new));
+                continue;
             }
             members.change(old != Role::None, new != Role::None);
             owners.change(old == Role::Owner, new == Role::Owner);
             effective.push(change);
-        }
-        if effective.is_empty() {
-            return Ok(ConversationOutcome::Conversation(id));
         }
         let (members, owners) = (members.end()?, owners.end()?);
         if owners == 0 && members > 0 {
@@ -214,22 +244,59 @@ impl<S: StateRead> Applier<'_, S> {
         if members > limits::MEMBERS {
             return Ok(failed(ErrorCode::TooManyMembers));
         }
-        self.commit_changes(actor.account, id, end, &effective, (members, owners))
+        for member in invited {
+            self.invite(id, actor.account, member)?;
+        }
+        for account in withdrawn {
+            self.withdraw(id, account)?;
+            self.end_asking(id, account)?;
+            self.exclude(id, account)?;
+        }
+        if !effective.is_empty() {
+            self.commit_changes(actor.account, id, end, &effective, (members, owners), Extensions::default())?;
+        }
+        Ok(ConversationOutcome::Conversation(id))
+    }
+
+    /// Returns whether `actor`, who has the role `own` in the group, may make this change.
+    pub(super) fn may_change(
+        &mut self,
+        id: ConversationId,
+        (actor, own): (AccountId, Role),
+        change: Change,
+    ) -> Result<bool, ReadError> {
+        if own == Role::Owner || (change.account == actor && change.new < change.old) {
+            return Ok(true);
+        }
+        if change.old.may_manage() || change.new.may_manage() {
+            return Ok(false);
+        }
+        if change.old != Role::None {
+            return Ok(own.may_manage());
+        }
+        Ok(self.conversation(id)?.allows(Right::Add, own)
+            && (own.may_manage() || !self.needs_admin(id, change.account)?))
     }
 
     /// Appends the event and changes the rows. All checks are done.
-    fn commit_changes(
+    pub(super) fn commit_changes(
         &mut self,
         author: AccountId,
         id: ConversationId,
         end: End,
         changes: &[Change],
         (members, owners): (u32, u32),
-    ) -> Result<ConversationOutcome, ReadError> {
+        extensions: Extensions,
+    ) -> Result<(), ReadError> {
         let partition = self.rows.partition;
         let roles: Vec<(AccountId, Role)> = changes.iter().map(|change| (change.account, change.new)).collect();
+        // The body has only the new roles, so a demotion would look like an addition.
+        let changes_roles = self.row.apply_version >= WITH_SETTINGS
+            && changes.iter().all(|change| change.old != Role::None)
+            && changes.iter().any(|change| change.new != Role::None);
+        let extensions = extensions.with_flag(PostExtension::RolesChanged, changes_roles);
         let body = MembersChanged { changes: list(&roles) }.encode_body();
-        let draft = self.draft(id, end, system_event(EventKind::MembersChanged, author, body));
+        let draft = self.draft(id, end, Event { extensions, ..system_event(EventKind::MembersChanged, author, body) });
         let (time_ms, counted) = (self.row.last_time_ms, self.counts());
         let row = self
             .rows
@@ -246,7 +313,7 @@ impl<S: StateRead> Applier<'_, S> {
             self.commit_change(id, seq, end.messages, change)?;
         }
         self.effects.push(Effect::Members { conversation: id, changes: roles });
-        Ok(ConversationOutcome::Conversation(id))
+        Ok(())
     }
 
     /// Changes the row of a member for the event at `seq`. `messages` is the number of messages
@@ -260,13 +327,16 @@ impl<S: StateRead> Applier<'_, S> {
             self.put_new_member(id, change.account, MemberRow::new(change.new, seq, before_join, seen));
             return Ok(());
         }
+        self.end_asking(id, change.account)?;
+        let departure = Departure { role: change.old, title: self.conversation(id)?.title.clone() };
         let row = self
             .rows
             .members
             .get_mut(self.store, partition, key)?
             .ok_or(ReadError::Inconsistent("a member's row is missing"))?;
         if let Some(left) = row.left.take() {
-            row.earlier.push((row.joined, left));
+            // An account that was only invited has no earlier stay.
+            row.earlier.extend((row.joined <= left).then_some((row.joined, left)));
             if row.earlier.len() > EARLIER_STAYS {
                 row.earlier.remove(0);
             }
@@ -275,14 +345,15 @@ impl<S: StateRead> Applier<'_, S> {
             row.seen = row.seen.max(seen);
             row.mentions.clear();
         }
-        row.role = change.new;
+        (row.role, row.standing) = (change.new, Standing::Joined);
         row.left = (change.new == Role::None).then_some(seq);
+        row.set_departure((apply >= WITH_SETTINGS && change.new == Role::None).then_some(&departure));
         self.hash.row(&keys::member(partition, id, change.account), &row.encode(apply));
         Ok(())
     }
 
     /// Stores the row of an account that joins for the first time.
-    fn put_new_member(&mut self, id: ConversationId, account: AccountId, row: MemberRow) {
+    pub(super) fn put_new_member(&mut self, id: ConversationId, account: AccountId, row: MemberRow) {
         let (partition, apply) = (self.rows.partition, self.row.apply_version);
         self.hash.row(&keys::member(partition, id, account), &row.encode(apply));
         self.rows.members.put((id, account), row);
@@ -310,17 +381,9 @@ fn counts(row: &ConversationRow) -> [u8; 8] {
     bytes
 }
 
-/// Returns whether `actor`, who has the role `own` in the group, may make this change.
-fn may_change(actor: AccountId, own: Role, change: Change) -> bool {
-    if change.account == actor && change.new < change.old {
-        return true;
-    }
-    own == Role::Owner || (own.may_manage() && !change.old.may_manage() && !change.new.may_manage())
-}
-
 /// Returns whether the id can be an account's. 0 means no account, and `u64::MAX` is reserved as
 /// the end of ranges.
-fn is_account(account: AccountId) -> bool {
+pub(super) fn is_account(account: AccountId) -> bool {
     account.0 != 0 && account.0 != u64::MAX
 }
 
@@ -337,7 +400,7 @@ fn list(members: &[(AccountId, Role)]) -> List<MemberChange> {
 }
 
 /// Returns an event that the server creates for a request. Seq, message id and time are set later.
-fn system_event(kind: EventKind, author: AccountId, body: Vec<u8>) -> Event {
+pub(super) fn system_event(kind: EventKind, author: AccountId, body: Vec<u8>) -> Event {
     Event {
         seq: Seq(0),
         message_id: MessageId(0),
@@ -352,6 +415,6 @@ fn system_event(kind: EventKind, author: AccountId, body: Vec<u8>) -> Event {
         crypto_epoch: 0,
         mentions: List::default(),
         body: Bytes::from(body),
-        extensions: rove_protocol::extension::Extensions::default(),
+        extensions: Extensions::default(),
     }
 }

@@ -4,29 +4,45 @@
 //! reads only the rows of its partition, the entry and the entry's time (D8). So every replica gets
 //! the same rows, and the state hash proves it.
 //!
-//! The commands are implemented in `post` (posts), `members` (conversations and their members) and
-//! `marks` (read positions, mentions, preferences). The edge reads the state through [`read`].
+//! The commands are implemented in `post` (posts), `members` (conversations and their members),
+//! `marks` (read positions, mentions, preferences), `consent` (requests, invitations, blocks),
+//! `settings`, `links`, `messages` (`@everyone`, expiry), `threads` and `reports`.
+//! The edge reads the state through [`read`].
 
 mod cache;
+mod consent;
+mod erase;
+mod erase_account;
+pub mod import;
 mod keys;
+mod links;
 mod machine;
 mod marks;
 mod members;
+mod messages;
 mod post;
 pub mod read;
+mod reports;
 mod rows;
 mod services;
+mod settings;
 #[cfg(test)]
 mod tests;
+mod threads;
+mod unread;
 
 use crate::apply_version::CannotApply;
 use crate::command::CommandError;
 use crate::store::StoreError;
 use crate::versioned::VersionedError;
 
+pub use erase_account::{ErasureStep, erasure_step};
 pub use keys::{partition as partition_key, partition_range};
 pub use machine::PartitionMachine;
-pub use rows::{ConversationRow, EARLIER_STAYS, MemberRow, Mention, PartitionRow};
+pub use rows::{
+    Consent, ConversationRow, Departure, EARLIER_STAYS, MemberRow, Mention, PartitionRow, PrivacyRow, ReportRow,
+    Standing,
+};
 pub use services::{SERVICES, Services};
 
 /// The state cannot be read.

@@ -9,17 +9,21 @@
 //!   device
 //! - posts to a conversation that does not exist, or that the account was never in
 //! - posts whose number is higher than the next one
+//! - posts that were sent before the account's fence was raised
 
 use bytes::Bytes;
-use rove_protocol::ids::{ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{Body, Event, Post};
-use rove_protocol::registry::{ErrorCode, EventKind, Role};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role};
 use rove_protocol::wire::varint_prefix;
 
+use super::erase::decoded;
 use super::machine::{Applier, End, advance};
+use super::messages::Extras;
 use super::rows::{Digest, PAGE, Recorded, RecordedPost, ReferenceRow, Row, WriterPageRow, WriterRow};
 use super::{MemberRow, ReadError, keys, read};
+use crate::apply_version::{WITH_CHECKED_CONTENT, WITH_THREADS};
 use crate::command::{Actor, ConversationOutcome, PostedOutcome, RefusedOutcome};
 use crate::store::StateRead;
 
@@ -40,6 +44,7 @@ impl<S: StateRead> Applier<'_, S> {
         actor: Actor,
         writer: WriterId,
         bytes: &Bytes,
+        fence: u64,
     ) -> Result<ConversationOutcome, ReadError> {
         let key = (conversation, writer);
         let digest = Digest::of(bytes);
@@ -52,7 +57,7 @@ impl<S: StateRead> Applier<'_, S> {
         let last = bound.map_or(PostNo(0), |writer| writer.last);
         let refused = |post_no, code| Ok(refused(post_no, code, false, last.next()));
 
-        let post = match Post::decode_body(bytes.clone()) {
+        let mut post = match Post::decode_body(bytes.clone()) {
             Ok(post) => post,
             // The edge has already decoded the post. If this binary disagrees with it, it reports
             // an error and changes nothing.
@@ -66,9 +71,14 @@ impl<S: StateRead> Applier<'_, S> {
             return refused(no, ErrorCode::NotFound);
         };
         let end = End::of(row);
+        let lacks_consent = row.lacks_consent(actor.account, post.kind);
+        // The first post of the asked account accepts the request.
+        let accepts = row.asker().is_some_and(|asker| asker != actor.account);
         let member = self.rows.members.get(self.store, self.rows.partition, (conversation, actor.account))?;
         // An account that was never a member must not learn that the conversation exists.
-        let Some(seen) = member.map(|member| member.seen) else { return refused(no, ErrorCode::NotFound) };
+        let Some((seen, raised)) = member.map(|member| (member.seen, member.fence())) else {
+            return refused(no, ErrorCode::NotFound);
+        };
         if known.is_some() && bound.is_none() {
             return refused(no, ErrorCode::WriterTaken);
         }
@@ -78,12 +88,22 @@ impl<S: StateRead> Applier<'_, S> {
         if no > last.next() {
             return refused(no, ErrorCode::Gap);
         }
+        if fence < raised {
+            return Ok(ConversationOutcome::Fenced(raised));
+        }
 
-        if let Some(code) = self.refusal(conversation, end.head, actor, &post)? {
+        let refusal = if lacks_consent {
+            Some(ErrorCode::Forbidden)
+        } else {
+            self.refusal(conversation, end.head, actor, &mut post)?
+        };
+        if let Some(code) = refusal {
             return self.reject_permanently(key, actor, no, digest, code);
         }
-        let (kind, target, mentions) = (post.kind, post.refers_to, post.mentions.clone());
-        let draft = self.draft(conversation, end, event_of(actor, writer, post));
+        let (kind, target) = (post.kind, post.refers_to);
+        let event = self.without_lost_text(conversation, event_of(actor, writer, post))?;
+        let extras = Extras::of(&event, self.row.apply_version);
+        let draft = self.draft(conversation, end, event);
         if !draft.fits() {
             return self.reject_permanently(key, actor, no, digest, ErrorCode::BodyTooLarge);
         }
@@ -97,15 +117,14 @@ impl<S: StateRead> Applier<'_, S> {
         let (seq, message_id) = (row.head, row.last_message_id);
         self.append(conversation, draft);
         self.consume(key, actor.device, RecordedPost { digest, recorded: Recorded::Posted(seq) })?;
+        if accepts {
+            self.accept(conversation)?;
+        }
         let read = match kind {
             _ if !counts => false,
             EventKind::Message => {
-                self.mention(conversation, actor.account, seq, &mentions)?;
-                let up_to_date = seen == end.messages;
-                if up_to_date {
-                    self.read_own(conversation, actor.account, seq)?;
-                }
-                up_to_date
+                self.announce(conversation, actor.account, seq, &extras)?;
+                extras.thread.is_none() && self.see_own(conversation, actor.account, seen, end)?
             }
             _ => {
                 self.refer(conversation, kind, target, seq)?;
@@ -115,20 +134,55 @@ impl<S: StateRead> Applier<'_, S> {
         Ok(ConversationOutcome::Posted(PostedOutcome { post_no: no, seq, message_id, time_ms, read }))
     }
 
-    /// Links an edit, deletion or reaction to the event that it refers to.
-    fn refer(&mut self, id: ConversationId, kind: EventKind, target: Seq, seq: Seq) -> Result<(), ReadError> {
-        let key = keys::reference(self.rows.partition, id, target, seq);
-        self.append_row(key, ReferenceRow.encode(self.row.apply_version));
-        if kind == EventKind::Deletion { self.unmention(id, target) } else { Ok(()) }
+    pub(super) fn raise_fence(
+        &mut self,
+        id: ConversationId,
+        account: AccountId,
+    ) -> Result<ConversationOutcome, ReadError> {
+        let partition = self.rows.partition;
+        if let Some(member) = self.rows.members.get_mut(self.store, partition, (id, account))? {
+            member.raise_fence();
+            self.hash.row(&keys::member(partition, id, account), &member.encode(self.row.apply_version));
+        }
+        Ok(ConversationOutcome::Done)
     }
 
-    /// Returns the reason to reject the writer's next post permanently, or `None`.
+    /// Links an edit, deletion or reaction to its target, and to the events that the target belongs
+    /// to.
+    fn refer(&mut self, id: ConversationId, kind: EventKind, target: Seq, seq: Seq) -> Result<(), ReadError> {
+        let mut owner = Some(target);
+        while let Some(at) = owner {
+            self.put_reference(id, at, seq);
+            owner = self.owner_of(id, at)?;
+        }
+        if kind == EventKind::Deletion {
+            self.retract(id, target)?;
+        }
+        self.erase(id, kind, target, seq)
+    }
+
+    /// Returns the message of a reaction, or the root of a reply.
+    fn owner_of(&self, id: ConversationId, seq: Seq) -> Result<Option<Seq>, ReadError> {
+        if self.row.apply_version < WITH_THREADS {
+            return Ok(None);
+        }
+        let event = decoded(&self.event(id, seq)?)?;
+        if event.kind == EventKind::Reaction { Ok(Some(event.refers_to)) } else { self.thread_of(id, &event) }
+    }
+
+    pub(super) fn put_reference(&mut self, id: ConversationId, target: Seq, seq: Seq) {
+        let key = keys::reference(self.rows.partition, id, target, seq);
+        self.append_row(key, ReferenceRow.encode(self.row.apply_version));
+    }
+
+    /// Returns the reason to reject the writer's next post permanently, or `None`. See also
+    /// [`Applier::admit`].
     fn refusal(
         &mut self,
         conversation: ConversationId,
         head: Seq,
         actor: Actor,
-        post: &Post,
+        post: &mut Post,
     ) -> Result<Option<ErrorCode>, ReadError> {
         if post.kind == EventKind::Void {
             return Ok(Some(ErrorCode::Cancelled));
@@ -144,11 +198,22 @@ impl<S: StateRead> Applier<'_, S> {
         if post.extensions.refuse_critical(KNOWN_EXTENSIONS).is_err() {
             return Ok(Some(ErrorCode::CriticalExtension));
         }
+        // Only the server erases a text.
+        if post.content_type == ContentType::Erased && self.row.apply_version >= WITH_CHECKED_CONTENT {
+            return Ok(Some(ErrorCode::InvalidArgument));
+        }
         if post.body.len() > limits::BODY {
             return Ok(Some(ErrorCode::BodyTooLarge));
         }
-        let refers = reference(head, member, post);
+        // The author of a reply need not see the root, which `admit` checks.
+        let names_root = self.row.apply_version >= WITH_THREADS
+            && post.kind == EventKind::Message
+            && post.extensions.thread() == Some(post.refers_to);
+        let refers = if names_root { Refers::ToNothing } else { reference(head, member, post) };
         let role = member.role;
+        if let Some(code) = self.admit(conversation, (actor.account, role), post)? {
+            return Ok(Some(code));
+        }
         match refers {
             Refers::ToNothing => Ok(None),
             Refers::Wrongly(code) => Ok(Some(code)),

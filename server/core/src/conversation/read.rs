@@ -1,22 +1,33 @@
 //! Reads the state of a partition, for the edge and its pool of readers. Each function sees a
 //! single moment if its store is a snapshot.
 
+mod related;
+
 use bytes::Bytes;
 use rove_protocol::error::DecodeError;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, PostNo, Seq, WriterId};
+use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{Anchor, EventKind};
 use rove_protocol::wire::{Reader, Wire};
 
 use super::rows::event::EventRow;
-use super::rows::{PushRow, Row, WriterRow};
-use super::{ConversationRow, MemberRow, PartitionRow, ReadError, Services, keys};
+use super::rows::{BlockRow, PushRow, Row, WriterRow};
+use super::{ConversationRow, MemberRow, PartitionRow, PrivacyRow, ReadError, ReportRow, Services, keys};
 use crate::store::StateRead;
+
+pub use related::{expired, follows, related, thread_of, wanted_mentions};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredEvent {
     pub seq: Seq,
     /// The body of the `Event` frame, verbatim.
     pub body: Bytes,
+}
+
+impl StoredEvent {
+    pub fn decode(&self) -> Result<Event, ReadError> {
+        Event::decode_body(self.body.clone()).map_err(|_| ReadError::Inconsistent("an event does not decode"))
+    }
 }
 
 /// Returns the progress of the partition. `None` if no entry was ever applied to this store.
@@ -118,6 +129,72 @@ pub fn last_post_no(
 pub fn push_settled(store: &impl StateRead, partition: PartitionId) -> Result<Vec<(u16, MessageId)>, ReadError> {
     let row: Option<PushRow> = row(store, &keys::push(partition))?;
     Ok(row.unwrap_or_default().settled)
+}
+
+/// Visits all blocks that this partition decides about: the blocker, then the blocked account.
+pub fn blocks(
+    store: &impl StateRead,
+    partition: PartitionId,
+    visit: &mut dyn FnMut(AccountId, AccountId),
+) -> Result<(), ReadError> {
+    all::<BlockRow>(store, keys::blocks(partition), &mut |key, row| {
+        if let Some((blocker, blocked)) = keys::accounts_of_block(key).filter(|_| row.blocked) {
+            visit(blocker, blocked);
+        }
+        true
+    })
+}
+
+/// Returns what an account shows of itself.
+pub fn privacy(store: &impl StateRead, partition: PartitionId, account: AccountId) -> Result<PrivacyRow, ReadError> {
+    Ok(row(store, &keys::privacy(partition, account))?.unwrap_or_default())
+}
+
+/// Visits the privacy settings in this partition.
+pub fn privacies(
+    store: &impl StateRead,
+    partition: PartitionId,
+    visit: &mut dyn FnMut(AccountId, PrivacyRow),
+) -> Result<(), ReadError> {
+    all::<PrivacyRow>(store, keys::privacies(partition), &mut |key, row| {
+        if let Some(account) = keys::account_of_member(key) {
+            visit(account, row);
+        }
+        true
+    })
+}
+
+/// Returns the reports that are `wanted`, ascending by number, at most `limit`.
+pub fn reports(
+    store: &impl StateRead,
+    partition: PartitionId,
+    wanted: &dyn Fn(&ReportRow) -> bool,
+    limit: usize,
+) -> Result<Vec<(MessageId, ReportRow)>, ReadError> {
+    let mut found = Vec::new();
+    all::<ReportRow>(store, keys::reports(partition), &mut |key, row| {
+        let number = key.last_chunk::<8>().filter(|_| wanted(&row));
+        found.extend(number.map(|number| (MessageId(u64::from_be_bytes(*number)), row)));
+        found.len() < limit
+    })?;
+    Ok(found)
+}
+
+/// Decodes and visits the rows in a range of keys, until `visit` returns false.
+fn all<R: Row>(
+    store: &impl StateRead,
+    (from, to): (Vec<u8>, Vec<u8>),
+    visit: &mut dyn FnMut(&[u8], R) -> bool,
+) -> Result<(), ReadError> {
+    let mut failed = None;
+    store.scan(&from, &to, false, &mut |key, value| match R::decode(value) {
+        Ok(row) => visit(key, row),
+        Err(error) => {
+            failed = Some(error);
+            false
+        }
+    })?;
+    failed.map_or(Ok(()), Err)
 }
 
 /// A conversation with events whose push notifications are not settled.
@@ -295,7 +372,7 @@ impl EventPrefix {
 /// each range, ascending, without overlap.
 ///
 /// All other seqs up to `head` are unavailable to the member. The events that added and removed the
-/// member are visible.
+/// member are visible. Events that are hidden from the member are not.
 #[must_use]
 pub fn visible(member: &MemberRow, head: Seq) -> Vec<(Seq, Seq)> {
     let present = (member.joined, member.left.unwrap_or(head));
@@ -311,7 +388,18 @@ pub fn visible(member: &MemberRow, head: Seq) -> Vec<(Seq, Seq)> {
             _ => ranges.push((first, last)),
         }
     }
-    ranges
+    member.hidden.iter().fold(ranges, |ranges, hidden| without(&ranges, *hidden))
+}
+
+/// Removes the seqs of `hidden` from the ranges.
+fn without(ranges: &[(Seq, Seq)], hidden: (Seq, Seq)) -> Vec<(Seq, Seq)> {
+    let mut left = Vec::with_capacity(ranges.len() + 1);
+    for (first, last) in ranges.iter().copied() {
+        let before = (first, last.min(Seq(hidden.0.0.saturating_sub(1))));
+        let after = (first.max(Seq(hidden.1.0.saturating_add(1))), last);
+        left.extend([before, after].into_iter().filter(|(first, last)| first <= last));
+    }
+    left
 }
 
 pub(crate) fn row<R: Row>(store: &impl StateRead, key: &[u8]) -> Result<Option<R>, ReadError> {

@@ -6,6 +6,7 @@
 //! upgrade rewrites nothing. The second version of conversations and members ends with `more`, a
 //! list of numbered fields. Later additions go there and need no third version.
 
+mod consent;
 pub(crate) mod event;
 mod first;
 
@@ -13,6 +14,8 @@ use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq};
 use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::consent::BlockRow;
+pub use self::consent::{Consent, PrivacyRow, ReportRow};
 use self::first::{FirstConversationRow, FirstMemberRow};
 use super::ReadError;
 use crate::apply_version::WITH_MESSAGE_COUNTS;
@@ -64,41 +67,54 @@ pub struct ConversationRow {
     pub owner_count: u32,
     /// The two accounts of a direct conversation, ascending. Both are 0 in a group.
     pub peers: [AccountId; 2],
-    /// The number of messages. Edits, deletions, reactions and changes of members do not count.
+    /// The number of messages, without replies in threads.
     pub messages: u64,
     /// The seq of the last message, or 0.
     pub last_message: Seq,
     pub last_author: AccountId,
-    /// Whether the recipient has accepted the first message of a direct conversation. Reserved:
-    /// always true.
-    pub accepted: bool,
-    /// The newest messages that mention all members. Reserved: always empty.
-    pub everyone: Vec<Seq>,
-    /// The roles that actions need. Reserved: always the default.
-    pub rights: Rights,
-    /// The last event that changed the settings, or 0. Reserved.
-    pub settings: Seq,
-    /// The number of accounts that ask to join. Reserved: always 0.
-    pub asked: u32,
-    /// How long messages are kept, in seconds. 0 means without limit. Reserved.
-    pub keep_s: u64,
+    pub consent: Consent,
+    /// The newest messages that mention all members, ascending.
+    pub everyone: Vec<Mention>,
+    /// The settings that differ from the default, without the title, ascending by id.
+    pub settings: Vec<RowField>,
+    /// The accounts that wait for approval, the oldest request first.
+    pub asking: Vec<AccountId>,
+    /// The message id of the last change without an event, such as an expiry, or 0.
+    pub changed: MessageId,
+    /// The account that has last set the join link, or 0.
+    pub link_author: AccountId,
+    /// Zeros. Earlier apply versions wrote seven of them in the place of `settings` to this field.
+    pub reserved: [u8; 3],
     /// Fields of later versions.
     pub more: Vec<RowField>,
 }
 
-/// The lowest role that is allowed to do something in a group. [`Role::None`] means that the
-/// server's general rule applies.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rights {
-    pub post: Role,
-    /// Add members.
-    pub add: Role,
-    /// Change the settings.
-    pub edit: Role,
-    pub mention_all: Role,
-}
-
 impl ConversationRow {
+    /// Returns the row of a conversation without events.
+    pub(crate) fn empty(kind: ConversationKind, peers: [AccountId; 2]) -> Self {
+        Self {
+            kind,
+            title: String::new(),
+            head: Seq(0),
+            last_message_id: MessageId(0),
+            last_event_time_ms: 0,
+            member_count: 0,
+            owner_count: 0,
+            peers,
+            messages: 0,
+            last_message: Seq(0),
+            last_author: AccountId(0),
+            consent: Consent::ACCEPTED,
+            everyone: Vec::new(),
+            settings: Vec::new(),
+            asking: Vec::new(),
+            changed: MessageId(0),
+            link_author: AccountId(0),
+            reserved: [0; 3],
+            more: Vec::new(),
+        }
+    }
+
     /// Returns the other account of a direct conversation, or 0 in a group.
     #[must_use]
     pub fn peer_of(&self, account: AccountId) -> AccountId {
@@ -125,20 +141,20 @@ pub struct MemberRow {
     pub read: Seq,
     /// The first and last seq of earlier stays, ascending, at most [`EARLIER_STAYS`].
     pub earlier: Vec<(Seq, Seq)>,
-    /// How many of the conversation's messages the account has seen. Later messages are unread.
+    /// How many of the conversation's messages are not unread: those up to `read`, and later ones
+    /// that are the account's own or hidden from it.
     pub seen: u64,
-    /// The newest messages after `read` that mention the account, ascending, at most
+    /// The newest unread mentions, and the first unread reply of each thread. Ascending, at most
     /// [`limits::UNREAD_MENTIONS`](rove_protocol::limits::UNREAD_MENTIONS).
     pub mentions: Vec<Mention>,
     /// The account's preferences for this conversation, ascending by id, each once.
     pub preferences: Vec<RowField>,
-    /// Reserved: always `Standing::Joined`.
     pub standing: Standing,
-    /// The first and last seq of events that are hidden from the account during its stays.
-    /// Reserved: always empty.
+    /// The first and last seq of events that are hidden from the account, because it had blocked
+    /// their author. While it does, the last range ends at [`MemberRow::OPEN`].
     pub hidden: Vec<(Seq, Seq)>,
-    /// The message id of the last change of the read position or the preferences, or 0. The
-    /// account's other devices find the change by it.
+    /// The message id of the last change of the account's own state, such as the read position or
+    /// the preferences, or 0. The account's other devices find the change by it.
     pub changed: MessageId,
     /// Fields of later versions.
     pub more: Vec<RowField>,
@@ -152,15 +168,31 @@ pub struct Mention {
     pub author: AccountId,
 }
 
+/// The state when an account left a group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Departure {
+    /// [`Role::None`] if an admin has excluded the account while it was not a member.
+    pub role: Role,
+    /// The account must not learn later titles.
+    pub title: String,
+}
+
 /// The relation of an account to a conversation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Standing {
     /// The account is or was a member.
     #[default]
     Joined,
-    Invited,
-    /// The account asks to join.
+    /// Another account has invited this one to a group.
+    Invited {
+        by: AccountId,
+        /// The role that the account gets when it accepts.
+        role: Role,
+    },
+    /// The account has used a join link, and waits for approval.
     Asked,
+    /// The account has declined an invitation. [`Role::None`] if it was withdrawn since.
+    Declined { by: AccountId, role: Role },
 }
 
 impl MemberRow {
@@ -188,8 +220,74 @@ impl MemberRow {
         self.role != Role::None
     }
 
+    /// The id of the fence in [`MemberRow::more`].
+    const FENCE: u32 = 1;
+
+    /// Returns how often a client of the account has stopped the posts of its earlier runs.
+    pub fn fence(&self) -> u64 {
+        let field = self.more.iter().find(|field| field.id == Self::FENCE);
+        field.and_then(|field| field.value.first_chunk()).map_or(0, |bytes| u64::from_be_bytes(*bytes))
+    }
+
+    pub(super) fn raise_fence(&mut self) {
+        let value = (self.fence() + 1).to_be_bytes().to_vec();
+        self.more.retain(|field| field.id != Self::FENCE);
+        self.more.push(RowField { id: Self::FENCE, value });
+    }
+
+    /// The id of the departure in [`MemberRow::more`].
+    const DEPARTURE: u32 = 2;
+
+    /// Returns the state when the account left. `None` for members, and after earlier apply
+    /// versions.
+    pub fn departure(&self) -> Option<Departure> {
+        self.field(Self::DEPARTURE)
+    }
+
+    pub(super) fn set_departure(&mut self, departure: Option<&Departure>) {
+        self.set_field(Self::DEPARTURE, departure);
+    }
+
+    /// The id of the settings before a block in [`MemberRow::more`].
+    const BEFORE_BLOCK: u32 = 3;
+
+    /// Returns the settings of a direct conversation when the account began its present block.
+    pub(super) fn settings_before_block(&self) -> Option<Vec<RowField>> {
+        self.field(Self::BEFORE_BLOCK)
+    }
+
+    pub(super) fn set_settings_before_block(&mut self, settings: Option<&Vec<RowField>>) {
+        self.set_field(Self::BEFORE_BLOCK, settings);
+    }
+
+    fn field<T: serde::de::DeserializeOwned>(&self, id: u32) -> Option<T> {
+        versioned::decode(FIRST, &self.more.iter().find(|field| field.id == id)?.value).ok()
+    }
+
+    fn set_field(&mut self, id: u32, value: Option<&impl Serialize>) {
+        self.more.retain(|field| field.id != id);
+        self.more.extend(value.map(|value| RowField { id, value: versioned::encode(FIRST, value) }));
+    }
+
+    /// The end of a range of hidden events that still grows.
+    pub const OPEN: Seq = Seq(u64::MAX);
+
     #[must_use]
     pub fn may_see(&self, seq: Seq) -> bool {
+        self.was_present(seq) && !self.hidden.iter().any(|(first, last)| (*first..=*last).contains(&seq))
+    }
+
+    /// Returns the last event that the account gets from a log that ends at `head`. Later events
+    /// never reach it, unless it joins again or ends a block.
+    #[must_use]
+    pub fn end(&self, head: Seq) -> Seq {
+        let hidden = self.hidden.last().filter(|(_, last)| *last == Self::OPEN);
+        let visible = hidden.map_or(head, |(first, _)| Seq(first.0.saturating_sub(1)));
+        self.left.unwrap_or(head).min(visible).min(head)
+    }
+
+    /// Returns whether the account was a member at this event.
+    pub fn was_present(&self, seq: Seq) -> bool {
         (seq >= self.joined && self.left.is_none_or(|left| seq <= left))
             || self.earlier.iter().any(|(first, last)| (*first..=*last).contains(&seq))
     }
@@ -276,9 +374,39 @@ pub(crate) struct PushRow {
     pub(crate) settled: Vec<(u16, MessageId)>,
 }
 
-/// Records that an event edits, deletes or reacts to another one. The key contains everything.
+/// Records that an event belongs to another one. The key contains everything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReferenceRow;
+
+/// Records when a message disappears. The key contains everything.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ExpiryRow;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ThreadRow {
+    pub(crate) followers: Vec<AccountId>,
+    /// The newest replies that have a text, ascending.
+    pub(crate) replies: Vec<Mention>,
+}
+
+impl ThreadRow {
+    /// Returns a thread without replies, which the author of its root follows.
+    pub(crate) fn new(author: AccountId) -> Self {
+        Self { followers: vec![author], replies: Vec::new() }
+    }
+}
+
+/// The last edit of a message. Earlier ones have no text any more.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct EditedRow {
+    pub(crate) last: Seq,
+}
+
+/// Records which import has created a conversation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ImportRow {
+    pub(crate) key: [u8; 16],
+}
 
 macro_rules! rows {
     ($($row:ident: $table:literal),* $(,)?) => { $(
@@ -303,6 +431,13 @@ rows! {
     GateRow: "gate",
     PushRow: "push",
     ReferenceRow: "reference",
+    EditedRow: "edited",
+    ImportRow: "import",
+    ExpiryRow: "expiry",
+    ThreadRow: "thread",
+    BlockRow: "block",
+    PrivacyRow: "privacy",
+    ReportRow: "report",
 }
 
 macro_rules! rows_with_a_second_version {

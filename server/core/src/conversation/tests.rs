@@ -9,11 +9,18 @@
 )]
 
 mod closed;
+mod consent;
+mod erasing;
+mod fences;
 mod gates;
 mod groups;
+mod import;
 mod marks;
 mod model;
 mod posting;
 mod reading;
 mod receipts;
+mod settings;
 mod support;
+mod threads;
+mod unread;

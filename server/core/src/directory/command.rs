@@ -8,7 +8,7 @@ use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use super::handle::Handle;
-use super::rows::{Digest, PushTargetRow};
+use super::rows::{CodePurpose, Digest, LinkRow, PushTargetRow, StatusRow};
 use crate::cluster::membership::MemberMap;
 use crate::command::{Actor, CommandError, Origin};
 use crate::versioned;
@@ -38,6 +38,17 @@ pub struct NewDevice {
     /// Shown to the owner in the list of devices. May be empty.
     pub name: String,
     pub credentials: Credentials,
+}
+
+/// A new one-time code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewCode {
+    pub code: Digest,
+    pub purpose: CodePurpose,
+    /// 0 for an invitation.
+    pub account: AccountId,
+    /// Starts at the entry's time.
+    pub lifetime_ms: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,6 +134,88 @@ pub enum DirectoryCommand {
         /// If given, the target is removed only if its address still has this digest.
         digest: Option<Digest>,
     },
+    /// Like [`DirectoryCommand::SignUp`], with an invitation, which is used up. The outcome is
+    /// [`ErrorCode::Forbidden`] if the invitation is not valid. This command and the following ones
+    /// are proposed only from apply version 4 on.
+    SignUpInvited {
+        invitation: Digest,
+        handle: Handle,
+        name: String,
+        password_hash: String,
+        device: NewDevice,
+        idempotency: Option<Digest>,
+    },
+    /// Changes a password after the present one was verified. The outcomes are those of
+    /// [`DirectoryCommand::RevokeDevice`], and [`ErrorCode::Unauthenticated`].
+    ChangePassword {
+        actor: Actor,
+        verified: String,
+        password_hash: String,
+        /// Revoke all other devices of the account.
+        log_out_others: bool,
+    },
+    /// Sets a new password with a code for recovery or reset, which is used up. Revokes all devices
+    /// of the account. The outcomes are those of [`DirectoryCommand::ChangePassword`].
+    ResetPassword { code: Digest, password_hash: String },
+    /// Replaces the recovery codes of an account after its password was verified. The outcome is
+    /// [`DirectoryOutcome::Done`], [`ErrorCode::Unauthenticated`] or [`ErrorCode::Revoked`].
+    SetRecoveryCodes { actor: Actor, verified: String, codes: Vec<Digest> },
+    /// Adds codes that an operator has created. The outcome is [`DirectoryOutcome::Done`].
+    AddCodes { codes: Vec<NewCode> },
+    /// Adds what accounts have posted through one node since its last report, in bytes. The outcome
+    /// is [`DirectoryOutcome::Done`]. This command and the next ones are proposed only from apply
+    /// version 5 on.
+    CountPosted {
+        /// At most [`REPORTED_ACCOUNTS`](super::REPORTED_ACCOUNTS).
+        posted: Vec<(AccountId, u64)>,
+    },
+    /// Sets how many bytes an account may post in a day. The outcome is [`DirectoryOutcome::Done`]
+    /// or [`ErrorCode::NotFound`].
+    SetQuota {
+        account: AccountId,
+        /// `None`: the quota of all accounts.
+        quota: Option<u64>,
+    },
+    /// Revokes all devices of an account, and plans its erasure. A log-in or
+    /// [`DirectoryCommand::RestoreAccount`] cancels the erasure. The outcomes are those of
+    /// [`DirectoryCommand::ChangePassword`].
+    DeleteAccount {
+        account: AccountId,
+        /// The owner's device, and the hash that the password was verified against. `None` for an
+        /// operator.
+        owner: Option<(DeviceId, String)>,
+        erase_at_ms: u64,
+    },
+    /// Erases the data of an account in the directory. The outcome is [`DirectoryOutcome::Gated`],
+    /// also for a repeat, or [`ErrorCode::NotFound`] if no erasure is due.
+    EraseAccount { account: AccountId },
+    /// Records that all partitions have erased an account. The outcome is
+    /// [`DirectoryOutcome::Done`].
+    ErasureDone { account: AccountId },
+    /// Adds a device to the account of a verified identity. The outcomes are those of
+    /// [`DirectoryCommand::AddDevice`], and [`ErrorCode::NameTaken`].
+    LogInIdentity {
+        identity: Digest,
+        /// The handle and the display name for a new account, if the identity has none.
+        new: Option<(Handle, String)>,
+        device: NewDevice,
+        idempotency: Option<Digest>,
+    },
+    /// Stores a link. The outcome is [`DirectoryOutcome::Done`].
+    Link(LinkRow),
+    /// Changes the parts of a profile that are given. An empty text removes a part. The outcome is
+    /// [`DirectoryOutcome::Done`] or [`ErrorCode::Revoked`]. Proposed only from apply version 6 on.
+    SetProfile { actor: Actor, name: Option<String>, status: Option<StatusRow> },
+    /// Creates a bot with its only device. The outcome is [`DirectoryOutcome::SignedIn`] or
+    /// [`ErrorCode::NameTaken`]. This command and the next are proposed from apply version 7 on.
+    CreateBot { handle: Handle, name: String, token: Digest },
+    /// Replaces the token of a bot. The outcome is [`DirectoryOutcome::SignedIn`], or
+    /// [`ErrorCode::NotFound`] if the account is not a bot.
+    SetBotToken { account: AccountId, token: Digest },
+    /// Creates an account without a password for a person of another chat system, unless the link
+    /// exists. The outcome is [`DirectoryOutcome::Done`] or [`ErrorCode::NameTaken`]. Proposed only
+    /// from apply version 7 on.
+    ImportAccount { link: Digest, handle: Handle, name: String },
 }
 
 impl DirectoryCommand {
@@ -143,12 +236,28 @@ impl DirectoryCommand {
             | Self::RevokeDevice { .. }
             | Self::SuspendAccount { .. }
             | Self::RestoreAccount { .. }
-            | Self::DropPush { .. } => true,
+            | Self::DropPush { .. }
+            | Self::SetBotToken { .. }
+            | Self::DeleteAccount { .. }
+            | Self::ChangePassword { .. }
+            | Self::ResetPassword { .. } => true,
             Self::SignUp { .. }
+            | Self::SignUpInvited { .. }
+            | Self::SetRecoveryCodes { .. }
+            | Self::AddCodes { .. }
             | Self::AddDevice { .. }
+            | Self::CreateBot { .. }
             | Self::Reissue { .. }
             | Self::RotateRefresh { .. }
-            | Self::RegisterPush { .. } => false,
+            | Self::RegisterPush { .. }
+            | Self::CountPosted { .. }
+            | Self::EraseAccount { .. }
+            | Self::ErasureDone { .. }
+            | Self::ImportAccount { .. }
+            | Self::LogInIdentity { .. }
+            | Self::Link(_)
+            | Self::SetProfile { .. }
+            | Self::SetQuota { .. } => false,
         }
     }
 
@@ -199,6 +308,8 @@ pub enum DirectoryEffect {
     },
     /// The device was revoked or its account suspended. Its sessions must end.
     DeviceRevoked(DeviceId),
+    /// The name or the status of the account was set.
+    ProfileChanged(AccountId),
     OutboxGrew,
     /// Every gate up to this number has left the outbox.
     GatesDone(u64),

@@ -5,14 +5,16 @@
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, DeviceId, NodeId};
 
+use super::NEVER_MS;
 use super::command::{Credentials, DirectoryCommand, DirectoryEffect, DirectoryOutcome, NewDevice, NewToken};
 use super::error::DirectoryError;
 use super::handle::Handle;
 use super::machine::DirectoryMachine;
 use super::memory::MemoryDirectory;
 use super::rows::{
-    AccessTokenRow, AccountRow, AccountState, DeviceRow, Digest, FamilyId, IdempotencyRow, Meta, OutboxRow,
-    PushOptions, PushTargetRow, QuietHours, RefreshTokenRow,
+    AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId,
+    IdempotencyRow, LinkRow, Meta, OutboxRow, PushOptions, PushTargetRow, QuietHours, RefreshTokenRow, StatusRow,
+    UsageRow,
 };
 use super::store::{DirectoryRead, DirectoryStore, DirectoryTx};
 use crate::cluster::formation::StoreId;
@@ -31,6 +33,12 @@ pub fn suite<S: DirectoryStore>(make: impl Fn() -> S) {
     the_oldest_rows_of_the_outbox_are_removed_first(&mut make());
     the_map_of_members_is_one_row(&mut make());
     a_device_has_one_push_target(&mut make());
+    codes_are_removed_alone_or_with_their_purpose(&mut make());
+    accounts_are_listed_by_handle_and_selected_by_text_and_state(&mut make());
+    usage_is_kept_for_a_day_or_with_a_quota(&mut make());
+    links_expire_or_are_forgotten_with_their_account(&mut make());
+    the_earliest_erasure_is_due_first(&mut make());
+    a_status_stays_until_it_is_removed_or_forgotten(&mut make());
     numbers_above_the_range_of_i64_round_trip(&mut make());
     the_machine_has_the_same_results_as_in_memory(&mut make());
 }
@@ -334,6 +342,121 @@ fn a_device_has_one_push_target<S: DirectoryStore>(store: &mut S) {
     assert_eq!(read(store, |rows| rows.push_targets_of(AccountId(7))), [rows[1].clone()]);
 }
 
+fn codes_are_removed_alone_or_with_their_purpose<S: DirectoryStore>(store: &mut S) {
+    let row = |label, purpose, account| CodeRow {
+        code: token(label),
+        purpose,
+        account: AccountId(account),
+        expires_ms: NEVER_MS,
+    };
+    let rows = [
+        row("a", CodePurpose::Recovery, 1),
+        row("b", CodePurpose::Recovery, 2),
+        row("c", CodePurpose::Reset, 1),
+        row("d", CodePurpose::Invitation, 0),
+    ];
+    write(store, |tx| {
+        for row in &rows {
+            tx.put_code(row).unwrap();
+        }
+        tx.purge(u64::MAX >> 2, 9).unwrap();
+    });
+    let left = |store: &S| {
+        let found = rows.iter().filter(|row| read(store, |rows| rows.code(&row.code)).as_ref() == Some(row));
+        found.map(|row| row.code).collect::<Vec<_>>()
+    };
+    assert_eq!(left(store).len(), 4);
+    write(store, |tx| tx.remove_codes_of(AccountId(1), CodePurpose::Recovery).unwrap());
+    write(store, |tx| tx.remove_code(&token("d")).unwrap());
+    assert_eq!(left(store), [token("b"), token("c")]);
+}
+
+fn accounts_are_listed_by_handle_and_selected_by_text_and_state<S: DirectoryStore>(store: &mut S) {
+    write(store, |tx| {
+        for (id, handle, name, state) in [
+            (1, "mike", "Mike", AccountState::Active),
+            (2, "alice", "Alice Ünal", AccountState::Suspended),
+            (3, "zoë", "", AccountState::Active),
+            (4, "bob", "Bob, friend of ALICE", AccountState::Active),
+        ] {
+            let (handle, name) = (handle.to_owned(), name.to_owned());
+            tx.put_account(&AccountRow { handle, name, state, ..account(id, &format!("key {id}")) }).unwrap();
+        }
+    });
+    let list = |after: &str, text: &str, suspended, limit| {
+        let filter = AccountFilter { after: after.to_owned(), text: text.to_owned(), suspended, bots: false };
+        let rows = read(store, |rows| rows.list_accounts(&filter, limit));
+        rows.into_iter().map(|row| row.id.0).collect::<Vec<_>>()
+    };
+    assert_eq!((list("", "", false, 3), list("mike", "", false, 3)), (vec![2, 4, 1], vec![3]));
+    assert_eq!((list("", "Alice", false, 9), list("", "Ünal", false, 9)), (vec![2, 4], vec![2]));
+    assert_eq!((list("", "", true, 9), list("", "bob", true, 9)), (vec![2], vec![]));
+    assert_eq!(list("", "%", false, 9), [0; 0], "a text is no pattern");
+    let bot = AccountRow { password_hash: AccountRow::BOT.to_owned(), ..account(5, "key 5") };
+    write(store, |tx| tx.put_account(&bot).unwrap());
+    let bots = AccountFilter { bots: true, ..AccountFilter::default() };
+    assert_eq!(read(store, |rows| rows.list_accounts(&bots, 9)), [bot]);
+}
+
+fn links_expire_or_are_forgotten_with_their_account<S: DirectoryStore>(store: &mut S) {
+    let link = |key, account, expires_ms| LinkRow { key: Digest([key; 32]), account: AccountId(account), expires_ms };
+    let links = [link(1, 1, 9), link(2, 2, 5), link(3, 2, 9)];
+    write(store, |tx| {
+        for row in &links {
+            tx.put_link(row).unwrap();
+        }
+        tx.put_device(&DeviceRow { name: "phone".to_owned(), revoked_ms: Some(1), ..device(1, 1) }).unwrap();
+        tx.forget(AccountId(1)).unwrap();
+        tx.purge(5, 9).unwrap();
+    });
+    assert_eq!(links.map(|row| read(store, |rows| rows.link(&row.key))), [None, None, Some(link(3, 2, 9))]);
+    assert_eq!(read(store, |rows| rows.device(DeviceId(1))).unwrap().name, "");
+}
+
+fn a_status_stays_until_it_is_removed_or_forgotten<S: DirectoryStore>(store: &mut S) {
+    let status = StatusRow { text: "away".to_owned(), until_ms: u64::MAX };
+    let accounts = [1, 2, 3].map(AccountId);
+    write(store, |tx| {
+        for account in accounts {
+            tx.set_status(account, Some(&status)).unwrap();
+        }
+        tx.set_status(AccountId(1), None).unwrap();
+        tx.forget(AccountId(2)).unwrap();
+    });
+    assert_eq!(accounts.map(|account| read(store, |rows| rows.status(account))), [None, None, Some(status)]);
+}
+
+fn the_earliest_erasure_is_due_first<S: DirectoryStore>(store: &mut S) {
+    for (account, at_ms) in [(1, Some(7)), (2, Some(6)), (3, Some(5)), (3, None)] {
+        write(store, |tx| tx.set_erasure(AccountId(account), at_ms).unwrap());
+    }
+    assert_eq!([5, 9].map(|now_ms| read(store, |rows| rows.due_erasure(now_ms))), [None, Some(AccountId(2))]);
+    assert_eq!([1, 3].map(|account| read(store, |rows| rows.erasure(AccountId(account)))), [Some(7), None]);
+}
+
+fn usage_is_kept_for_a_day_or_with_a_quota<S: DirectoryStore>(store: &mut S) {
+    let row = |account, quota, day, posted| UsageRow { account: AccountId(account), quota, day, posted };
+    let rows = [
+        row(1, None, 8, 99),
+        row(2, Some(50), 8, 50),
+        row(3, None, 9, 100),
+        row(4, Some(200), 9, 150),
+        row(5, Some(0), 9, 0),
+        row(6, None, 7, 1),
+    ];
+    write(store, |tx| rows.iter().for_each(|row| tx.put_usage(row).unwrap()));
+    assert_eq!(read(store, |rows| rows.over_quota(9, 100, 9)), [AccountId(3), AccountId(5)]);
+    assert_eq!(read(store, |rows| rows.over_quota(9, 100, 1)), [AccountId(3)]);
+    write(store, |tx| tx.purge_usage(9, 1).unwrap());
+    let left = |store: &S| {
+        let found = rows.iter().filter(|row| read(store, |rows| rows.usage(row.account)).as_ref() == Some(row));
+        found.map(|row| row.account.0).collect::<Vec<_>>()
+    };
+    assert_eq!(left(store), [1, 2, 3, 4, 5]);
+    write(store, |tx| tx.purge_usage(9, 9).unwrap());
+    assert_eq!(left(store), [2, 3, 4, 5]);
+}
+
 /// Runs a script with all kinds of commands on the store and in memory, and compares the results.
 fn the_machine_has_the_same_results_as_in_memory<S: DirectoryStore>(store: &mut S) {
     let mut memory = MemoryDirectory::default();
@@ -366,6 +489,16 @@ fn the_machine_has_the_same_results_as_in_memory<S: DirectoryStore>(store: &mut 
         DirectoryCommand::SuspendAccount { account: AccountId(2) },
         DirectoryCommand::GateDone { number: 1 },
         DirectoryCommand::RestoreAccount { account: AccountId(2) },
+        DirectoryCommand::ChangePassword {
+            actor,
+            verified: "hash of Alice".to_owned(),
+            password_hash: "new".to_owned(),
+            log_out_others: true,
+        },
+        DirectoryCommand::SetRecoveryCodes { actor, verified: "new".to_owned(), codes: vec![token("code")] },
+        DirectoryCommand::ResetPassword { code: token("code"), password_hash: "newer".to_owned() },
+        DirectoryCommand::CountPosted { posted: vec![(AccountId(1), 7), (AccountId(2), u64::MAX)] },
+        DirectoryCommand::SetQuota { account: AccountId(2), quota: Some(9) },
         DirectoryCommand::ChangeMembers { map: founded().leave(NodeId(3)).unwrap() },
         DirectoryCommand::ChangeMembers { map: founded().leave(NodeId(2)).unwrap() },
     ];
@@ -381,6 +514,7 @@ fn the_machine_has_the_same_results_as_in_memory<S: DirectoryStore>(store: &mut 
     for id in 0..4 {
         assert_eq!(read(store, |rows| rows.account(AccountId(id))), memory.account(AccountId(id)).unwrap());
         assert_eq!(read(store, |rows| rows.device(DeviceId(id))), memory.device(DeviceId(id)).unwrap());
+        assert_eq!(read(store, |rows| rows.usage(AccountId(id))), memory.usage(AccountId(id)).unwrap());
         assert_eq!(read(store, |rows| rows.devices_of(AccountId(id))), memory.devices_of(AccountId(id)).unwrap());
     }
     for label in ["Alice access", "Alice refresh", "laptop refresh", "laptop 2", "laptop 3", "bob refresh"] {
@@ -395,5 +529,5 @@ fn the_machine_has_the_same_results_as_in_memory<S: DirectoryStore>(store: &mut 
         use DirectoryOutcome::{Failed, Overtaken};
         matches!(effect, DirectoryEffect::Answer { outcome, .. } if !matches!(outcome, Failed(_) | Overtaken))
     });
-    assert_eq!(done.count(), 14);
+    assert_eq!(done.count(), 19);
 }

@@ -51,6 +51,8 @@ pub enum HandleError {
         code = u32::from(*.0)
     )]
     Character(char),
+    #[error("the handle `everyone` is reserved, because @everyone addresses a whole group; choose another one")]
+    Reserved,
 }
 
 impl Handle {
@@ -69,6 +71,9 @@ impl Handle {
             return Err(HandleError::TooLong);
         }
         let key = skeleton_key(&normal_form(&typed));
+        if key == skeleton_key("everyone") {
+            return Err(HandleError::Reserved);
+        }
         Ok(Self { text, key })
     }
 
@@ -80,6 +85,14 @@ impl Handle {
     /// Returns the unique key, which is the same for all handles that look like this one.
     pub fn key(&self) -> &str {
         &self.key
+    }
+
+    /// Returns the account that prevents a new one with this handle.
+    pub fn owner(&self, rows: &(impl DirectoryRead + ?Sized)) -> Result<Option<AccountRow>, DirectoryError> {
+        match (rows.account_by_handle(&self.key)?, HandleLookup::parse(&self.text)) {
+            (None, Ok(lookup)) => lookup.find(rows),
+            (owner, _) => Ok(owner),
+        }
     }
 }
 
@@ -217,6 +230,15 @@ mod tests {
 
     fn key(text: &str) -> String {
         Handle::parse(text).unwrap_or_else(|error| panic!("{text:?}: {error}")).key
+    }
+
+    #[test]
+    fn everyone_and_handles_that_look_like_it_are_reserved() {
+        for text in ["everyone", "EveryOne", "\u{435}veryone"] {
+            assert_eq!(Handle::parse(text), Err(HandleError::Reserved), "{text}");
+        }
+        assert!(Handle::parse("everyone2").is_ok());
+        assert!(HandleLookup::parse("everyone").is_ok(), "an older account with this handle can log in");
     }
 
     #[test]

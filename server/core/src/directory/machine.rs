@@ -1,10 +1,14 @@
 //! The state machine of the directory: applies log entries to the rows and reports the effects.
 
+mod bots;
+mod deletion;
+mod passwords;
 mod recorder;
 mod sign_in;
 #[cfg(test)]
 mod tests;
 mod tokens;
+mod usage;
 
 use rove_protocol::ids::{AccountId, DeviceId};
 use rove_protocol::registry::ErrorCode;
@@ -12,7 +16,7 @@ use rove_protocol::registry::ErrorCode;
 use self::recorder::Recorder;
 use super::command::{DirectoryCommand, DirectoryEffect, DirectoryOutcome};
 use super::error::DirectoryError;
-use super::rows::{AccountRow, AccountState, DeviceRow, Meta, OutboxRow, PushTargetRow};
+use super::rows::{AccountRow, AccountState, DeviceRow, Meta, OutboxRow, PushTargetRow, StatusRow};
 use super::store::{DirectoryRead, DirectoryTx};
 use super::{DEVICES, KEPT_MS, NUMBER_EVERY_MS, NUMBERS_SINCE_MS, PURGED_PER_COMMAND};
 use crate::apply_version::{ApplyVersions, WITH_ENTRY_TIME};
@@ -165,6 +169,30 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             }
             DirectoryCommand::ChangeMembers { map } => self.change_members(map),
             DirectoryCommand::RaiseApplyVersion { version, members } => self.raise(version, members),
+            DirectoryCommand::SignUpInvited { invitation, handle, name, password_hash, device, idempotency } => {
+                self.sign_up_invited(&invitation, &handle, name, password_hash, device, idempotency)
+            }
+            DirectoryCommand::ChangePassword { actor, verified, password_hash, log_out_others } => {
+                self.change_password(actor, &verified, password_hash, log_out_others)
+            }
+            DirectoryCommand::ResetPassword { code, password_hash } => self.reset_password(&code, password_hash),
+            DirectoryCommand::SetRecoveryCodes { actor, verified, codes } => {
+                self.set_recovery_codes(actor, &verified, codes)
+            }
+            DirectoryCommand::CreateBot { handle, name, token } => self.create_bot(&handle, name, token),
+            DirectoryCommand::SetBotToken { account, token } => self.set_bot_token(account, token),
+            DirectoryCommand::AddCodes { codes } => self.add_codes(codes),
+            DirectoryCommand::CountPosted { posted } => self.count_posted(&posted),
+            DirectoryCommand::SetQuota { account, quota } => self.set_quota(account, quota),
+            DirectoryCommand::DeleteAccount { account, owner, erase_at_ms } => self.delete(account, owner, erase_at_ms),
+            DirectoryCommand::EraseAccount { account } => self.erase(account),
+            DirectoryCommand::ErasureDone { account } => self.end_erasure(account).map(|()| DirectoryOutcome::Done),
+            DirectoryCommand::ImportAccount { link, handle, name } => self.import_account(link, &handle, name),
+            DirectoryCommand::LogInIdentity { identity, new, device, idempotency } => {
+                self.log_in_identity(identity, new, device, idempotency)
+            }
+            DirectoryCommand::Link(row) => self.tx.put_link(&row).map(|()| DirectoryOutcome::Done),
+            DirectoryCommand::SetProfile { actor, name, status } => self.set_profile(actor, name, status),
             DirectoryCommand::RegisterPush { target } => self.register_push(&target),
             DirectoryCommand::DropPush { device, digest } => {
                 let known = self.tx.push_target(device)?;
@@ -174,6 +202,26 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
                 Ok(DirectoryOutcome::Done)
             }
         }
+    }
+
+    fn set_profile(
+        &mut self,
+        actor: Actor,
+        name: Option<String>,
+        status: Option<StatusRow>,
+    ) -> Result<DirectoryOutcome, DirectoryError> {
+        let row = match self.active(actor.account, actor.device)? {
+            Ok((row, _)) => row,
+            Err(code) => return Ok(DirectoryOutcome::Failed(code)),
+        };
+        if let Some(name) = name {
+            self.tx.put_account(&AccountRow { name, ..row })?;
+        }
+        if let Some(status) = status {
+            self.tx.set_status(actor.account, (!status.text.is_empty()).then_some(&status))?;
+        }
+        self.effects.push(DirectoryEffect::ProfileChanged(actor.account));
+        Ok(DirectoryOutcome::Done)
     }
 
     fn register_push(&mut self, target: &PushTargetRow) -> Result<DirectoryOutcome, DirectoryError> {
@@ -227,7 +275,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         if device.account != account.id {
             return Ok(Err(ErrorCode::Unauthenticated));
         }
-        if account.state == AccountState::Suspended || device.revoked_ms.is_some() {
+        if account.state != AccountState::Active || device.revoked_ms.is_some() {
             return Ok(Err(ErrorCode::Revoked));
         }
         Ok(Ok((account, device)))
@@ -238,12 +286,14 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             return Ok(DirectoryOutcome::Failed(code));
         }
         // A device of another account gets the same answer as one that does not exist.
-        let Some(mut row) = self.tx.device(device)?.filter(|row| row.account == actor.account) else {
+        let Some(row) = self.tx.device(device)?.filter(|row| row.account == actor.account) else {
             return Ok(DirectoryOutcome::Failed(ErrorCode::NotFound));
         };
-        if row.revoked_ms.is_some() {
-            return Ok(DirectoryOutcome::Done);
-        }
+        if row.revoked_ms.is_some() { Ok(DirectoryOutcome::Done) } else { self.revoke(row) }
+    }
+
+    fn revoke(&mut self, mut row: DeviceRow) -> Result<DirectoryOutcome, DirectoryError> {
+        let device = row.id;
         row.revoked_ms = Some(self.meta.time_ms);
         self.tx.put_device(&row)?;
         self.tx.remove_tokens_of(device)?;
@@ -255,7 +305,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
     }
 
     fn suspend(&mut self, account: AccountId) -> Result<DirectoryOutcome, DirectoryError> {
-        let Some(mut row) = self.tx.account(account)? else {
+        let Some(mut row) = self.existing(account)? else {
             return Ok(DirectoryOutcome::Failed(ErrorCode::NotFound));
         };
         if row.state == AccountState::Suspended {
@@ -270,9 +320,10 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
     }
 
     fn restore(&mut self, account: AccountId) -> Result<DirectoryOutcome, DirectoryError> {
-        let Some(mut row) = self.tx.account(account)? else {
+        let Some(mut row) = self.existing(account)? else {
             return Ok(DirectoryOutcome::Failed(ErrorCode::NotFound));
         };
+        self.end_erasure(account)?;
         if row.state == AccountState::Active {
             return Ok(DirectoryOutcome::Done);
         }

@@ -6,8 +6,8 @@ use rove_protocol::ids::{AccountId, DeviceId};
 
 use super::error::DirectoryError;
 use super::rows::{
-    AccessTokenRow, AccountRow, DeviceRow, Digest, FamilyId, IdempotencyRow, Meta, OutboxRow, PushTargetRow,
-    RefreshTokenRow,
+    AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId,
+    IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, StatusRow, UsageRow,
 };
 use super::store::{DirectoryRead, DirectoryStore, DirectoryTx};
 use crate::cluster::membership::MemberMap;
@@ -23,7 +23,12 @@ pub struct MemoryDirectory {
     refresh: BTreeMap<Digest, RefreshTokenRow>,
     idempotency: BTreeMap<Digest, IdempotencyRow>,
     outbox: BTreeMap<u64, OutboxRow>,
+    codes: BTreeMap<Digest, CodeRow>,
     push_targets: BTreeMap<DeviceId, PushTargetRow>,
+    statuses: BTreeMap<AccountId, StatusRow>,
+    usage: BTreeMap<AccountId, UsageRow>,
+    links: BTreeMap<Digest, LinkRow>,
+    erasures: BTreeMap<AccountId, u64>,
     members: Option<MemberMap>,
 }
 
@@ -36,6 +41,19 @@ impl DirectoryRead for MemoryDirectory {
     }
     fn account_by_handle(&self, key: &str) -> Result<Option<AccountRow>, DirectoryError> {
         Ok(self.handles.get(key).and_then(|id| self.accounts.get(id)).cloned())
+    }
+    fn list_accounts(&self, filter: &AccountFilter, limit: usize) -> Result<Vec<AccountRow>, DirectoryError> {
+        let text = filter.text.to_ascii_lowercase();
+        let is_selected = |row: &&AccountRow| {
+            row.handle > filter.after
+                && [&row.handle, &row.name].iter().any(|part| part.to_ascii_lowercase().contains(&text))
+                && (!filter.suspended || row.state == AccountState::Suspended)
+                && (!filter.bots || row.is_bot())
+        };
+        let mut found: Vec<_> = self.accounts.values().filter(is_selected).cloned().collect();
+        found.sort_unstable_by(|one, other| one.handle.cmp(&other.handle));
+        found.truncate(limit);
+        Ok(found)
     }
     fn device(&self, id: DeviceId) -> Result<Option<DeviceRow>, DirectoryError> {
         Ok(self.devices.get(&id).cloned())
@@ -56,11 +74,34 @@ impl DirectoryRead for MemoryDirectory {
     fn outbox(&self, limit: usize) -> Result<Vec<OutboxRow>, DirectoryError> {
         Ok(self.outbox.values().take(limit).cloned().collect())
     }
+    fn code(&self, code: &Digest) -> Result<Option<CodeRow>, DirectoryError> {
+        Ok(self.codes.get(code).cloned())
+    }
     fn push_target(&self, device: DeviceId) -> Result<Option<PushTargetRow>, DirectoryError> {
         Ok(self.push_targets.get(&device).cloned())
     }
     fn push_targets_of(&self, account: AccountId) -> Result<Vec<PushTargetRow>, DirectoryError> {
         Ok(self.push_targets.values().filter(|row| row.account == account).cloned().collect())
+    }
+    fn status(&self, account: AccountId) -> Result<Option<StatusRow>, DirectoryError> {
+        Ok(self.statuses.get(&account).cloned())
+    }
+    fn usage(&self, account: AccountId) -> Result<Option<UsageRow>, DirectoryError> {
+        Ok(self.usage.get(&account).cloned())
+    }
+    fn over_quota(&self, day: u64, quota: u64, limit: usize) -> Result<Vec<AccountId>, DirectoryError> {
+        let is_over = |row: &&UsageRow| row.day == day && row.posted >= row.quota.unwrap_or(quota);
+        Ok(self.usage.values().filter(is_over).map(|row| row.account).take(limit).collect())
+    }
+    fn link(&self, key: &Digest) -> Result<Option<LinkRow>, DirectoryError> {
+        Ok(self.links.get(key).cloned())
+    }
+    fn erasure(&self, account: AccountId) -> Result<Option<u64>, DirectoryError> {
+        Ok(self.erasures.get(&account).copied())
+    }
+    fn due_erasure(&self, now_ms: u64) -> Result<Option<AccountId>, DirectoryError> {
+        let due = self.erasures.iter().filter(|(_, at_ms)| **at_ms <= now_ms);
+        Ok(due.min_by_key(|(_, at_ms)| **at_ms).map(|(account, _)| *account))
     }
     fn members(&self) -> Result<Option<MemberMap>, DirectoryError> {
         Ok(self.members.clone())
@@ -102,12 +143,63 @@ impl DirectoryTx for MemoryDirectory {
         self.outbox.insert(row.number, row.clone());
         Ok(())
     }
+    fn put_code(&mut self, row: &CodeRow) -> Result<(), DirectoryError> {
+        self.codes.insert(row.code, row.clone());
+        Ok(())
+    }
+    fn remove_code(&mut self, code: &Digest) -> Result<(), DirectoryError> {
+        self.codes.remove(code);
+        Ok(())
+    }
+    fn remove_codes_of(&mut self, account: AccountId, purpose: CodePurpose) -> Result<(), DirectoryError> {
+        self.codes.retain(|_, row| (row.account, row.purpose) != (account, purpose));
+        Ok(())
+    }
     fn put_push_target(&mut self, row: &PushTargetRow) -> Result<(), DirectoryError> {
         self.push_targets.insert(row.device, row.clone());
         Ok(())
     }
     fn remove_push_target(&mut self, device: DeviceId) -> Result<(), DirectoryError> {
         self.push_targets.remove(&device);
+        Ok(())
+    }
+    fn set_status(&mut self, account: AccountId, status: Option<&StatusRow>) -> Result<(), DirectoryError> {
+        match status {
+            Some(row) => self.statuses.insert(account, row.clone()),
+            None => self.statuses.remove(&account),
+        };
+        Ok(())
+    }
+    fn put_usage(&mut self, row: &UsageRow) -> Result<(), DirectoryError> {
+        self.usage.insert(row.account, row.clone());
+        Ok(())
+    }
+    fn purge_usage(&mut self, day: u64, limit: usize) -> Result<(), DirectoryError> {
+        let old = self.usage.values().filter(|row| row.day < day && row.quota.is_none());
+        let mut old: Vec<_> = old.map(|row| (row.day, row.account)).collect();
+        old.sort_unstable();
+        for (_, account) in old.into_iter().take(limit) {
+            self.usage.remove(&account);
+        }
+        Ok(())
+    }
+    fn put_link(&mut self, row: &LinkRow) -> Result<(), DirectoryError> {
+        self.links.insert(row.key, row.clone());
+        Ok(())
+    }
+    fn set_erasure(&mut self, account: AccountId, at_ms: Option<u64>) -> Result<(), DirectoryError> {
+        match at_ms {
+            Some(at_ms) => self.erasures.insert(account, at_ms),
+            None => self.erasures.remove(&account),
+        };
+        Ok(())
+    }
+    fn forget(&mut self, account: AccountId) -> Result<(), DirectoryError> {
+        self.codes.retain(|_, row| row.account != account);
+        self.links.retain(|_, row| row.account != account);
+        self.statuses.remove(&account);
+        self.usage.remove(&account);
+        self.devices.values_mut().filter(|row| row.account == account).for_each(|row| row.name.clear());
         Ok(())
     }
     fn put_members(&mut self, map: &MemberMap) -> Result<(), DirectoryError> {
@@ -143,6 +235,8 @@ impl DirectoryTx for MemoryDirectory {
         purge(&mut self.access, now_ms, limit, |row| row.expires_ms);
         purge(&mut self.refresh, now_ms, limit, |row| row.expires_ms);
         purge(&mut self.idempotency, now_ms, limit, |row| row.expires_ms);
+        purge(&mut self.codes, now_ms, limit, |row| row.expires_ms);
+        purge(&mut self.links, now_ms, limit, |row| row.expires_ms);
         Ok(())
     }
 }

@@ -27,14 +27,15 @@ mod memory;
 mod rows;
 mod store;
 
-pub use command::{Credentials, DirectoryCommand, DirectoryEffect, DirectoryOutcome, NewDevice, NewToken};
+pub use command::{Credentials, DirectoryCommand, DirectoryEffect, DirectoryOutcome, NewCode, NewDevice, NewToken};
 pub use error::DirectoryError;
 pub use handle::{Handle, HandleError, HandleLookup};
 pub use machine::DirectoryMachine;
 pub use memory::MemoryDirectory;
 pub use rows::{
-    AccessTokenRow, AccountRow, AccountState, DeviceRow, Digest, FamilyId, IdempotencyRow, Meta, OutboxRow,
-    PushOptions, PushTargetRow, QuietHours, RefreshTokenRow,
+    AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId,
+    IdempotencyRow, LinkRow, Meta, OutboxRow, PushOptions, PushTargetRow, QuietHours, RefreshTokenRow, StatusRow,
+    UsageRow,
 };
 pub use store::{DirectoryRead, DirectoryStore, DirectoryTx};
 
@@ -58,6 +59,12 @@ const KEPT_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Limit of devices per account, without revoked ones. People own a handful, but a script may sign
 /// in again and again.
 pub const DEVICES: usize = 100;
+/// The expiry of a code that does not expire. The store compares signed numbers.
+pub const NEVER_MS: u64 = i64::MAX as u64;
+/// The time of a quota, in milliseconds.
+pub const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+/// Limit of accounts in one report of posted bytes: about 3 kB in the log.
+pub const REPORTED_ACCOUNTS: usize = 256;
 /// Limit of expired rows of each kind that are removed for each applied command. It is more than
 /// any command adds, so that the tables stay small, and low enough that no entry becomes slow.
 pub const PURGED_PER_COMMAND: usize = 16;

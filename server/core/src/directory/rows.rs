@@ -51,6 +51,9 @@ pub enum AccountState {
     Active,
     /// Suspended by an operator.
     Suspended,
+    /// Deleted for good. Only the id and the key of the handle remain, so that no other person gets
+    /// them.
+    Erased,
 }
 
 /// A person or a bot.
@@ -63,10 +66,28 @@ pub struct AccountRow {
     pub handle_key: String,
     /// The display name. May be empty.
     pub name: String,
-    /// Argon2id, as a PHC string.
+    /// Argon2id, as a PHC string. Empty for a person without a password, and
+    /// [`AccountRow::BOT`] for a bot.
     pub password_hash: String,
     pub state: AccountState,
     pub created_ms: u64,
+}
+
+impl AccountRow {
+    /// The password hash of a bot. A PHC string begins with `$`, so no password has this hash.
+    pub const BOT: &str = "bot";
+
+    pub fn is_bot(&self) -> bool {
+        self.password_hash == Self::BOT
+    }
+}
+
+/// The status of an account. It stays after its end, until the account replaces it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StatusRow {
+    pub text: String,
+    /// 0 for no end.
+    pub until_ms: u64,
 }
 
 /// A device of an account. The row remains after revocation, so that the device can be notified of
@@ -150,6 +171,64 @@ pub struct IdempotencyRow {
     pub account: AccountId,
     pub device: DeviceId,
     pub expires_ms: u64,
+}
+
+/// The use of a one-time code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CodePurpose {
+    /// Resets the password of an account. Its owner has a list of them.
+    Recovery,
+    /// Resets the password of an account. An operator has issued it.
+    Reset,
+    /// Creates an account while sign-up needs an invitation.
+    Invitation,
+}
+
+/// A one-time code. It is removed when it is used.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CodeRow {
+    pub code: Digest,
+    pub purpose: CodePurpose,
+    /// 0 for an invitation.
+    pub account: AccountId,
+    /// [`NEVER_MS`](super::NEVER_MS) if the code does not expire.
+    pub expires_ms: u64,
+}
+
+/// What an account has posted on one day, and how much it may post. Only accounts that post much or
+/// have a quota of their own have such a row.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UsageRow {
+    pub account: AccountId,
+    /// In bytes a day. `None`: the quota of all accounts.
+    pub quota: Option<u64>,
+    /// In days since the Unix epoch.
+    pub day: u64,
+    /// The bytes that the nodes have reported for this day.
+    pub posted: u64,
+}
+
+/// Links something outside the cluster to an account: an identity at an OpenID provider, a
+/// person of an imported history, or a network from which the owner has logged in.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LinkRow {
+    /// The digest of the kind of link and of its subject.
+    pub key: Digest,
+    pub account: AccountId,
+    /// [`NEVER_MS`](super::NEVER_MS) if the link does not expire.
+    pub expires_ms: u64,
+}
+
+/// Selects accounts for a list.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AccountFilter {
+    /// Only accounts whose handle follows this one in the order of their bytes.
+    pub after: String,
+    /// Only accounts with this text in the handle or the name. ASCII letters match in both cases.
+    pub text: String,
+    pub suspended: bool,
+    /// Only bots.
+    pub bots: bool,
 }
 
 /// A gate that not all partitions have applied yet (D9).

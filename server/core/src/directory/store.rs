@@ -4,8 +4,8 @@ use rove_protocol::ids::{AccountId, DeviceId};
 
 use super::error::DirectoryError;
 use super::rows::{
-    AccessTokenRow, AccountRow, AccountState, DeviceRow, Digest, FamilyId, IdempotencyRow, Meta, OutboxRow,
-    PushTargetRow, RefreshTokenRow,
+    AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId,
+    IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, StatusRow, UsageRow,
 };
 use crate::cluster::membership::MemberMap;
 
@@ -22,6 +22,9 @@ pub trait DirectoryRead {
     fn accounts(&self, ids: &[AccountId]) -> Result<Vec<AccountRow>, DirectoryError> {
         ids.iter().filter_map(|id| self.account(*id).transpose()).collect()
     }
+    /// Returns the accounts that `filter` selects, by ascending handle, at most `limit`. May read
+    /// all accounts, so it is only for operators.
+    fn list_accounts(&self, filter: &AccountFilter, limit: usize) -> Result<Vec<AccountRow>, DirectoryError>;
     /// Returns a device, even if it is revoked.
     fn device(&self, id: DeviceId) -> Result<Option<DeviceRow>, DirectoryError>;
     /// Returns whether a device may have a session: it is not revoked, and its account is active.
@@ -38,9 +41,23 @@ pub trait DirectoryRead {
     fn idempotency(&self, key: &Digest) -> Result<Option<IdempotencyRow>, DirectoryError>;
     /// Returns the oldest rows of the outbox, by ascending number, at most `limit`.
     fn outbox(&self, limit: usize) -> Result<Vec<OutboxRow>, DirectoryError>;
+    /// Returns a one-time code, even if it has expired but is not purged yet.
+    fn code(&self, code: &Digest) -> Result<Option<CodeRow>, DirectoryError>;
     fn push_target(&self, device: DeviceId) -> Result<Option<PushTargetRow>, DirectoryError>;
     /// Returns the push targets of an account, by ascending device.
     fn push_targets_of(&self, account: AccountId) -> Result<Vec<PushTargetRow>, DirectoryError>;
+    /// Returns the status of an account, even if it has ended.
+    fn status(&self, account: AccountId) -> Result<Option<StatusRow>, DirectoryError>;
+    fn usage(&self, account: AccountId) -> Result<Option<UsageRow>, DirectoryError>;
+    /// Returns the accounts that have reached their quota on `day`, at most `limit`. `quota` is for
+    /// accounts without one of their own.
+    fn over_quota(&self, day: u64, quota: u64, limit: usize) -> Result<Vec<AccountId>, DirectoryError>;
+    /// Returns a link, even if it has expired but is not purged yet.
+    fn link(&self, key: &Digest) -> Result<Option<LinkRow>, DirectoryError>;
+    /// Returns when a deleted account is to be erased. `None` again when the erasure is complete.
+    fn erasure(&self, account: AccountId) -> Result<Option<u64>, DirectoryError>;
+    /// Returns the account whose erasure has been due longest at `now_ms`.
+    fn due_erasure(&self, now_ms: u64) -> Result<Option<AccountId>, DirectoryError>;
     /// Returns the members of the cluster. `None` if they have not changed since the cluster was
     /// formed.
     fn members(&self) -> Result<Option<MemberMap>, DirectoryError>;
@@ -57,16 +74,29 @@ pub trait DirectoryTx: DirectoryRead {
     fn put_refresh_token(&mut self, row: &RefreshTokenRow) -> Result<(), DirectoryError>;
     fn put_idempotency(&mut self, row: &IdempotencyRow) -> Result<(), DirectoryError>;
     fn put_outbox(&mut self, row: &OutboxRow) -> Result<(), DirectoryError>;
+    fn put_code(&mut self, row: &CodeRow) -> Result<(), DirectoryError>;
+    fn remove_code(&mut self, code: &Digest) -> Result<(), DirectoryError>;
+    /// Removes all codes of an account for one purpose.
+    fn remove_codes_of(&mut self, account: AccountId, purpose: CodePurpose) -> Result<(), DirectoryError>;
     fn put_push_target(&mut self, row: &PushTargetRow) -> Result<(), DirectoryError>;
     fn remove_push_target(&mut self, device: DeviceId) -> Result<(), DirectoryError>;
+    fn set_status(&mut self, account: AccountId, status: Option<&StatusRow>) -> Result<(), DirectoryError>;
+    fn put_usage(&mut self, row: &UsageRow) -> Result<(), DirectoryError>;
+    /// Removes the usage on earlier days than `day` of accounts without a quota of their own: at
+    /// most `limit` rows, the earliest first, then by account.
+    fn purge_usage(&mut self, day: u64, limit: usize) -> Result<(), DirectoryError>;
+    fn put_link(&mut self, row: &LinkRow) -> Result<(), DirectoryError>;
+    fn set_erasure(&mut self, account: AccountId, at_ms: Option<u64>) -> Result<(), DirectoryError>;
+    /// Removes the codes, links, status and usage of an account, and the names of its devices.
+    fn forget(&mut self, account: AccountId) -> Result<(), DirectoryError>;
     fn put_members(&mut self, map: &MemberMap) -> Result<(), DirectoryError>;
     /// Removes the rows of the outbox up to and including `number`.
     fn remove_outbox(&mut self, number: u64) -> Result<(), DirectoryError>;
     /// Removes all tokens of a family.
     fn remove_family(&mut self, family: FamilyId) -> Result<(), DirectoryError>;
     fn remove_tokens_of(&mut self, device: DeviceId) -> Result<(), DirectoryError>;
-    /// Removes access tokens, refresh tokens and idempotency keys that expired at or before
-    /// `now_ms`: at most `limit` rows of each kind, the earliest first, then by key.
+    /// Removes access and refresh tokens, idempotency keys, codes and links that expired at or
+    /// before `now_ms`: at most `limit` rows of each kind, the earliest first, then by key.
     fn purge(&mut self, now_ms: u64, limit: usize) -> Result<(), DirectoryError>;
 }
 

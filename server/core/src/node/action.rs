@@ -1,5 +1,7 @@
 //! The actions of the node core.
 
+use std::ops::RangeInclusive;
+
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use crate::cluster::membership::Step;
@@ -7,7 +9,7 @@ use crate::command::Envelope;
 use crate::partition::HandoverError;
 use crate::partition::forwarding::{Forward, ForwardAck, Leadership};
 use crate::raft::{
-    Committed, GroupMember, Install, MembersError, MessageError, PeerMessage, Persist, ReplicaError, Truncated,
+    Committed, GroupMember, Install, MembersError, MessageError, PeerMessage, Persist, ReplicaError, Truncation,
 };
 
 /// A round for the writer of the log: changes of any partitions, written with one sync.
@@ -16,7 +18,7 @@ pub struct LogRound {
     /// In order within each partition.
     pub persists: Vec<(PartitionId, Persist)>,
     /// The new start of each truncated log.
-    pub truncations: Vec<(PartitionId, Truncated)>,
+    pub truncations: Vec<(PartitionId, Truncation)>,
 }
 
 impl LogRound {
@@ -57,6 +59,11 @@ pub enum Verdict {
 pub enum Action {
     /// Write a round to the log. [`Event::LogWritten`](super::Event::LogWritten) follows.
     WriteLog(LogRound),
+    /// Read these entries from the log on disk: as many as fit into
+    /// [`MAX_MESSAGE_BYTES`](crate::raft::MAX_MESSAGE_BYTES), and at least one.
+    /// [`Event::LogRead`](super::Event::LogRead) follows. Each partition has one such read in
+    /// progress.
+    ReadLog { partition: PartitionId, entries: RangeInclusive<u64> },
     /// Apply a round. [`Event::Applied`](super::Event::Applied) follows.
     Apply { writer: usize, round: ApplyRound },
     /// Make the state of all conversations durable. [`Event::Flushed`](super::Event::Flushed)

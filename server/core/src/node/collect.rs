@@ -43,6 +43,7 @@ impl Node {
         for to in outputs.snapshots_wanted {
             self.want_snapshot(partition, to);
         }
+        self.actions.extend(outputs.fetch.map(|entries| Action::ReadLog { partition, entries }));
         let apply = &mut self.apply[writer];
         let persists = outputs.persists.into_iter().map(|persist| (partition, persist));
         if let Some(install) = outputs.install {

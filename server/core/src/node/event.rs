@@ -9,7 +9,7 @@ use crate::cluster::membership::MemberMap;
 use crate::command::Envelope;
 use crate::directory::OutboxRow;
 use crate::partition::forwarding::{Forward, ForwardAck};
-use crate::raft::{GroupMember, PeerMessage};
+use crate::raft::{GroupMember, LogEntry, PeerMessage};
 
 /// The time of an event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -81,6 +81,14 @@ pub enum Event {
     LogWritten {
         rounds: usize,
     },
+    /// The entries that [`Action::ReadLog`](super::Action::ReadLog) asked for. Empty if they could
+    /// not be read.
+    LogRead {
+        partition: PartitionId,
+        entries: Vec<LogEntry>,
+    },
+    /// The disk has less free space than its reserve (true), or enough again.
+    DiskLow(bool),
     /// A writer has applied entries, and readers see them.
     Applied {
         writer: usize,

@@ -45,10 +45,12 @@ pub use snapshots::SENT_AT_ONCE;
 use crate::cluster::life::Life;
 use crate::cluster::membership::MemberMap;
 use crate::cluster::placement::DIRECTORY;
+use crate::command::Batch;
 use crate::directory::OutboxRow;
 use crate::partition::{Partition, PartitionOutputs};
 use crate::raft::{
-    Group, PeerMessage, Recovered, Replica, ReplicaConfig, ReplicaError, ReplicaStatus, StepError, Truncated, member_of,
+    Group, PeerMessage, Recovered, Replica, ReplicaConfig, ReplicaError, ReplicaStatus, StepError, Truncation,
+    member_of,
 };
 use coalescer::Coalescer;
 use gates::Gates;
@@ -75,8 +77,12 @@ pub struct Config {
     /// The longest time between two flushes of the state. A restart replays the log from the last
     /// one.
     pub flush_every: Duration,
-    /// Bytes of log above the durable state that start a flush earlier.
+    /// Bytes of log above the durable state that start a flush earlier. Also the most bytes that a
+    /// log keeps in memory while its state is lost.
     pub flush_log_bytes: u64,
+    /// The longest time that a log keeps an entry for peers. Entries contain the texts of messages
+    /// that were deleted since.
+    pub keep_log_for: Duration,
     /// How long a stop waits for accepted commands.
     pub stop_within: Duration,
 }
@@ -139,6 +145,7 @@ pub struct Node {
     ready: bool,
     stop_at: Option<Duration>,
     ended: bool,
+    disk_low: bool,
 }
 
 struct Slot {
@@ -220,6 +227,7 @@ impl Node {
             ready: false,
             stop_at: None,
             ended: false,
+            disk_low: false,
             config,
         })
     }
@@ -242,6 +250,10 @@ impl Node {
             Event::ForwardAck { from, ack } => self.with(ack.partition, |one| one.forward_acked(from, ack)),
             Event::LinkUp(node) => self.partitions.values_mut().for_each(|one| one.partition.link_up(node)),
             Event::LogWritten { rounds } => self.log_written(rounds),
+            Event::LogRead { partition, entries } => {
+                self.truncating(partition, |one| one.replica().fetched(entries));
+            }
+            Event::DiskLow(low) => self.disk_low = low,
             Event::Applied { writer, rounds, partitions } => {
                 self.rounds.applied(writer, rounds, now.clock);
                 for (partition, applied) in partitions {
@@ -341,7 +353,8 @@ impl Node {
         self.coalescer.tick();
         self.follow_members();
         self.stop_useless_snapshots();
-        self.bound_withheld();
+        self.release_logs();
+        self.spill_logs();
         self.flush_if_due();
     }
 
@@ -439,9 +452,17 @@ impl Node {
     }
 
     fn durable(&mut self, partition: PartitionId, index: u64) {
-        let mut truncated: Option<Truncated> = None;
-        self.with(partition, |one| truncated = one.state_durable(index));
-        self.log.truncations.extend(truncated.map(|truncated| (partition, truncated)));
+        self.truncating(partition, |one| one.state_durable(index));
+        let Some(now) = self.now.time_ms.map(Duration::from_millis) else { return };
+        let oldest = now.saturating_sub(self.config.keep_log_for);
+        let is_old = |data: &[u8]| Batch::time_of(data).map(|time_ms| Duration::from_millis(time_ms) < oldest);
+        self.truncating(partition, |one| one.replica().expire(is_old));
+    }
+
+    /// Calls `work` with a partition, and writes the new start of its log if there is one.
+    fn truncating(&mut self, partition: PartitionId, work: impl FnOnce(&mut Partition) -> Option<Truncation>) {
+        let truncation = self.partitions.get_mut(&partition).and_then(|one| work(&mut one.partition));
+        self.log.truncations.extend(truncation.map(|truncation| (partition, truncation)));
     }
 
     /// Queues the next commands for the directory's outbox.

@@ -12,10 +12,6 @@ use crate::raft::{GroupMember, PeerMessage, Persist, StepError, node_of};
 /// delay small ones.
 pub const SENT_AT_ONCE: usize = 2;
 
-/// The most bytes of log kept in memory for the receiver of a snapshot, or by a replica that waits
-/// for a copy of its state. A snapshot that takes longer is useless, and a newer one is captured.
-const MAX_KEPT_BYTES: u64 = 256 * 1024 * 1024;
-
 /// A snapshot that is being sent.
 #[derive(Debug)]
 struct Sending {
@@ -93,17 +89,26 @@ impl Node {
         }
     }
 
-    /// Stops a snapshot if the log that is kept for its receiver is too large, or if another node
-    /// leads the partition.
+    /// Stops a snapshot if another node leads the partition, or if the log behind it would fill the
+    /// disk.
     pub(super) fn stop_useless_snapshots(&mut self) {
         for Sending { partition, to, stopped, .. } in &mut self.snapshots.sending {
-            let useful = self
-                .partitions
-                .get(partition)
-                .is_some_and(|one| one.partition.leads() && one.partition.status().log_bytes <= MAX_KEPT_BYTES);
+            let useful = self.partitions.get_mut(partition).is_some_and(|one| {
+                one.partition.leads() && !(self.disk_low && one.partition.replica().has_log_on_disk())
+            });
             if !useful && !std::mem::replace(stopped, true) {
                 self.actions.push_back(Action::StopSnapshot { partition: *partition, to: *to });
             }
+        }
+    }
+
+    /// Frees the disk space of log entries that wait for the receivers of snapshots: when these
+    /// have caught up, or when the space is needed.
+    pub(super) fn release_logs(&mut self) {
+        for (partition, one) in &mut self.partitions {
+            let replica = one.partition.replica();
+            let truncation = replica.release_log(self.disk_low && replica.has_log_on_disk());
+            self.log.truncations.extend(truncation.map(|truncation| (*partition, truncation)));
         }
     }
 
@@ -126,12 +131,13 @@ impl Node {
         self.actions.push_back(Action::Staged { id, verdict });
     }
 
-    /// Drops old entries of logs that wait for a copy of their state, if they are too large.
-    pub(super) fn bound_withheld(&mut self) {
+    /// Removes old entries from memory, for partitions that wait for a copy of their state. They
+    /// stay on disk.
+    pub(super) fn spill_logs(&mut self) {
         for (partition, one) in &mut self.partitions {
-            if one.partition.is_restoring() && one.partition.status().log_bytes > MAX_KEPT_BYTES {
-                let truncated = one.partition.forget_withheld();
-                self.log.truncations.extend(truncated.map(|truncated| (*partition, truncated)));
+            if one.partition.is_restoring() && one.partition.status().log_bytes > self.config.flush_log_bytes {
+                let truncation = one.partition.replica().spill();
+                self.log.truncations.extend(truncation.map(|truncation| (*partition, truncation)));
             }
         }
     }

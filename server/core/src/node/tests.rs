@@ -19,26 +19,38 @@ struct Alone {
     node: Node,
     clock: Duration,
     next_ticket: u64,
+    /// Raft messages that were not delivered.
+    mail: Vec<(PartitionId, PeerMessage)>,
+    /// Actions about snapshots and truncations of the log.
+    snapshots: Vec<Action>,
+    truncations: Vec<(PartitionId, Truncation)>,
 }
 
 impl Alone {
     /// Returns a node that leads all partitions and has no work left.
     fn new() -> Self {
+        Self::of(ME)
+    }
+
+    /// Returns `node`. If it is not [`ME`], it waits until [`ME`] adds it to the groups.
+    fn of(node: NodeId) -> Self {
         let config = Config {
-            node: ME,
+            node,
             rebuild: 0,
             boot: 1,
             writers: 1,
             flush_every: Duration::from_secs(3_600),
             flush_log_bytes: u64::MAX,
+            keep_log_for: Duration::MAX,
             stop_within: STOP_WITHIN,
         };
         let map = MemberMap::founded(&[(ME, StoreId([0; 16]))].into(), 1);
         let found = [DIRECTORY, PARTITION].map(|partition| (partition, Found::default())).into();
         let logger = |_| Logger::root(Discard, o!());
-        let node = Node::new(config, &map, found, Vec::new(), |_| {}, logger, Now::default());
+        let node = Node::new(config, &map, found, Vec::new(), |one| one.keep_for_peers = 0, logger, Now::default());
         let node = node.unwrap_or_else(|(partition, error)| panic!("partition {partition}: {error}"));
-        let mut alone = Self { node, clock: Duration::ZERO, next_ticket: 1 };
+        let (mail, snapshots, truncations) = Default::default();
+        let mut alone = Self { node, clock: Duration::ZERO, next_ticket: 1, mail, snapshots, truncations };
         alone.settle();
         alone
     }
@@ -70,7 +82,14 @@ impl Alone {
             }
             for action in actions {
                 match action {
-                    Action::WriteLog(_) => self.handle(Event::LogWritten { rounds: 1 }),
+                    Action::WriteLog(round) => {
+                        self.truncations.extend(round.truncations);
+                        self.handle(Event::LogWritten { rounds: 1 });
+                    }
+                    Action::SendRaft { messages, .. } => self.mail.extend(messages),
+                    Action::SendSnapshot { .. } | Action::StopSnapshot { .. } | Action::SnapshotMessage { .. } => {
+                        self.snapshots.push(action);
+                    }
                     Action::Apply { writer, round } => {
                         let partitions =
                             round.entries.into_iter().map(|(partition, entries)| (partition, done(&entries)));
@@ -200,4 +219,47 @@ fn every_answered_command_releases_its_capacity() {
     alone.handle(Event::Applied { writer: 1, rounds: 1, partitions });
     let released = alone.actions();
     assert!(matches!(released[..], [Action::Release { commands: 3, bytes: 3, .. }]), "{released:?}");
+}
+
+#[test]
+fn a_snapshot_ends_when_the_log_behind_it_fills_the_disk() {
+    let (mut leader, mut joins) = (Alone::new(), Alone::of(NodeId(2)));
+    let stores = [(ME, StoreId([0; 16])), (NodeId(2), StoreId([2; 16]))];
+    leader.handle(Event::Members(Arc::new(MemberMap::founded(&stores.into(), 1))));
+    for _ in 0..20 {
+        leader.handle(Event::Tick);
+        leader.settle();
+        joins.handle(Event::Raft { from: ME, messages: std::mem::take(&mut leader.mail) });
+        joins.settle();
+        leader.handle(Event::Raft { from: NodeId(2), messages: std::mem::take(&mut joins.mail) });
+        leader.settle();
+    }
+    let Some(Action::SendSnapshot { partition, to }) = leader.snapshots.pop() else { panic!("{:?}", leader.snapshots) };
+    let applied = |leader: &Alone| leader.node.status(partition).unwrap().replica.applied;
+    let index = applied(&leader);
+    leader.handle(Event::Captured { partition, to, index });
+    for _ in 0..10 {
+        leader.propose_to(partition);
+        leader.settle();
+    }
+    let message = leader.snapshots.pop();
+    assert!(matches!(message, Some(Action::SnapshotMessage { message: Ok(_), .. })), "{message:?}");
+
+    // The space is not needed while the log is in memory.
+    let low = |leader: &mut Alone, low| {
+        leader.handle(Event::DiskLow(low));
+        leader.handle(Event::Tick);
+        leader.settle();
+    };
+    low(&mut leader, true);
+    assert!(leader.snapshots.is_empty());
+    low(&mut leader, false);
+    leader.handle(Event::Flushed(vec![(partition, applied(&leader))]));
+    low(&mut leader, false);
+    let begins = leader.truncations.pop().unwrap().1;
+    assert_eq!((begins.begins.index, begins.delete_to), (applied(&leader), index));
+    assert!(leader.snapshots.is_empty());
+    low(&mut leader, true);
+    assert!(matches!(leader.snapshots[..], [Action::StopSnapshot { .. }]), "{:?}", leader.snapshots);
+    assert_eq!(leader.truncations.pop().unwrap().1.delete_to, applied(&leader), "the space is free");
 }

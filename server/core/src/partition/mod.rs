@@ -28,6 +28,8 @@ mod reads;
 #[cfg(test)]
 mod tests;
 
+use std::ops::RangeInclusive;
+
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use crate::cluster::life::Life;
@@ -36,7 +38,7 @@ use crate::partition::batcher::Batcher;
 use crate::partition::forwarding::{Forward, ForwardAck, Intake, Leadership, Router};
 use crate::raft::{
     Committed, Group, GroupMember, Install, MessageError, Outputs, PeerMessage, Persist, ProposeError, Replica,
-    ReplicaError, ReplicaStatus, StepError, Truncated, node_of,
+    ReplicaError, ReplicaStatus, StepError, Truncated, Truncation, node_of,
 };
 pub use handover::HandoverError;
 use reads::Reads;
@@ -70,6 +72,8 @@ pub struct PartitionOutputs {
     /// Replicas that need a snapshot, because the log no longer has their next entries. They are
     /// reported again from time to time until they have one.
     pub snapshots_wanted: Vec<GroupMember>,
+    /// See [`Outputs::fetch`].
+    pub fetch: Option<RangeInclusive<u64>>,
     pub persists: Vec<Persist>,
     pub messages: Vec<(NodeId, PeerMessage)>,
     pub forwards: Vec<(NodeId, Forward)>,
@@ -185,9 +189,9 @@ impl Partition {
     }
 
     /// Returns whether this replica has applied every write that was acknowledged before it first
-    /// reached a leader.
+    /// reached a leader, and all others that a lost state lacks.
     pub fn caught_up(&self) -> bool {
-        self.reads.caught_up()
+        self.reads.caught_up() && !self.is_restoring()
     }
 
     /// Queues a command of this node. The caller has checked the queue's capacity.
@@ -266,11 +270,6 @@ impl Partition {
         }
     }
 
-    /// Returns the new start of the log after [`Replica::forget_withheld`].
-    pub fn forget_withheld(&mut self) -> Option<Truncated> {
-        self.replica.forget_withheld()
-    }
-
     /// Reports that all entries up to `index`, which is of `term`, are applied and visible to
     /// readers.
     pub fn applied(&mut self, index: u64, term: u64) -> Result<(), ReplicaError> {
@@ -288,7 +287,7 @@ impl Partition {
 
     /// Reports that the state is durable up to `index`. Returns the new start of the log, if it can
     /// be truncated.
-    pub fn state_durable(&mut self, index: u64) -> Option<Truncated> {
+    pub fn state_durable(&mut self, index: u64) -> Option<Truncation> {
         self.durable = self.durable.max(index);
         self.replica.state_durable(index)
     }
@@ -333,6 +332,7 @@ impl Partition {
         outputs.messages.extend(done.messages.into_iter().map(|message| (node_of(message.to()), message)));
         outputs.committed.extend(done.committed);
         outputs.snapshots_wanted.extend(done.snapshots_wanted);
+        outputs.fetch = outputs.fetch.take().or(done.fetch);
         outputs.copy = outputs.copy.take().or(done.copy);
         if let Some(install) = done.install {
             // The snapshot may contain commands that this node has sent. Their outcome cannot be

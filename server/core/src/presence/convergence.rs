@@ -36,7 +36,7 @@ struct World {
 
 fn node(starts: u64) -> PresenceTable {
     let mut table = PresenceTable::new(starts, BEAT).among_peers();
-    table.watch(WATCHER, &(1..=PEOPLE).map(AccountId).collect());
+    table.watch(WATCHER, &(1..=PEOPLE).map(AccountId).collect(), BTreeSet::new());
     table
 }
 

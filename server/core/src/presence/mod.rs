@@ -79,6 +79,8 @@ struct WatchSet {
     version: u64,
     /// Each watched account, with the version of this set at which it last changed.
     accounts: BTreeMap<AccountId, u64>,
+    /// Those of them that do not show their presence to this session. They appear offline.
+    hidden: BTreeSet<AccountId>,
 }
 
 /// The presence of accounts, as this node reports it to its sessions. See the [module](self).
@@ -244,16 +246,57 @@ impl PresenceTable {
         }
     }
 
+    /// Returns what a session is told of an account that does not show its presence. Nothing in it
+    /// depends on what the account does.
+    fn hidden_item(&self, account: AccountId) -> PresenceItem {
+        PresenceItem {
+            account,
+            status: PresenceStatus::Offline,
+            incarnation: self.incarnation,
+            version: self.version,
+            last_seen_ms: 0,
+        }
+    }
+
     /// Replaces the watch set of a session. All its accounts count as changed, so
-    /// [`PresenceTable::changed_since`] with the previous version returns them.
-    pub fn watch(&mut self, session: SessionId, accounts: &BTreeSet<AccountId>) {
-        let version = self.watches.get(&session).map_or(0, |set| set.version) + 1;
+    /// [`PresenceTable::changed_since`] with the previous version returns them. Accounts in
+    /// `hidden` appear offline, whatever they do.
+    pub fn watch(&mut self, session: SessionId, accounts: &BTreeSet<AccountId>, hidden: BTreeSet<AccountId>) {
+        let before = self.watches.get(&session);
+        let version = before.map_or(0, |set| set.version) + 1;
+        // What a session was told of an account while it was hidden, or before that, must be older
+        // than what it is told now.
+        let changed = before.map_or_else(BTreeSet::new, |set| &set.hidden ^ &hidden);
         self.forget_watches(session);
+        self.version += u64::from(!changed.is_empty());
         for account in accounts {
-            self.accounts.entry(*account).or_default().watchers.insert(session);
+            let row = self.accounts.entry(*account).or_default();
+            row.watchers.insert(session);
+            if changed.contains(account) {
+                row.version = self.version;
+            }
         }
         let accounts = accounts.iter().map(|account| (*account, version)).collect();
-        self.watches.insert(session, WatchSet { version, accounts });
+        self.watches.insert(session, WatchSet { version, accounts, hidden });
+    }
+
+    /// Changes which of its watched accounts hide from a session. Without a change, nothing is to
+    /// be sent: even a repeated item would tell a stranger that an account has just done something.
+    pub fn hide(&mut self, session: SessionId, accounts: &BTreeSet<AccountId>, hidden: BTreeSet<AccountId>) {
+        if self.watches.get(&session).is_some_and(|set| set.hidden != hidden) {
+            self.watch(session, accounts, hidden);
+        }
+    }
+
+    /// Returns the sessions that watch an account, also those that it hides from.
+    pub fn watchers_of(&self, account: AccountId) -> impl Iterator<Item = SessionId> + '_ {
+        self.accounts.get(&account).into_iter().flat_map(|row| row.watchers.iter().copied())
+    }
+
+    /// Returns whether an account hides from a session. `None` if the session does not watch it.
+    pub fn hides(&self, account: AccountId, session: SessionId) -> Option<bool> {
+        let set = self.watches.get(&session).filter(|set| set.accounts.contains_key(&account))?;
+        Some(set.hidden.contains(&account))
     }
 
     pub fn unwatch(&mut self, session: SessionId) {
@@ -265,7 +308,10 @@ impl PresenceTable {
     pub fn changed_since(&self, session: SessionId, version: u64) -> (Vec<PresenceItem>, u64) {
         let Some(set) = self.watches.get(&session) else { return (Vec::new(), 0) };
         let changed = set.accounts.iter().filter(|(_, at)| **at > version);
-        (changed.map(|(account, _)| self.item(*account)).collect(), set.version)
+        let item = |account: AccountId| {
+            if set.hidden.contains(&account) { self.hidden_item(account) } else { self.item(account) }
+        };
+        (changed.map(|(account, _)| item(*account)).collect(), set.version)
     }
 
     fn is_here(&self, account: AccountId) -> bool {
@@ -315,8 +361,10 @@ impl PresenceTable {
         }
         let Some(row) = self.accounts.get_mut(&account) else { return Watchers::new() };
         row.version = self.version;
-        let watchers: Watchers = row.watchers.iter().copied().collect();
-        if row.sessions.is_empty() && watchers.is_empty() {
+        let watches = &self.watches;
+        let sees = |watcher: &&SessionId| !watches.get(watcher).is_some_and(|set| set.hidden.contains(&account));
+        let watchers: Watchers = row.watchers.iter().filter(sees).copied().collect();
+        if row.sessions.is_empty() && row.watchers.is_empty() {
             self.accounts.remove(&account);
         }
         for watcher in &watchers {

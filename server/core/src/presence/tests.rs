@@ -21,7 +21,7 @@ fn table() -> PresenceTable {
 
 fn watching(accounts: &[AccountId]) -> PresenceTable {
     let mut table = table();
-    table.watch(WATCHER, &accounts.iter().copied().collect());
+    table.watch(WATCHER, &accounts.iter().copied().collect(), BTreeSet::new());
     table
 }
 
@@ -95,11 +95,11 @@ fn a_new_watch_set_returns_all_its_accounts() {
     let mut table = table();
     table.beat(ALICE, PHONE, 0);
     let before = table.watch_version(WATCHER);
-    table.watch(WATCHER, &[ALICE, BOB].into());
+    table.watch(WATCHER, &[ALICE, BOB].into(), BTreeSet::new());
     let (items, newest) = table.changed_since(WATCHER, before);
     let states: Vec<_> = items.iter().map(|item| (item.account, item.status)).collect();
     assert_eq!(states, vec![(ALICE, PresenceStatus::Online), (BOB, PresenceStatus::Offline)]);
-    table.watch(WATCHER, &[BOB].into());
+    table.watch(WATCHER, &[BOB].into(), BTreeSet::new());
     assert!(table.watch_version(WATCHER) > newest);
     assert_eq!(table.beat(ALICE, LAPTOP, 1), Watchers::new());
     table.goodbye(ALICE, PHONE, 2);
@@ -182,7 +182,7 @@ fn an_account_that_moves_to_another_node_never_appears_offline() {
     let (here, there) = (SessionId(1), SessionId(2));
     let (mut left, mut joined) = (table().among_peers(), PresenceTable::new(1, BEAT).among_peers());
     let mut third = watching(&[ALICE]).among_peers();
-    left.watch(WATCHER, &[ALICE].into());
+    left.watch(WATCHER, &[ALICE].into(), BTreeSet::new());
     left.beat(ALICE, here, 0);
     left.news().into_iter().for_each(|message| drop(third.hear(NodeId(1), message, 0)));
     // The new session begins first, but its node reports it late.

@@ -11,15 +11,25 @@ use crate::store::StateRead;
 const EVENTS: u64 = 64;
 /// Bytes of events read at once. Each event has at most 32 KiB.
 const BYTES: usize = 256 * 1024;
+/// The first message of a direct conversation follows the event that created it.
+const FIRST_MESSAGE: Seq = Seq(2);
 /// Members read at once: some 100 KB.
 pub const PAGE: usize = 1_000;
+
+/// What a look needs to know of accounts beside the rows of the conversation.
+pub trait People {
+    /// Returns whether the account has a session in the foreground, on any node.
+    fn is_attentive(&self, account: AccountId) -> bool;
+    fn has_blocked(&self, account: AccountId, other: AccountId) -> bool;
+}
 
 /// The new messages of a conversation, without their texts.
 #[derive(Debug, Clone)]
 pub struct News {
     pub row: ConversationRow,
-    /// Seq and author of each message, ascending.
-    messages: Vec<(Seq, AccountId)>,
+    after: Seq,
+    /// Seq, author and thread of each message, ascending.
+    messages: Vec<(Seq, AccountId, Option<Seq>)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,7 +61,7 @@ impl News {
         let mut messages = Vec::new();
         // The last message may be older than the events that are read.
         if row.last_message > after && row.last_message < from {
-            messages.push((row.last_message, row.last_author));
+            messages.push((row.last_message, row.last_author, None));
         }
         let mut next = from;
         while next <= row.head {
@@ -59,11 +69,12 @@ impl News {
             let Some(last) = events.last() else { break };
             next = last.seq.next();
             for event in &events {
-                let prefix = read::EventPrefix::of(&event.body)?;
-                messages.extend((prefix.kind == EventKind::Message).then_some((prefix.seq, prefix.author)));
+                let event = event.decode()?;
+                let message = (event.seq, event.author, read::thread_of(store, (partition, id), &event)?);
+                messages.extend((event.kind == EventKind::Message).then_some(message));
             }
         }
-        Ok(Some(Self { row, messages }))
+        Ok(Some(Self { row, after, messages }))
     }
 
     pub fn look(
@@ -72,7 +83,7 @@ impl News {
         (partition, id): (PartitionId, ConversationId),
         members: Members<'_>,
         now_ms: u64,
-        foreground: &dyn Fn(AccountId) -> bool,
+        people: &dyn People,
     ) -> Result<Looked, ReadError> {
         let mut looked = Looked::default();
         let (look, rows) = match members {
@@ -90,14 +101,14 @@ impl News {
             }
         };
         for (account, member) in rows {
-            let Some(recipient) = self.unread(account, &member) else { continue };
+            let Some(recipient) = self.unread(account, &member, people) else { continue };
             let facts = Facts {
-                member: member.is_member(),
+                member: member.is_member() && self.is_wanted_by(account),
                 unread: true,
                 mentioned: recipient.mentioned,
                 level: level(&member.preferences, now_ms),
                 members: self.row.member_count,
-                foreground: foreground(account),
+                foreground: people.is_attentive(account),
             };
             match verdict(look, facts) {
                 Verdict::Push => looked.push.push(recipient),
@@ -108,14 +119,26 @@ impl News {
         Ok(looked)
     }
 
+    /// Returns whether the account wants to hear of the conversation. Of a request that it has not
+    /// answered, only the first message notifies it.
+    fn is_wanted_by(&self, account: AccountId) -> bool {
+        let asked = self.row.asker().is_some_and(|asker| asker != account);
+        let is_first = self.messages.first().is_some_and(|(seq, ..)| *seq == FIRST_MESSAGE);
+        !asked || (is_first && !self.row.is_declined_by(account))
+    }
+
     /// Returns the newest message that the member has not read and did not write.
-    fn unread(&self, account: AccountId, member: &MemberRow) -> Option<Recipient> {
-        let unread =
-            |(seq, author): &&(Seq, AccountId)| *seq > member.read && *author != account && member.may_see(*seq);
-        let (seq, _) = self.messages.iter().rev().find(unread)?;
-        let first = self.messages.first().map_or(Seq(0), |(seq, _)| *seq);
-        let mentioned = member.mentions.iter().any(|mention| mention.seq >= first);
-        Some(Recipient { account, seq: *seq, mentioned })
+    fn unread(&self, account: AccountId, member: &MemberRow, people: &dyn People) -> Option<Recipient> {
+        let is_heard = |author: AccountId| author != account && !people.has_blocked(account, author);
+        let unread = self.messages.iter().filter(|(seq, author, thread)| {
+            member.has_not_read(*seq, *thread) && member.may_see(*seq) && is_heard(*author)
+        });
+        let reply = unread.clone().rfind(|(.., thread)| thread.is_some());
+        let mut mentions = self.row.mentions(account, member).into_iter();
+        // A mention may be older than the events that were read.
+        let mention = mentions.rfind(|mention| mention.seq > self.after && is_heard(mention.author));
+        let seq = unread.map(|(seq, ..)| *seq).next_back().or(mention.map(|mention| mention.seq))?;
+        Some(Recipient { account, seq, mentioned: reply.is_some() || mention.is_some() })
     }
 }
 
@@ -137,5 +160,7 @@ pub fn is_wanted(
     seq: Seq,
 ) -> Result<bool, ReadError> {
     let member = read::member(store, partition, id, account)?;
-    Ok(member.is_some_and(|member| member.is_member() && member.read < seq))
+    let Some(event) = read::event(store, partition, id, seq)? else { return Ok(false) };
+    let thread = read::thread_of(store, (partition, id), &event.decode()?)?;
+    Ok(member.is_some_and(|member| member.is_member() && member.has_not_read(seq, thread)))
 }

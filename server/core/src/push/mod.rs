@@ -21,6 +21,7 @@
 //! service. If the queue of a service has capacity for only some of a member's devices, those are
 //! pushed again with the others. A repeated push has the same id and replaces the first one.
 
+pub mod bots;
 pub mod look;
 mod planner;
 pub mod rules;

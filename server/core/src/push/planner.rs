@@ -2,6 +2,7 @@
 //! server reads, sends, and reports the results.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
 
@@ -83,6 +84,8 @@ struct Watched {
     news: Option<News>,
     waiting: BTreeMap<AccountId, Waiting>,
     looking: bool,
+    /// The last look has [handled](Planner::handled) the events that follow these seqs.
+    handled: Range<Seq>,
     /// The earliest time of the next first look.
     rested_ms: u64,
     /// The due time under which [`Planner::due`] contains the conversation.
@@ -235,6 +238,8 @@ impl Planner {
         let watched = self.conversations.get_mut(&id)?;
         let rested = watched.rested_ms <= now_ms;
         if let Some(News { since, after, services }) = watched.news.take_if(|_| rested) {
+            // A look also reads messages that are reported after its start.
+            let after = if watched.handled.contains(&after) { watched.handled.end } else { after };
             return Some(Due { conversation: id, after, services, again: None, may_wait, since });
         }
         let mut waited = Vec::new();
@@ -280,6 +285,19 @@ impl Planner {
                 Wait::Busy(services) => (BUSY_MS, services),
             };
             self.wait(due, account, services, now_ms + pause);
+        }
+        self.holds.release(due.since, due.services);
+        self.schedule(due.conversation, now_ms);
+    }
+
+    /// Ends a look that has handled each event up to `last`, as [bots](super::bots) need it. `rest`
+    /// is the message id from which events are left. The next look follows after `pause_ms`.
+    pub fn handled(&mut self, due: &Due, last: Seq, rest: Option<MessageId>, pause_ms: u64, now_ms: u64) {
+        if let Some(watched) = self.conversations.get_mut(&due.conversation) {
+            (watched.looking, watched.handled, watched.rested_ms) = (false, due.after..last, now_ms + pause_ms);
+        }
+        if let Some(since) = rest {
+            self.add(due.conversation, News { since, after: last, services: due.services }, now_ms);
         }
         self.holds.release(due.since, due.services);
         self.schedule(due.conversation, now_ms);

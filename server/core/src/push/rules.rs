@@ -48,9 +48,9 @@ pub fn verdict(look: Look, facts: Facts) -> Verdict {
 }
 
 /// Returns the push targets of an account. Empty while the account is suspended. A revoked device
-/// has no target.
+/// has no target. A bot gets [messages](super::bots) instead of notifications.
 pub fn targets(directory: &dyn DirectoryRead, account: AccountId) -> Result<Vec<PushTargetRow>, DirectoryError> {
-    let active = directory.account(account)?.is_some_and(|row| row.state == AccountState::Active);
+    let active = directory.account(account)?.is_some_and(|row| row.state == AccountState::Active && !row.is_bot());
     if active { directory.push_targets_of(account) } else { Ok(Vec::new()) }
 }
 

@@ -14,7 +14,7 @@ use rove_protocol::message::{Body, Notify, Post};
 use rove_protocol::registry::{ContentType, EventKind, NotifyLevel, Preference, Role};
 use rove_protocol::wire::List;
 
-use super::look::{Members, News, is_wanted};
+use super::look::{Members, News, People, is_wanted};
 use super::rules::{Facts, Look, Verdict, is_quiet, level, targets, verdict};
 use super::{AGAIN_MS, BUSY_MS, PAUSE_MS, Planner, Sent, Wait};
 use crate::apply_version::ApplyVersions;
@@ -129,6 +129,18 @@ struct World {
     leaders: usize,
 }
 
+/// The accounts with a session in the foreground. Nobody blocks anybody.
+struct Foreground(BTreeSet<AccountId>);
+
+impl People for Foreground {
+    fn is_attentive(&self, account: AccountId) -> bool {
+        self.0.contains(&account)
+    }
+    fn has_blocked(&self, _account: AccountId, _other: AccountId) -> bool {
+        false
+    }
+}
+
 impl World {
     fn new() -> Self {
         let store = MemoryStore::new();
@@ -167,8 +179,14 @@ impl World {
                         self.planner.moved(message_id);
                     }
                 }
-                Effect::Read { changed, .. } | Effect::Preferences { changed, .. } => self.planner.moved(changed),
-                Effect::Answer { .. } | Effect::Members { .. } => {}
+                Effect::Read { changed, .. } | Effect::Own { changed, .. } | Effect::Shared { changed, .. } => {
+                    self.planner.moved(changed);
+                }
+                Effect::Answer { .. }
+                | Effect::Members { .. }
+                | Effect::Erased { .. }
+                | Effect::Consent { .. }
+                | Effect::Privacy { .. } => {}
             }
         }
     }
@@ -217,9 +235,9 @@ impl World {
             let again: Option<Vec<AccountId>> =
                 due.again.as_ref().map(|again| again.iter().map(|(account, _)| *account).collect());
             let members = again.as_deref().map_or(Members::After(AccountId(0)), Members::These);
-            let foreground = |account: AccountId| due.may_wait && self.foreground.contains(&account);
+            let people = Foreground(if due.may_wait { self.foreground.clone() } else { BTreeSet::new() });
             let at = (PARTITION, due.conversation);
-            let looked = news.look(&self.store, at, members, self.now, &foreground).unwrap();
+            let looked = news.look(&self.store, at, members, self.now, &people).unwrap();
             assert_eq!(looked.next, None);
             let recipients = looked.push.iter().filter(|recipient| due.services.has(service_of(recipient.account)));
             let sent: Vec<_> = recipients
@@ -423,7 +441,7 @@ proptest! {
         }
         world.finish();
         let news = News::read(&world.store, PARTITION, id, Seq(0)).unwrap().unwrap();
-        let all = news.look(&world.store, (PARTITION, id), Members::After(AccountId(0)), world.now, &|_| false).unwrap();
+        let all = news.look(&world.store, (PARTITION, id), Members::After(AccountId(0)), world.now, &Foreground(BTreeSet::new())).unwrap();
         for recipient in all.push {
             let pushed = world.pushed.get(&(id, recipient.account));
             prop_assert!(pushed.is_some_and(|seqs| seqs.contains(&recipient.seq)), "{recipient:?} was never pushed: {pushed:?}");

@@ -40,7 +40,7 @@ pub(crate) const HEARTBEAT_TICKS: usize = 2;
 
 /// The most bytes of entries in one message to a peer. Holds a full batch, or many small entries
 /// for a follower that lags. On a slow link, heartbeats still get through between two messages.
-const MAX_MESSAGE_BYTES: u64 = 1024 * 1024;
+pub const MAX_MESSAGE_BYTES: u64 = 1024 * 1024;
 
 /// The most unacknowledged messages with entries to one peer. Full ones are enough to keep a link
 /// with 100 ms latency and half a gigabit per second busy.
@@ -52,7 +52,7 @@ const MAX_UNCOMMITTED_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The most bytes of committed entries that are handed out at once. After a restart, the log is
 /// applied in portions whose effects fit in memory.
-const MAX_COMMITTED_BYTES: u64 = 4 * 1024 * 1024;
+pub(super) const MAX_COMMITTED_BYTES: u64 = 4 * 1024 * 1024;
 
 /// The identity of a replica, its first group, and its settings.
 #[derive(Clone, Debug)]

@@ -1,7 +1,8 @@
-//! The log as the `raft` crate reads it: all entries after the truncation point, in memory.
+//! The log as the `raft` crate reads it.
 //!
-//! Its size depends on how far the durable state lags behind the log. The node limits that by
-//! flushing the state.
+//! The newest entries are in memory. How many there are depends on how far the durable state lags
+//! behind the log, and the node limits that by flushing the state. Older entries are only on disk,
+//! if a replica that gets a snapshot needs them later. Of these, only the terms are in memory.
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, VecDeque};
@@ -22,6 +23,16 @@ pub struct Truncated {
     pub index: u64,
     /// The term of that entry, needed to match a follower's log there.
     pub term: u64,
+}
+
+/// A write that truncates a log on disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Truncation {
+    /// Where the log begins after a restart.
+    pub begins: Truncated,
+    /// The last entry to delete. Until a restart, replicas may still need the entries between this
+    /// one and `begins`.
+    pub delete_to: u64,
 }
 
 /// The log and the state of a replica, as found on disk at start.
@@ -138,8 +149,12 @@ pub(super) struct MemoryLog {
     hard_state: HardState,
     conf_state: ConfState,
     truncated: Truncated,
+    /// The last entry of each term among those that are only on disk. `entries` follow them.
+    on_disk: VecDeque<Truncated>,
     entries: VecDeque<Entry>,
     bytes: u64,
+    /// Entries that were read from the disk, while they are being sent.
+    fetched: Vec<Entry>,
     /// Peers that need a snapshot. In a cell, because the `raft` crate requests snapshots through
     /// `&self`.
     wanted: RefCell<BTreeSet<GroupMember>>,
@@ -152,8 +167,10 @@ impl MemoryLog {
             hard_state: recovered.hard_state,
             conf_state: recovered.conf_state,
             truncated: recovered.truncated,
+            on_disk: VecDeque::new(),
             entries: recovered.entries.into(),
             bytes,
+            fetched: Vec::new(),
             wanted: RefCell::default(),
         }
     }
@@ -162,7 +179,7 @@ impl MemoryLog {
     pub(super) fn append(&mut self, entries: &[Entry]) -> std::result::Result<(), ReplicaError> {
         let Some(first) = entries.first() else { return Ok(()) };
         let last = self.last();
-        if first.index <= self.truncated.index || first.index > last + 1 {
+        if first.index <= self.memory_begins().index || first.index > last + 1 {
             return Err(ReplicaError::Gap { expected: last + 1, found: first.index });
         }
         while self.entries.back().is_some_and(|entry| entry.index >= first.index) {
@@ -175,27 +192,38 @@ impl MemoryLog {
         Ok(())
     }
 
-    /// Removes all entries up to `index`, which must be in the log. Returns the new start of the
-    /// log, or `None` if it is unchanged.
-    pub(super) fn truncate(&mut self, index: u64) -> Option<Truncated> {
-        if index <= self.truncated.index {
+    /// Removes all entries up to `index`, which must be in the log. Those after `keep_after` leave
+    /// only the memory, and stay on disk. Returns the write for the disk, or `None` if nothing has
+    /// changed.
+    pub(super) fn truncate(&mut self, index: u64, keep_after: Option<u64>) -> Option<Truncation> {
+        if index > self.last() {
             return None;
         }
-        let term = self.get(index)?.term;
+        let before = (self.truncated, self.memory_begins());
         while self.entries.front().is_some_and(|entry| entry.index <= index) {
-            if let Some(entry) = self.entries.pop_front() {
-                self.bytes -= size(&entry);
+            let Some(entry) = self.entries.pop_front() else { break };
+            self.bytes -= size(&entry);
+            let (index, term) = (entry.index, entry.term);
+            match self.on_disk.back_mut().filter(|last| last.term == term) {
+                Some(last) => last.index = index,
+                None => self.on_disk.push_back(Truncated { index, term }),
             }
         }
-        self.truncated = Truncated { index, term };
-        Some(self.truncated)
+        let begins = self.memory_begins();
+        let delete_to = keep_after.unwrap_or(begins.index).clamp(self.truncated.index, begins.index);
+        self.truncated = Truncated { index: delete_to, term: self.term(delete_to).ok()? };
+        while self.on_disk.front().is_some_and(|last| last.index <= delete_to) {
+            self.on_disk.pop_front();
+        }
+        (before != (self.truncated, begins)).then_some(Truncation { begins, delete_to })
     }
 
     /// Returns the index to truncate at, so that at most `entries` entries and `bytes` bytes are
     /// left.
     pub(super) fn truncation_index(&self, entries: u64, bytes: u64) -> u64 {
-        let mut index = self.last().saturating_sub(entries).max(self.truncated.index);
-        let gone = usize::try_from(index - self.truncated.index).unwrap_or(usize::MAX);
+        let begins = self.memory_begins().index;
+        let mut index = self.last().saturating_sub(entries).max(begins);
+        let gone = usize::try_from(index - begins).unwrap_or(usize::MAX);
         let mut left = self.bytes - self.entries.iter().take(gone).map(size).sum::<u64>();
         for entry in self.entries.iter().skip(gone) {
             if left <= bytes {
@@ -207,11 +235,34 @@ impl MemoryLog {
         index
     }
 
+    /// Returns the last of the old entries at the front of the memory. `is_old` returns `None` for
+    /// an entry without a time.
+    pub(super) fn last_old(&self, is_old: impl Fn(&[u8]) -> Option<bool>) -> Option<u64> {
+        let dated = self.entries.iter().filter_map(|entry| Some((entry.index, is_old(&entry.data)?)));
+        dated.take_while(|(_, old)| *old).last().map(|(index, _)| index)
+    }
+
     /// Removes all entries. The log continues after `begins`.
     pub(super) fn restart(&mut self, begins: Truncated) {
         self.entries.clear();
+        self.on_disk.clear();
         self.bytes = 0;
         self.truncated = begins;
+    }
+
+    /// Returns the last entry that is not in memory.
+    pub(super) fn memory_begins(&self) -> Truncated {
+        self.on_disk.back().copied().unwrap_or(self.truncated)
+    }
+
+    /// Returns whether the entry at `index` is only on disk.
+    pub(super) fn is_on_disk(&self, index: u64) -> bool {
+        self.truncated.index < index && index <= self.memory_begins().index
+    }
+
+    /// Makes entries that were read from the disk available, until the next call.
+    pub(super) fn lend(&mut self, fetched: Vec<Entry>) {
+        self.fetched = fetched;
     }
 
     /// Returns the peers that have needed a snapshot since the last call.
@@ -224,29 +275,26 @@ impl MemoryLog {
         self.wanted.borrow_mut().insert(peer);
     }
 
-    /// Returns the entries after `index`, which must not be below the start of the log.
-    pub(super) fn after(&self, index: u64) -> impl Iterator<Item = &Entry> {
-        self.entries.iter().skip_while(move |entry| entry.index <= index)
-    }
-
     pub(super) fn truncated(&self) -> Truncated {
         self.truncated
     }
 
     pub(super) fn last(&self) -> u64 {
-        self.truncated.index + self.entries.len() as u64
+        self.memory_begins().index + self.entries.len() as u64
     }
 
+    /// Returns the number of entries in memory.
     pub(super) fn len(&self) -> u64 {
         self.entries.len() as u64
     }
 
+    /// Returns the bytes of the entries in memory.
     pub(super) fn bytes(&self) -> u64 {
         self.bytes
     }
 
     fn get(&self, index: u64) -> Option<&Entry> {
-        let offset = index.checked_sub(self.truncated.index + 1)?;
+        let offset = index.checked_sub(self.memory_begins().index + 1)?;
         self.entries.get(usize::try_from(offset).ok()?)
     }
 }
@@ -269,6 +317,16 @@ impl Storage for MemoryLog {
         if high > self.last() + 1 {
             return Err(Error::Store(StorageError::Unavailable));
         }
+        if self.is_on_disk(low) {
+            // Only the sending of entries to a follower gets here: everything that is not applied
+            // is in memory. `Replica::fetched` continues it.
+            return match self.fetched.first() {
+                Some(first) if first.index == low => {
+                    Ok(self.fetched.iter().take_while(|entry| entry.index < high).cloned().collect())
+                }
+                _ => Err(Error::Store(StorageError::LogTemporarilyUnavailable)),
+            };
+        }
         let limit = max_size.into().unwrap_or(u64::MAX);
         let mut total = 0;
         let mut found = Vec::new();
@@ -290,6 +348,10 @@ impl Storage for MemoryLog {
         }
         if index < self.truncated.index {
             return Err(Error::Store(StorageError::Compacted));
+        }
+        if self.is_on_disk(index) {
+            let term = self.on_disk.partition_point(|last| last.index < index);
+            return Ok(self.on_disk[term].term);
         }
         self.get(index).map(|entry| entry.term).ok_or(Error::Store(StorageError::Unavailable))
     }
@@ -340,12 +402,35 @@ mod tests {
     #[test]
     fn truncate_keeps_the_term_of_the_last_removed_entry() {
         let mut log = log(&[(1, 1), (2, 1), (3, 2), (4, 2)]);
-        assert_eq!(log.truncate(3), Some(Truncated { index: 3, term: 2 }));
-        assert_eq!(log.truncate(3), None);
+        let begins = Truncated { index: 3, term: 2 };
+        assert_eq!(log.truncate(3, None), Some(Truncation { begins, delete_to: 3 }));
+        assert_eq!(log.truncate(3, None), None);
         assert_eq!((log.first_index().unwrap(), log.last(), log.term(3).unwrap()), (4, 4, 2));
         assert_eq!(log.term(2), Err(Error::Store(StorageError::Compacted)));
-        assert_eq!(log.truncate(9), None, "it is not in the log");
+        assert_eq!(log.truncate(9, None), None, "it is not in the log");
         assert_eq!(log.append(&[entry(3, 3)]), Err(ReplicaError::Gap { expected: 5, found: 3 }));
+    }
+
+    #[test]
+    fn entries_that_a_peer_needs_leave_only_the_memory() {
+        let mut log = log(&[(1, 1), (2, 1), (3, 2), (4, 2), (5, 4), (6, 4)]);
+        let begins = Truncated { index: 5, term: 4 };
+        assert_eq!(log.truncate(5, Some(1)), Some(Truncation { begins, delete_to: 1 }));
+        assert_eq!((log.len(), log.bytes(), log.last(), log.first_index().unwrap()), (1, 74, 6, 2));
+        let terms: Vec<u64> = (1..=6).map(|index| log.term(index).unwrap()).collect();
+        assert_eq!(terms, [1, 1, 2, 2, 4, 4]);
+        let read = |log: &MemoryLog, low| log.entries(low, 7, 0, GetEntriesContext::empty(true));
+        assert_eq!(read(&log, 3), Err(Error::Store(StorageError::LogTemporarilyUnavailable)));
+        log.lend(vec![entry(3, 2), entry(4, 2)]);
+        assert_eq!(read(&log, 3), Ok(vec![entry(3, 2), entry(4, 2)]));
+        assert_eq!(read(&log, 4), Err(Error::Store(StorageError::LogTemporarilyUnavailable)));
+        assert_eq!(read(&log, 6), Ok(vec![entry(6, 4)]));
+        assert_eq!(log.truncate(0, Some(3)), Some(Truncation { begins, delete_to: 3 }));
+        assert_eq!((log.term(3).unwrap(), log.term(4).unwrap()), (2, 2));
+        assert_eq!(log.truncate(0, None), Some(Truncation { begins, delete_to: 5 }));
+        assert_eq!((log.truncated(), read(&log, 5)), (begins, Err(Error::Store(StorageError::Compacted))));
+        log.append(&[entry(7, 4)]).unwrap();
+        assert_eq!(log.last(), 7);
     }
 
     #[test]
@@ -356,7 +441,7 @@ mod tests {
         {
             assert_eq!(log.truncation_index(entries, bytes), index, "{entries} entries, {bytes} bytes");
         }
-        log.truncate(3);
+        log.truncate(3, None);
         assert_eq!((log.truncation_index(9, 999), log.truncation_index(9, 73)), (3, 4));
     }
 

@@ -23,7 +23,8 @@
 //! - **Membership changes** go through the log: [`Replica::propose_members`].
 //! - **Snapshots** replace entries that the log no longer has. The leader uses
 //!   [`Outputs::snapshots_wanted`] and [`Replica::snapshot_message`]. The receiver uses
-//!   [`Replica::step_snapshot`] and [`Outputs::install`].
+//!   [`Replica::step_snapshot`] and [`Outputs::install`]. The entries after a snapshot can be only
+//!   on disk: [`Outputs::fetch`].
 //! - **Linearizable reads** first ask which index they must wait for: [`Replica::read_index`].
 //!
 //! The `raft` crate panics if its input contradicts its log. The replica checks its input first,
@@ -43,9 +44,9 @@ mod replica;
 mod tests;
 
 pub(crate) use config::HEARTBEAT_TICKS;
-pub use config::{GroupMember, ReplicaConfig, member_of, node_of, rebuild_of};
+pub use config::{GroupMember, MAX_MESSAGE_BYTES, ReplicaConfig, member_of, node_of, rebuild_of};
 pub use error::{MembersError, MessageError, ProposeError, ReplicaError, SnapshotError, StepError};
-pub use memory_log::{Recovered, Truncated};
+pub use memory_log::{Recovered, Truncated, Truncation};
 pub use message::PeerMessage;
 pub use outputs::{Committed, Group, Install, Membership, Outputs, Persist, Progress, ReplicaRole, ReplicaStatus};
 pub use replica::Replica;

@@ -1,5 +1,7 @@
 //! The work that a replica hands out, and its status.
 
+use std::ops::RangeInclusive;
+
 use bytes::Bytes;
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState};
 
@@ -131,6 +133,10 @@ pub struct Outputs {
     /// [`Replica::snapshot_message`](super::Replica::snapshot_message). They are reported again
     /// from time to time until they have one.
     pub snapshots_wanted: Vec<GroupMember>,
+    /// Read these entries from the log on disk, as many as fit into
+    /// [`MAX_MESSAGE_BYTES`](super::MAX_MESSAGE_BYTES) and at least one. Then call
+    /// [`Replica::fetched`](super::Replica::fetched).
+    pub fetch: Option<RangeInclusive<u64>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -145,7 +151,7 @@ pub struct ReplicaStatus {
     pub committed: u64,
     /// The last index reported as applied, or 0 while the replica has no usable state.
     pub applied: u64,
-    /// Where the log begins.
+    /// Where the log on disk begins.
     pub truncated: Truncated,
     /// Entries of the log in memory.
     pub log_entries: u64,

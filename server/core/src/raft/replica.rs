@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use raft::eraftpb::{ConfState, Entry, EntryType, Message, MessageType};
-use raft::{RawNode, StateRole};
+use raft::{RawNode, StateRole, Storage as _};
 use slog::Logger;
 
 use super::config::{GroupMember, ReplicaConfig};
 use super::error::{MessageError, ProposeError, ReplicaError, StepError};
-use super::memory_log::{MemoryLog, Recovered, Truncated};
+use super::memory_log::{MemoryLog, Recovered, Truncated, Truncation};
 use super::message::PeerMessage;
 use super::outputs::{Committed, Outputs, Persist, ReplicaRole, ReplicaStatus};
 
@@ -16,6 +16,7 @@ mod leadership;
 pub(super) mod members;
 mod paused;
 pub(super) mod reads;
+mod receivers;
 mod snapshots;
 
 use members::Members;
@@ -44,6 +45,11 @@ pub struct Replica {
     sendable: Vec<PeerMessage>,
     /// The last index in [`Outputs::committed`] so far.
     handed_out: u64,
+    /// The last index reported as applied. For Raft, all entries that are only on disk count as
+    /// applied, so Raft's own index can be higher.
+    applied: u64,
+    /// The last index whose effects are known to be durable in the state.
+    durable: u64,
     members: Members,
     /// The last index of a snapshot that is being installed. The entries between the applied index
     /// and this one do not exist, so Raft must not look for them.
@@ -52,12 +58,17 @@ pub struct Replica {
     paused: Option<Paused>,
     /// Ticks without a leader while `paused` is set.
     leaderless_ticks: usize,
-    /// Committed entries to hand out again, after a copy of the state.
+    /// Committed entries that were read from the disk, to hand out after a copy of the state.
     withheld: Vec<Committed>,
     /// The followers that ask this leader for a copy of its state.
     copies: BTreeSet<GroupMember>,
     /// The tick at which each follower has accepted its last copy.
     copied: BTreeMap<GroupMember, u64>,
+    /// The replicas that were sent a snapshot and have not caught up yet, with its last entry. The
+    /// log on disk keeps the entries after it.
+    receivers: BTreeMap<GroupMember, u64>,
+    /// The first entry that is being read from the log on disk, for a follower.
+    fetching: Option<u64>,
     /// Whether the log on disk must be reset before anything else is written.
     restarted: bool,
     /// Whether the commit index has risen since the hard state was written last.
@@ -109,6 +120,8 @@ impl Replica {
             outstanding: VecDeque::new(),
             sendable: Vec::new(),
             handed_out: applied,
+            applied,
+            durable: 0,
             members,
             installing: None,
             paused,
@@ -116,6 +129,8 @@ impl Replica {
             withheld: Vec::new(),
             copies: BTreeSet::new(),
             copied: BTreeMap::new(),
+            receivers: BTreeMap::new(),
+            fetching: None,
             restarted,
             commit_unsaved: false,
             vote,
@@ -207,7 +222,7 @@ impl Replica {
     pub fn outputs(&mut self) -> Result<Option<Outputs>, ReplicaError> {
         let mut outputs = Outputs {
             messages: std::mem::take(&mut self.sendable),
-            committed: std::mem::take(&mut self.withheld),
+            committed: self.replay(),
             copy: self.take_copy(),
             ..Outputs::default()
         };
@@ -220,6 +235,7 @@ impl Replica {
         if self.leads() {
             outputs.snapshots_wanted = wanted;
         }
+        outputs.fetch = self.next_fetch();
         outputs.messages.iter_mut().for_each(|message| self.ask_for_copy(&mut message.0));
         Ok((outputs != Outputs::default()).then_some(outputs))
     }
@@ -334,7 +350,7 @@ impl Replica {
     /// # Errors
     /// Returns an error if `index` was never handed out, or is lower than before.
     pub fn applied(&mut self, index: u64) -> Result<(), ReplicaError> {
-        let before = self.raw.raft.raft_log.applied;
+        let before = self.applied;
         if index > self.handed_out {
             return Err(ReplicaError::AppliedTooFar { applied: index, handed_out: self.handed_out });
         }
@@ -342,7 +358,7 @@ impl Replica {
             return Err(ReplicaError::AppliedWentBack { applied: index, before });
         }
         let last = self.raw.raft.raft_log.last_index();
-        self.raw.advance_apply_to(index);
+        self.advance_applied(index);
         if self.raw.raft.raft_log.last_index() > last {
             // Raft has appended the end of a joint configuration, but would send it only with the
             // next heartbeat.
@@ -351,23 +367,48 @@ impl Replica {
         Ok(())
     }
 
+    fn advance_applied(&mut self, index: u64) {
+        self.applied = index;
+        if index > self.raw.raft.raft_log.applied {
+            self.raw.advance_apply_to(index);
+        }
+    }
+
     /// Reports that the state is durable up to `index`: only peers may still need the log below.
     /// Returns the new start of the log if it can be truncated. Write and sync that before any
     /// entry is deleted.
-    pub fn state_durable(&mut self, index: u64) -> Option<Truncated> {
-        let applied = self.raw.raft.raft_log.applied;
-        let mut up_to = index.min(applied);
+    pub fn state_durable(&mut self, index: u64) -> Option<Truncation> {
+        let mut up_to = index.min(self.applied);
+        self.durable = self.durable.max(up_to);
         if self.raw.raft.prs().iter().len() > 1 {
             let config = &self.config;
             up_to = up_to.min(self.raw.store().truncation_index(config.keep_for_peers, config.keep_bytes_for_peers));
-            up_to = self.oldest_snapshot_in_flight().map_or(up_to, |oldest| up_to.min(oldest));
         }
+        self.truncate(up_to)
+    }
+
+    /// Stops keeping old entries for peers, as far as the state is durable. A peer that still needs
+    /// them gets a snapshot.
+    pub fn expire(&mut self, is_old: impl Fn(&[u8]) -> Option<bool>) -> Option<Truncation> {
+        let up_to = self.raw.store().last_old(is_old)?;
+        self.truncate(up_to.min(self.durable))
+    }
+
+    /// Removes all entries up to `up_to` from memory, and from the disk if no replica needs them
+    /// there.
+    pub(super) fn truncate(&mut self, mut up_to: u64) -> Option<Truncation> {
         if self.members.index > self.members.saved {
             // After a restart, changes that are not in the stored membership are taken from the
             // log.
             up_to = up_to.min(self.members.saved);
         }
-        self.raw.mut_store().truncate(up_to)
+        let keep_after = self.keep_after();
+        let mut truncation = self.raw.mut_store().truncate(up_to, keep_after)?;
+        // After a restart, the log must have all entries that the state on disk lacks. If the state
+        // was lost, no other replica may have them.
+        let begins = truncation.begins.index.min(self.durable.max(truncation.delete_to));
+        truncation.begins = Truncated { index: begins, term: self.raw.store().term(begins).ok()? };
+        Some(truncation)
     }
 
     /// Returns the number of entries in the log that are not committed.
@@ -392,7 +433,7 @@ impl Replica {
             term: self.raw.raft.term,
             last: log.last_index(),
             committed: log.committed,
-            applied: if self.is_restoring() { 0 } else { log.applied },
+            applied: if self.has_state() { self.applied } else { 0 },
             truncated: store.truncated(),
             log_entries: store.len(),
             log_bytes: store.bytes(),

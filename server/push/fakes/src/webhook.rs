@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use http::request::Parts;
+use parking_lot::Mutex;
 use ring::hmac;
 use serde_json::Value;
 
@@ -25,13 +26,16 @@ pub struct WebhookCall {
 pub struct Webhook {
     pub server: Server,
     pub calls: Arc<Inbox<WebhookCall>>,
+    expected: Arc<Mutex<String>>,
 }
 
 impl Webhook {
     pub async fn start(http: Http) -> Self {
         let calls = Arc::new(Inbox::default());
         let inbox = calls.clone();
-        let server = Server::start(http, move |head, body| match take(head, body) {
+        let expected = Arc::new(Mutex::new(SECRET.to_owned()));
+        let secret = expected.clone();
+        let server = Server::start(http, move |head, body| match take(head, body, &secret.lock()) {
             Some(call) => {
                 inbox.add(call);
                 status(204, "")
@@ -39,7 +43,12 @@ impl Webhook {
             None => status(400, "the signature is wrong"),
         })
         .await;
-        Self { server, calls }
+        Self { server, calls, expected }
+    }
+
+    /// Checks signatures with a secret of the sender instead of [`Webhook::secret`].
+    pub fn expect_secret(&self, secret: &str) {
+        secret.clone_into(&mut self.expected.lock());
     }
 
     pub fn url(&self) -> String {
@@ -58,13 +67,13 @@ impl Webhook {
     }
 }
 
-fn take(head: &Parts, body: &[u8]) -> Option<WebhookCall> {
+fn take(head: &Parts, body: &[u8], secret: &str) -> Option<WebhookCall> {
     let (time, signature) = text(&head.headers, "rove-signature")?.strip_prefix("t=")?.split_once(",v1=")?;
     // An older call may be a replay.
     if time.parse::<u64>().ok()?.abs_diff(now()) > 300 {
         return None;
     }
-    let key = hmac::Key::new(hmac::HMAC_SHA256, SECRET.as_bytes());
+    let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
     let signed = [time.as_bytes(), b".", body].concat();
     hmac::verify(&key, &signed, &hex::decode(signature).ok()?).ok()?;
     Some(WebhookCall { path: head.uri.path().to_owned(), json: serde_json::from_slice(body).ok()? })

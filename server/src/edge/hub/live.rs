@@ -38,6 +38,11 @@ struct Inner {
     head: Seq,
     /// Removed members, with the event that removed them.
     gone: BTreeMap<AccountId, Seq>,
+    /// The hidden events of accounts whose blocks have changed since the conversation was opened
+    /// here.
+    hidden: BTreeMap<AccountId, Vec<(Seq, Seq)>>,
+    /// Whether the members show each other their receipts. `None` until it is known.
+    mutual: Option<bool>,
     positions: BTreeMap<AccountId, Positions>,
     positions_version: u64,
 }
@@ -107,6 +112,13 @@ impl Live {
         }
     }
 
+    /// Forgets all events. Streams read them from the store.
+    pub(super) fn forget(&self) {
+        let inner = &mut *self.inner.lock();
+        inner.ring.clear();
+        inner.ring_bytes = 0;
+    }
+
     /// Returns the events after `after`: at most `max_bytes`, but at least one if there is any.
     pub(crate) fn tail(&self, after: Seq, max_bytes: usize) -> Tail {
         let inner = self.inner.lock();
@@ -146,6 +158,30 @@ impl Live {
     /// Returns the event that removed the account since the conversation was opened here.
     pub(crate) fn gone(&self, account: AccountId) -> Option<Seq> {
         self.inner.lock().gone.get(&account).copied()
+    }
+
+    pub(super) fn hide(&self, account: AccountId, hidden: &[(Seq, Seq)]) {
+        self.inner.lock().hidden.insert(account, hidden.to_vec());
+    }
+
+    /// Returns the hidden events of the account, if they have changed since the conversation was
+    /// opened here.
+    pub(crate) fn hidden(&self, account: AccountId) -> Option<Vec<(Seq, Seq)>> {
+        self.inner.lock().hidden.get(&account).cloned()
+    }
+
+    pub(super) fn set_mutual(&self, mutual: bool) {
+        self.inner.lock().mutual = Some(mutual);
+    }
+
+    /// Records whether the members show each other their receipts, as read from the store. A change
+    /// that was published before counts more.
+    pub(crate) fn found_mutual(&self, mutual: bool) {
+        self.inner.lock().mutual.get_or_insert(mutual);
+    }
+
+    pub(crate) fn is_mutual(&self) -> bool {
+        self.inner.lock().mutual.unwrap_or(false)
     }
 
     pub(crate) fn want_receipts(&self) {

@@ -1,15 +1,55 @@
 //! A bounded cache of the members of busy conversations. Changes in the log keep it current.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::ops::Deref;
 use std::sync::Arc;
 
-use rove_protocol::ids::{AccountId, ConversationId};
+use rove_core::conversation::{ReadError, read};
+use rove_core::store::StateRead;
+use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
 use rove_protocol::registry::Role;
 
 /// Limit of cached memberships. Each takes about 50 bytes: 25 MB in total.
 pub(super) const CACHED_MEMBERSHIPS: usize = 500_000;
 
-pub(crate) type Members = Arc<BTreeMap<AccountId, Role>>;
+/// The members of a conversation, with their roles.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Group {
+    roles: BTreeMap<AccountId, Role>,
+    /// Whether the members show each other what they do. False in a direct conversation that one
+    /// side has not accepted, or has blocked.
+    pub(crate) mutual: bool,
+}
+
+pub(crate) type Members = Arc<Group>;
+
+impl Group {
+    /// Reads at most `limit` members. `None` if there is no such conversation.
+    pub(crate) fn read(
+        store: &impl StateRead,
+        partition: PartitionId,
+        id: ConversationId,
+        limit: usize,
+    ) -> Result<Option<Self>, ReadError> {
+        let Some(row) = read::conversation(store, partition, id)? else { return Ok(None) };
+        let members = read::members(store, partition, id, AccountId(0), limit)?;
+        let roles = members.into_iter().map(|(account, row)| (account, row.role)).collect();
+        Ok(Some(Self { roles, mutual: row.consent.is_mutual() }))
+    }
+}
+
+impl From<BTreeMap<AccountId, Role>> for Group {
+    fn from(roles: BTreeMap<AccountId, Role>) -> Self {
+        Self { roles, mutual: true }
+    }
+}
+
+impl Deref for Group {
+    type Target = BTreeMap<AccountId, Role>;
+    fn deref(&self) -> &Self::Target {
+        &self.roles
+    }
+}
 
 struct Entry {
     members: Members,
@@ -37,7 +77,7 @@ impl MemberCache {
         Some(entry.members.clone())
     }
 
-    pub(super) fn insert(&mut self, conversation: ConversationId, members: BTreeMap<AccountId, Role>) -> Members {
+    pub(super) fn insert(&mut self, conversation: ConversationId, members: Group) -> Members {
         let members = Arc::new(members);
         self.memberships += members.len() + 1;
         let entry = Entry { members: members.clone(), used: false };
@@ -52,7 +92,7 @@ impl MemberCache {
     /// Applies a change of members, if the conversation is cached.
     pub(super) fn change(&mut self, conversation: ConversationId, changes: &[(AccountId, Role)]) {
         let Some(entry) = self.entries.get_mut(&conversation) else { return };
-        let members = Arc::make_mut(&mut entry.members);
+        let members = &mut Arc::make_mut(&mut entry.members).roles;
         let before = members.len();
         for (account, role) in changes {
             if *role == Role::None {
@@ -63,6 +103,13 @@ impl MemberCache {
         }
         self.memberships = self.memberships + members.len() - before;
         self.evict();
+    }
+
+    /// Records whether the members of a cached conversation show each other what they do.
+    pub(super) fn set_mutual(&mut self, conversation: ConversationId, mutual: bool) {
+        if let Some(entry) = self.entries.get_mut(&conversation) {
+            Arc::make_mut(&mut entry.members).mutual = mutual;
+        }
     }
 
     fn evict(&mut self) {
@@ -86,8 +133,8 @@ mod tests {
         ConversationId([id; 16])
     }
 
-    fn members(count: u64) -> BTreeMap<AccountId, Role> {
-        (1..=count).map(|id| (AccountId(id), Role::Member)).collect()
+    fn members(count: u64) -> Group {
+        (1..=count).map(|id| (AccountId(id), Role::Member)).collect::<BTreeMap<_, _>>().into()
     }
 
     #[test]

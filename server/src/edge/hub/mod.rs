@@ -33,6 +33,7 @@
 mod live;
 mod members;
 mod notified;
+mod people;
 mod presence;
 mod registry;
 mod subscriber;
@@ -45,29 +46,35 @@ use std::time::{Duration, Instant, SystemTime};
 use parking_lot::{Mutex, RwLock};
 use rove_core::cluster::placement::ShardMap;
 use rove_core::command::Effect;
+use rove_core::conversation::PrivacyRow;
 use rove_core::fanout::{PullThreshold, audience};
 use rove_core::presence::PresenceTable;
 use rove_protocol::frame::put_frame;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, Seq, SessionId};
-use rove_protocol::registry::{ErrorCode, FrameType, Role, StreamMode};
+use rove_protocol::registry::{ErrorCode, FrameType, StreamMode};
 use tokio::sync::Notify;
 
 use super::stats::EdgeStats;
 use crate::engine::{DirectorySink, EffectSink};
+use crate::limits::{AccountLimits, Refusals};
 use members::MemberCache;
 use notified::Notified;
+use people::People;
 use registry::Registry;
 
 pub use presence::PresencePeers;
 
 pub(super) use live::Live;
-pub(super) use members::Members;
+pub(super) use members::{Group, Members};
 pub(crate) use notified::Full;
+pub(super) use people::PeopleRows;
 pub(super) use subscriber::{Link, Subscriber};
 
-/// Reads the current members of a conversation. Returns `None` on failure.
-pub(super) type LoadMembers =
-    Box<dyn Fn(PartitionId, ConversationId) -> Option<BTreeMap<AccountId, Role>> + Send + Sync>;
+/// Reads the state for the hub. Returns `None` on failure.
+pub(super) trait HubState: Send + Sync {
+    fn members(&self, partition: PartitionId, conversation: ConversationId) -> Option<Group>;
+    fn people(&self, partition: PartitionId) -> Option<PeopleRows>;
+}
 
 #[derive(Debug, Clone)]
 pub struct HubConfig {
@@ -77,6 +84,8 @@ pub struct HubConfig {
     pub heartbeat: Duration,
     /// The size from which clients fetch the events of a conversation instead of receiving them.
     pub pull: PullThreshold,
+    /// Counts refusals also before the hub exists.
+    pub refusals: Arc<Refusals>,
 }
 
 struct Slot {
@@ -84,10 +93,12 @@ struct Slot {
     streams: usize,
 }
 
-/// Fan-out, presence and the registry of sessions. Created before the node, as its sink.
+/// Fan-out, presence, the registry of sessions and the limits of accounts. Created before the node,
+/// as its sink.
 pub struct Hub {
     lives: Mutex<HashMap<ConversationId, Slot>>,
     members: Mutex<MemberCache>,
+    people: RwLock<People>,
     registry: RwLock<Registry>,
     notified: RwLock<Notified>,
     /// By partition: the largest message id up to which all changes are in the dirty sets.
@@ -96,13 +107,14 @@ pub struct Hub {
     peers: OnceLock<Arc<dyn PresencePeers>>,
     /// Notified when there are presence changes for the other nodes.
     presence_news: Notify,
-    load_members: OnceLock<LoadMembers>,
+    state: OnceLock<Box<dyn HubState>>,
     /// Maps conversations to partitions. Set before the first conversation is opened.
     shards: OnceLock<ShardMap>,
     pull: RwLock<PullThreshold>,
     heartbeat: Duration,
     sessions: AtomicU64,
     stats: Arc<EdgeStats>,
+    limits: AccountLimits,
     started: Instant,
     started_ms: u64,
 }
@@ -115,6 +127,7 @@ impl Hub {
         Arc::new(Self {
             lives: Mutex::default(),
             members: Mutex::new(MemberCache::new(members::CACHED_MEMBERSHIPS)),
+            people: RwLock::default(),
             registry: RwLock::default(),
             notified: RwLock::default(),
             published: (0..=config.partitions).map(|_| AtomicU64::new(0)).collect(),
@@ -122,12 +135,13 @@ impl Hub {
             presence: Mutex::new(PresenceTable::new(started_ms, heartbeat_ms)),
             peers: OnceLock::new(),
             presence_news: Notify::new(),
-            load_members: OnceLock::new(),
+            state: OnceLock::new(),
             shards: OnceLock::new(),
             pull: RwLock::new(config.pull),
             heartbeat: config.heartbeat,
             sessions: AtomicU64::new(0),
-            stats: Arc::default(),
+            stats: Arc::new(EdgeStats::new(config.refusals.clone())),
+            limits: AccountLimits::new(true, config.refusals.clone()),
             started: Instant::now(),
             started_ms,
         })
@@ -135,6 +149,15 @@ impl Hub {
 
     pub fn stats(&self) -> &Arc<EdgeStats> {
         &self.stats
+    }
+
+    pub(crate) fn limits(&self) -> &AccountLimits {
+        &self.limits
+    }
+
+    /// Sets whether the posts and requests of accounts are rate-limited. They are after the start.
+    pub fn set_rate_limits(&self, enabled: bool) {
+        self.limits.set_enabled(enabled);
     }
 
     /// Changes the threshold for conversations that are opened from now on.
@@ -155,11 +178,36 @@ impl Hub {
         self.heartbeat
     }
 
-    /// Sets how to find the partition and the members of a conversation. Only the first call
-    /// counts.
-    pub(super) fn attach(&self, shards: ShardMap, load: LoadMembers) {
+    /// Sets the partitions of conversations, and the state. Only the first call counts.
+    pub(super) fn attach(&self, shards: ShardMap, state: Box<dyn HubState>) {
         let _ = self.shards.set(shards);
-        let _ = self.load_members.set(load);
+        let _ = self.state.set(state);
+        for partition in 1..self.published.len() {
+            self.load_people(PartitionId(u16::try_from(partition).unwrap_or(u16::MAX)));
+        }
+    }
+
+    /// Reads blocks and privacy settings. Effects that are published meanwhile wait for the lock,
+    /// so none is lost.
+    fn load_people(&self, partition: PartitionId) {
+        let mut people = self.people.write();
+        if let Some(rows) = self.state.get().and_then(|state| state.people(partition)) {
+            people.load(partition, rows);
+        }
+    }
+
+    /// Returns whether one of the accounts blocks the other.
+    pub(super) fn are_apart(&self, one: AccountId, other: AccountId) -> bool {
+        self.people.read().are_apart(one, other)
+    }
+
+    pub(super) fn privacy(&self, account: AccountId) -> PrivacyRow {
+        self.people.read().privacy(account)
+    }
+
+    /// Returns whether `account` shows its receipts and its typing to `other`.
+    pub(super) fn shows_activity(&self, account: AccountId, other: AccountId) -> bool {
+        self.people.read().shows_activity(account, other)
     }
 
     pub(super) fn next_session(&self) -> SessionId {
@@ -211,9 +259,9 @@ impl Hub {
         Some(self.members.lock().insert(conversation, members))
     }
 
-    fn read_members(&self, partition: PartitionId, conversation: ConversationId) -> Option<BTreeMap<AccountId, Role>> {
+    fn read_members(&self, partition: PartitionId, conversation: ConversationId) -> Option<Group> {
         EdgeStats::add(&self.stats.member_loads, 1);
-        self.load_members.get()?(partition, conversation)
+        self.state.get()?.members(partition, conversation)
     }
 
     pub(super) fn cached_members(&self, conversation: ConversationId) -> Option<Members> {
@@ -232,7 +280,7 @@ impl Hub {
             return StreamMode::Live;
         };
         let mut active = 0;
-        audience(&*members, &self.registry.read().accounts, &mut |_| active += 1);
+        audience(&**members, &self.registry.read().accounts, &mut |_| active += 1);
         pull.mode(member_count, active)
     }
 
@@ -293,6 +341,12 @@ impl EffectSink for Hub {
                     // A removed account is no longer among the members, but must be notified too.
                     for (account, _) in changes {
                         of(*account).for_each(|subscriber| publication.mark(subscriber, *conversation));
+                        self.presence_depends_on(*account, &registry);
+                    }
+                }
+                Effect::Erased { conversation } => {
+                    if let Some(live) = publication.live(self, *conversation) {
+                        live.forget();
                     }
                 }
                 Effect::Read { conversation, account, read, changed } => {
@@ -302,19 +356,40 @@ impl EffectSink for Hub {
                     publication.newest = publication.newest.max(changed.0);
                     of(*account).for_each(|subscriber| publication.mark(subscriber, *conversation));
                 }
-                Effect::Preferences { conversation, account, changed } => {
+                Effect::Own { conversation, account, changed, hidden } => {
                     publication.newest = publication.newest.max(changed.0);
+                    if let Some(live) = publication.live(self, *conversation) {
+                        live.hide(*account, hidden);
+                    }
                     of(*account).for_each(|subscriber| publication.mark(subscriber, *conversation));
+                }
+                Effect::Shared { conversation, changed } => {
+                    publication.newest = publication.newest.max(changed.0);
+                    publication.changed.insert(*conversation);
+                }
+                Effect::Consent { conversation, peers, consent } => {
+                    self.people.write().set_consent(partition, *peers, *consent);
+                    self.members.lock().set_mutual(*conversation, consent.is_mutual());
+                    if let Some(live) = publication.live(self, *conversation) {
+                        live.set_mutual(consent.is_mutual());
+                    }
+                    for account in peers {
+                        self.presence_depends_on(*account, &registry);
+                    }
+                }
+                Effect::Privacy { account, privacy } => {
+                    self.people.write().set_privacy(partition, *account, *privacy);
+                    self.presence_depends_on(*account, &registry);
                 }
             }
         }
         if !registry.is_empty() || !notified.is_empty() {
             for conversation in std::mem::take(&mut publication.changed) {
                 let Some(members) = self.members(partition, conversation) else { continue };
-                audience(&*members, &registry.accounts, &mut |account| {
+                audience(&**members, &registry.accounts, &mut |account| {
                     registry.of(account).iter().for_each(|session| publication.mark(session, conversation));
                 });
-                audience(&*members, &notified.accounts, &mut |account| {
+                audience(&**members, &notified.accounts, &mut |account| {
                     notified.of(account).iter().for_each(|stream| publication.mark(stream, conversation));
                 });
             }
@@ -329,6 +404,7 @@ impl EffectSink for Hub {
     fn reset(&self, partition: PartitionId, last_hi: u64) {
         // The new state may have other members than the cache.
         *self.members.lock() = MemberCache::new(members::CACHED_MEMBERSHIPS);
+        self.load_people(partition);
         let lives: Vec<Arc<Live>> = {
             let mut lives = self.lives.lock();
             let jumped =
@@ -348,7 +424,10 @@ impl EffectSink for Hub {
         }
         // The order matters: see the module's documentation.
         self.raise(partition, MessageId::last(last_hi));
-        registry.all().for_each(|subscriber| subscriber.inbox_wake.notify_one());
+        for subscriber in registry.all() {
+            subscriber.inbox_wake.notify_one();
+            subscriber.watch_again.notify_one();
+        }
     }
 }
 
@@ -362,6 +441,10 @@ impl DirectorySink for Hub {
         for stream in self.notified.read().of_device(device) {
             stream.link.close(ErrorCode::Revoked, "the device was revoked, or its account suspended");
         }
+    }
+
+    fn profile_changed(&self, account: AccountId) {
+        self.announce_profile(account);
     }
 
     fn devices(&self) -> Vec<DeviceId> {

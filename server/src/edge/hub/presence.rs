@@ -9,17 +9,28 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use rove_core::fanout::{Accounts, audience};
+use rove_core::fanout::audience;
 use rove_core::presence::{PresenceMessage, PresenceTable, TypingNotice, Watchers};
+use rove_core::push::look::People;
 use rove_protocol::ids::{AccountId, NodeId, SessionId};
 use rove_protocol::message::{Message as _, PresenceItem, Typing};
+use rove_protocol::registry::Audience;
 
-use super::{Hub, Members, Subscriber};
+use super::{Hub, Members, Registry, Subscriber};
 
 pub trait PresencePeers: Send + Sync {
     fn nodes(&self) -> Vec<NodeId>;
     /// Sends a message of at most 64 KiB to one node. Never blocks; the message may be lost.
     fn send_presence(&self, to: NodeId, message: Bytes);
+}
+
+impl People for Hub {
+    fn is_attentive(&self, account: AccountId) -> bool {
+        self.presence.lock().is_attentive(account)
+    }
+    fn has_blocked(&self, account: AccountId, other: AccountId) -> bool {
+        self.people.read().has_blocked(account, other)
+    }
 }
 
 impl Hub {
@@ -75,11 +86,16 @@ impl Hub {
         }
     }
 
+    /// Sends typing to the other members to whom the account shows it.
     pub(crate) fn typing(&self, members: &Members, typing: &Typing) {
-        self.datagram_to(&**members, typing.account, &typing.to_frame().into());
+        if !members.mutual {
+            return;
+        }
+        let author = typing.account;
+        let sees = |account: &AccountId| *account != author && self.shows_activity(author, *account);
+        let others: Vec<AccountId> = members.keys().copied().filter(sees).collect();
+        self.datagram_to(&others.iter().copied().collect(), author, &typing.to_frame().into());
         let Some(peers) = self.peers.get() else { return };
-        let mut others = Vec::new();
-        members.each(&mut |account| others.extend((account != typing.account).then_some(account)));
         let elsewhere = self.presence.lock().nodes_of(&others);
         let Typing { conversation, account, typing } = *typing;
         for (node, members) in elsewhere {
@@ -96,7 +112,7 @@ impl Hub {
     }
 
     /// Sends a datagram to the sessions of these members, without those of one account.
-    fn datagram_to(&self, members: &dyn Accounts, except: AccountId, datagram: &Bytes) {
+    fn datagram_to(&self, members: &BTreeSet<AccountId>, except: AccountId, datagram: &Bytes) {
         let registry = self.registry.read();
         audience(members, &registry.accounts, &mut |account| {
             if account != except {
@@ -117,9 +133,9 @@ impl Hub {
         self.notify(&Watchers::new());
     }
 
-    /// Returns whether the account has an app in the foreground, at any node.
-    pub(crate) fn is_attentive(&self, account: AccountId) -> bool {
-        self.presence.lock().is_attentive(account)
+    /// Returns whether the account is online at any node, and when it was last.
+    pub(crate) fn presence_of(&self, account: AccountId) -> PresenceItem {
+        self.presence.lock().item(account)
     }
 
     pub(crate) fn goodbye(&self, account: AccountId, session: SessionId) {
@@ -139,9 +155,45 @@ impl Hub {
         Duration::from_millis(next.map_or(1_000, |at| at.saturating_sub(now)).clamp(100, 1_000))
     }
 
-    pub(crate) fn watch(&self, subscriber: &Subscriber, accounts: &BTreeSet<AccountId>) {
-        self.presence.lock().watch(subscriber.session, accounts);
+    /// Replaces the accounts that a session watches. Those in `hidden` do not show their presence
+    /// to it.
+    pub(crate) fn watch(&self, subscriber: &Subscriber, accounts: &BTreeSet<AccountId>, hidden: BTreeSet<AccountId>) {
+        let mut presence = self.presence.lock();
+        announce_hiding(&presence, subscriber, accounts, &hidden);
+        presence.watch(subscriber.session, accounts, hidden);
         subscriber.presence_wake.notify_one();
+    }
+
+    /// Like [`Hub::watch`], for the accounts that the session watches already.
+    pub(crate) fn hide(&self, subscriber: &Subscriber, accounts: &BTreeSet<AccountId>, hidden: BTreeSet<AccountId>) {
+        let mut presence = self.presence.lock();
+        announce_hiding(&presence, subscriber, accounts, &hidden);
+        presence.hide(subscriber.session, accounts, hidden);
+        subscriber.presence_wake.notify_one();
+    }
+
+    /// Reports a new profile to the account's own sessions, and to those that see its presence.
+    pub(super) fn announce_profile(&self, account: AccountId) {
+        let registry = self.registry.read();
+        registry.of(account).iter().for_each(|session| session.profiles.add(account));
+        let presence = self.presence.lock();
+        let shown = presence.watchers_of(account).filter(|session| presence.hides(account, *session) == Some(false));
+        let shown: Vec<_> = shown.filter_map(|session| registry.session(session)).collect();
+        drop(presence);
+        // Sessions check only a moment after a block whom they may watch.
+        let is_hidden = |other| self.are_apart(account, other) || self.privacy(account).presence == Audience::Nobody;
+        shown.iter().filter(|session| !is_hidden(session.account)).for_each(|session| session.profiles.add(account));
+    }
+
+    /// Lets the sessions check again whom they may watch, because something about `account` has
+    /// changed: its own sessions, and those that watch it.
+    pub(super) fn presence_depends_on(&self, account: AccountId, registry: &Registry) {
+        registry.of(account).iter().for_each(|session| session.watch_again.notify_one());
+        for session in self.presence.lock().watchers_of(account) {
+            if let Some(subscriber) = registry.session(session) {
+                subscriber.watch_again.notify_one();
+            }
+        }
     }
 
     /// Returns the watched accounts that changed after `version`, and the newest version.
@@ -165,6 +217,20 @@ impl Hub {
             if let Some(subscriber) = registry.session(*session) {
                 subscriber.presence_wake.notify_one();
             }
+        }
+    }
+}
+
+/// Reports the accounts that begin or cease to hide from a session, because their status does too.
+fn announce_hiding(
+    before: &PresenceTable,
+    subscriber: &Subscriber,
+    accounts: &BTreeSet<AccountId>,
+    hidden: &BTreeSet<AccountId>,
+) {
+    for account in accounts {
+        if before.hides(*account, subscriber.session).is_some_and(|hid| hid != hidden.contains(account)) {
+            subscriber.profiles.add(*account);
         }
     }
 }

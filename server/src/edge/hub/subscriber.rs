@@ -10,6 +10,8 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, SessionId};
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::Notify;
 
+use crate::edge::profiles::ChangedProfiles;
+
 /// Limit of a dirty set. A session with more changes checks all of its conversations.
 const DIRTY: usize = 1_024;
 
@@ -42,6 +44,12 @@ pub(crate) struct Subscriber {
     /// Notified when the inbox has changed.
     pub(crate) inbox_wake: Notify,
     pub(crate) presence_wake: Notify,
+    /// Notified when other accounts may show their presence to this one than before.
+    pub(crate) watch_again: Notify,
+    /// The accounts that the client wants to watch.
+    /// Locked during a check, so that an older result never replaces a newer one.
+    pub(crate) watched: tokio::sync::Mutex<BTreeSet<AccountId>>,
+    pub(crate) profiles: ChangedProfiles,
     inbox: Mutex<Inbox>,
     open: Mutex<BTreeMap<ConversationId, (Held, usize)>>,
 }
@@ -55,6 +63,9 @@ impl Subscriber {
             link,
             inbox_wake: Notify::new(),
             presence_wake: Notify::new(),
+            watch_again: Notify::new(),
+            watched: tokio::sync::Mutex::default(),
+            profiles: ChangedProfiles::default(),
             inbox: Mutex::default(),
             open: Mutex::default(),
         }

@@ -2,6 +2,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rove_protocol::ids::ConversationId;
+use rove_protocol::registry::Role;
 
 use super::subscriber::tests::{Fake, subscriber};
 use super::*;
@@ -14,12 +15,23 @@ fn hub() -> Arc<Hub> {
     let hub = Hub::new(&HubConfig {
         partitions: 6,
         heartbeat: Duration::from_secs(20),
+        refusals: Arc::default(),
         pull: PullThreshold { members: 1, active: 1 },
     });
-    let members =
-        |_, conversation| (conversation == CHAT).then(|| [1, 2].map(|id| (AccountId(id), Role::Member)).into());
-    hub.attach(ShardMap::even(6), Box::new(members));
+    hub.attach(ShardMap::even(6), Box::new(State));
     hub
+}
+
+struct State;
+
+impl HubState for State {
+    fn members(&self, _partition: PartitionId, conversation: ConversationId) -> Option<Group> {
+        let members = BTreeMap::from([1, 2].map(|id| (AccountId(id), Role::Member)));
+        (conversation == CHAT).then(|| members.into())
+    }
+    fn people(&self, _partition: PartitionId) -> Option<PeopleRows> {
+        None
+    }
 }
 
 fn join(hub: &Arc<Hub>, session: u64, account: u64) -> (Arc<Subscriber>, Arc<Fake>) {
@@ -171,7 +183,7 @@ fn rove_7_8_6_a_notification_stream_does_not_count_as_a_session() {
 async fn a_watcher_is_woken_when_an_account_goes_online_or_offline() {
     let hub = hub();
     let (alice, _) = join(&hub, 1, 1);
-    hub.watch(&alice, &[AccountId(2)].into());
+    hub.watch(&alice, &[AccountId(2)].into(), BTreeSet::new());
     alice.presence_wake.notified().await;
     let (_, seen) = hub.presence_since(alice.session, 0);
     hub.beat(AccountId(2), SessionId(5));

@@ -23,6 +23,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rove_core::command::Actor;
 use rove_core::conversation::read;
+use rove_core::push::look::People as _;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId};
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::Notify;
@@ -138,7 +139,7 @@ impl Feed {
         let cursors = cursors.unwrap_or_else(|| Cursors::at(actor.account, &published(hub, node)));
         Ok(Self {
             hub: hub.clone(),
-            node: node.clone(),
+            node: node.for_account(actor.account, hub.stats().refusals.clone()),
             subscriber,
             ending,
             cursors,
@@ -196,8 +197,9 @@ impl Feed {
                 }
                 None => {
                     let Some(batch) = self.batch.take() else { return Ok(None) };
-                    self.cursors.raise(&batch.published);
                     if batch.newer.is_empty() {
+                        // Not earlier: a newer conversation may also have older, unsent changes.
+                        self.cursors.raise(&batch.published);
                         return Ok(Some(FeedItem::Synced(self.cursors.clone())));
                     }
                     for conversation in batch.newer {
@@ -271,7 +273,9 @@ impl Feed {
         let published: BTreeMap<_, _> =
             batch.published.iter().enumerate().map(|(index, id)| (partition(index), *id)).collect();
         let (account, wants) = (self.subscriber.account, Wants { previews: self.previews, now_ms: node.now_ms() });
-        let found = node.read(move |state| notice::notices(state, account, &wanted, &published, wants));
+        let hub = self.hub.clone();
+        let has_blocked = move |other| hub.has_blocked(account, other);
+        let found = node.read(move |state| notice::notices(state, account, &wanted, &published, wants, &has_blocked));
         let mut found = control::state(found.await)?;
         batch.newer.append(&mut found.newer);
         // A removal is sent once, and only if the client knows the conversation.

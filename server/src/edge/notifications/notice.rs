@@ -6,9 +6,9 @@ use bytes::Bytes;
 use rove_core::conversation::{ReadError, read};
 use rove_core::fanout::Held;
 use rove_core::store::StateRead;
-use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId};
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event, InboxLine, LineDetails, Preferences};
-use rove_protocol::registry::{ContentType, EventKind, NotifyLevel, Role};
+use rove_protocol::registry::{ContentType, EventKind, NotifyLevel, Role, Standing};
 
 use super::super::inbox::{Lines, lines};
 
@@ -68,25 +68,45 @@ pub(super) fn notices(
     wanted: &[(PartitionId, ConversationId)],
     published: &BTreeMap<PartitionId, MessageId>,
     wants: Wants,
+    has_blocked: &dyn Fn(AccountId) -> bool,
 ) -> Result<Notices, ReadError> {
     let wanted: Vec<_> = wanted.iter().map(|(partition, id)| (*partition, *id, Held::Closed)).collect();
-    let Lines { lines, newer } = lines(store, account, &wanted, published)?;
-    let notices = lines.into_iter().map(|line| notice(store, line, wants)).collect::<Result<_, _>>()?;
+    let Lines { lines, newer } = lines(store, account, &wanted, published, has_blocked)?;
+    // There is nothing to tell of an invitation, and of conversations that the account does not
+    // want.
+    let is_wanted = |line: &InboxLine| {
+        let standing = LineDetails::of(&line.extensions).standing.map(|standing| standing.standing);
+        line.head > Seq(0) && !matches!(standing, Some(Standing::Declined | Standing::Blocked))
+    };
+    let notices = lines
+        .into_iter()
+        .filter(is_wanted)
+        .map(|line| notice(store, account, line, wants, has_blocked))
+        .collect::<Result<_, _>>()?;
     Ok(Notices { notices, newer })
 }
 
-fn notice(store: &impl StateRead, mut line: InboxLine, wants: Wants) -> Result<Notice, ReadError> {
+fn notice(
+    store: &impl StateRead,
+    account: AccountId,
+    mut line: InboxLine,
+    wants: Wants,
+    has_blocked: &dyn Fn(AccountId) -> bool,
+) -> Result<Notice, ReadError> {
     let event = match line.event.take() {
         Some(event) => event,
         // The event was too large for the inbox entry.
         None => newest(store, &line)?,
     };
     let prefix = read::EventPrefix::of(&event)?;
+    let is_shown = wants.previews
+        && !has_blocked(prefix.author)
+        && read::member(store, line.partition, line.conversation, account)?.is_some_and(|row| row.may_see(line.head));
     Ok(Notice {
         counts: Counts::of(&line, wants.now_ms),
         from: prefix.author,
         time_ms: prefix.time_ms,
-        preview: if wants.previews { preview(event) } else { None },
+        preview: if is_shown { preview(event) } else { None },
         line,
     })
 }

@@ -15,7 +15,7 @@ use rove_core::cluster::membership::MemberMap;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::cluster::steady_clock::Others;
 use rove_core::command::Gate;
-use rove_core::directory::HandleLookup;
+use rove_core::directory::{DirectoryRead, HandleLookup};
 use rove_core::fanout::PullThreshold;
 use rove_core::node::Event;
 use rove_core::partition::forwarding::{Forward, ForwardAck};
@@ -39,6 +39,8 @@ struct Net {
     /// Interrupts one snapshot after this many chunks.
     cut_after: Mutex<Option<u64>>,
     snapshots: Mutex<Vec<(NodeId, PartitionId, u64)>>,
+    /// Whether snapshots wait, as if they were large.
+    held: watch::Sender<bool>,
 }
 
 impl Net {
@@ -98,6 +100,7 @@ impl Side {
         let mut receiver = inbox.snapshot(self.me, header).await.map_err(SnapshotError::Refused)?;
         let mut progress = receiver.have();
         self.net.snapshots.lock().push((to, partition, progress.chunks));
+        let _ = self.net.held.subscribe().wait_for(|held| !held).await;
         while let Some(chunk) = source.chunk(progress.chunks).await.unwrap() {
             let cut = self.net.cut_after.lock().take_if(|after| *after == progress.chunks).is_some();
             if cut || self.net.inbox(self.me, to).is_none() {
@@ -166,6 +169,7 @@ impl World {
             members: (1..=3).map(NodeId).collect(),
             keep_for_peers: 5,
             flush_every: Duration::ZERO,
+            flush_log_bytes: 64 * 1024,
             applies: self.applies,
             ..NodeConfig::new(self.path(id), id)
         }
@@ -176,7 +180,12 @@ impl World {
         let (inbox, mail) = inbox();
         let side = Side { me: id, net: Arc::clone(&self.net) };
         let pull = PullThreshold::default();
-        let hub = Hub::new(&HubConfig { partitions: config.partitions, heartbeat: Duration::from_secs(20), pull });
+        let hub = Hub::new(&HubConfig {
+            partitions: config.partitions,
+            heartbeat: Duration::from_secs(20),
+            pull,
+            refusals: Arc::default(),
+        });
         let mut sinks = Sinks { effects: hub.clone(), ..Sinks::none() };
         if id == NodeId(3) {
             sinks.directory = self.revoked.clone();
@@ -269,6 +278,43 @@ async fn a_node_that_lacks_truncated_entries_gets_a_snapshot() {
     assert!(world.node(3).ready().await);
     posted(world.node(3), id, ALICE, 1, number + 1).await;
     world.agree().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_is_built_while_the_log_behind_it_outgrows_the_memory() {
+    let mut world = World::new().await;
+    let id = create(world.node(1), ALICE, BOB).await;
+    world.agree().await;
+    let mut number = leave_behind(&mut world, id).await;
+    let partition = world.node(1).partition_of(id);
+    let stats = |world: &World, node| world.node(node).partition_stats()[usize::from(partition.0)];
+    let snapshots = |world: &World| {
+        let sent = world.net.snapshots.lock().clone();
+        sent.iter().filter(|(to, of, _)| (*to, *of) == (NodeId(3), partition)).count() as u64
+    };
+    let term = stats(&world, 1).term;
+    world.net.held.send_replace(true);
+    world.start(NodeId(3));
+    // Posts go on while the snapshot is sent, and also while node 3 gets the log behind it.
+    let (mut begun, mut behind) = (None, None);
+    while behind.is_none_or(|last| stats(&world, 3).applied < last) {
+        number += 1;
+        seq(post_of(world.node(1), id, ALICE, 1, number, vec![7; 4_000].into())).await;
+        let leader = world.node(1).leader(partition).map_or(1, |leader| leader.0);
+        let stats = stats(&world, leader);
+        assert!(stats.log_entries < 1_000, "the log stays in memory: {stats:?}");
+        if begun.is_none() && snapshots(&world) > 0 {
+            begun = Some(stats.last);
+        }
+        if behind.is_none() && begun.is_some_and(|begun| stats.last > begun + 5 * stats.log_entries.max(100)) {
+            behind = Some(stats.last);
+            world.net.held.send_replace(false);
+        }
+    }
+    world.agree().await;
+    // A new leader does not have the log behind the snapshot of its predecessor.
+    let elections = stats(&world, 1).term - term;
+    assert!(snapshots(&world) <= 1 + elections, "{} snapshots, {elections} elections", snapshots(&world));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -420,7 +466,8 @@ async fn an_entry_of_a_newer_release_halts_only_its_partition() {
 fn damage_state(data: &Path) {
     let files = std::fs::read_dir(data.join("state")).unwrap().map(|entry| entry.unwrap().path());
     for path in files.filter(|path| path.extension().is_some_and(|extension| extension == "sst")) {
-        let file = std::fs::File::options().read(true).write(true).open(&path).unwrap();
+        // The node may have just replaced the file.
+        let Ok(file) = std::fs::File::options().read(true).write(true).open(&path) else { continue };
         for at in (0..file.metadata().unwrap().len()).step_by(4_096) {
             let mut byte = [0];
             file.read_exact_at(&mut byte, at).unwrap();
@@ -439,23 +486,39 @@ async fn a_damaged_state_is_replaced_by_copies_while_the_node_votes() {
         seq(post_of(world.node(1), id, ALICE, 1, number, body.into())).await;
     }
     world.agree().await;
-    damage_state(&world.path(NodeId(3)));
     let partition = world.node(3).partition_of(id);
     let read = move |state: &StateDb| {
         read::events(state, partition, id, Seq(1), Seq(1_000), usize::MAX).map(|events| events.len())
     };
-    let damaged = world.node(3).read(read).await;
-    assert!(!matches!(damaged, Ok(Ok(_))), "the damage is served");
+    let damaged = async {
+        damage_state(&world.path(NodeId(3)));
+        while let Ok(Ok(_)) = world.node(3).read(read).await {
+            damage_state(&world.path(NodeId(3)));
+        }
+    };
+    tokio::time::timeout(PATIENCE, damaged).await.expect("the damage is served");
     let (_, runner) = world.nodes.get_mut(&NodeId(3)).unwrap();
     let error = tokio::time::timeout(PATIENCE, runner.failed()).await.expect("the node keeps its damaged state");
-    assert!(matches!(error, FatalError::StateDamaged(_)), "{error}");
+    assert!(matches!(error, FatalError::StateDamaged(..)), "{error}");
     world.kill(NodeId(3)).await;
 
     // Nodes 1 and 3 are a majority only if node 3 votes.
     world.kill(NodeId(2)).await;
+    world.net.held.send_replace(true);
     world.start(NodeId(3));
     assert!(world.node(3).is_restoring() && !world.node(3).is_ready());
     posted(world.node(1), id, ALICE, 1, 200).await;
+    // While the copy is on its way, the log of node 3 outgrows its memory.
+    let log = |world: &World| world.node(3).partition_stats()[usize::from(partition.0)];
+    let begun = world.node(1).partition_stats()[usize::from(partition.0)].last;
+    let mut number = 200;
+    while log(&world).last - log(&world).log_entries <= begun {
+        number += 1;
+        seq(post_of(world.node(1), id, ALICE, 1, number, vec![7; 4_000].into())).await;
+        assert!(number < 20_000, "the log stays in memory: {:?}", log(&world));
+    }
+    assert!(world.node(3).is_restoring());
+    world.net.held.send_replace(false);
     assert!(world.node(3).ready().await);
     assert!(!world.node(3).is_restoring());
     world.start(NodeId(2));
@@ -464,6 +527,44 @@ async fn a_damaged_state_is_replaced_by_copies_while_the_node_votes() {
     let (copied, original) = (read_on(3).await.unwrap().unwrap(), read_on(1).await.unwrap().unwrap());
     assert!(copied == original && copied >= 200, "{copied} of {original} events");
     assert!(NodeStats::get(&world.node(3).stats().snapshots_installed) >= 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_directory_is_replaced_by_a_copy_while_the_node_votes() {
+    let mut world = World::new().await;
+    let mut last = AccountId(0);
+    for number in 0..200 {
+        let signed_in = world.node(1).propose_directory(&sign_up(&format!("person-{number}"))).await.unwrap();
+        let DirectoryOutcome::SignedIn { account, .. } = signed_in else { panic!("{signed_in:?}") };
+        last = account;
+    }
+    world.agree().await;
+    let accounts = move |rows: &dyn DirectoryRead| {
+        (1..=last.0).map(|id| rows.account(AccountId(id))).collect::<Result<Vec<_>, _>>()
+    };
+    let folder = world.path(NodeId(3)).join("directory");
+    for name in ["directory.db", "directory.db-wal"] {
+        let file = std::fs::File::options().write(true).open(folder.join(name)).unwrap();
+        let length = usize::try_from(file.metadata().unwrap().len()).unwrap();
+        file.write_all_at(&vec![0xff; length], 0).unwrap();
+    }
+    let damaged = world.node(3).read_directory(accounts).await;
+    assert!(!matches!(damaged, Ok(Ok(_))), "the damage is served");
+    let (_, runner) = world.nodes.get_mut(&NodeId(3)).unwrap();
+    let error = tokio::time::timeout(PATIENCE, runner.failed()).await.expect("the node keeps its damaged directory");
+    assert!(matches!(error, FatalError::StateDamaged(..)), "{error}");
+    world.kill(NodeId(3)).await;
+
+    // Nodes 1 and 3 are a majority only if node 3 votes.
+    world.kill(NodeId(2)).await;
+    world.start(NodeId(3));
+    assert!(matches!(world.node(1).propose_directory(&sign_up("late")).await, Ok(DirectoryOutcome::SignedIn { .. })));
+    assert!(world.node(3).ready().await);
+    world.start(NodeId(2));
+    world.agree().await;
+    let read_on = |node: u64| world.node(node).read_directory(accounts);
+    let (copied, original) = (read_on(3).await.unwrap().unwrap(), read_on(1).await.unwrap().unwrap());
+    assert!(copied == original && copied.iter().flatten().count() >= 200);
 }
 
 fn copy(from: &Path, to: &Path) {

@@ -208,3 +208,23 @@ async fn fields_that_never_end_are_cut_off() {
     };
     assert_eq!(within("the stop", stopped).await, VarInt::from_u32(0x107), "H3_EXCESSIVE_LOAD");
 }
+
+#[tokio::test]
+async fn a_flood_of_reset_requests_takes_no_place_from_later_ones() {
+    const REQUESTS: usize = 5_000;
+    let pair = Pair::new(echo()).await;
+    let mut client = pair.client().await;
+    let cancelled = VarInt::from_u32(0x10c);
+    let flood = async {
+        for _ in 0..REQUESTS {
+            let (mut send, mut recv) = pair.connection.open_bi().await.unwrap();
+            // The beginning of a HEADERS frame.
+            send.write_all(&[0x01, 0x20, 0x00]).await.unwrap();
+            send.reset(cancelled).unwrap();
+            let _ = recv.stop(cancelled);
+        }
+    };
+    within("the flood", flood).await;
+    let body = Bytes::from_static(b"still here");
+    assert_eq!(within("an echo", client.post("/echo", body.clone())).await, (StatusCode::OK, body));
+}

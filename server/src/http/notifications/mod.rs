@@ -28,7 +28,7 @@ use tokio::time::Instant;
 
 use super::api::Api;
 use super::error::{ApiError, ErrorBody};
-use super::extract::authorise;
+use super::extract::{Owner, authorise};
 use super::slot::ConnectionSlot;
 use crate::cluster::Wave;
 use crate::edge::{Cursors, Feed};
@@ -78,7 +78,9 @@ pub(super) async fn notifications(
     headers: HeaderMap,
     slot: Option<Extension<ConnectionSlot>>,
 ) -> Result<Response, ApiError> {
-    let (actor, expires_ms) = authorise(&api, &headers).await?;
+    let Owner { actor, expires_ms, .. } = authorise(&api, &headers).await?;
+    // The token of a bot does not expire. Its stream ends like others, to check the token again.
+    let expires_ms = expires_ms.min(api.node().now_ms() + api.lifetimes().access_ms);
     let leaving = api.0.nodes.leaving();
     if leaving.is_draining() || leaving.why().is_some() {
         return Ok(later(Reason::GoingAway));

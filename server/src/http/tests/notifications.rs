@@ -1,14 +1,17 @@
 //! Tests `/v1/notifications` without a network.
 
+use futures::FutureExt as _;
 use http_body_util::BodyExt as _;
-use rove_core::command::{Actor, ConversationCommand, ConversationOutcome};
+use rove_core::command::{Actor, ConversationCommand, ConversationOutcome, Effect};
+use rove_core::fanout::PullThreshold;
 use rove_protocol::extension::Extensions;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, PostNo, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{Body as _, Post};
 use rove_protocol::registry::{ContentType, EventKind, Role};
 
 use super::*;
 use crate::cluster::Why;
+use crate::edge::{Feed, FeedItem};
 use crate::engine::EffectSink as _;
 
 const LONG: Duration = Duration::from_secs(30);
@@ -103,7 +106,7 @@ impl Server {
         id
     }
 
-    async fn post(&self, id: ConversationId, by: &Answer, number: u64, text: &str) {
+    async fn post(&self, id: ConversationId, by: &Answer, number: u64, text: &str) -> MessageId {
         let post = Post {
             post_no: PostNo(number),
             kind: EventKind::Message,
@@ -117,12 +120,13 @@ impl Server {
         let (actor, post) = (actor(by), post.encode_body().into());
         let writer = WriterId([u8::try_from(actor.device.0).unwrap(); 16]);
         let posted = self.act(id, &ConversationCommand::Post { conversation: id, actor, writer, post }).await;
-        assert!(matches!(posted, ConversationOutcome::Posted(_)), "{posted:?}");
+        let ConversationOutcome::Posted(posted) = posted else { panic!("{posted:?}") };
+        posted.message_id
     }
 
     fn configure(&self, access_ms: u64, notifications: NotificationLimits) {
         let lifetimes = Lifetimes { access_ms, ..Lifetimes::default() };
-        self.api.configure(ApiConfig { rate_limits: false, hashes: HashLimits::default(), lifetimes, notifications });
+        self.api.configure(ApiConfig { rate_limits: false, lifetimes, notifications, ..ApiConfig::default() });
     }
 }
 
@@ -262,4 +266,29 @@ async fn the_removal_from_a_group_is_sent_only_once() {
         let (notices, _) = server.events(alice.secret("access_token"), last_id).await.synced().await;
         assert_eq!(notices.len(), expected, "{notices:?}");
     }
+}
+
+#[tokio::test]
+async fn a_removal_is_sent_although_a_later_post_is_not_published_yet() {
+    let server = Server::start().await;
+    let (alice, bob) = (server.sign_up("alice").await, server.sign_up("bob").await);
+    let (owner, member) = (actor(&bob), actor(&alice));
+    let id = ConversationId::group(owner.account, [1; 16]);
+    let (members, changes) = (vec![(member.account, Role::Member)], vec![(member.account, Role::None)]);
+    server
+        .act(id, &ConversationCommand::CreateGroup { actor: owner, nonce: [1; 16], title: String::new(), members })
+        .await;
+    server.act(id, &ConversationCommand::ChangeMembers { actor: owner, conversation: id, changes }).await;
+    let posts = [server.post(id, &bob, 1, "She is gone").await, server.post(id, &bob, 2, "For good").await];
+
+    // The node does not know this hub, so the test decides what is published.
+    let (partitions, pull) = (server.node.partitions(), PullThreshold::default());
+    let hub = Hub::new(&HubConfig { partitions, heartbeat: LONG, pull, refusals: Arc::default() });
+    let publish = |changed| hub.publish(server.node.partition_of(id), &[Effect::Shared { conversation: id, changed }]);
+    let Ok(mut feed) = Feed::open(&hub, &server.node, member, None, false, 1) else { panic!("there is room") };
+    publish(posts[0]);
+    let mut next = std::pin::pin!(feed.next());
+    assert!(next.as_mut().now_or_never().is_none());
+    publish(posts[1]);
+    assert!(matches!(next.await, Ok(Some(FeedItem::Notices(notices, _))) if !notices[0].is_member()));
 }

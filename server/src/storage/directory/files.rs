@@ -26,6 +26,7 @@ use rove_core::directory::DirectoryError;
 use rove_core::raft::Install;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::storage::damaged::Damage;
 use crate::storage::installed;
 
 const POINTER: &str = "current";
@@ -42,6 +43,7 @@ struct Inner {
     dir: PathBuf,
     current: AtomicU32,
     used: AtomicU32,
+    damage: Damage,
 }
 
 impl DirectoryFiles {
@@ -55,9 +57,15 @@ impl DirectoryFiles {
             dir: dir.to_owned(),
             current: AtomicU32::new(number),
             used: AtomicU32::new(number),
+            damage: Damage::default(),
         }));
         files.delete_leftovers().map_err(|error| failed(dir, &error))?;
         Ok(files)
+    }
+
+    /// Returns whether the database was found to be damaged.
+    pub fn damage(&self) -> &Damage {
+        &self.0.damage
     }
 
     pub(super) fn current(&self) -> u32 {

@@ -18,7 +18,7 @@ pub struct DirectoryReader {
 impl DirectoryReader {
     pub(super) fn open(files: DirectoryFiles) -> Result<Self, DirectoryError> {
         let number = files.current();
-        let rows = DirectoryRows::new(Box::new(read_only(&files.database(number))?));
+        let rows = DirectoryRows::new(Box::new(read_only(&files.database(number))?), files.damage().clone());
         Ok(Self { files, number, rows })
     }
 

@@ -91,6 +91,49 @@ const STEPS: &[&str] = &[
      CREATE INDEX push_target_of_account ON push_target (account, device);",
 ];
 
+/// Tables and indexes that older programs can ignore, because only a newer apply version uses them.
+/// They keep the schema version, so an upgrade can be undone and older nodes accept snapshots.
+const ADDITIONS: &[&str] = &[
+    // One-time codes.
+    "CREATE TABLE IF NOT EXISTS code (
+        code BLOB PRIMARY KEY,
+        purpose INTEGER NOT NULL,
+        account INTEGER NOT NULL,
+        expires_ms INTEGER NOT NULL
+     ) STRICT, WITHOUT ROWID;
+     CREATE INDEX IF NOT EXISTS code_of_account ON code (account, purpose);
+     CREATE INDEX IF NOT EXISTS code_by_expiry ON code (expires_ms, code);",
+    // What accounts post, and the order of the list of accounts.
+    "CREATE TABLE IF NOT EXISTS usage (
+        account INTEGER PRIMARY KEY,
+        quota INTEGER,
+        day INTEGER NOT NULL,
+        posted INTEGER NOT NULL
+     ) STRICT;
+     CREATE INDEX IF NOT EXISTS usage_by_day ON usage (day, account);
+     CREATE INDEX IF NOT EXISTS account_by_handle ON account (handle);",
+    // Links to identities and networks, and deleted accounts.
+    "CREATE TABLE IF NOT EXISTS link (
+        key BLOB PRIMARY KEY,
+        account INTEGER NOT NULL,
+        expires_ms INTEGER NOT NULL
+     ) STRICT, WITHOUT ROWID;
+     CREATE INDEX IF NOT EXISTS link_of_account ON link (account);
+     CREATE INDEX IF NOT EXISTS link_by_expiry ON link (expires_ms, key);
+     CREATE TABLE IF NOT EXISTS erasure (
+        account INTEGER PRIMARY KEY,
+        at_ms INTEGER NOT NULL
+     ) STRICT;
+     CREATE INDEX IF NOT EXISTS erasure_by_time ON erasure (at_ms, account);
+     CREATE INDEX IF NOT EXISTS named_device_of_account ON device (account) WHERE name != '';",
+    // The status of accounts.
+    "CREATE TABLE IF NOT EXISTS status (
+        account INTEGER PRIMARY KEY,
+        text TEXT NOT NULL,
+        until_ms INTEGER NOT NULL
+     ) STRICT;",
+];
+
 /// Returns the schema version of the file and the newest known one. Rejects a file of a newer
 /// program.
 pub(super) fn check(connection: &Connection) -> Result<(u32, u32), DirectoryError> {
@@ -106,7 +149,7 @@ pub(super) fn check(connection: &Connection) -> Result<(u32, u32), DirectoryErro
 pub(super) fn migrate(connection: &mut Connection) -> Result<(), DirectoryError> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate).map_err(store)?;
     let (found, known) = check(&transaction)?;
-    for step in &STEPS[found as usize..] {
+    for step in STEPS[found as usize..].iter().chain(ADDITIONS) {
         transaction.execute_batch(step).map_err(store)?;
     }
     if found != known {

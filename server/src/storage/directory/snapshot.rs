@@ -17,6 +17,7 @@ use rusqlite::backup::{Backup, StepResult};
 use super::files::{DirectoryFiles, delete_database, failed};
 use super::sql::{self, DirectoryRows};
 use super::{DirectoryDb, connect, read_only, schema};
+use crate::storage::damaged::Damage;
 
 /// The number of pages between two calls of `may_continue`: 4 MiB.
 const PAGES: i32 = 1_024;
@@ -42,9 +43,10 @@ impl DirectoryCapture {
         let mut to = connect(&copy.path)?;
         // Syncs are unnecessary: after a crash the copy is deleted anyway.
         to.pragma_update(None, "synchronous", "OFF").map_err(sql::store)?;
-        let backup = Backup::new(&self.connection, &mut to).map_err(sql::store)?;
+        let failed = sql::noted(self.files.damage());
+        let backup = Backup::new(&self.connection, &mut to).map_err(&failed)?;
         while may_continue() {
-            match backup.step(PAGES).map_err(sql::store)? {
+            match backup.step(PAGES).map_err(&failed)? {
                 StepResult::Done => return Ok(Some(copy)),
                 StepResult::More => {}
                 other => return Err(DirectoryError::Store(format!("the copy cannot be made: {other:?}"))),
@@ -115,7 +117,7 @@ impl StagedDirectory {
             return Err(DirectoryError::Corrupt(found));
         }
         schema::check(&connection)?;
-        let applied = DirectoryRows::new(&connection).meta()?.applied;
+        let applied = DirectoryRows::new(&connection, Damage::default()).meta()?.applied;
         connection.close().map_err(|(_, error)| sql::store(error))?;
         sync().map_err(|error| failed(&self.path, &error))?;
         Ok(applied)
@@ -132,7 +134,7 @@ impl DirectoryFiles {
         let connection = read_only(&self.database(self.current()))?;
         connection.execute_batch("BEGIN").map_err(sql::store)?;
         // The first read determines the moment.
-        let applied = DirectoryRows::new(&connection).meta()?.applied;
+        let applied = DirectoryRows::new(&connection, self.damage().clone()).meta()?.applied;
         Ok(DirectoryCapture { files: self.clone(), connection, applied })
     }
 

@@ -1,28 +1,52 @@
-//! Reads and writes the rows of the tables.
+//! Reads the rows of the tables.
+
+mod write;
 
 use std::ops::Deref;
 
 use rove_core::cluster::membership::MemberMap;
 use rove_core::command::Gate;
 use rove_core::directory::{
-    AccessTokenRow, AccountRow, AccountState, DeviceRow, Digest, DirectoryError, DirectoryRead, DirectoryTx, FamilyId,
-    IdempotencyRow, Meta, OutboxRow, PushOptions, PushTargetRow, QuietHours, RefreshTokenRow,
+    AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, DirectoryError,
+    DirectoryRead, FamilyId, IdempotencyRow, LinkRow, Meta, OutboxRow, PushOptions, PushTargetRow, QuietHours,
+    RefreshTokenRow, StatusRow, UsageRow,
 };
 use rove_core::versioned::VersionedError;
 use rove_protocol::ids::{AccountId, DeviceId};
 use rusqlite::types::{FromSqlError, Type};
-use rusqlite::{Connection, OptionalExtension as _, Params, Row, Transaction, params};
+use rusqlite::{Connection, ErrorCode, OptionalExtension as _, Params, Row, Transaction, ffi, params};
+
+use crate::storage::damaged::Damage;
 
 /// The directory's tables, read through a connection or written in a transaction.
 #[derive(Debug)]
-pub struct DirectoryRows<C>(C);
+pub struct DirectoryRows<C> {
+    connection: C,
+    damage: Damage,
+}
 
+#[allow(clippy::needless_pass_by_value, reason = "`map_err` passes errors by value")]
 pub(super) fn store(error: rusqlite::Error) -> DirectoryError {
-    match error {
-        rusqlite::Error::FromSqlConversionFailure(..) | rusqlite::Error::IntegralValueOutOfRange(..) => {
-            DirectoryError::Corrupt(error.to_string())
+    let is_corrupt = match &error {
+        rusqlite::Error::FromSqlConversionFailure(..) | rusqlite::Error::IntegralValueOutOfRange(..) => true,
+        rusqlite::Error::SqliteFailure(failure, _) => {
+            let unreadable = [ffi::SQLITE_IOERR_READ, ffi::SQLITE_IOERR_SHORT_READ, ffi::SQLITE_IOERR_CORRUPTFS];
+            [ErrorCode::DatabaseCorrupt, ErrorCode::NotADatabase].contains(&failure.code)
+                || unreadable.contains(&failure.extended_code)
         }
-        error => DirectoryError::Store(error.to_string()),
+        _ => false,
+    };
+    if is_corrupt { DirectoryError::Corrupt(error.to_string()) } else { DirectoryError::Store(error.to_string()) }
+}
+
+/// Converts an error of SQLite, and remembers it if the database is damaged.
+pub(super) fn noted(damage: &Damage) -> impl Fn(rusqlite::Error) -> DirectoryError + '_ {
+    |error| {
+        let error = store(error);
+        if let DirectoryError::Corrupt(reason) = &error {
+            damage.found(reason);
+        }
+        error
     }
 }
 
@@ -48,15 +72,15 @@ fn unknown(column: usize, value: i64) -> rusqlite::Error {
 }
 
 impl<C> DirectoryRows<C> {
-    pub(super) fn new(connection: C) -> Self {
-        Self(connection)
+    pub(super) fn new(connection: C, damage: Damage) -> Self {
+        Self { connection, damage }
     }
 }
 
 impl<C: Deref<Target = Connection>> DirectoryRows<C> {
     #[cfg(test)]
     pub(super) fn connection(&self) -> &Connection {
-        &self.0
+        &self.connection
     }
 
     fn one<T>(
@@ -65,8 +89,8 @@ impl<C: Deref<Target = Connection>> DirectoryRows<C> {
         params: impl Params,
         read: impl FnOnce(&Row<'_>) -> rusqlite::Result<T>,
     ) -> Result<Option<T>, DirectoryError> {
-        let mut statement = self.0.prepare_cached(query).map_err(store)?;
-        statement.query_row(params, read).optional().map_err(store)
+        let mut statement = self.connection.prepare_cached(query).map_err(noted(&self.damage))?;
+        statement.query_row(params, read).optional().map_err(noted(&self.damage))
     }
 
     fn all<T>(
@@ -75,19 +99,22 @@ impl<C: Deref<Target = Connection>> DirectoryRows<C> {
         params: impl Params,
         read: impl FnMut(&Row<'_>) -> rusqlite::Result<T>,
     ) -> Result<Vec<T>, DirectoryError> {
-        let mut statement = self.0.prepare_cached(query).map_err(store)?;
-        statement.query_map(params, read).and_then(Iterator::collect).map_err(store)
+        let mut statement = self.connection.prepare_cached(query).map_err(noted(&self.damage))?;
+        statement.query_map(params, read).and_then(Iterator::collect).map_err(noted(&self.damage))
     }
 
     fn execute(&self, query: &str, params: impl Params) -> Result<(), DirectoryError> {
-        self.0.prepare_cached(query).and_then(|mut statement| statement.execute(params)).map_err(store)?;
+        self.connection
+            .prepare_cached(query)
+            .and_then(|mut statement| statement.execute(params))
+            .map_err(noted(&self.damage))?;
         Ok(())
     }
 }
 
 impl DirectoryRows<Transaction<'_>> {
     pub fn commit(self) -> Result<(), DirectoryError> {
-        self.0.commit().map_err(store)
+        self.connection.commit().map_err(noted(&self.damage))
     }
 }
 
@@ -101,6 +128,7 @@ fn account(row: &Row<'_>) -> rusqlite::Result<AccountRow> {
         state: match row.get(5)? {
             0 => AccountState::Active,
             1 => AccountState::Suspended,
+            2 => AccountState::Erased,
             other => return Err(unknown(5, other)),
         },
         created_ms: number(row, 6)?,
@@ -118,6 +146,20 @@ fn device(row: &Row<'_>) -> rusqlite::Result<DeviceRow> {
     })
 }
 
+fn code(row: &Row<'_>) -> rusqlite::Result<CodeRow> {
+    Ok(CodeRow {
+        code: digest(row, 0)?,
+        purpose: match row.get(1)? {
+            1 => CodePurpose::Recovery,
+            2 => CodePurpose::Reset,
+            3 => CodePurpose::Invitation,
+            other => return Err(unknown(1, other)),
+        },
+        account: AccountId(number(row, 2)?),
+        expires_ms: number(row, 3)?,
+    })
+}
+
 fn push_target(row: &Row<'_>) -> rusqlite::Result<PushTargetRow> {
     let quiet = match (row.get(6)?, row.get(7)?) {
         (Some(from), Some(to)) => Some(QuietHours { from, to }),
@@ -130,6 +172,15 @@ fn push_target(row: &Row<'_>) -> rusqlite::Result<PushTargetRow> {
         address: row.get(3)?,
         digest: digest(row, 4)?,
         options: PushOptions { preview: row.get(5)?, quiet },
+    })
+}
+
+fn usage(row: &Row<'_>) -> rusqlite::Result<UsageRow> {
+    Ok(UsageRow {
+        account: AccountId(number(row, 0)?),
+        quota: maybe_number(row, 1)?,
+        day: number(row, 2)?,
+        posted: number(row, 3)?,
     })
 }
 
@@ -178,6 +229,25 @@ impl<C: Deref<Target = Connection>> DirectoryRead for DirectoryRows<C> {
         self.one(
             "SELECT id, handle, handle_key, name, password_hash, state, created_ms FROM account WHERE handle_key = ?1",
             [key],
+            account,
+        )
+    }
+
+    fn list_accounts(&self, filter: &AccountFilter, limit: usize) -> Result<Vec<AccountRow>, DirectoryError> {
+        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+        // `lower` and `to_ascii_lowercase` change the same letters.
+        self.all(
+            "SELECT id, handle, handle_key, name, password_hash, state, created_ms FROM account WHERE handle > ?1 \
+             AND (instr(lower(handle), ?2) > 0 OR instr(lower(name), ?2) > 0) AND (state = 1 OR NOT ?3) \
+             AND (password_hash = ?5 OR NOT ?6) ORDER BY handle LIMIT ?4",
+            params![
+                filter.after,
+                filter.text.to_ascii_lowercase(),
+                filter.suspended,
+                limit,
+                AccountRow::BOT,
+                filter.bots
+            ],
             account,
         )
     }
@@ -249,6 +319,10 @@ impl<C: Deref<Target = Connection>> DirectoryRead for DirectoryRows<C> {
         self.all("SELECT number, kind, subject FROM outbox ORDER BY number LIMIT ?1", [limit], outbox)
     }
 
+    fn code(&self, key: &Digest) -> Result<Option<CodeRow>, DirectoryError> {
+        self.one("SELECT code, purpose, account, expires_ms FROM code WHERE code = ?1", [key.0], code)
+    }
+
     fn push_target(&self, device: DeviceId) -> Result<Option<PushTargetRow>, DirectoryError> {
         self.one("SELECT * FROM push_target WHERE device = ?1", [sql(device.0)], push_target)
     }
@@ -257,151 +331,43 @@ impl<C: Deref<Target = Connection>> DirectoryRead for DirectoryRows<C> {
         self.all("SELECT * FROM push_target WHERE account = ?1 ORDER BY device", [sql(account.0)], push_target)
     }
 
+    fn status(&self, account: AccountId) -> Result<Option<StatusRow>, DirectoryError> {
+        self.one("SELECT text, until_ms FROM status WHERE account = ?1", [sql(account.0)], |row| {
+            Ok(StatusRow { text: row.get(0)?, until_ms: number(row, 1)? })
+        })
+    }
+
+    fn usage(&self, account: AccountId) -> Result<Option<UsageRow>, DirectoryError> {
+        self.one("SELECT account, quota, day, posted FROM usage WHERE account = ?1", [sql(account.0)], usage)
+    }
+
+    fn over_quota(&self, day: u64, quota: u64, limit: usize) -> Result<Vec<AccountId>, DirectoryError> {
+        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+        self.all(
+            "SELECT account FROM usage WHERE day = ?1 AND posted >= coalesce(quota, ?2) ORDER BY account LIMIT ?3",
+            [sql(day), sql(quota), limit],
+            |row| number(row, 0).map(AccountId),
+        )
+    }
+
+    fn link(&self, key: &Digest) -> Result<Option<LinkRow>, DirectoryError> {
+        self.one("SELECT account, expires_ms FROM link WHERE key = ?1", [key.0], |row| {
+            Ok(LinkRow { key: *key, account: AccountId(number(row, 0)?), expires_ms: number(row, 1)? })
+        })
+    }
+
+    fn erasure(&self, account: AccountId) -> Result<Option<u64>, DirectoryError> {
+        self.one("SELECT at_ms FROM erasure WHERE account = ?1", [sql(account.0)], |row| number(row, 0))
+    }
+
+    fn due_erasure(&self, now_ms: u64) -> Result<Option<AccountId>, DirectoryError> {
+        let query = "SELECT account FROM erasure WHERE at_ms <= ?1 ORDER BY at_ms, account LIMIT 1";
+        self.one(query, [sql(now_ms)], |row| number(row, 0).map(AccountId))
+    }
+
     fn members(&self) -> Result<Option<MemberMap>, DirectoryError> {
         let bytes = self.one("SELECT map FROM members", [], |row| row.get::<_, Vec<u8>>(0))?;
         let corrupt = |error: VersionedError| DirectoryError::Corrupt(format!("members: {error}"));
         bytes.map(|bytes| MemberMap::decode(&bytes).map_err(corrupt)).transpose()
-    }
-}
-
-impl DirectoryTx for DirectoryRows<Transaction<'_>> {
-    fn put_meta(&mut self, meta: &Meta) -> Result<(), DirectoryError> {
-        self.execute(
-            "INSERT OR REPLACE INTO meta VALUES (1, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
-            params![
-                sql(meta.applied),
-                sql(meta.state_hash),
-                sql(meta.time_ms),
-                sql(meta.last_account),
-                sql(meta.last_device),
-                sql(meta.last_family),
-                sql(meta.last_gate),
-                meta.apply_version,
-            ],
-        )
-    }
-
-    fn put_account(&mut self, row: &AccountRow) -> Result<(), DirectoryError> {
-        let state = match row.state {
-            AccountState::Active => 0,
-            AccountState::Suspended => 1,
-        };
-        // `OR REPLACE` would silently delete another account with the same handle.
-        self.execute(
-            "INSERT INTO account VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT (id) DO UPDATE SET \
-             handle = ?2, handle_key = ?3, name = ?4, password_hash = ?5, state = ?6, created_ms = ?7",
-            params![sql(row.id.0), row.handle, row.handle_key, row.name, row.password_hash, state, sql(row.created_ms)],
-        )
-    }
-
-    fn put_device(&mut self, row: &DeviceRow) -> Result<(), DirectoryError> {
-        self.execute(
-            "INSERT OR REPLACE INTO device VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
-            params![
-                sql(row.id.0),
-                sql(row.account.0),
-                row.name,
-                row.secret.0,
-                sql(row.created_ms),
-                row.revoked_ms.map(sql)
-            ],
-        )
-    }
-
-    fn put_access_token(&mut self, row: &AccessTokenRow) -> Result<(), DirectoryError> {
-        self.execute(
-            "INSERT OR REPLACE INTO access_token VALUES (?1, ?2, ?3, ?4, ?5)",
-            params![row.token.0, sql(row.account.0), sql(row.device.0), sql(row.family.0), sql(row.expires_ms)],
-        )
-    }
-
-    fn put_refresh_token(&mut self, row: &RefreshTokenRow) -> Result<(), DirectoryError> {
-        self.execute(
-            "INSERT OR REPLACE INTO refresh_token VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
-            params![
-                row.token.0,
-                sql(row.account.0),
-                sql(row.device.0),
-                sql(row.family.0),
-                sql(row.expires_ms),
-                row.used_ms.map(sql),
-                row.successor.map(|token| token.0)
-            ],
-        )
-    }
-
-    fn put_idempotency(&mut self, row: &IdempotencyRow) -> Result<(), DirectoryError> {
-        self.execute(
-            "INSERT OR REPLACE INTO idempotency VALUES (?1, ?2, ?3, ?4)",
-            params![row.key.0, sql(row.account.0), sql(row.device.0), sql(row.expires_ms)],
-        )
-    }
-
-    fn put_outbox(&mut self, row: &OutboxRow) -> Result<(), DirectoryError> {
-        let (kind, subject) = match row.gate {
-            Gate::DeviceRevoked(device) => (1, device.0),
-            Gate::AccountSuspended(account) => (2, account.0),
-            Gate::AccountRestored(account) => (3, account.0),
-            Gate::ApplyVersion(version) => (4, u64::from(version)),
-        };
-        self.execute("INSERT OR REPLACE INTO outbox VALUES (?1, ?2, ?3)", params![sql(row.number), kind, sql(subject)])
-    }
-
-    fn put_push_target(&mut self, row: &PushTargetRow) -> Result<(), DirectoryError> {
-        let quiet = row.options.quiet;
-        self.execute(
-            "INSERT OR REPLACE INTO push_target VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
-            params![
-                sql(row.device.0),
-                sql(row.account.0),
-                row.service,
-                row.address,
-                row.digest.0,
-                row.options.preview,
-                quiet.map(|quiet| quiet.from),
-                quiet.map(|quiet| quiet.to),
-            ],
-        )
-    }
-
-    fn remove_push_target(&mut self, device: DeviceId) -> Result<(), DirectoryError> {
-        self.execute("DELETE FROM push_target WHERE device = ?1", [sql(device.0)])
-    }
-
-    fn put_members(&mut self, map: &MemberMap) -> Result<(), DirectoryError> {
-        self.execute("INSERT OR REPLACE INTO members VALUES (1, ?1)", [map.encode()])
-    }
-
-    fn remove_outbox(&mut self, number: u64) -> Result<(), DirectoryError> {
-        self.execute("DELETE FROM outbox WHERE number <= ?1", [sql(number)])
-    }
-
-    fn remove_family(&mut self, family: FamilyId) -> Result<(), DirectoryError> {
-        self.execute("DELETE FROM access_token WHERE family = ?1", [sql(family.0)])?;
-        self.execute("DELETE FROM refresh_token WHERE family = ?1", [sql(family.0)])
-    }
-
-    fn remove_tokens_of(&mut self, device: DeviceId) -> Result<(), DirectoryError> {
-        self.execute("DELETE FROM access_token WHERE device = ?1", [sql(device.0)])?;
-        self.execute("DELETE FROM refresh_token WHERE device = ?1", [sql(device.0)])
-    }
-
-    fn purge(&mut self, now_ms: u64, limit: usize) -> Result<(), DirectoryError> {
-        let (now, limit) = (sql(now_ms), i64::try_from(limit).unwrap_or(i64::MAX));
-        self.execute(
-            "DELETE FROM access_token WHERE token IN (SELECT token FROM access_token \
-             WHERE expires_ms <= ?1 ORDER BY expires_ms, token LIMIT ?2)",
-            [now, limit],
-        )?;
-        self.execute(
-            "DELETE FROM refresh_token WHERE token IN (SELECT token FROM refresh_token \
-             WHERE expires_ms <= ?1 ORDER BY expires_ms, token LIMIT ?2)",
-            [now, limit],
-        )?;
-        self.execute(
-            "DELETE FROM idempotency WHERE key IN (SELECT key FROM idempotency \
-             WHERE expires_ms <= ?1 ORDER BY expires_ms, key LIMIT ?2)",
-            [now, limit],
-        )
     }
 }

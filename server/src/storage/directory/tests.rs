@@ -101,6 +101,12 @@ fn a_checkpoint_that_a_reader_blocks_reports_nothing_durable() {
 }
 
 #[test]
+fn the_schema_is_one_that_programs_with_apply_version_3_accept() {
+    let dir = tempfile::tempdir().unwrap();
+    assert_eq!(super::schema::check(&DirectoryDb::open(dir.path()).unwrap().connection).unwrap().0, 4);
+}
+
+#[test]
 fn a_newer_schema_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     drop(DirectoryDb::open(dir.path()).unwrap());
@@ -112,7 +118,7 @@ fn a_newer_schema_is_refused() {
 fn a_file_that_is_not_a_database_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("directory.db"), [7; 8_192]).unwrap();
-    assert!(matches!(DirectoryDb::open(dir.path()), Err(DirectoryError::Store(_))));
+    assert!(matches!(DirectoryDb::open(dir.path()), Err(DirectoryError::Corrupt(_))));
 }
 
 #[test]

@@ -65,7 +65,7 @@ fn a_truncated_log_accepts_new_entries_after_a_restart() {
     let log = RaftLog::open(dir.path()).unwrap();
     write(&log, ONE, &persist(entries(1..=5, 1), 1, 5));
     let mut changes = LogWrite::default();
-    changes.truncate(ONE, Truncated { index: 5, term: 1 }).unwrap();
+    changes.truncate(ONE, truncation(5)).unwrap();
     log.write(changes).unwrap();
     write(&log, ONE, &persist(entries(6..=6, 2), 2, 5));
     drop(log);
@@ -93,7 +93,7 @@ fn a_snapshot_replaces_the_whole_log_even_within_one_write() {
         changes.persist(ONE, &reset).unwrap();
         changes.persist(ONE, &persist(entries(81..=82, 3), 3, 81)).unwrap();
         // This truncation was decided before the snapshot arrived.
-        changes.truncate(ONE, Truncated { index: 30, term: 1 }).unwrap();
+        changes.truncate(ONE, truncation(30)).unwrap();
         log.write(changes).unwrap();
         let check = |log: &RaftLog| {
             let found = log.load(ONE, 80).unwrap();
@@ -125,7 +125,7 @@ fn a_purge_frees_space_and_keeps_entries_that_are_not_truncated() {
         write(&log, ONE, &persist(vec![entry], 1, index - 1));
         if index % 20 == 0 {
             let mut changes = LogWrite::default();
-            changes.truncate(ONE, Truncated { index: index - 5, term: 1 }).unwrap();
+            changes.truncate(ONE, truncation(index - 5)).unwrap();
             log.write(changes).unwrap();
             log.purge().unwrap();
         }
@@ -144,6 +144,41 @@ fn a_purge_frees_space_and_keeps_entries_that_are_not_truncated() {
     check(&log);
 }
 
+/// Deletes all entries up to `index`.
+fn truncation(index: u64) -> Truncation {
+    Truncation { begins: Truncated { index, term: 1 }, delete_to: index }
+}
+
+#[test]
+fn entries_before_the_start_of_the_log_can_be_read_until_deleted() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_small(dir.path());
+    for index in 1..=100 {
+        let entry = LogEntry { index, term: 1, data: vec![7; 4_096].into(), ..LogEntry::default() };
+        write(&log, ONE, &persist(vec![entry], 1, index - 1));
+        let mut changes = LogWrite::default();
+        changes.truncate(ONE, Truncation { delete_to: index.min(10), ..truncation(index) }).unwrap();
+        log.write(changes).unwrap();
+        log.purge().unwrap();
+    }
+    let read = |log: &RaftLog, range, bytes| {
+        log.read(ONE, &range, bytes).map(|found| found.iter().map(|entry| entry.index).collect::<Vec<_>>())
+    };
+    assert_eq!(read(&log, 11..=100, 0).unwrap(), [11]);
+    assert_eq!(read(&log, 50..=100, 3 * 4_200).unwrap(), [50, 51, 52]);
+    assert_eq!(read(&log, 99..=100, usize::MAX).unwrap(), [99, 100]);
+    assert!(read(&log, 5..=100, 0).is_err(), "it is deleted");
+    drop(log);
+    let log = open_small(dir.path());
+    let found = log.load(ONE, 100).unwrap();
+    assert_eq!((found.truncated.index, found.entries.len()), (100, 0), "a restart does not load them");
+    let mut changes = LogWrite::default();
+    changes.truncate(ONE, truncation(100)).unwrap();
+    log.write(changes).unwrap();
+    log.purge().unwrap();
+    assert!(log.used_bytes() < 200 * 1024, "{} bytes", log.used_bytes());
+}
+
 /// Opens a log with small files, so that purges soon delete some.
 fn open_small(dir: &Path) -> RaftLog {
     RaftLog::open_with(dir, 16 * 1024, 64 * 1024).unwrap()
@@ -157,7 +192,7 @@ fn keep_busy(log: &RaftLog, partition: PartitionId, last: u64) -> u64 {
         write(log, partition, &persist(vec![entry], 1, index - 1));
         if index % 16 == 0 {
             let mut changes = LogWrite::default();
-            changes.truncate(partition, Truncated { index, term: 1 }).unwrap();
+            changes.truncate(partition, truncation(index)).unwrap();
             log.write(changes).unwrap();
             log.purge().unwrap();
         }
@@ -176,7 +211,7 @@ fn truncate_completely(without_any_entry: bool) {
     write(&log, ONE, &persist(entries(4..=9, 1), 1, 9));
     let begins = Truncated { index: 9, term: 1 };
     let mut changes = LogWrite::default();
-    changes.truncate(ONE, begins).unwrap();
+    changes.truncate(ONE, truncation(9)).unwrap();
     if without_any_entry {
         changes.batch.add_command(region(ONE), Command::Compact { index: 10 });
     }
@@ -209,7 +244,7 @@ fn a_truncation_is_synced_before_a_purge_can_delete_its_entries() {
     let log = RaftLog::open(dir.path()).unwrap();
     write(&log, ONE, &persist(entries(1..=5, 1), 1, 5));
     let mut changes = LogWrite::default();
-    changes.truncate(ONE, Truncated { index: 3, term: 1 }).unwrap();
+    changes.truncate(ONE, truncation(3)).unwrap();
     assert!(log.write(changes).unwrap().synced.is_some());
 }
 

@@ -4,20 +4,11 @@
 //! errors mean that the state of this node must be replaced.
 
 use std::ops::Deref;
-use std::sync::{Arc, OnceLock};
 
 use rocksdb::{DB, ErrorKind};
 use rove_core::store::StoreError;
 
-/// The first error that shows damaged files. Shared by all clones.
-#[derive(Clone, Debug, Default)]
-pub struct Damage(Arc<OnceLock<String>>);
-
-impl Damage {
-    pub fn reason(&self) -> Option<&str> {
-        self.0.get().map(String::as_str)
-    }
-}
+use crate::storage::damaged::Damage;
 
 pub(super) struct Database {
     db: DB,
@@ -33,8 +24,7 @@ impl Database {
     pub(super) fn error(&self, source: rocksdb::Error) -> StoreError {
         let error = error(source);
         if let StoreError::Corrupt(reason) = &error {
-            // Only the first one is the cause.
-            self.damage.0.get_or_init(|| reason.clone());
+            self.damage.found(reason);
         }
         error
     }

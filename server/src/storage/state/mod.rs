@@ -25,8 +25,8 @@ use std::path::Path;
 
 use bytes::Bytes;
 use rocksdb::{
-    BlockBasedOptions, Cache, DB, DBCompressionType, DBRawIterator, FlushOptions, Options, ReadOptions, ReadTier,
-    WriteOptions,
+    BlockBasedOptions, BottommostLevelCompaction, Cache, CompactOptions, DB, DBCompressionType, DBRawIterator,
+    FlushOptions, Options, ReadOptions, ReadTier, WriteOptions,
 };
 use rove_core::conversation::{PartitionRow, partition_key, read};
 use rove_core::store::{Op, StateRead, StateStore, StoreError, WriteBatch};
@@ -35,7 +35,8 @@ use rove_protocol::ids::PartitionId;
 use database::{Database, error};
 use generation::{Generations, Table};
 
-pub use database::Damage;
+use crate::storage::damaged::Damage;
+
 pub use snapshot::{Capture, Staging};
 
 /// Memory and threads for the state. All other settings of RocksDB are fixed in this file.
@@ -56,6 +57,9 @@ impl Default for StateOptions {
         Self { block_cache: 64 << 20, write_buffer: 32 << 20, background_jobs: 2 }
     }
 }
+
+/// Files in one step of [`StateDb::scrub`]: about 500 MB, which delay a stop by a few seconds.
+const SCRUBBED_FILES: usize = 8;
 
 impl StateOptions {
     fn database(&self) -> Options {
@@ -156,6 +160,27 @@ impl StateDb {
         let mut options = FlushOptions::default();
         options.set_wait(true);
         self.db.flush_opt(&options).map_err(|source| self.db.error(source))
+    }
+
+    /// Rewrites all files without the old values of rows, in steps, as long as `goes_on` returns
+    /// true. Returns whether it has finished. Other threads can read and write.
+    pub fn scrub(&self, goes_on: impl Fn() -> bool) -> Result<bool, StoreError> {
+        let files = self.db.live_files().map_err(|source| self.db.error(source))?;
+        let mut keys: Vec<Vec<u8>> = files.into_iter().filter_map(|file| file.start_key).collect();
+        keys.sort_unstable();
+        let mut options = CompactOptions::default();
+        options.set_exclusive_manual_compaction(false);
+        options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
+        let mut from = None;
+        for to in keys.iter().step_by(SCRUBBED_FILES).skip(1).map(Some).chain([None]) {
+            if !goes_on() {
+                return Ok(false);
+            }
+            self.db.compact_range_opt(from, to, &options);
+            from = to;
+        }
+        // A compaction returns no error, but the next flush does.
+        self.flush().map(|()| true)
     }
 
     /// Returns the index of the last entry of `partition` whose effects are on disk, or 0. RocksDB

@@ -1,12 +1,19 @@
 //! The disk of a simulated client: the data that is written, and the part that is synced.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use rove_client_core::outbox::{self, Item};
 use rove_client_core::store::{AccountRow, Change, ConversationRow, Loaded, OutboxRow};
 use rove_client_core::timeline::LocalId;
 use rove_protocol::ids::{MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::registry::ErrorCode;
+
+use crate::bugs::Bug;
+use crate::rng::Rng;
+
+/// The number of copies that a disk keeps: the newest ones, some of which may be of a state that an
+/// earlier restore has abandoned.
+const COPIES: usize = 4;
 
 /// The rows of a store with one conversation. Events are not read back.
 #[derive(Debug, Clone)]
@@ -20,7 +27,8 @@ struct Rows {
 }
 
 impl Rows {
-    fn apply(&mut self, change: &Change) {
+    /// Applies a change. Returns the post that it removes, unless that was cancelled or rejected.
+    fn apply(&mut self, change: &Change) -> Option<Item> {
         match change {
             Change::Writer(writer) => self.writer = *writer,
             Change::Conversation(row) => self.conversation = Some((**row).clone()),
@@ -38,16 +46,23 @@ impl Rows {
                     row.1 = Some(*code);
                 }
             }
-            Change::Outbox { change: outbox::Change::Cancel(local) | outbox::Change::Remove(local), .. } => {
-                self.outbox.remove(local);
+            Change::Outbox { change: outbox::Change::Cancel(local), .. } => _ = self.outbox.remove(local),
+            Change::Outbox { change: outbox::Change::Remove(local), .. } => {
+                let removed = self.outbox.remove(local);
+                return removed.filter(|(item, code)| item.void.is_none() && code.is_none()).map(|(item, _)| item);
             }
             Change::Account(_)
             | Change::Event { .. }
             | Change::Unavailable { .. }
+            | Change::Erase { .. }
+            | Change::EraseAuthor { .. }
+            | Change::Expires { .. }
+            | Change::Expired { .. }
             | Change::Forget(_)
             | Change::Name(_)
             | Change::Nodes(_) => {}
         }
+        None
     }
 }
 
@@ -56,6 +71,7 @@ pub(super) struct Disk {
     written: Rows,
     /// The data that remains after a power failure.
     synced: Rows,
+    copies: VecDeque<Rows>,
 }
 
 impl Disk {
@@ -68,22 +84,50 @@ impl Disk {
             numbers: BTreeMap::new(),
             inbox: BTreeMap::new(),
         };
-        Self { written: rows.clone(), synced: rows }
+        Self { written: rows.clone(), synced: rows, copies: VecDeque::new() }
     }
 
-    /// Writes a transaction, and syncs if one of its changes must be durable.
-    pub(super) fn write(&mut self, changes: &[Change]) {
-        for change in changes {
-            self.written.apply(change);
-        }
+    /// Writes a transaction, and syncs if one of its changes must be durable. Returns the posts
+    /// that left the store and were neither cancelled nor rejected.
+    pub(super) fn write(&mut self, changes: &[Change]) -> Vec<Item> {
+        let posted = changes.iter().filter_map(|change| self.written.apply(change)).collect();
         if changes.iter().any(Change::is_durable) {
             self.synced = self.written.clone();
         }
+        posted
     }
 
     /// Loses all data that is not synced.
     pub(super) fn power_failure(&mut self) {
         self.written = self.synced.clone();
+    }
+
+    /// Makes a copy of the store, as a backup does.
+    pub(super) fn copy(&mut self) {
+        if self.copies.len() == COPIES {
+            self.copies.pop_front();
+        }
+        self.copies.push_back(self.written.clone());
+    }
+
+    /// Replaces the store with a random copy. Returns false if there is none.
+    ///
+    /// The client library recognises most copies when it opens them, and creates a writer then. So
+    /// the copy gets `new_writer` if there is one. Otherwise it looks like the last store.
+    pub(super) fn restore(&mut self, new_writer: Option<WriterId>, bug: Option<Bug>, rng: &mut Rng) -> bool {
+        let at = usize::try_from(rng.below(self.copies.len() as u64)).unwrap_or(0);
+        let Some(mut rows) = self.copies.get(at).cloned() else { return false };
+        if bug == Some(Bug::TornCopy) {
+            rows.conversation.clone_from(&self.written.conversation);
+        }
+        rows.writer = new_writer.unwrap_or(rows.writer);
+        (self.written, self.synced) = (rows.clone(), rows);
+        true
+    }
+
+    /// Returns the posts in the outbox.
+    pub(super) fn queued(&self) -> impl Iterator<Item = &Item> {
+        self.written.outbox.values().map(|(item, _)| item)
     }
 
     /// Returns whether the number of a post survives a power failure.

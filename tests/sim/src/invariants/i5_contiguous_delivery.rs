@@ -33,9 +33,9 @@ impl Invariant for Contiguous {
                 }
                 self.streams.insert(*client, *after);
             }
-            Record::Restarted { client, after } => {
+            Record::Restarted { client, after, restored } => {
                 let cursor = self.cursors.insert(*client, *after).unwrap_or_default();
-                if *after > cursor {
+                if *after > cursor && !restored {
                     return Err(format!(
                         "client {} has seq {after} on its disk, but received only up to {cursor}",
                         client.0

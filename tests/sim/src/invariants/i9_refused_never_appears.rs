@@ -1,7 +1,7 @@
 //! I9: a post that was rejected permanently never appears. A removed member can neither post to the
 //! conversation nor read later seqs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq, WriterId};
 
@@ -12,8 +12,11 @@ type Post = (ConversationId, WriterId, PostNo);
 
 #[derive(Default)]
 pub(super) struct Refused {
-    ended: BTreeSet<Post>,
-    appeared: BTreeSet<Post>,
+    /// The body that was sent last under each number. After a restore, a client may use a number
+    /// again while the earlier post is still on its way.
+    sent: BTreeMap<Post, u64>,
+    ended: BTreeMap<Post, ClientId>,
+    appeared: BTreeMap<Post, u64>,
     clients: BTreeMap<ClientId, (AccountId, ConversationId)>,
     /// The seqs at which an account joined (true) or left.
     members: BTreeMap<(ConversationId, AccountId), BTreeMap<Seq, bool>>,
@@ -34,18 +37,22 @@ impl Refused {
         changes.is_none_or(|changes| changes.contains_key(&seq)) || self.was_in(conversation, account, seq)
     }
 
+    fn is_last_sent(&self, post: Post, digest: u64) -> bool {
+        self.sent.get(&post).is_none_or(|sent| *sent == digest)
+    }
+
     fn found(&mut self, conversation: ConversationId, seq: Seq, message: &Message) -> Result<(), String> {
         if message.post_no == PostNo(0) {
             return Ok(());
         }
         let post = (conversation, message.writer, message.post_no);
-        if self.ended.contains(&post) {
+        if self.ended.contains_key(&post) && self.is_last_sent(post, message.digest) {
             return Err(format!(
                 "post {} of writer {} was rejected, but is seq {seq}",
                 message.post_no, message.writer
             ));
         }
-        self.appeared.insert(post);
+        self.appeared.insert(post, message.digest);
         if !self.was_in(conversation, message.author, seq) {
             return Err(format!(
                 "account {} posted seq {seq} of {conversation} without being a member",
@@ -69,12 +76,17 @@ impl Invariant for Refused {
             Record::Member { conversation, seq, account, inside } => {
                 self.members.entry((*conversation, *account)).or_default().insert(*seq, *inside);
             }
-            Record::PostEnded { conversation, writer, post_no, end: PostEnd::Refused | PostEnd::Revoked, .. } => {
+            Record::PostSent { conversation, writer, post_no, digest, .. } => {
+                self.sent.insert((*conversation, *writer, *post_no), *digest);
+            }
+            // A restored store may contain the post again, and then it sends it again.
+            Record::Restarted { client, restored: true, .. } => self.ended.retain(|_, by| by != client),
+            Record::PostEnded { client, conversation, writer, post_no, end: PostEnd::Refused | PostEnd::Revoked } => {
                 let post = (*conversation, *writer, *post_no);
-                if self.appeared.contains(&post) {
+                if self.appeared.get(&post).is_some_and(|digest| self.is_last_sent(post, *digest)) {
                     return Err(format!("post {post_no} of writer {writer} is in the log, but was rejected"));
                 }
-                self.ended.insert(post);
+                self.ended.insert(post, *client);
             }
             Record::Arrived { client, from, message: Some(message), .. } => {
                 let Some((account, conversation)) = self.clients.get(client).copied() else { return Ok(()) };
@@ -98,7 +110,7 @@ impl Invariant for Refused {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::example::{PLACE, arrived, client, ended, message, verdict};
+    use crate::invariants::example::{PLACE, arrived, client, ended, message, sent, verdict};
 
     fn member(seq: u64, inside: bool) -> Record {
         Record::Member { conversation: PLACE, seq: Seq(seq), account: AccountId(1), inside }
@@ -110,6 +122,14 @@ mod tests {
         assert!(verdict(Refused::default(), &[client(1), refused.clone(), arrived(5, message(1))]).is_err());
         assert!(verdict(Refused::default(), &[client(1), arrived(5, message(1)), refused.clone()]).is_err());
         assert_eq!(verdict(Refused::default(), &[client(1), refused, arrived(5, message(2))]), Ok(()));
+    }
+
+    #[test]
+    fn an_earlier_post_with_the_number_of_a_rejected_one_may_appear() {
+        let records = [client(1), sent(1), arrived(5, Message { digest: 7, ..message(1) }), ended(1, PostEnd::Refused)];
+        assert_eq!(verdict(Refused::default(), &records), Ok(()));
+        let records = [client(1), sent(1), arrived(5, message(1)), ended(1, PostEnd::Refused)];
+        assert!(verdict(Refused::default(), &records).is_err());
     }
 
     #[test]

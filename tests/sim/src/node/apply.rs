@@ -11,7 +11,6 @@ use rove_protocol::message::{Body, Post};
 use rove_protocol::registry::Role;
 
 use super::directory::Machine;
-use super::edge::Waiter;
 use super::{Context, Running};
 use crate::bugs::Bug;
 use crate::history::Record;
@@ -67,11 +66,16 @@ impl Running {
             match effect {
                 Effect::Answer { origin, outcome } if origin.node == self.id => {
                     answered.push(origin.ticket);
-                    if let Some(Waiter::Session { session, .. }) = self.tickets.remove(&origin.ticket) {
-                        self.send_outcome(session, &outcome, context);
+                    if let Some(waiter) = self.tickets.remove(&origin.ticket) {
+                        self.send_outcome(partition, waiter, &outcome, context);
                     }
                 }
-                Effect::Answer { .. } | Effect::Preferences { .. } => {}
+                Effect::Answer { .. }
+                | Effect::Own { .. }
+                | Effect::Shared { .. }
+                | Effect::Erased { .. }
+                | Effect::Consent { .. }
+                | Effect::Privacy { .. } => {}
                 Effect::Event { seq, .. } => last_seq = Some(seq),
                 Effect::Members { conversation, changes } => {
                     let seq = last_seq.ok_or("a membership change without its event")?;
@@ -144,7 +148,7 @@ fn planted(
 
 /// Turns a repeated post into the next post of its writer.
 fn renumber(partition: PartitionId, envelope: &mut Envelope, store: &MemoryStore) {
-    let Ok(ConversationCommand::Post { conversation, actor, writer, post }) =
+    let Ok(ConversationCommand::FencedPost { conversation, actor, writer, post, fence }) =
         ConversationCommand::decode(&envelope.command)
     else {
         return;
@@ -155,7 +159,7 @@ fn renumber(partition: PartitionId, envelope: &mut Envelope, store: &MemoryStore
         decoded.post_no = last.next();
     }
     let post = decoded.encode_body().into();
-    envelope.command = ConversationCommand::Post { conversation, actor, writer, post }.encode().into();
+    envelope.command = ConversationCommand::FencedPost { conversation, actor, writer, post, fence }.encode().into();
 }
 
 /// Replaces a gate with one for a device that does not exist.

@@ -16,11 +16,15 @@ impl Node {
             let Some(action) = running.core.poll_action() else { break };
             match action {
                 Do::WriteLog(round) => self.write_log(round, context),
+                Do::ReadLog { partition, entries } => {
+                    let delay_us = context.rng.between(50, 20_000);
+                    context.after(delay_us, NodeEvent::ReadLog(partition, entries));
+                }
                 Do::Fail { partition, reason } => return Err(format!("partition {partition}: {reason}")),
                 action => running.carry_out(action, context)?,
             }
         }
-        if self.disk.begin() {
+        if self.data.log.begin() {
             let mut takes = context.plan.sync_us / 2 + context.rng.below(context.plan.sync_us + 1);
             if self.slow_disk {
                 takes += context.rng.between(50, 400) * 1_000;
@@ -40,7 +44,7 @@ impl Node {
         if let Some(running) = &mut self.running {
             running.snapshots.write_log(resets);
         }
-        self.disk.ask(round);
+        self.data.log.ask(round);
     }
 }
 
@@ -91,7 +95,7 @@ impl Running {
             Do::SnapshotMessage { partition, to, message } => return self.offer(partition, to, message, context),
             Do::Staged { id, verdict } => self.handle_verdict(id, &verdict, context),
             // `Node::carry_out` handles these, because the node owns the disk of the log.
-            Do::WriteLog(_) | Do::Fail { .. }
+            Do::WriteLog(_) | Do::ReadLog { .. } | Do::Fail { .. }
             // Faults cause refused messages. The simulated edge reads the load from the core's
             // status.
             | Do::Refused { .. } | Do::MembershipStep { .. } | Do::Release { .. } | Do::Open { .. }

@@ -96,6 +96,7 @@ impl Running {
                 }
                 DirectoryEffect::Answer { .. }
                 | DirectoryEffect::DeviceRevoked(_)
+                | DirectoryEffect::ProfileChanged(_)
                 | DirectoryEffect::ApplyVersion(_) => {}
             }
         }
@@ -121,7 +122,7 @@ impl Node {
         directory: &MemoryDirectory,
         context: &mut Context<'_>,
     ) -> Result<(), String> {
-        self.checkpoint = directory.clone();
+        self.data.checkpoint = directory.clone();
         let Some(running) = &mut self.running else { return Ok(()) };
         running.directory = directory.clone();
         let machine = DirectoryMachine::load(&running.directory).map_err(|error| error.to_string())?;

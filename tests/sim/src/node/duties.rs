@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rove_core::cluster::duties::{Duties, View};
+use rove_core::cluster::runs::Run;
 use rove_core::cluster::steady_clock::Others;
 use rove_core::node::Event;
 use rove_core::raft::{Membership, node_of};
@@ -33,6 +34,8 @@ pub struct Report {
     time_ms: Option<u64>,
     /// The applied index of each partition in which the node votes.
     applied: BTreeMap<PartitionId, u64>,
+    /// The present run of the node.
+    pub(super) run: Option<Run>,
 }
 
 /// The clocks of a node, and when it has read them, as far as this node knows.
@@ -73,7 +76,7 @@ impl Watch {
 }
 
 impl Running {
-    fn report(&self, clocks: Clocks, draining: bool, now_us: u64) -> Report {
+    fn report(&self, clocks: Clocks, draining: bool, run: Option<Run>, now_us: u64) -> Report {
         let voters = self.core.statuses().filter(|(_, status)| status.replica.membership == Membership::Voter);
         Report {
             may_lead: self.watch.may_lead && !draining && self.stalled().is_empty() && !self.is_restoring(),
@@ -81,6 +84,7 @@ impl Running {
             wall_ms: clocks.wall_ms(now_us),
             time_ms: self.now.time_ms,
             applied: voters.map(|(partition, status)| (partition, status.replica.applied)).collect(),
+            run,
         }
     }
 
@@ -136,9 +140,10 @@ impl Node {
     /// Sends a report to the other nodes, and hands over the leaderships that this node should not
     /// have.
     pub(super) fn look(&mut self, context: &mut Context<'_>) {
+        let run = self.write_runs();
         let Some(running) = &mut self.running else { return };
         self.state_lost &= running.is_restoring();
-        let (now_us, nodes) = (context.now_us, self.map.all_present().count());
+        let (now_us, nodes) = (context.now_us, running.map.all_present().count());
         let wall_ms = self.clocks.wall_ms(now_us);
         let clocks = running.clocks(wall_ms, nodes, now_us);
         let knew = running.steady.known_ms(running.now.clock).is_some();
@@ -148,8 +153,8 @@ impl Node {
         if knows && !knew && !all && clocks.ahead_ms.iter().chain([&0]).any(|other| self.clocks.shows_wrong(*other)) {
             context.record(Record::ClocksUnclear { node: self.id });
         }
-        let own = running.report(self.clocks, self.draining, now_us);
-        let others = self.map.all_present().map(|(node, _)| node).filter(|node| *node != self.id);
+        let own = running.report(self.clocks, self.draining, run, now_us);
+        let others = running.map.all_present().map(|(node, _)| node).filter(|node| *node != self.id);
         context.actions.extend(others.map(|node| Action::Report(node, own.clone())));
         let view = running.view(&own, &clocks, self.draining, now_us);
         let decision = running.watch.duties.decide(&view, now_us / 1_000);

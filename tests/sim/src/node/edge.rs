@@ -30,6 +30,8 @@ const READ_BYTES: usize = 1 << 20;
 pub(super) enum Waiter {
     /// A client. `post_no` is set if the command is a post.
     Session { session: SessionId, post_no: Option<PostNo> },
+    /// A client whose `Confirm` waits until the fence is raised.
+    Fence(SessionId),
     /// An operator. The world checks the result itself.
     Operator,
 }
@@ -51,6 +53,9 @@ pub(super) struct Session {
     conversation: ConversationId,
     writer: WriterId,
     seen: Seq,
+    /// The fence of the next posts, and whether it is to be raised for the next `Confirm`.
+    fence: u64,
+    raises: bool,
     since_us: u64,
     /// The last seq that was sent.
     cursor: Seq,
@@ -70,10 +75,11 @@ impl Running {
         message: ToNode,
         context: &mut Context<'_>,
     ) -> Result<(), String> {
-        if let ToNode::Open { actor, conversation, writer, after, seen } = message {
+        if let ToNode::Open { actor, conversation, writer, after, seen, fence } = message {
             let since_us = context.now_us;
-            let (open, confirmed) = (false, false);
-            let new = Session { actor, conversation, writer, seen, since_us, cursor: after, open, confirmed };
+            let (open, confirmed, raises) = (false, false, false);
+            let new =
+                Session { actor, conversation, writer, seen, fence, raises, since_us, cursor: after, open, confirmed };
             self.sessions.insert(session, new);
             if self.is_restoring() {
                 self.close(session, ErrorCode::Unavailable, context);
@@ -81,15 +87,30 @@ impl Running {
             }
             return self.try_open(session, context);
         }
-        let Some(Session { actor, conversation, writer, .. }) = self.sessions.get(&session).cloned() else {
+        let Some(Session { actor, conversation, writer, fence, raises, .. }) = self.sessions.get(&session).cloned()
+        else {
             return Ok(());
         };
         let partition = ShardMap::even(context.plan.partitions).of_conversation(conversation);
         match message {
             ToNode::Open { .. } => {}
+            ToNode::Confirm if context.bug == Some(Bug::StaleConfirm) => {
+                return self.confirm(session, partition, (conversation, writer), context);
+            }
+            ToNode::Confirm if raises && context.bug != Some(Bug::FenceNotRaised) => {
+                let command = ConversationCommand::RaiseFence { conversation, account: actor.account };
+                if self.take(partition, command.encode().into(), Waiter::Fence(session), context).is_none() {
+                    self.close(session, ErrorCode::Unavailable, context);
+                }
+            }
             ToNode::Confirm => self.ask(partition, Reader::Confirm(session)),
+            ToNode::Fence(fence) => {
+                if let Some(session) = self.sessions.get_mut(&session) {
+                    (session.fence, session.raises) = (fence.number, fence.raise);
+                }
+            }
             ToNode::Post(post_no, post) => {
-                let command = ConversationCommand::Post { conversation, actor, writer, post };
+                let command = ConversationCommand::FencedPost { conversation, actor, writer, post, fence };
                 let waiter = Waiter::Session { session, post_no: Some(post_no) };
                 let taken = self.take(partition, command.encode().into(), waiter, context);
                 if taken.is_some() && context.bug == Some(Bug::AckWhenTaken) {
@@ -173,13 +194,30 @@ impl Running {
 
     pub(super) fn give_up(&mut self, partition: PartitionId, ticket: u64, context: &mut Context<'_>) {
         context.record(Record::GivenUp { node: self.id, partition, ticket });
-        if let Some(Waiter::Session { session, .. }) = self.tickets.remove(&ticket) {
+        if let Some(Waiter::Session { session, .. } | Waiter::Fence(session)) = self.tickets.remove(&ticket) {
             self.close(session, ErrorCode::Unavailable, context);
         }
     }
 
-    pub(super) fn send_outcome(&self, session: SessionId, outcome: &ConversationOutcome, context: &mut Context<'_>) {
+    pub(super) fn send_outcome(
+        &mut self,
+        partition: PartitionId,
+        waiter: Waiter,
+        outcome: &ConversationOutcome,
+        context: &mut Context<'_>,
+    ) {
+        let (session, post_no) = match waiter {
+            Waiter::Session { session, post_no: Some(post_no) } => (session, post_no),
+            Waiter::Fence(session) => return self.ask(partition, Reader::Confirm(session)),
+            Waiter::Session { .. } | Waiter::Operator => return,
+        };
         match outcome {
+            ConversationOutcome::Fenced(fence) => {
+                let code = ErrorCode::Unavailable;
+                let refused = Refused { post_no, code, consumed: false, expected: post_no, retry_after_ms: 0 };
+                self.send(session, ToClient::Fence(*fence), context);
+                self.send(session, ToClient::Refused(refused), context);
+            }
             ConversationOutcome::Posted(posted) => {
                 let posted = Posted {
                     post_no: posted.post_no,
@@ -199,7 +237,10 @@ impl Running {
                 };
                 self.send(session, ToClient::Refused(refused), context);
             }
-            ConversationOutcome::Conversation(_) | ConversationOutcome::Done | ConversationOutcome::Failed(_) => {}
+            ConversationOutcome::Conversation(_)
+            | ConversationOutcome::Done
+            | ConversationOutcome::Imported(_)
+            | ConversationOutcome::Failed(_) => {}
         }
     }
 
@@ -241,12 +282,7 @@ impl Running {
             Reader::Confirm(session) if current => {
                 let (conversation, writer) = (found.conversation, found.writer);
                 let partition = ShardMap::even(context.plan.partitions).of_conversation(conversation);
-                let row = read::conversation(&self.store, partition, conversation).map_err(|error| failed(&error))?;
-                let last = read::last_post_no(&self.store, partition, conversation, writer);
-                let last = last.map_err(|error| failed(&error))?;
-                let head = row.map_or(Seq(0), |row| row.head);
-                self.send(session, ToClient::Confirmed { last, head }, context);
-                Ok(())
+                self.confirm(session, partition, (conversation, writer), context)
             }
             Reader::Confirm(_) => {
                 let partition = ShardMap::even(context.plan.partitions).of_conversation(found.conversation);
@@ -262,6 +298,22 @@ impl Running {
                 Ok(())
             }
         }
+    }
+
+    /// Answers `Confirm` from the state of this replica, which must be current.
+    fn confirm(
+        &self,
+        session: SessionId,
+        partition: PartitionId,
+        (conversation, writer): (ConversationId, WriterId),
+        context: &mut Context<'_>,
+    ) -> Result<(), String> {
+        let row = read::conversation(&self.store, partition, conversation).map_err(|error| failed(&error))?;
+        let last = read::last_post_no(&self.store, partition, conversation, writer);
+        let last = last.map_err(|error| failed(&error))?;
+        let head = row.map_or(Seq(0), |row| row.head);
+        self.send(session, ToClient::Confirmed { last, head }, context);
+        Ok(())
     }
 
     /// Opens the conversation, if this replica is recent enough to answer (D11).

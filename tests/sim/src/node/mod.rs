@@ -7,17 +7,21 @@
 mod apply;
 mod carry_out;
 mod clock;
+mod data_dir;
 mod directory;
 mod duties;
 mod edge;
+mod joining;
 mod snapshots;
 mod writers;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rove_core::cluster::formation::Formation;
 use rove_core::cluster::life::Life;
 use rove_core::cluster::membership::{MemberMap, follows};
 use rove_core::cluster::placement::DIRECTORY;
@@ -27,23 +31,26 @@ use rove_core::conversation::PartitionMachine;
 use rove_core::directory::{DirectoryMachine, DirectoryRead as _, MemoryDirectory};
 use rove_core::node::{self as core, Config, Event, Found, Now};
 use rove_core::partition::forwarding::{Forward, ForwardAck};
-use rove_core::raft::{Install, PeerMessage, Recovered, ReplicaRole};
+use rove_core::raft::{PeerMessage, Recovered, ReplicaRole};
 use rove_core::store::{MemoryStore, WriteBatch};
 use rove_protocol::ids::{NodeId, PartitionId};
 use slog::{Discard, Logger, o};
 
 use crate::bugs::Bug;
-use crate::disk::{Crash, Done, LogDisk, Loss};
+use crate::disk::{Crash, Done, Loss};
 use crate::faults::{Fault, Fired};
 use crate::history::Record;
 use crate::options::Plan;
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};
 pub use clock::{Clocks, EPOCH_MS};
+pub use data_dir::DataDir;
 use directory::Machine;
 pub use directory::founded;
 use duties::{Report, Watch};
 use edge::{Session, Waiter};
+use joining::Process;
+pub use joining::Waits;
 use snapshots::{Due, SnapshotMessage, Snapshots};
 use writers::Writer;
 
@@ -58,6 +65,9 @@ pub const TICK_US: u64 = 50_000;
 
 /// The longest time that a flush of the state takes.
 const FLUSH_US: u64 = 50_000;
+
+/// The approximate size of a log entry.
+const ENTRY_BYTES: u64 = 500;
 
 /// Reasons for a handover of leadership. They are the ids of the requests to the core.
 mod reason {
@@ -81,6 +91,8 @@ pub enum NodeEvent {
     LinkUp(NodeId),
     /// The disk has completed a write of the log.
     Written,
+    /// The disk reads some of these entries from the log.
+    ReadLog(PartitionId, RangeInclusive<u64>),
     /// A writer of the state starts its next work.
     Write(usize),
     /// The state of all conversations is durable.
@@ -162,6 +174,7 @@ struct Running {
     store: MemoryStore,
     /// Changes since the last flush.
     unflushed: Vec<WriteBatch>,
+    map: Arc<MemberMap>,
     /// Partitions whose next entry cannot be applied.
     halted: BTreeSet<PartitionId>,
     directory: MemoryDirectory,
@@ -176,22 +189,12 @@ struct Running {
 
 pub struct Node {
     pub id: NodeId,
-    /// The disk of the Raft log.
-    pub disk: LogDisk,
-    /// The durable part of the state store.
-    flushed: MemoryStore,
-    /// The last checkpoint of the directory; `blank` is the directory before its first entry.
-    checkpoint: MemoryDirectory,
+    pub data: DataDir,
+    /// The directory before its first entry.
     blank: MemoryDirectory,
-    /// The last snapshot that was installed in each partition. Durable together with the state.
-    installed: BTreeMap<PartitionId, Install>,
-    /// How often the node returned with an empty disk after the cluster was formed.
-    pub rebuild: u32,
-    /// The newest member map that the node has received.
-    pub map: Arc<MemberMap>,
+    /// The number of data directories that the node has had before.
+    replaced: u32,
     pub boot: u64,
-    /// The number of starts with the present disk.
-    pub starts: u64,
     pub clocks: Clocks,
     /// The process is suspended.
     pub paused: bool,
@@ -213,6 +216,7 @@ pub struct Node {
     pub state_lost: bool,
     /// The node cannot trust its disk, and does not start again.
     pub quarantined: bool,
+    process: Option<Process>,
     running: Option<Running>,
 }
 
@@ -227,18 +231,13 @@ pub struct PartitionStatus {
 }
 
 impl Node {
-    pub fn new(id: NodeId, map: &Arc<MemberMap>, blank: &MemoryDirectory, bug: Option<Bug>) -> Self {
+    pub fn new(id: NodeId, blank: &MemoryDirectory, bug: Option<Bug>) -> Self {
         Self {
             id,
-            disk: LogDisk::new(bug),
-            flushed: MemoryStore::new(),
-            checkpoint: blank.clone(),
+            data: DataDir::new(id, 0, blank, bug),
             blank: blank.clone(),
-            installed: BTreeMap::new(),
-            rebuild: 0,
-            map: Arc::clone(map),
+            replaced: 0,
             boot: 0,
-            starts: 0,
             clocks: Clocks::default(),
             paused: false,
             draining: false,
@@ -251,18 +250,25 @@ impl Node {
             halts: false,
             state_lost: false,
             quarantined: false,
+            process: None,
             running: None,
         }
     }
 
+    /// Returns whether the replicas run.
     pub fn is_running(&self) -> bool {
         self.running.is_some()
     }
 
-    /// Starts the node with the data on its disk, or quarantines it if the data cannot be trusted.
-    pub fn start(&mut self, context: &mut Context<'_>) {
-        self.boot += 1;
-        self.starts += 1;
+    /// Returns whether the process runs.
+    pub fn is_up(&self) -> bool {
+        self.process.is_some()
+    }
+
+    /// Starts the replicas with the data on the disk, or quarantines the node if the data cannot be
+    /// trusted.
+    pub fn run(&mut self, context: &mut Context<'_>) {
+        self.data.runs.start_replicas();
         match self.recover(context) {
             Ok(running) => {
                 if running.is_restoring() {
@@ -278,18 +284,21 @@ impl Node {
     }
 
     fn recover(&mut self, context: &Context<'_>) -> Result<Running, String> {
-        let mut logs = self.disk.recover(context.now_us)?;
-        let store = self.flushed.clone();
+        let formation = self.process.as_ref().map(|process| &process.formation);
+        let rebuild = formation.and_then(Formation::rebuild).ok_or("the node belongs to no cluster")?;
+        let map = formation.and_then(Formation::map).cloned().map(Arc::new).ok_or("there is no member map")?;
+        let mut logs = self.data.log.recover(context.now_us)?;
+        let store = self.data.flushed.clone();
         let (mut machines, mut found) = (BTreeMap::new(), Vec::new());
         for partition in context.plan.all_partitions() {
             let machine = if partition == DIRECTORY {
-                Machine::Directory(DirectoryMachine::load(&self.checkpoint).map_err(|error| error.to_string())?)
+                Machine::Directory(DirectoryMachine::load(&self.data.checkpoint).map_err(|error| error.to_string())?)
             } else {
                 let machine = PartitionMachine::load(&store, partition).map_err(|error| error.to_string())?;
                 Machine::Conversations(Box::new(machine))
             };
             let (durable, state_hash) = (machine.applied(), machine.state_hash());
-            let installed = self.installed.get(&partition).cloned();
+            let installed = self.data.installed.get(&partition).cloned();
             let log = logs.remove(&partition).unwrap_or_default();
             let applied = if context.bug == Some(Bug::LostStateServed) { log.truncated.index } else { 0 };
             let log = Recovered { applied: durable.max(applied), installed, ..log };
@@ -298,12 +307,14 @@ impl Node {
         }
         let config = Config {
             node: self.id,
-            rebuild: self.rebuild,
-            boot: if context.bug == Some(Bug::ForwardsFromOne) { 1 } else { self.starts },
+            rebuild,
+            boot: if context.bug == Some(Bug::ForwardsFromOne) { 1 } else { self.data.starts },
             // One for each partition, so that partitions can overtake each other.
             writers: usize::from(context.plan.partitions),
             flush_every: Duration::from_micros(context.plan.flush_every_us),
-            flush_log_bytes: u64::MAX,
+            flush_log_bytes: context.plan.keep_for_peers * ENTRY_BYTES,
+            // Short, so that entries expire in a run.
+            keep_log_for: Duration::from_secs(5),
             stop_within: Duration::ZERO,
         };
         let ticks = usize::try_from(self.id.0 - 1).ok().and_then(|at| context.plan.election_ticks.get(at));
@@ -315,9 +326,9 @@ impl Node {
         let wall_ms = self.clocks.wall_ms(context.now_us);
         let steady = SteadyClock::new(wall_ms, self.clocks.monotonic(context.now_us));
         let now = self.now(&steady, context);
-        let outbox = self.checkpoint.outbox(directory::GATES).map_err(|error| error.to_string())?;
+        let outbox = self.data.checkpoint.outbox(directory::GATES).map_err(|error| error.to_string())?;
         let logger = |_| Logger::root(Discard, o!());
-        let core = core::Node::new(config, &self.map, found, outbox, tune, logger, now);
+        let core = core::Node::new(config, &map, found, outbox, tune, logger, now);
         Ok(Running {
             id: self.id,
             core: core.map_err(|(partition, reason)| format!("partition {partition}: {reason}"))?,
@@ -327,11 +338,12 @@ impl Node {
             writers: (0..=context.plan.partitions).map(|_| Writer::default()).collect(),
             store,
             unflushed: Vec::new(),
+            map,
             halted: BTreeSet::new(),
-            directory: self.checkpoint.clone(),
+            directory: self.data.checkpoint.clone(),
             snapshots: Snapshots::default(),
             watch: Watch::new(self.id, context.now_us),
-            next_ticket: Life::new(self.rebuild, self.starts).first_number(),
+            next_ticket: Life::new(rebuild, self.data.starts).first_number(),
             tickets: BTreeMap::new(),
             sessions: BTreeMap::new(),
             reads: BTreeMap::new(),
@@ -346,17 +358,17 @@ impl Node {
     }
 
     pub fn crash(&mut self, crash: Crash, tear: bool, rng: &mut Rng) -> Loss {
-        self.running = None;
+        (self.process, self.running) = (None, None);
         self.paused = false;
-        self.disk.crash(crash, tear, rng)
+        self.data.log.crash(crash, tear, rng)
     }
 
-    fn quarantine(&mut self, reason: String, context: &mut Context<'_>) {
-        self.running = None;
+    pub fn quarantine(&mut self, reason: String, context: &mut Context<'_>) {
+        (self.process, self.running) = (None, None);
         self.quarantined = true;
-        let damaged = self.disk.is_rotten();
+        let damaged = self.data.log.is_rotten() || self.data.is_old;
         if damaged {
-            context.fired.count(Fault::BitRot);
+            context.fired.count(if self.data.is_old { Fault::OldDisk } else { Fault::BitRot });
         }
         context.record(Record::Quarantined { node: self.id, damaged, reason });
     }
@@ -375,7 +387,9 @@ impl Node {
         let Some(running) = &mut self.running else { return Ok(()) };
         match event {
             NodeEvent::Tick => {
-                running.notify_core(Event::Members(Arc::clone(&self.map)));
+                running.notify_core(Event::Members(Arc::clone(&running.map)));
+                // A slow disk is also almost full.
+                running.notify_core(Event::DiskLow(self.slow_disk));
                 running.notify_core(Event::Tick);
                 running.time_out_opens(context);
                 context.after(TICK_US, NodeEvent::Tick);
@@ -395,13 +409,21 @@ impl Node {
             }
             NodeEvent::Ack(from, ack) => running.notify_core(Event::ForwardAck { from, ack }),
             NodeEvent::LinkUp(with) => running.notify_core(Event::LinkUp(with)),
-            NodeEvent::Written => match self.disk.complete(context.now_us, std::mem::take(&mut self.sync_fails)) {
+            NodeEvent::Written => match self.data.log.complete(context.now_us, std::mem::take(&mut self.sync_fails)) {
                 Done::Written(rounds) => {
                     running.notify_core(Event::LogWritten { rounds });
                     running.snapshots.log_written(rounds, context);
                 }
                 Done::SyncFailed => context.actions.push(Action::FailStop),
             },
+            NodeEvent::ReadLog(partition, entries) => {
+                let most = usize::try_from(context.rng.between(1, 8)).unwrap_or(1);
+                let entries = self.data.log.read(partition, &entries, most);
+                if !entries.is_empty() {
+                    context.fired.count(Fault::SlowSnapshot);
+                }
+                running.notify_core(Event::LogRead { partition, entries });
+            }
             NodeEvent::Write(writer) => return self.write(writer, context),
             NodeEvent::Flushed => {
                 let durable = self.flush()?;
@@ -416,7 +438,11 @@ impl Node {
                 }
             }
             NodeEvent::Look => self.look(context),
-            NodeEvent::Report(from, report) => running.watch.receive(from, report, context.now_us),
+            NodeEvent::Report(from, report) => {
+                let run = report.run;
+                running.watch.receive(from, report, context.now_us);
+                self.heard(from, run);
+            }
             NodeEvent::Operate(command) => running.operate(command, context),
             NodeEvent::Snapshot(from, message) => {
                 return running.handle_snapshot_message(from, message, &mut self.cuts_snapshot, context);
@@ -437,7 +463,7 @@ impl Node {
     fn flush(&mut self) -> Result<Vec<(PartitionId, u64)>, String> {
         let Some(running) = &mut self.running else { return Ok(Vec::new()) };
         for batch in running.unflushed.drain(..) {
-            rove_core::store::StateStore::write(&self.flushed, &batch).map_err(|error| error.to_string())?;
+            rove_core::store::StateStore::write(&self.data.flushed, &batch).map_err(|error| error.to_string())?;
         }
         let conversations = running.machines.iter().filter(|(partition, _)| **partition != DIRECTORY);
         Ok(conversations.map(|(partition, machine)| (*partition, machine.applied())).collect())
@@ -455,25 +481,9 @@ impl Node {
         Some(running.core.statuses().map(|(partition, one)| (partition, status(one))).collect())
     }
 
-    /// Deletes the state of all conversations. The logs stay.
-    pub fn lose_state(&mut self) {
-        self.flushed = MemoryStore::new();
-        self.installed.retain(|partition, _| *partition == DIRECTORY);
-        self.state_lost = true;
-    }
-
     /// Returns whether the node cannot apply an entry.
     pub fn is_halted(&self) -> bool {
         self.running.as_ref().is_some_and(|running| !running.halted.is_empty())
-    }
-
-    /// Gives the node an empty disk. `rebuild` decides its new replica numbers.
-    pub fn begin_anew(&mut self, rebuild: u32, bug: Option<Bug>) {
-        (self.disk, self.flushed, self.installed) = (LogDisk::new(bug), MemoryStore::new(), BTreeMap::new());
-        self.checkpoint = self.blank.clone();
-        (self.quarantined, self.state_lost) = (false, false);
-        self.rebuild = rebuild;
-        self.starts = 0;
     }
 
     /// Returns whether all Raft groups have the members that `map` demands, as far as this node has

@@ -233,7 +233,10 @@ impl Running {
         let pieces = State { rows: rows_of(&self.store, partition)?, directory }.cut();
         let id = self.next_ticket;
         self.next_ticket += 1;
-        say(node_of(to), partition, id, What::Offer(message.clone(), pieces.len()), context);
+        // A slow snapshot begins with the second offer.
+        if !(context.plan.faults.has(Fault::SlowSnapshot) && context.rng.chance(500)) {
+            say(node_of(to), partition, id, What::Offer(message.clone(), pieces.len()), context);
+        }
         due(ANSWER_US, partition, Due::Answer(id, 0), context);
         self.snapshots.outgoing.insert(id, Outgoing { partition, to, message, pieces, next: 0, tries: TRIES });
         Ok(())
@@ -393,12 +396,12 @@ impl Node {
         if let Some(directory) = &staged.directory {
             self.install_directory(directory, context)?;
         } else {
-            replace(&self.flushed, partition, &staged.rows)?;
+            replace(&self.data.flushed, partition, &staged.rows)?;
             replace(&running.store, partition, &staged.rows)?;
             let machine = PartitionMachine::load(&running.store, partition).map_err(|error| error.to_string())?;
             running.machines.insert(partition, Machine::Conversations(Box::new(machine)));
         }
-        self.installed.insert(partition, install.clone());
+        self.data.installed.insert(partition, install.clone());
         let Some(running) = &mut self.running else { return Ok(()) };
         let (index, term) = (install.index, install.term);
         let state = running.machines.get(&partition).map_or(0, Machine::state_hash);

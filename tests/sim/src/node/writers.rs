@@ -133,7 +133,7 @@ impl Node {
                 partitions
             }
             Some(Work::Checkpoint) => {
-                self.checkpoint = running.directory.clone();
+                self.data.checkpoint = running.directory.clone();
                 let durable = running.machines.get(&DIRECTORY).map(super::Machine::applied);
                 running.notify_core(Event::Checkpointed(durable));
                 running.writers[number].busy = false;

@@ -20,6 +20,13 @@ pub(super) struct ClientConnection {
     pub(super) in_use: bool,
 }
 
+impl ClientConnection {
+    /// Delays the next messages of the client.
+    pub(super) fn hold_up_until(&mut self, at_us: u64) {
+        self.not_before_us[1] = self.not_before_us[1].max(at_us);
+    }
+}
+
 impl World {
     pub(super) fn with_client(&mut self, at: usize, work: impl FnOnce(&mut Client, &mut ClientContext<'_>)) {
         let nodes = self.present();
@@ -30,6 +37,7 @@ impl World {
             next_name: &mut self.next_name,
             active: self.active,
             lively: !self.healed,
+            bug: self.options.bug,
             actions: Vec::new(),
         };
         if let Some(client) = self.clients.get_mut(at) {

@@ -76,9 +76,10 @@ impl World {
 
     /// Describes the state of all nodes and clients, as a help to explain a failure.
     pub(super) fn describe(&self) -> String {
-        let mut lines = Vec::new();
+        let mut lines = vec![format!("members {:?}, change {:?}, {:?}", self.present(), self.change, self.gates)];
         for node in &self.nodes {
-            lines.push(format!("node {}: running {}, quarantined {}", node.id, node.is_running(), node.quarantined));
+            let (id, is_running, quarantined) = (node.id, node.is_running(), node.quarantined);
+            lines.push(format!("node {id}: running {is_running}, quarantined {quarantined}, waits {:?}", node.waits()));
             for (partition, place) in node.status().unwrap_or_default() {
                 lines.push(format!("  partition {partition}: {place:?}"));
             }

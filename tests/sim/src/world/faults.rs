@@ -59,6 +59,7 @@ impl World {
             }
             Fault::SyncFailure => self.node(id).sync_fails = true,
             Fault::BitRot => self.rot(id),
+            Fault::OldDisk => self.copy_disk(id),
             Fault::Pause => {
                 if self.node(id).is_running() {
                     self.node(id).paused = true;
@@ -92,7 +93,10 @@ impl World {
                 self.queue.after(lasts, WorldEvent::Cure(Cure::Upgrade(id)));
             }
             Fault::ClientCut => self.cut_client(),
-            Fault::Absence => self.leave(id),
+            // Only fences stop late posts, and they need the newest apply version.
+            Fault::RestoredStore if !self.gates.is_raised_everywhere() => self.raise_apply_version(),
+            Fault::RestoredStore => self.lose_device(lasts),
+            Fault::Absence | Fault::SlowSnapshot => self.leave(id),
             Fault::Replace => self.replace(id),
             Fault::Add => self.add(),
             Fault::Remove => self.remove(id),
@@ -115,13 +119,13 @@ impl World {
     /// Damages the disk of a node. At most one disk is damaged, and none during a membership
     /// change: a second one would cost the majority.
     fn rot(&mut self, id: NodeId) {
-        let damaged = self.all_present().any(|node| node.disk.is_rotten() || node.state_lost);
+        let damaged = self.all_present().any(Node::is_damaged);
         if self.change.is_some() || damaged || !self.node(id).is_running() {
             return;
         }
         self.crash(id, Crash::Kill, false);
         let at = World::place_of(id);
-        self.nodes[at].disk.rot(&mut self.rng);
+        self.nodes[at].data.log.rot(&mut self.rng);
         self.restart_later(id);
     }
 
@@ -145,8 +149,33 @@ impl World {
         }
     }
 
+    fn pick_client(&mut self) -> usize {
+        usize::try_from(self.rng.below(self.clients.len() as u64)).unwrap_or(0)
+    }
+
+    /// Restores the store of a client. In half of the cases, its last posts arrive only after that.
+    fn lose_device(&mut self, after_us: u64) {
+        let at = self.pick_client();
+        if self.rng.chance(500) {
+            return self.restore_store(at);
+        }
+        let late_us = self.queue.now_us() + after_us + self.rng.below(1_000_000);
+        for connection in self.client_connections.values_mut().filter(|connection| connection.client == at) {
+            connection.hold_up_until(late_us);
+        }
+        self.queue.after(after_us, WorldEvent::Cure(Cure::Restore(at)));
+    }
+
+    fn restore_store(&mut self, at: usize) {
+        let mut restored = false;
+        self.with_client(at, |client, context| restored = client.restore(context));
+        if restored {
+            self.fired.count(Fault::RestoredStore);
+        }
+    }
+
     fn cut_client(&mut self) {
-        let at = usize::try_from(self.rng.below(self.clients.len() as u64)).unwrap_or(0);
+        let at = self.pick_client();
         let session = self
             .client_connections
             .iter()
@@ -169,6 +198,7 @@ impl World {
             Cure::Serve(id) => self.node(id).draining = false,
             Cure::Clock(id) => self.correct_clock(id),
             Cure::Upgrade(id) => self.upgrade(id),
+            Cure::Restore(at) => self.restore_store(at),
         }
     }
 

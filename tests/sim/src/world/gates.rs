@@ -23,13 +23,17 @@ pub(super) struct Gates {
     /// The newest gate; `done` is the newest gate that all partitions have applied.
     seen: u64,
     done: u64,
-    /// Whether the directory has the newest apply version.
-    raised: bool,
+    /// The gate that raises the apply version to the newest one.
+    raised: Option<u64>,
     /// Accounts that are suspended in the directory.
     suspended: BTreeSet<AccountId>,
 }
 
 impl Gates {
+    pub(super) fn is_raised_everywhere(&self) -> bool {
+        self.raised.is_some_and(|raised| raised <= self.done)
+    }
+
     /// Returns whether no account is suspended, and no gate is pending.
     pub(super) fn are_open(&self) -> bool {
         self.suspended.is_empty() && self.done == self.seen
@@ -42,12 +46,15 @@ pub(super) fn directory(clients: &[Client]) -> MemoryDirectory {
 }
 
 impl World {
+    pub(super) fn raise_apply_version(&mut self) {
+        let version = ApplyVersions::THIS.highest;
+        self.operate(&DirectoryCommand::RaiseApplyVersion { version, members: self.map.version });
+    }
+
     /// Raises the apply version. Once this is done, suspends or restores an account.
     pub(super) fn turn_gate(&mut self) {
-        if !self.gates.raised {
-            let version = ApplyVersions::THIS.highest;
-            self.operate(&DirectoryCommand::RaiseApplyVersion { version, members: self.map.version });
-            return;
+        if self.gates.raised.is_none() {
+            return self.raise_apply_version();
         }
         let accounts: Vec<AccountId> = self.clients.iter().map(Client::account).collect();
         let Some(account) = self.rng.pick(&accounts) else { return };
@@ -83,7 +90,7 @@ impl World {
                 Gate::AccountSuspended(account) => (*account, true),
                 Gate::AccountRestored(account) => (*account, false),
                 Gate::ApplyVersion(_) => {
-                    self.gates.raised = true;
+                    self.gates.raised = Some(*number);
                     continue;
                 }
                 Gate::DeviceRevoked(_) => continue,

@@ -18,13 +18,10 @@ use crate::node::{FOUNDERS, NODES, Node};
 /// The longest time until a node receives a new member map.
 const MAP_DELAY_US: u64 = 500_000;
 
-fn store(node: NodeId, rebuild: u32) -> StoreId {
-    StoreId(((u128::from(node.0) << 32) | u128::from(rebuild)).to_be_bytes())
-}
-
 /// Returns the member map of a new cluster.
-pub(super) fn founded(partitions: u16) -> Arc<MemberMap> {
-    let stores: BTreeMap<NodeId, StoreId> = FOUNDERS.iter().map(|node| (*node, store(*node, 0))).collect();
+pub(super) fn founded(nodes: &[Node], partitions: u16) -> Arc<MemberMap> {
+    let founders = nodes.iter().filter(|node| FOUNDERS.contains(&node.id));
+    let stores: BTreeMap<NodeId, StoreId> = founders.map(|node| (node.id, node.data.store)).collect();
     Arc::new(MemberMap::founded(&stores, partitions))
 }
 
@@ -46,7 +43,7 @@ impl World {
     /// `id` run and have undamaged disks.
     fn may_change(&self, id: Option<NodeId>) -> bool {
         let mut others = self.all_present().filter(|node| Some(node.id) != id);
-        self.change.is_none() && others.all(|node| node.is_running() && !node.disk.is_rotten())
+        self.change.is_none() && others.all(|node| node.is_running() && !node.data.log.is_rotten() && !node.state_lost)
     }
 
     /// Deletes the disk of a node and replaces the node, if the other nodes have all data.
@@ -56,13 +53,10 @@ impl World {
         }
         self.crash(id, Crash::Kill, false);
         let bug = self.options.bug;
-        let node = self.node(id);
-        let planted = bug == Some(Bug::RebuiltUnderOldNumber);
-        let rebuild = node.rebuild + u32::from(!planted);
-        node.begin_anew(rebuild, bug);
+        let store = self.node(id).begin_anew(bug);
         self.restart_later(id);
-        if !planted {
-            self.change(Fault::Replace, self.map.replace(id, store(id, rebuild), None));
+        if bug != Some(Bug::RebuiltUnderOldNumber) {
+            self.change(Fault::Replace, self.map.replace(id, store, None));
         }
     }
 
@@ -73,10 +67,9 @@ impl World {
         // The node may have been removed a moment ago, and may still run because it does not know
         // this.
         self.crash(id, Crash::Kill, false);
-        let rebuild = self.node(id).rebuild + 1;
         let bug = self.options.bug;
-        self.node(id).begin_anew(rebuild, bug);
-        self.change(Fault::Add, self.map.add(id, store(id, rebuild), "node:1"));
+        let store = self.node(id).begin_anew(bug);
+        self.change(Fault::Add, self.map.add(id, store, "node:1"));
     }
 
     /// Removes a node from a cluster of four: one that does not trust its disk if there is one,
@@ -117,12 +110,12 @@ impl World {
 
     /// Handles a map that a node has applied. If this node is the first one, the map is sent to the
     /// others.
-    pub(super) fn applied_map(&mut self, id: NodeId, map: MemberMap) {
+    pub(super) fn applied_map(&mut self, id: NodeId, map: &MemberMap) {
         if map.version > self.map.version {
             self.wanted.take_if(|wanted| wanted.version <= map.version);
             self.send_map(map.clone());
         }
-        self.receive_map(id, Arc::new(map));
+        self.receive_map(id, map);
     }
 
     fn send_map(&mut self, map: MemberMap) {
@@ -130,7 +123,6 @@ impl World {
         let mut nodes = self.present();
         self.map = Arc::new(map);
         for node in self.present().into_iter().filter(|node| !nodes.contains(node)) {
-            self.node(node).map = Arc::clone(&self.map);
             self.restart_later(node);
         }
         nodes.extend(self.present());
@@ -141,16 +133,11 @@ impl World {
         }
     }
 
-    /// Gives a map to a node, unless the node has a newer one. A node that is no longer a member
-    /// stops.
-    pub(super) fn receive_map(&mut self, id: NodeId, map: Arc<MemberMap>) {
-        let stops = map.present(id).is_none();
-        let node = self.node(id);
-        if map.version > node.map.version {
-            node.map = map;
-            if stops {
-                self.crash(id, Crash::Kill, false);
-            }
+    /// Gives a map to a node that belongs to the cluster, unless the node has a newer one. A node
+    /// that is no longer a member stops.
+    pub(super) fn receive_map(&mut self, id: NodeId, map: &MemberMap) {
+        if self.node(id).adopt(map) && map.present(id).is_none() {
+            self.crash(id, Crash::Kill, false);
         }
     }
 
@@ -168,6 +155,11 @@ impl World {
             return;
         }
         if let Some(without) = map.without_leaving() {
+            // A node that has not applied the change could still need the vote of the removed one.
+            let remains = |node: &&Node| without.present(node.id).is_some() && !node.quarantined;
+            if !self.nodes.iter().filter(remains).all(|node| node.follows(&map)) {
+                return;
+            }
             self.want(without);
             return;
         }

@@ -6,6 +6,7 @@ mod clocks;
 mod ending;
 mod faults;
 mod gates;
+mod joining;
 mod members;
 mod stops;
 
@@ -15,7 +16,7 @@ use std::sync::Arc;
 
 use rove_core::cluster::membership::MemberMap;
 use rove_core::partition::forwarding::{Forward, ForwardAck};
-use rove_protocol::ids::{NodeId, PartitionId};
+use rove_protocol::ids::{NodeId, PartitionId, Seq};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::checker::{Checker, Violation};
@@ -25,7 +26,7 @@ use crate::faults::{Fault, Fired};
 use crate::history::{History, Record, Stamped};
 use crate::nemesis::{Cure, Nemesis};
 use crate::network::{Arrival, Network};
-use crate::node::{Action, Clocks, Context, EPOCH_MS, FOUNDERS, NODES, Node, NodeEvent};
+use crate::node::{Action, Clocks, Context, DataDir, EPOCH_MS, FOUNDERS, NODES, Node, NodeEvent};
 use crate::options::{Options, Plan};
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};
@@ -35,8 +36,12 @@ use gates::Gates;
 /// How often connections, membership changes and gates are checked.
 const LINKS_EVERY_US: u64 = 20_000;
 
-/// The time to recover after the last fault: about ten elections, and the queues of all clients.
-const HEAL_WITHIN_US: u64 = 20_000_000;
+/// The nodes of a new cluster start within this time.
+const FIRST_START_US: u64 = 400_000;
+
+/// The time to recover after the last fault: a few elections, and twice the longest backoff of a
+/// client.
+const HEAL_WITHIN_US: u64 = 30_000_000;
 
 /// How long clients continue to post after the last fault, and after the last account was restored.
 const POST_ON_US: u64 = 3_000_000;
@@ -53,6 +58,8 @@ enum WorldEvent {
     Restart(NodeId),
     /// The arrival of a member map.
     MapArrives(NodeId, Arc<MemberMap>),
+    /// The disk of a node goes back to this copy.
+    DiskGoesBack(NodeId, Box<DataDir>),
     Fault,
     Cure(Cure),
     ClientWake(usize),
@@ -127,15 +134,15 @@ impl World {
         let mut rng = Rng::new(options.seed);
         let plan = Plan::of(&options, &mut rng);
         let clients = clients(&plan);
-        let map = members::founded(plan.partitions);
         let blank = gates::directory(&clients);
+        let nodes: Vec<Node> = NODES.iter().map(|id| Node::new(*id, &blank, options.bug)).collect();
         let mut world = Self {
             options,
             rng,
             queue: crate::queue::Queue::default(),
-            nodes: NODES.iter().map(|id| Node::new(*id, &map, &blank, options.bug)).collect(),
+            map: members::founded(&nodes, plan.partitions),
+            nodes,
             network: Network::new(plan.latency_us),
-            map,
             change: None,
             wanted: None,
             gates: Gates::default(),
@@ -170,10 +177,11 @@ impl World {
             world.queue.after(world.rng.below(100_000), WorldEvent::ClientWake(at));
         }
         for id in FOUNDERS {
-            world.queue.after(0, WorldEvent::Restart(id));
+            world.queue.after(world.rng.below(FIRST_START_US), WorldEvent::Restart(id));
         }
         world.queue.after(0, WorldEvent::Links);
-        let first_fault = 1_000_000 + world.rng.below(world.plan.fault_every_us);
+        // Some faults happen while the cluster is formed.
+        let first_fault = world.rng.below(1_000_000 + world.plan.fault_every_us);
         world.queue.after(first_fault, WorldEvent::Fault);
         world
     }
@@ -194,8 +202,11 @@ impl World {
             self.heal();
             let begun_us = self.queue.now_us();
             let mut all_may_post_since = begun_us;
+            let cursors: Vec<Seq> = self.clients.iter().map(Client::cursor).collect();
             while self.queue.now_us() < begun_us + HEAL_WITHIN_US && !self.checker.has_failed() {
-                if !self.gates.are_open() {
+                // A client may still wait for its group, or for its next attempt to connect.
+                let is_back = |(client, cursor): (&Client, &Seq)| client.cursor() > *cursor;
+                if !self.gates.are_open() || !self.clients.iter().zip(&cursors).all(is_back) {
                     all_may_post_since = self.queue.now_us();
                 }
                 self.active = self.queue.now_us() < all_may_post_since + POST_ON_US;
@@ -250,7 +261,14 @@ impl World {
             WorldEvent::Unblocked(from, to) => self.deliver(from, to),
             WorldEvent::Links => self.look_after_links(),
             WorldEvent::Restart(node) => self.restart(node),
-            WorldEvent::MapArrives(node, map) => self.receive_map(node, map),
+            WorldEvent::MapArrives(node, map) if self.node(node).is_running() => self.receive_map(node, &map),
+            // The map comes from a log, so a node that is down gets it later.
+            WorldEvent::MapArrives(node, map) => {
+                if self.is_present(node) && !self.node(node).quarantined {
+                    self.queue.after(LINKS_EVERY_US, WorldEvent::MapArrives(node, map));
+                }
+            }
+            WorldEvent::DiskGoesBack(node, copy) => self.go_back(node, *copy),
             WorldEvent::Fault => {
                 if !self.healed {
                     self.fault();
@@ -367,7 +385,7 @@ impl World {
                     self.queue.after(delay, WorldEvent::Node(to, None, NodeEvent::Report(id, report.clone())));
                 }
             }
-            Action::Members(map) => self.applied_map(id, map),
+            Action::Members(map) => self.applied_map(id, &map),
             Action::Gates(gates) => self.see_gates(&gates),
             Action::GatesDone(number) => self.see_gates_done(number),
             Action::Crash(step) => self.crash_in_install(id, step),
@@ -413,6 +431,7 @@ impl World {
             self.deliver_event(link.one, None, NodeEvent::LinkUp(link.other));
             self.deliver_event(link.other, None, NodeEvent::LinkUp(link.one));
         }
+        self.look_after_joining();
         self.look_after_members();
         self.look_after_gates();
         self.queue.after(LINKS_EVERY_US, WorldEvent::Links);

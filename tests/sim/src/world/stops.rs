@@ -20,7 +20,7 @@ impl World {
         let now_us = self.queue.now_us();
         let present = self.is_present(id);
         let node = self.node(id);
-        if present && !node.is_running() && !node.quarantined && now_us >= node.away_until_us {
+        if present && !node.is_up() && !node.quarantined && now_us >= node.away_until_us {
             self.with_node(id, Node::start);
         }
     }
@@ -35,7 +35,7 @@ impl World {
     /// Stops a node if it runs. Returns whether data was lost.
     pub(super) fn crash(&mut self, id: NodeId, crash: Crash, tear: bool) -> bool {
         let at = World::place_of(id);
-        if !self.nodes[at].is_running() {
+        if !self.nodes[at].is_up() {
             return false;
         }
         let loss = self.nodes[at].crash(crash, tear, &mut self.rng);

@@ -1,33 +1,44 @@
 //! The open conversation: loads its timeline, sends messages, and marks them as read.
 
 use rove_client::ids::{AccountId, ConversationId, Seq};
-use rove_client::{Conversation, Feed, Person, TimelineItem};
+use rove_client::registry::{ConversationKind, ErrorCode};
+use rove_client::{Client, Content, Conversation, DELETED_ACCOUNT, Feed, Person, PostOptions, Right, Standing};
+use unicode_width::UnicodeWidthStr as _;
 
+use super::places::Timeline;
 use super::{App, Done, PAGE, UiError, apply};
-use crate::explain;
 use crate::ui::state::{MoreItems, Pane};
 use crate::ui::{layout, view};
+use crate::{consent, explain};
 
 /// The open conversation, with the lists of the client.
 pub(super) struct Open {
     pub(super) conversation: Conversation,
-    timeline: Feed<TimelineItem>,
-    items: Vec<TimelineItem>,
+    /// The timeline, or the open thread.
+    pub(super) shown: Timeline,
+    /// The timeline, while a thread is open.
+    pub(super) behind: Timeline,
+    /// The reply up to which the open thread was marked as read.
+    pub(super) thread_marked: Seq,
     people: Feed<Person>,
     persons: Vec<Person>,
     /// The number of other members. `None` until it is loaded.
     pub(super) others: Option<usize>,
     marked: Seq,
+    /// Whether the handles of the members were requested since the members changed.
+    pub(super) has_handles: bool,
+    /// The newest change of the members in the timeline.
+    members_changed: Option<Seq>,
 }
 
 impl App {
     /// Stores the unsent text if it has changed.
     pub(super) async fn save_draft(&self) -> Result<(), UiError> {
         if let Some(open) = &self.open
-            && open.conversation.draft() != self.state.input.text()
+            && open.conversation.draft() != self.state.draft()
         {
             // A draft that is too long is not stored, but stays on the screen.
-            let saved = open.conversation.save_draft(self.state.input.text()).await;
+            let saved = open.conversation.save_draft(self.state.draft()).await;
             if let Err(error @ rove_client::Error::Store(_)) = saved {
                 return Err(error.into());
             }
@@ -35,7 +46,17 @@ impl App {
         Ok(())
     }
 
+    pub(super) fn is_open(&self, id: ConversationId) -> bool {
+        self.open.as_ref().is_some_and(|open| open.conversation.id() == id)
+    }
+
     pub(super) async fn open(&mut self, id: ConversationId) -> Result<(), UiError> {
+        self.switch_to(id).await?;
+        self.refresh_pane().await
+    }
+
+    /// Opens a conversation, but does not show its items or mark them as read yet.
+    pub(super) async fn switch_to(&mut self, id: ConversationId) -> Result<(), UiError> {
         self.stop_typing();
         self.save_draft().await?;
         let conversation = match self.client.open_conversation(id).await {
@@ -47,49 +68,80 @@ impl App {
             }
         };
         let read = conversation.read();
-        let list = self.client.conversation_list();
-        let summary = list.iter().find(|summary| summary.id == id);
-        let title = summary.map_or_else(|| id.to_string(), |summary| view::title(summary, &mut self.names));
-        let group = summary.is_none_or(view::is_group);
-        let pane = Pane {
-            id,
-            title,
-            group,
-            presence: None,
-            items: Vec::new(),
-            typing: Vec::new(),
-            older: MoreItems::More,
-            read_before: (read > Seq(0)).then_some(read),
-            newer: MoreItems::Nothing,
-            scroll: 0,
-        };
-        self.state.show(pane, &conversation.draft());
-        let client = self.client.clone();
-        let others = if group { None } else { Some(1) };
-        if group {
-            self.jobs.spawn(async move {
-                Done::Others(id, client.details(id, AccountId(0)).await.map(|details| details.member_count))
-            });
+        let summary = self.client.summary(id);
+        let summary = summary.as_ref();
+        if summary.is_some_and(|summary| summary.marked_unread) {
+            self.client.set_flag(id, rove_client::Flag::MarkedUnread, false).await?;
         }
+        let group = summary.is_none_or(view::is_group);
+        let pane = Pane { group, read_before: (read > Seq(0)).then_some(read), ..Pane::new(id) };
+        self.visit += 1;
+        self.state.show(pane, &conversation.draft());
+        let others = if group { None } else { Some(1) };
         self.open = Some(Open {
-            timeline: conversation.timeline(PAGE).await?,
-            items: Vec::new(),
+            shown: Timeline::new(conversation.timeline(PAGE).await?),
+            behind: Timeline::default(),
+            thread_marked: Seq(0),
             people: conversation.people(),
             persons: Vec::new(),
             conversation,
             others,
             marked: read,
+            has_handles: false,
+            members_changed: None,
         });
+        self.count_members();
         self.refresh_rows();
         Ok(())
     }
 
-    pub(super) async fn send(&mut self, text: &str) -> Result<(), UiError> {
+    /// Updates everything in the pane except its items.
+    pub(super) fn refresh_details(&mut self) {
+        let (Some(Open { conversation, .. }), Some(pane)) = (&self.open, &mut self.state.pane) else { return };
+        let Some(summary) = conversation.summary() else { return };
+        let online = self.presence.borrow().clone();
+        pane.title = view::title(&summary, &mut self.names);
+        pane.group = view::is_group(&summary);
+        pane.hint = match conversation.post_limit() {
+            Some(rove_client::Error::Server { message, .. }) => Some(message),
+            _ => view::hint(summary.standing, pane.group, &mut self.names),
+        };
+        pane.presence = view::peer_presence(&summary, &online);
+        let status = summary.peer.as_ref().and_then(|peer| online.get(&peer.account)?.profile_status.as_ref());
+        pane.status = status.map(|status| status.text.clone());
+        // The hint explains the other standings.
+        let has_rights = summary.kind == ConversationKind::Group && summary.standing == Standing::Normal;
+        pane.read_only =
+            (has_rights && !summary.can(Right::Post)).then(|| conversation.explain_refusal(ErrorCode::Forbidden));
+        pane.link = conversation.link().map(|link| link.to_string());
+        pane.asking = summary.asking.iter().map(consent::name).collect();
+        (pane.role, pane.member_count, pane.settings) = (summary.role, summary.member_count, summary.settings);
+        self.state.set_mentions(&summary.unread_mentions);
+    }
+
+    /// Loads the number of members, if a group is open.
+    pub(super) fn count_members(&mut self) {
+        if let Some(pane) = self.state.pane.as_ref().filter(|pane| pane.group) {
+            let (client, id) = (self.client.clone(), pane.id);
+            self.jobs.spawn(async move {
+                Done::Others(id, client.details(id, AccountId(0)).await.map(|details| details.member_count))
+            });
+        }
+    }
+
+    pub(super) async fn send(&mut self, text: &str, reply_to: Option<Seq>, formatted: bool) -> Result<(), UiError> {
         self.stop_typing();
         let Some(open) = &self.open else { return Ok(()) };
-        match open.conversation.post(text).await {
+        let (reply_to, thread) = (reply_to.map(Into::into), self.state.thread().map(|thread| thread.root));
+        match open
+            .conversation
+            .post_with(text, PostOptions { reply_to, thread, formatted, ..PostOptions::default() })
+            .await
+        {
             // The timeline shows the result.
-            Ok(_handle) => {
+            Ok(post) => {
+                self.ask_following(Some(post));
+                self.state.deselect();
                 self.show_newest().await?;
                 self.save_draft().await
             }
@@ -97,28 +149,51 @@ impl App {
             Err(error) => {
                 // Restore the text, so that the user does not lose it.
                 self.state.input.insert(text);
+                self.state.input.is_literal = !formatted;
                 self.state.notice = Some(explain::error(&error));
                 Ok(())
             }
         }
     }
 
+    /// Loads the number and the handles of the members again after a change.
+    fn follow_members(&mut self) {
+        let Some(open) = &mut self.open else { return };
+        let change = open
+            .shown
+            .items
+            .iter()
+            .rfind(|item| matches!(item.content, Content::MembersChanged(_) | Content::RolesChanged(_)));
+        let seq = change.and_then(|item| item.seq);
+        if seq > open.members_changed {
+            (open.members_changed, open.has_handles) = (seq, false);
+            self.count_members();
+        }
+    }
+
     pub(super) async fn refresh_pane(&mut self) -> Result<(), UiError> {
+        self.follow_members();
+        self.state.now_ms = super::now_ms();
         let Some(open) = &self.open else { return Ok(()) };
-        let items = view::items(&open.items, &mut self.names, &open.persons, open.others);
+        for item in open.shown.items.iter().filter(|item| is_clear(&item.author_name)) {
+            self.names.learn(item.author, &item.author_name);
+        }
+        let forbidden = open.conversation.explain_refusal(ErrorCode::Forbidden);
+        let items =
+            view::items(&open.shown.items, self.state.me, &mut self.names, &open.persons, open.others, &forbidden);
         let typing = open.persons.iter().filter(|person| person.is_typing);
         let typing: Vec<String> = typing.map(|person| self.names.get(person.account)).collect();
-        let first = open.items.iter().find_map(|item| item.seq);
+        let first = open.shown.items.iter().find_map(|item| item.seq);
         if let Some(pane) = &mut self.state.pane {
             pane.typing = typing;
             pane.older = match (first, pane.older) {
-                (Some(Seq(1)), _) => MoreItems::Nothing,
+                (Some(first), _) if first == pane.thread.map_or(Seq(1), |thread| thread.root) => MoreItems::Nothing,
                 // The first items were unloaded.
                 (_, MoreItems::Nothing) => MoreItems::More,
                 (_, older) => older,
             };
         }
-        let is_newest = open.timeline.is_newest();
+        let is_newest = open.shown.is_newest();
         self.state.set_items(items);
         if let Some(pane) = &mut self.state.pane {
             pane.newer = match pane.newer {
@@ -134,40 +209,38 @@ impl App {
         self.mark_read().await
     }
 
-    /// Marks the conversation as read if its newest message is on the screen.
+    /// Marks the conversation or the thread as read if its newest message is on the screen. After a
+    /// jump, the conversation is read up to the selected message.
     pub(super) async fn mark_read(&mut self) -> Result<(), UiError> {
-        let Some(open) = &mut self.open else { return Ok(()) };
+        let Some(open) = self.open.as_mut().filter(|_| layout::shown(&self.state).1) else { return Ok(()) };
+        if let Some(thread) = self.state.thread() {
+            if self.state.at_bottom() {
+                self.mark_thread_read(thread.root);
+            }
+            return Ok(());
+        }
         let cursor = open.conversation.cursor();
-        if self.state.at_bottom() && layout::shown(&self.state).1 && cursor > open.marked {
-            open.conversation.mark_read(cursor).await?;
-            open.marked = cursor;
+        let selected = self.state.selection.as_ref().map_or(Seq(0), |selection| selection.seq);
+        let read = if self.state.at_bottom() { cursor } else { selected.min(cursor) };
+        if read > open.marked {
+            open.conversation.mark_read(read).await?;
+            open.marked = read;
         }
         Ok(())
     }
 
     pub(super) fn fetch_older(&mut self) {
-        if let Some(open) = &self.open {
-            let (id, older) = (open.conversation.id(), open.timeline.older(PAGE));
+        if let Some(Open { conversation, shown: Timeline { feed: Some(feed), .. }, .. }) = &self.open {
+            let (id, older) = (conversation.id(), feed.older(PAGE));
             self.jobs.spawn(async move { Done::Older(id, older.await) });
         }
     }
 
     pub(super) fn load_newer(&mut self) {
-        if let Some(open) = &self.open {
-            let (id, newer) = (open.conversation.id(), open.timeline.newer(PAGE));
+        if let Some(Open { conversation, shown: Timeline { feed: Some(feed), .. }, .. }) = &self.open {
+            let (id, newer) = (conversation.id(), feed.newer(PAGE));
             self.jobs.spawn(async move { Done::Newer(id, newer.await) });
         }
-    }
-
-    /// Loads the newest messages again if they were unloaded.
-    async fn show_newest(&mut self) -> Result<(), UiError> {
-        if let Some(open) = self.open.as_mut().filter(|open| !open.timeline.is_newest()) {
-            open.timeline = open.conversation.timeline(PAGE).await?;
-            if let Some(pane) = &mut self.state.pane {
-                pane.newer = MoreItems::Nothing;
-            }
-        }
-        Ok(())
     }
 }
 
@@ -175,8 +248,20 @@ impl App {
 pub(super) async fn changed(open: &mut Option<Open>) -> Result<(), rove_client::Error> {
     let Some(open) = open else { return std::future::pending().await };
     tokio::select! {
-        changes = open.timeline.next() => apply(changes?, &mut open.items),
+        changed = open.shown.changed() => changed?,
+        changed = open.behind.changed() => changed?,
         changes = open.people.next() => apply(changes?, &mut open.persons),
     }
     Ok(())
+}
+
+/// Returns whether a name identifies an author in the timeline, where long names are cut.
+fn is_clear(name: &str) -> bool {
+    name.width() <= layout::NICK || name.starts_with('@') || name == DELETED_ACCOUNT
+}
+
+/// Returns the name of an account, or its handle if the cut name could be that of another one.
+pub(super) async fn clear_name(client: &Client, account: AccountId) -> Result<String, rove_client::Error> {
+    let name = client.name_of(account).await?;
+    Ok(if is_clear(&name) { name } else { client.account_info(account).await?.handle })
 }

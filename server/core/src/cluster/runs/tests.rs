@@ -94,6 +94,20 @@ fn a_disk_waits_until_one_peer_confirms_it_or_all_are_present() {
     }
 }
 
+#[test]
+fn a_disk_is_not_new_once_its_replicas_have_started() {
+    let mut copy = Runs::default();
+    copy.begin(boot(1, 101));
+    copy.start_replicas();
+    copy.start_replicas();
+    assert_eq!(copy.present(), Some(run(1, 1)));
+    copy.begin(boot(2, 7));
+    let others = |testimony| BTreeMap::from([(NodeId(2), testimony), (NodeId(3), None)]);
+    assert_eq!(verdict(&copy, &others(None)), Verdict::WaitFor(vec![NodeId(2), NodeId(3)]));
+    let later = copy.compare(Some(run(1, 13)));
+    assert_eq!(verdict(&copy, &others(Some(later))), Verdict::WentBack(NodeId(2)));
+}
+
 /// The disk of one node.
 #[derive(Clone, Default)]
 struct Disk {

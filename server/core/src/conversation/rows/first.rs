@@ -10,7 +10,7 @@ use rove_protocol::ids::{AccountId, MessageId, Seq};
 use rove_protocol::registry::{ConversationKind, Role};
 use serde::{Deserialize, Serialize};
 
-use super::{ConversationRow, MemberRow, Rights, Standing};
+use super::{ConversationRow, MemberRow, Standing};
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct FirstConversationRow {
@@ -42,24 +42,15 @@ impl From<&ConversationRow> for FirstConversationRow {
 impl From<FirstConversationRow> for ConversationRow {
     fn from(row: FirstConversationRow) -> Self {
         Self {
-            kind: row.kind,
             title: row.title,
             head: row.head,
             last_message_id: row.last_message_id,
             last_event_time_ms: row.last_event_time_ms,
             member_count: row.member_count,
             owner_count: row.owner_count,
-            peers: row.peers,
             messages: row.head.0,
             last_message: row.head,
-            last_author: AccountId(0),
-            accepted: true,
-            everyone: Vec::new(),
-            rights: Rights::default(),
-            settings: Seq(0),
-            asked: 0,
-            keep_s: 0,
-            more: Vec::new(),
+            ..Self::empty(row.kind, row.peers)
         }
     }
 }

@@ -3,12 +3,13 @@
 
 use crate::versioned::RowField;
 use bytes::Bytes;
+use rove_protocol::extension::Extensions;
 use rove_protocol::ids::Seq;
-use rove_protocol::message::{AccountRef, Post};
-use rove_protocol::registry::{EventKind, Role};
+use rove_protocol::message::{AccountRef, JoinLink, Post};
+use rove_protocol::registry::{EventKind, PostExtension, Role, Setting};
 
 use super::support::*;
-use crate::apply_version::{ApplyVersions, CannotApply, FIRST};
+use crate::apply_version::{ApplyVersions, CannotApply, FIRST, WITH_EXACT_UNREAD, WITH_THREADS};
 use crate::command::{Batch, CommandError, ConversationCommand, ConversationOutcome, Effect, Envelope, Gate, Origin};
 use crate::conversation::{ApplyError, PartitionMachine, ReadError, keys, read, rows::Row};
 use crate::store::{StateStore, WriteBatch};
@@ -27,6 +28,12 @@ fn eventful(mut world: World) -> World {
             world.post(direct, alice(), &message(no - 9, "direct"));
         }
     }
+    if world.machine.apply_version() >= WITH_EXACT_UNREAD {
+        world.say(direct, bob(), 16, "without reading");
+        for blocked in [true, false] {
+            world.run(ConversationCommand::Block { actor: bob(), peer: alice().account, blocked });
+        }
+    }
     if world.machine.apply_version() > FIRST {
         let mention = Post { mentions: vec![AccountRef { account: bob().account }].into(), ..message(151, "@bob") };
         world.post(group, carol(), &mention);
@@ -35,6 +42,18 @@ fn eventful(mut world: World) -> World {
         let preferences = vec![RowField { id: 1, value: vec![3, 0] }];
         world.run(ConversationCommand::SetPreferences { conversation: direct, account: bob().account, preferences });
         world.run(ConversationCommand::PushSettled { service: 1, up_to: world.conversation(direct).last_message_id });
+    }
+    if world.machine.apply_version() >= WITH_THREADS {
+        let link = JoinLink { secret: [7; 16], until_ms: 0, max_uses: 0, used: 0, approval: true };
+        world.set(alice(), group, &[Setting::Keep.to(&1u64), Setting::Link.to(&link), Setting::Pin.to(&Seq(2))]);
+        world.run(ConversationCommand::Join { actor: dave(), conversation: group, secret: link.secret });
+        for (no, thread) in [(1, Some(Seq(2))), (2, None)] {
+            let extensions = Extensions::default().with_thread(thread).with_flag(PostExtension::Everyone, true);
+            posted(world.post(group, alice(), &Post { extensions, ..message(no, "@everyone") }));
+        }
+        world.now_ms += 1_000;
+        world
+            .run(ConversationCommand::Expire { due: read::expired(&world.store, PARTITION, world.now_ms, 1).unwrap() });
     }
     world.run(ConversationCommand::Gate { number: 1, gate: Gate::AccountSuspended(bob().account) });
     world
@@ -109,7 +128,7 @@ fn different_logs_have_different_hashes() {
 /// apply version, and the values of the old versions must stay here.
 #[test]
 fn the_behaviour_of_each_apply_version_is_pinned() {
-    assert_eq!((FIRST, ApplyVersions::THIS.highest), (1, 3), "pin the new version beside the old ones");
+    assert_eq!((FIRST, ApplyVersions::THIS.highest), (1, 7), "pin the new version beside the old ones");
     let first = eventful(World::new()).machine.state_hash();
     assert_eq!(first, 0xbebd_138a_2d5f_b3df, "the state hash is {first:#x}");
     let second = eventful(World::raised_to(2)).machine.state_hash();
@@ -117,6 +136,14 @@ fn the_behaviour_of_each_apply_version_is_pinned() {
     // Only the directory differs from the second version.
     let third = eventful(World::raised_to(3)).machine.state_hash();
     assert_eq!(third, 0xb9fe_1054_c1be_ebb3, "the state hash is {third:#x}");
+    let fourth = eventful(World::raised_to(4)).machine.state_hash();
+    assert_eq!(fourth, 0x0620_1abe_5aad_915c, "the state hash is {fourth:#x}");
+    let fifth = eventful(World::raised_to(5)).machine.state_hash();
+    assert_eq!(fifth, 0x9611_6505_5e55_e208, "the state hash is {fifth:#x}");
+    let sixth = eventful(World::raised_to(6)).machine.state_hash();
+    assert_eq!(sixth, 0x80d2_a0e1_3421_9d6c, "the state hash is {sixth:#x}");
+    let seventh = eventful(World::raised_to(7)).machine.state_hash();
+    assert_eq!(seventh, 0xf092_ad29_d8af_1e8c, "the state hash is {seventh:#x}");
 }
 
 #[test]

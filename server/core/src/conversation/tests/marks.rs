@@ -32,7 +32,7 @@ fn only_messages_of_others_are_unread() {
     world.run(ConversationCommand::MarkRead { conversation: id, account: bob().account, read: Seq(3) });
     assert_eq!(unread(&world, bob()), 1, "the second message is still unread");
     world.say(id, bob(), 1, "an answer to the first");
-    assert_eq!(unread(&world, bob()), 2, "an own message counts until the read position passes it");
+    assert_eq!(unread(&world, bob()), 1, "an own message does not count");
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn preferences_are_merged_and_reported_when_they_change() {
     let set =
         |preferences| ConversationCommand::SetPreferences { conversation: id, account: bob().account, preferences };
     assert_eq!(world.run(set(vec![preference(7, b"x"), preference(1, b"ab")])), ConversationOutcome::Done);
-    assert!(matches!(world.effects[..], [Effect::Preferences { changed, .. }] if changed > MessageId(0)));
+    assert!(matches!(world.effects[..], [Effect::Own { changed, .. }] if changed > MessageId(0)));
     assert_eq!(world.member(id, bob()).unwrap().preferences, [preference(1, b"ab"), preference(7, b"x")]);
     world.run(set(vec![preference(1, b"ab")]));
     assert!(world.effects.is_empty(), "nothing changed");

@@ -1,7 +1,7 @@
 //! Compares the state machine with a simple model, by random commands. The model has only maps and
 //! lists: no store, no rounds, no cache.
 
-use crate::apply_version::WITH_MESSAGE_COUNTS;
+use crate::apply_version::{WITH_EXACT_UNREAD, WITH_MESSAGE_COUNTS};
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -367,7 +367,8 @@ impl Play {
                 assert_eq!(outcome, expected, "{act:?}");
             }
             Act::Raise => {
-                self.world.raise();
+                // Exact numbers need a log without old events: see the tests in `unread`.
+                self.world.raise_to(WITH_EXACT_UNREAD - 1);
                 self.talks.iter_mut().for_each(|talk| talk.counted = true);
             }
             Act::Restart => {

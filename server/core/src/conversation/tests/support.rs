@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, PartitionId, PostNo, Seq, WriterId};
-use rove_protocol::message::{Body, Event, Post};
+use rove_protocol::message::{Body, Event, Field, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role};
 use rove_protocol::wire::List;
 
@@ -13,6 +13,7 @@ use crate::command::{
     RefusedOutcome,
 };
 use crate::conversation::{ConversationRow, MemberRow, PartitionMachine, read};
+use crate::push::look::People;
 use crate::store::{MemoryStore, StateStore};
 
 pub(super) const PARTITION: PartitionId = PartitionId(2);
@@ -120,7 +121,7 @@ impl World {
         self.raise_to(ApplyVersions::THIS.highest);
     }
 
-    fn raise_to(&mut self, version: u16) {
+    pub(super) fn raise_to(&mut self, version: u16) {
         let gate = Gate::ApplyVersion(version);
         assert_eq!(self.run(ConversationCommand::Gate { number: 1, gate }), ConversationOutcome::Done);
     }
@@ -146,8 +147,12 @@ impl World {
         conversation: ConversationId,
         changes: &[(Actor, Role)],
     ) -> ConversationOutcome {
-        let changes = changes.iter().map(|(actor, role)| (actor.account, *role)).collect();
-        self.run(ConversationCommand::ChangeMembers { actor, conversation, changes })
+        self.run(change_command(actor, conversation, changes))
+    }
+
+    pub(super) fn set(&mut self, actor: Actor, conversation: ConversationId, changes: &[Field]) -> ConversationOutcome {
+        let changes = changes.iter().map(Into::into).collect();
+        self.run(ConversationCommand::ChangeSettings { actor, conversation, changes })
     }
 
     pub(super) fn post(&mut self, conversation: ConversationId, actor: Actor, post: &Post) -> ConversationOutcome {
@@ -197,6 +202,15 @@ impl World {
     }
 }
 
+pub(super) fn change_command(
+    actor: Actor,
+    conversation: ConversationId,
+    changes: &[(Actor, Role)],
+) -> ConversationCommand {
+    let changes = changes.iter().map(|(actor, role)| (actor.account, *role)).collect();
+    ConversationCommand::ChangeMembers { actor, conversation, changes }
+}
+
 pub(super) fn post_command(
     conversation: ConversationId,
     actor: Actor,
@@ -232,4 +246,16 @@ pub(super) fn refusal(no: u64, code: ErrorCode, consumed: bool, expected: u64) -
 
 pub(super) fn failed(code: ErrorCode) -> ConversationOutcome {
     ConversationOutcome::Failed(code)
+}
+
+/// Nobody is online, and nobody is blocked.
+pub(super) struct Offline;
+
+impl People for Offline {
+    fn is_attentive(&self, _: AccountId) -> bool {
+        false
+    }
+    fn has_blocked(&self, _: AccountId, _: AccountId) -> bool {
+        false
+    }
 }

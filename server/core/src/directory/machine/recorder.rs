@@ -7,8 +7,8 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::cluster::membership::MemberMap;
 use crate::directory::error::DirectoryError;
 use crate::directory::rows::{
-    AccessTokenRow, AccountRow, DeviceRow, Digest, FamilyId, IdempotencyRow, Meta, OutboxRow, PushTargetRow,
-    RefreshTokenRow,
+    AccessTokenRow, AccountFilter, AccountRow, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId, IdempotencyRow,
+    LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, StatusRow, UsageRow,
 };
 use crate::directory::store::{DirectoryRead, DirectoryTx};
 
@@ -37,6 +37,15 @@ enum Change {
     ApplyVersion,
     PushTarget,
     RemovePushTarget,
+    Code,
+    RemoveCode,
+    RemoveCodesOf,
+    Usage,
+    PurgeUsage,
+    Link,
+    Erasure,
+    Forget,
+    Status,
 }
 
 impl<'a, T: DirectoryTx + ?Sized> Recorder<'a, T> {
@@ -79,6 +88,9 @@ impl<T: DirectoryTx + ?Sized> DirectoryRead for Recorder<'_, T> {
     fn account_by_handle(&self, key: &str) -> Result<Option<AccountRow>, DirectoryError> {
         self.tx.account_by_handle(key)
     }
+    fn list_accounts(&self, filter: &AccountFilter, limit: usize) -> Result<Vec<AccountRow>, DirectoryError> {
+        self.tx.list_accounts(filter, limit)
+    }
     fn device(&self, id: DeviceId) -> Result<Option<DeviceRow>, DirectoryError> {
         self.tx.device(id)
     }
@@ -97,11 +109,32 @@ impl<T: DirectoryTx + ?Sized> DirectoryRead for Recorder<'_, T> {
     fn outbox(&self, limit: usize) -> Result<Vec<OutboxRow>, DirectoryError> {
         self.tx.outbox(limit)
     }
+    fn code(&self, code: &Digest) -> Result<Option<CodeRow>, DirectoryError> {
+        self.tx.code(code)
+    }
     fn push_target(&self, device: DeviceId) -> Result<Option<PushTargetRow>, DirectoryError> {
         self.tx.push_target(device)
     }
     fn push_targets_of(&self, account: AccountId) -> Result<Vec<PushTargetRow>, DirectoryError> {
         self.tx.push_targets_of(account)
+    }
+    fn status(&self, account: AccountId) -> Result<Option<StatusRow>, DirectoryError> {
+        self.tx.status(account)
+    }
+    fn usage(&self, account: AccountId) -> Result<Option<UsageRow>, DirectoryError> {
+        self.tx.usage(account)
+    }
+    fn over_quota(&self, day: u64, quota: u64, limit: usize) -> Result<Vec<AccountId>, DirectoryError> {
+        self.tx.over_quota(day, quota, limit)
+    }
+    fn link(&self, key: &Digest) -> Result<Option<LinkRow>, DirectoryError> {
+        self.tx.link(key)
+    }
+    fn erasure(&self, account: AccountId) -> Result<Option<u64>, DirectoryError> {
+        self.tx.erasure(account)
+    }
+    fn due_erasure(&self, now_ms: u64) -> Result<Option<AccountId>, DirectoryError> {
+        self.tx.due_erasure(now_ms)
     }
     fn members(&self) -> Result<Option<MemberMap>, DirectoryError> {
         self.tx.members()
@@ -136,6 +169,18 @@ impl<T: DirectoryTx + ?Sized> DirectoryTx for Recorder<'_, T> {
         self.fold(Change::Outbox, row)?;
         self.tx.put_outbox(row)
     }
+    fn put_code(&mut self, row: &CodeRow) -> Result<(), DirectoryError> {
+        self.fold(Change::Code, row)?;
+        self.tx.put_code(row)
+    }
+    fn remove_code(&mut self, code: &Digest) -> Result<(), DirectoryError> {
+        self.fold(Change::RemoveCode, code)?;
+        self.tx.remove_code(code)
+    }
+    fn remove_codes_of(&mut self, account: AccountId, purpose: CodePurpose) -> Result<(), DirectoryError> {
+        self.fold(Change::RemoveCodesOf, &(account, purpose))?;
+        self.tx.remove_codes_of(account, purpose)
+    }
     fn put_push_target(&mut self, row: &PushTargetRow) -> Result<(), DirectoryError> {
         self.fold(Change::PushTarget, row)?;
         self.tx.put_push_target(row)
@@ -143,6 +188,30 @@ impl<T: DirectoryTx + ?Sized> DirectoryTx for Recorder<'_, T> {
     fn remove_push_target(&mut self, device: DeviceId) -> Result<(), DirectoryError> {
         self.fold(Change::RemovePushTarget, &device)?;
         self.tx.remove_push_target(device)
+    }
+    fn set_status(&mut self, account: AccountId, status: Option<&StatusRow>) -> Result<(), DirectoryError> {
+        self.fold(Change::Status, &(account, status))?;
+        self.tx.set_status(account, status)
+    }
+    fn put_usage(&mut self, row: &UsageRow) -> Result<(), DirectoryError> {
+        self.fold(Change::Usage, row)?;
+        self.tx.put_usage(row)
+    }
+    fn purge_usage(&mut self, day: u64, limit: usize) -> Result<(), DirectoryError> {
+        self.fold(Change::PurgeUsage, &(day, limit as u64))?;
+        self.tx.purge_usage(day, limit)
+    }
+    fn put_link(&mut self, row: &LinkRow) -> Result<(), DirectoryError> {
+        self.fold(Change::Link, row)?;
+        self.tx.put_link(row)
+    }
+    fn set_erasure(&mut self, account: AccountId, at_ms: Option<u64>) -> Result<(), DirectoryError> {
+        self.fold(Change::Erasure, &(account, at_ms))?;
+        self.tx.set_erasure(account, at_ms)
+    }
+    fn forget(&mut self, account: AccountId) -> Result<(), DirectoryError> {
+        self.fold(Change::Forget, &account)?;
+        self.tx.forget(account)
     }
     fn put_members(&mut self, map: &MemberMap) -> Result<(), DirectoryError> {
         self.fold(Change::Members, map)?;

@@ -4,14 +4,15 @@ use rove_protocol::ids::{AccountId, DeviceId};
 use rove_protocol::registry::ErrorCode;
 
 use super::Step;
-use crate::directory::IDEMPOTENCY_MS;
+use crate::apply_version::WITH_CODES;
 use crate::directory::command::{Credentials, DirectoryOutcome, NewDevice};
 use crate::directory::error::DirectoryError;
 use crate::directory::handle::Handle;
 use crate::directory::rows::{
-    AccessTokenRow, AccountRow, AccountState, DeviceRow, Digest, FamilyId, IdempotencyRow, RefreshTokenRow,
+    AccessTokenRow, AccountRow, AccountState, DeviceRow, Digest, FamilyId, IdempotencyRow, LinkRow, RefreshTokenRow,
 };
 use crate::directory::store::{DirectoryRead, DirectoryTx};
+use crate::directory::{IDEMPOTENCY_MS, NEVER_MS};
 
 impl<T: DirectoryTx + ?Sized> Step<'_, T> {
     pub(super) fn sign_up(
@@ -25,8 +26,21 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         if let Some(row) = self.remembered(idempotency)? {
             return Ok(DirectoryOutcome::Repeated { account: row.account, device: row.device });
         }
+        match self.new_account(handle, name, password_hash)? {
+            Some(account) => self.new_device(account, device, idempotency),
+            None => Ok(DirectoryOutcome::Failed(ErrorCode::NameTaken)),
+        }
+    }
+
+    /// Creates an account without a device. `None` if the handle is taken.
+    pub(super) fn new_account(
+        &mut self,
+        handle: &Handle,
+        name: String,
+        password_hash: String,
+    ) -> Result<Option<AccountId>, DirectoryError> {
         if self.tx.account_by_handle(handle.key())?.is_some() {
-            return Ok(DirectoryOutcome::Failed(ErrorCode::NameTaken));
+            return Ok(None);
         }
         self.meta.last_account = self.number_after(self.meta.last_account);
         let account = AccountRow {
@@ -39,7 +53,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             created_ms: self.meta.time_ms,
         };
         self.tx.put_account(&account)?;
-        self.new_device(account.id, device, idempotency)
+        Ok(Some(account.id))
     }
 
     pub(super) fn add_device(
@@ -52,6 +66,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         if let Err(code) = self.proven(account, verified)? {
             return Ok(DirectoryOutcome::Failed(code));
         }
+        self.end_erasure(account)?;
         // The client repeats the request because it has not received the reply. It gets the same
         // device with new credentials.
         if let Some(row) = self.remembered(idempotency)?
@@ -61,9 +76,55 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             return self.issue_anew(known, &device.credentials);
         }
         if self.has_max_devices(account)? {
-            return Ok(DirectoryOutcome::Failed(ErrorCode::LimitExceeded));
+            if self.meta.apply_version < WITH_CODES {
+                return Ok(DirectoryOutcome::Failed(ErrorCode::LimitExceeded));
+            }
+            // The owner must always get in.
+            if let Some(oldest) = self.tx.devices_of(account)?.into_iter().next() {
+                self.revoke(oldest)?;
+            }
         }
         self.new_device(account, device, idempotency)
+    }
+
+    pub(super) fn log_in_identity(
+        &mut self,
+        identity: Digest,
+        new: Option<(Handle, String)>,
+        device: NewDevice,
+        idempotency: Option<Digest>,
+    ) -> Result<DirectoryOutcome, DirectoryError> {
+        if let Some(link) = self.tx.link(&identity)?
+            && let Some(row) = self.existing(link.account)?
+        {
+            return self.add_device(row.id, &row.password_hash, device, idempotency);
+        }
+        let Some((handle, name)) = new else { return Ok(DirectoryOutcome::Failed(ErrorCode::Unauthenticated)) };
+        let outcome = self.sign_up(&handle, name, String::new(), device, idempotency)?;
+        match outcome {
+            DirectoryOutcome::SignedIn { account, .. } => {
+                self.tx.put_link(&LinkRow { key: identity, account, expires_ms: NEVER_MS })?;
+            }
+            // The account of the first request was erased since.
+            DirectoryOutcome::Repeated { .. } => return Ok(DirectoryOutcome::Failed(ErrorCode::Revoked)),
+            _ => {}
+        }
+        Ok(outcome)
+    }
+
+    pub(super) fn import_account(
+        &mut self,
+        link: Digest,
+        handle: &Handle,
+        name: String,
+    ) -> Result<DirectoryOutcome, DirectoryError> {
+        if self.tx.link(&link)?.is_none() {
+            let Some(account) = self.new_account(handle, name, String::new())? else {
+                return Ok(DirectoryOutcome::Failed(ErrorCode::NameTaken));
+            };
+            self.tx.put_link(&LinkRow { key: link, account, expires_ms: NEVER_MS })?;
+        }
+        Ok(DirectoryOutcome::Done)
     }
 
     pub(super) fn reissue(
@@ -84,18 +145,18 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
 
     /// Checks that the password was verified against the account's present hash, and that the
     /// account is active.
-    fn proven(&self, account: AccountId, verified: &str) -> Result<Result<(), ErrorCode>, DirectoryError> {
+    pub(super) fn proven(&self, account: AccountId, verified: &str) -> Result<Result<(), ErrorCode>, DirectoryError> {
         Ok(match self.tx.account(account)? {
             Some(row) if row.password_hash == verified => match row.state {
                 AccountState::Active => Ok(()),
-                AccountState::Suspended => Err(ErrorCode::Revoked),
+                AccountState::Suspended | AccountState::Erased => Err(ErrorCode::Revoked),
             },
             _ => Err(ErrorCode::Unauthenticated),
         })
     }
 
     /// Returns the result of an earlier request with this key, unless it has expired.
-    fn remembered(&self, key: Option<Digest>) -> Result<Option<IdempotencyRow>, DirectoryError> {
+    pub(super) fn remembered(&self, key: Option<Digest>) -> Result<Option<IdempotencyRow>, DirectoryError> {
         let Some(key) = key else { return Ok(None) };
         Ok(self.tx.idempotency(&key)?.filter(|row| row.expires_ms > self.meta.time_ms))
     }

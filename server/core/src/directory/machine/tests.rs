@@ -1,3 +1,8 @@
+mod bots;
+mod deletion;
+mod passwords;
+mod usage;
+
 use rove_protocol::ids::{AccountId, DeviceId, NodeId};
 use rove_protocol::registry::ErrorCode;
 

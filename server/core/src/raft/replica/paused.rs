@@ -14,22 +14,24 @@
 //!    them: Raft's own requests for snapshots would stop them.
 //! 3. When this replica knows that the last entry of the copy is committed,
 //!    [`Outputs::copy`](crate::raft::Outputs::copy) replaces the state.
-//! 4. The entries after the copy are handed out from the log ([`Replica::restored`]).
+//! 4. The entries after the copy are handed out from the log ([`Replica::restored`]). Many of them
+//!    may be only on disk ([`Replica::spill`]), so they are read and applied in portions.
 //!
 //! If the log of the leader no longer has the next entry of this replica, the replica gets an
-//! ordinary snapshot instead, which replaces both state and log.
+//! ordinary snapshot instead, which replaces both state and log. Nothing older is handed out after
+//! it.
 //!
 //! A restoring replica leads only if nobody else can: it may be the only one that is left with some
 //! committed entry. As a leader, it sends its log to the others, and hands over the leadership to
 //! the first one that has nearly all of it.
 
 use raft::eraftpb::{Message, MessageType, Snapshot};
-use raft::{INVALID_ID, StateRole};
+use raft::{GetEntriesContext, INVALID_ID, StateRole, Storage as _};
 
 use super::Replica;
 use super::members::PROMOTE_LAG;
-use crate::raft::config::GroupMember;
-use crate::raft::memory_log::Truncated;
+use crate::raft::config::{GroupMember, MAX_COMMITTED_BYTES};
+use crate::raft::memory_log::{Truncated, Truncation};
 use crate::raft::outputs::{Committed, Install};
 
 /// Election time-outs without a leader after which a replica without a state stands for election:
@@ -46,6 +48,8 @@ pub(super) enum Paused {
     /// A copy is staged. It is installed when its last entry is known to be committed.
     Staged(Install),
     Installing(Install),
+    /// The copy is current. The committed entries after this one are handed out from the log.
+    Replaying(u64),
 }
 
 impl Replica {
@@ -81,6 +85,11 @@ impl Replica {
         self.paused.is_some() && !self.is_halted()
     }
 
+    /// Returns whether this replica has a state, which may lack the newest entries.
+    pub(super) fn has_state(&self) -> bool {
+        matches!(self.paused, None | Some(Paused::Halted | Paused::Replaying(_)))
+    }
+
     /// Returns whether this program cannot apply the next entry. The state before it is sound.
     pub fn is_halted(&self) -> bool {
         matches!(self.paused, Some(Paused::Halted))
@@ -89,7 +98,9 @@ impl Replica {
     /// Notes that this program cannot apply an entry that was handed out. From now on, the replica
     /// applies nothing, but still votes and acknowledges entries.
     pub fn halt(&mut self) {
-        self.paused.get_or_insert(Paused::Halted);
+        if self.has_state() {
+            self.paused = Some(Paused::Halted);
+        }
     }
 
     /// Reports that the state in [`Outputs::copy`](crate::raft::Outputs::copy) is current and
@@ -98,28 +109,83 @@ impl Replica {
         let Some(Paused::Installing(copy)) = self.paused.take_if(|at| matches!(at, Paused::Installing(_))) else {
             return None;
         };
-        self.raw.advance_apply_to(copy.index);
-        let entries = self.raw.store().after(copy.index);
-        let withheld = entries.take_while(|entry| entry.index <= self.handed_out);
-        self.withheld = withheld.map(Committed::of).collect();
+        if copy.index < self.raw.store().truncated().index {
+            // The disk had no space for the entries after the copy.
+            self.paused = Some(Paused::Restoring);
+            return None;
+        }
+        self.advance_applied(copy.index);
+        self.withheld.clear();
+        self.paused = Some(Paused::Replaying(copy.index));
         Some(Truncated { index: copy.index, term: copy.term })
     }
 
-    /// Gives up the committed entries that the log keeps for a copy of the state. Later copies
-    /// contain them. Returns the new start of the log. Without this, the log would grow while no
-    /// leader can send a copy.
-    pub fn forget_withheld(&mut self) -> Option<Truncated> {
-        if !matches!(self.paused, Some(Paused::Restoring)) {
+    /// Returns the next entries to apply after a copy of the state, when the previous ones are
+    /// applied. Entries that are only on disk must be [`fetched`](Replica::fetched) first.
+    pub(super) fn replay(&mut self) -> Vec<Committed> {
+        let Some(next) = self.next_replayed() else { return Vec::new() };
+        if next > self.handed_out {
+            self.paused = None;
+            return Vec::new();
+        }
+        let mut entries = std::mem::take(&mut self.withheld);
+        if entries.is_empty() {
+            let in_memory = GetEntriesContext::empty(true);
+            let found = self.raw.store().entries(next, self.handed_out + 1, MAX_COMMITTED_BYTES, in_memory);
+            entries = found.unwrap_or_default().iter().map(Committed::of).collect();
+        }
+        if let Some(last) = entries.last() {
+            self.paused = Some(Paused::Replaying(last.index));
+        }
+        entries
+    }
+
+    /// Returns the next entry to apply after a copy of the state, if all earlier ones are applied.
+    pub(super) fn next_replayed(&self) -> Option<u64> {
+        match self.paused {
+            Some(Paused::Replaying(after)) if self.applied >= after && self.installing.is_none() => Some(after + 1),
+            _ => None,
+        }
+    }
+
+    /// Returns the entry after which this replica needs its own log, for a copy of the state.
+    pub(super) fn withheld_after(&self) -> Option<u64> {
+        match &self.paused {
+            None | Some(Paused::Halted) => None,
+            // A copy can end anywhere in the log.
+            Some(Paused::Restoring) => Some(self.raw.store().truncated().index),
+            Some(Paused::Staged(copy) | Paused::Installing(copy)) => Some(copy.index),
+            Some(Paused::Replaying(after)) => Some(*after),
+        }
+    }
+
+    /// Waits for another copy of the state if the next entries are only on disk. They cannot be
+    /// read.
+    pub(super) fn stop_replay(&mut self) {
+        let begins = self.raw.store().memory_begins().index;
+        if matches!(self.paused, Some(Paused::Replaying(after)) if after < begins) {
+            self.paused = Some(Paused::Restoring);
+        }
+    }
+
+    /// Removes the committed entries from memory that wait for a copy of the state. They stay on
+    /// disk. Returns the write for the disk, if there is one.
+    pub fn spill(&mut self) -> Option<Truncation> {
+        if !self.is_restoring() {
             return None;
         }
-        self.raw.advance_apply_to(self.handed_out);
-        self.state_durable(self.handed_out)
+        // Before an election, Raft searches all entries that are not applied, and finds only those
+        // in memory.
+        if self.handed_out > self.raw.raft.raft_log.applied {
+            self.raw.advance_apply_to(self.handed_out);
+        }
+        self.truncate(self.handed_out)
     }
 
     /// Returns the staged copy if it can be installed now.
     pub(super) fn take_copy(&mut self) -> Option<Install> {
         match &self.paused {
-            Some(Paused::Staged(copy)) if copy.index <= self.handed_out => {
+            Some(Paused::Staged(copy)) if copy.index <= self.handed_out && self.installing.is_none() => {
                 let copy = copy.clone();
                 self.paused = Some(Paused::Installing(copy.clone()));
                 Some(copy)
@@ -133,9 +199,7 @@ impl Replica {
     pub(super) fn stage_copy(&mut self, snapshot: &Snapshot) -> bool {
         let metadata = snapshot.get_metadata();
         let log = &self.raw.raft.raft_log;
-        let continues = log.applied <= metadata.index
-            && metadata.index <= log.committed
-            && self.term_at(metadata.index) == Some(metadata.term);
+        let continues = metadata.index <= log.committed && self.term_at(metadata.index) == Some(metadata.term);
         let taken = continues && matches!(self.paused, Some(Paused::Restoring));
         if taken {
             self.paused = Some(Paused::Staged(Install {

@@ -59,6 +59,7 @@ impl Replica {
             // The snapshot answers this request. Raft would remember the request if the
             // acknowledgement arrived before the report.
             progress.pending_request_snapshot = raft::INVALID_INDEX;
+            self.receivers.insert(to, index);
         }
         let mut message = Message { from: self.config.id, to, term: self.raw.raft.term, ..Message::default() };
         message.set_msg_type(MessageType::MsgSnapshot);
@@ -78,6 +79,9 @@ impl Replica {
     /// `to` receives entries again.
     pub fn snapshot_done(&mut self, to: GroupMember, ok: bool) {
         self.copy_ended(to, ok);
+        if !ok {
+            self.receivers.remove(&to);
+        }
         let status = if ok { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
         self.raw.report_snapshot(to, status);
     }
@@ -131,17 +135,8 @@ impl Replica {
             self.installing = None;
             self.paused = None;
             self.handed_out = index;
-            self.raw.advance_apply_to(index);
+            self.advance_applied(index);
         }
-    }
-
-    /// Returns the lowest last index of the snapshots that are being sent. The log must keep the
-    /// entries after it.
-    pub(super) fn oldest_snapshot_in_flight(&self) -> Option<u64> {
-        let on_its_way = |progress: &raft::Progress| {
-            (progress.state == raft::ProgressState::Snapshot).then_some(progress.pending_snapshot)
-        };
-        self.raw.raft.prs().iter().filter_map(|(_, progress)| on_its_way(progress)).min()
     }
 
     /// Requests a snapshot if this replica knows no members yet. It joined after the group began,

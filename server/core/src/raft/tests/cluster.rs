@@ -9,7 +9,7 @@ use slog::{Discard, Logger, o};
 
 use crate::raft::{
     GroupMember, Install, PeerMessage, Persist, ProposeError, Recovered, Replica, ReplicaConfig, ReplicaError,
-    ReplicaRole, SnapshotError, StepError, Truncated, node_of,
+    ReplicaRole, SnapshotError, StepError, Truncated, Truncation, node_of,
 };
 
 /// The data that survives a power loss, and the writes that are still pending.
@@ -22,6 +22,8 @@ pub(super) struct Disk {
     pub(super) pending: VecDeque<Persist>,
     /// Whether writes stay pending until the test syncs them.
     pub(super) slow: bool,
+    /// The disk returns no entries until the next start.
+    pub(super) unreadable: bool,
 }
 
 impl Disk {
@@ -46,9 +48,9 @@ impl Disk {
         Some(write.ticket)
     }
 
-    fn truncate(&mut self, truncated: Truncated) {
-        self.truncated = truncated;
-        self.entries.retain(|entry| entry.index > truncated.index);
+    pub(super) fn truncate(&mut self, truncation: Truncation) {
+        self.truncated = truncation.begins;
+        self.entries.retain(|entry| entry.index > truncation.delete_to);
     }
 }
 
@@ -97,6 +99,8 @@ pub(super) struct Member {
     pub(super) installs: usize,
     /// How often a copy has replaced a lost state.
     pub(super) copies: usize,
+    /// How often entries were read from the disk for a follower.
+    pub(super) fetched: usize,
 }
 
 impl Member {
@@ -176,10 +180,11 @@ impl Cluster {
         let founders = self.founders;
         let member = self.members.get_mut(&id).unwrap();
         member.machine.log.truncate(member.machine.durable);
+        let begins = member.disk.truncated.index;
         let recovered = Recovered {
             hard_state: member.disk.hard_state.clone(),
             truncated: member.disk.truncated,
-            entries: member.disk.entries.clone(),
+            entries: member.disk.entries.iter().filter(|entry| entry.index > begins).cloned().collect(),
             conf_state: member.disk.conf_state.0.clone(),
             conf_index: member.disk.conf_state.1,
             applied: member.machine.applied(),
@@ -333,6 +338,13 @@ impl Cluster {
             member.disk.pending.extend(outputs.persist);
             self.network.extend(outputs.messages);
             member.reads.extend(outputs.reads);
+            if let Some(range) = outputs.fetch {
+                // Two at a time, so that several reads follow each other.
+                let entries = member.disk.entries.iter().filter(|entry| range.contains(&entry.index)).take(2);
+                member.fetched += 1;
+                let entries = if member.disk.unreadable { Vec::new() } else { entries.cloned().collect() };
+                replica.fetched(entries).into_iter().for_each(|truncation| member.disk.truncate(truncation));
+            }
             for entry in outputs.committed {
                 assert_eq!(entry.index, member.machine.applied() + 1, "entries are handed out without holes");
                 member.machine.log.push((entry.index, entry.term, entry.data.to_vec()));
@@ -397,14 +409,26 @@ impl Cluster {
     pub(super) fn flush(&mut self, id: GroupMember) -> Option<Truncated> {
         let member = self.members.get_mut(&id).unwrap();
         member.machine.durable = member.machine.log.len();
-        let truncated = member.replica.as_mut()?.state_durable(member.machine.applied())?;
-        member.disk.truncate(truncated);
-        Some(truncated)
+        let truncation = member.replica.as_mut()?.state_durable(member.machine.applied())?;
+        member.disk.truncate(truncation);
+        Some(truncation.begins)
+    }
+
+    /// Removes committed entries from the memory of a replica without a state.
+    pub(super) fn spill(&mut self, id: GroupMember) {
+        let member = self.members.get_mut(&id).unwrap();
+        if let Some(truncation) = member.replica.as_mut().unwrap().spill() {
+            member.disk.truncate(truncation);
+        }
     }
 
     pub(super) fn tick(&mut self, times: usize) {
         for _ in 0..times {
-            self.members.values_mut().filter_map(|member| member.replica.as_mut()).for_each(Replica::tick);
+            for member in self.members.values_mut() {
+                let Some(replica) = member.replica.as_mut() else { continue };
+                replica.tick();
+                replica.release_log(false).into_iter().for_each(|truncation| member.disk.truncate(truncation));
+            }
             self.settle();
         }
     }

@@ -341,9 +341,9 @@ fn the_log_is_not_truncated_above_members_that_are_not_stored() {
     assert!(persist.must_sync);
     cluster.replica(1).applied(changed).unwrap();
     let kept = cluster.replica(1).state_durable(changed);
-    assert!(kept.is_none_or(|truncated| truncated.index < changed), "{kept:?}");
+    assert!(kept.is_none_or(|truncation| truncation.begins.index < changed), "{kept:?}");
     cluster.replica(1).persisted(persist.ticket);
-    assert_eq!(cluster.replica(1).state_durable(changed).unwrap().index, changed);
+    assert_eq!(cluster.replica(1).state_durable(changed).unwrap().begins.index, changed);
 }
 
 #[test]

@@ -92,19 +92,77 @@ fn entries_that_arrive_during_a_copy_are_applied_after_it() {
     assert!(cluster.wanted.is_empty(), "no other copy is needed");
 }
 
+/// If the others lag or have lost their disks, this log is the only copy of acknowledged entries.
 #[test]
-fn a_replica_without_state_can_drop_the_old_part_of_its_log() {
+fn a_replica_without_state_keeps_its_whole_log_on_disk() {
+    for restarts in [false, true] {
+        let (mut cluster, leader, damaged, _) = damaged();
+        cluster.post("more", leader);
+        cluster.tick(5);
+        let entries = |cluster: &Cluster| {
+            let disk = &cluster.members[&damaged].disk;
+            disk.entries.iter().filter(|entry| entry.index > disk.truncated.index).count()
+        };
+        let before = entries(&cluster);
+        cluster.spill(damaged);
+        if restarts {
+            cluster.lose_state(damaged);
+        } else if let Some(truncation) = cluster.replica(damaged).release_log(true) {
+            cluster.members.get_mut(&damaged).unwrap().disk.truncate(truncation);
+        }
+        assert!(before > 1 && entries(&cluster) >= before, "{before} entries before");
+        cluster.ships = true;
+        cluster.tick(5);
+        assert_eq!(cluster.values(damaged), cluster.values(leader));
+        assert!(!cluster.replica(damaged).is_restoring());
+    }
+}
+
+#[test]
+fn entries_after_a_copy_are_applied_from_the_disk_while_posts_go_on() {
     let (mut cluster, leader, damaged, _) = damaged();
-    cluster.post("more", leader);
     cluster.tick(5);
-    let begins = cluster.replica(damaged).forget_withheld().unwrap();
-    let member = cluster.members.get_mut(&damaged).unwrap();
-    member.disk.truncated = begins;
-    member.disk.entries.retain(|entry| entry.index > begins.index);
-    cluster.lose_state(damaged);
-    cluster.ships = true;
+    let machine = cluster.members[&leader].machine.clone();
+    let message = cluster.replica(leader).snapshot_message(damaged, machine.applied(), machine.applied_term());
+    for value in 0..30 {
+        cluster.post(&format!("meanwhile {value}"), leader);
+        if value % 5 == 0 {
+            cluster.spill(damaged);
+            cluster.flush(damaged);
+            assert!(cluster.replica(damaged).status().log_entries <= 1);
+        }
+    }
+    cluster.members.get_mut(&damaged).unwrap().staged = Some(machine.log);
+    assert_eq!(cluster.replica(damaged).step_snapshot(message.unwrap()), Ok(true));
+    cluster.replica(leader).snapshot_done(damaged, true);
+    cluster.propose(leader, "at the same time").unwrap();
+    cluster.settle();
     cluster.tick(5);
     assert_eq!(cluster.values(damaged), cluster.values(leader));
+    let member = &cluster.members[&damaged];
+    assert!(member.copies == 1 && member.fetched >= 12, "{} copies, {} reads", member.copies, member.fetched);
+    assert!(!cluster.replica(damaged).is_restoring() && !cluster.replica(damaged).has_log_on_disk());
+}
+
+#[test]
+fn a_replica_waits_for_another_copy_if_its_disk_cannot_be_read() {
+    let (mut cluster, leader, damaged, _) = damaged();
+    cluster.tick(5);
+    let machine = cluster.members[&leader].machine.clone();
+    let message = cluster.replica(leader).snapshot_message(damaged, machine.applied(), machine.applied_term());
+    cluster.post("meanwhile", leader);
+    cluster.tick(5);
+    cluster.spill(damaged);
+    let member = cluster.members.get_mut(&damaged).unwrap();
+    (member.staged, member.disk.unreadable) = (Some(machine.log), true);
+    assert_eq!(cluster.replica(damaged).step_snapshot(message.unwrap()), Ok(true));
+    cluster.replica(leader).snapshot_done(damaged, true);
+    cluster.settle();
+    assert!(cluster.replica(damaged).is_restoring());
+    cluster.ships = true;
+    cluster.tick(30);
+    assert_eq!(cluster.values(damaged), cluster.values(leader));
+    assert_eq!(cluster.members[&damaged].copies, 2);
 }
 
 #[test]

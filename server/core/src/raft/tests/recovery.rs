@@ -103,9 +103,9 @@ fn the_log_is_truncated_only_below_what_is_applied_and_durable() {
     cluster.settle();
     let status = cluster.replica(1).status();
     assert_eq!(cluster.replica(1).state_durable(0), None);
-    let truncated = cluster.replica(1).state_durable(4).unwrap();
+    let truncated = cluster.replica(1).state_durable(4).unwrap().begins;
     assert_eq!(truncated, Truncated { index: 4, term: 1 });
-    let truncated = cluster.replica(1).state_durable(u64::MAX).unwrap();
+    let truncated = cluster.replica(1).state_durable(u64::MAX).unwrap().begins;
     assert_eq!(truncated.index, status.applied, "never above what is applied");
     assert_eq!(cluster.replica(1).status().log_bytes, 0);
     cluster.propose(1, "more").unwrap();

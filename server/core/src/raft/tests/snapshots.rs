@@ -338,3 +338,78 @@ fn the_log_keeps_the_entries_after_a_snapshot_in_flight() {
     cluster.flush(leader);
     assert!(cluster.replica(leader).status().truncated.index > index);
 }
+
+/// Sends a snapshot to a lagging follower while posts continue, so that most of the log behind it
+/// is only on disk. Returns (leader, follower).
+fn long_snapshot(cluster: &mut Cluster) -> (u64, u64) {
+    let (leader, follower) = lagging_follower(cluster);
+    cluster.restart(follower).unwrap();
+    cluster.tick(5);
+    let machine = cluster.members[&leader].machine.clone();
+    let message = cluster.replica(leader).snapshot_message(follower, machine.applied(), machine.applied_term());
+    for round in 0..5 {
+        for value in 0..5 {
+            cluster.post(&format!("meanwhile {round} {value}"), leader);
+        }
+        cluster.flush(leader);
+        let status = cluster.replica(leader).status();
+        assert_eq!((status.log_entries, status.truncated.index), (0, machine.applied()), "memory has no more of it");
+    }
+    cluster.members.get_mut(&follower).unwrap().staged = Some(machine.log);
+    assert_eq!(cluster.replica(follower).step_snapshot(message.unwrap()), Ok(true));
+    cluster.replica(leader).snapshot_done(follower, true);
+    (leader, follower)
+}
+
+#[test]
+fn the_log_behind_a_snapshot_is_read_from_the_disk() {
+    let mut cluster = Cluster::new(3);
+    let (leader, follower) = long_snapshot(&mut cluster);
+    cluster.wanted.clear();
+    cluster.tick(10);
+    assert_eq!(cluster.values(follower), cluster.values(leader));
+    assert!(cluster.wanted.is_empty() && cluster.members[&follower].installs == 1, "one snapshot is enough");
+    assert!(cluster.members[&leader].fetched >= 12);
+    assert!(cluster.members[&leader].disk.entries.is_empty(), "the space is freed");
+    cluster.post("after", follower);
+}
+
+#[test]
+fn a_follower_gets_another_snapshot_if_the_disk_fails_or_is_full() {
+    for fails in [true, false] {
+        let mut cluster = Cluster::new(3);
+        let (leader, follower) = long_snapshot(&mut cluster);
+        if fails {
+            cluster.members.get_mut(&leader).unwrap().disk.unreadable = true;
+        } else {
+            let truncation = cluster.replica(leader).release_log(true).unwrap();
+            assert_eq!(truncation.begins.index, truncation.delete_to);
+        }
+        cluster.ships = true;
+        cluster.tick(20);
+        assert_eq!(cluster.values(follower), cluster.values(leader));
+        assert_eq!((cluster.members[&follower].installs, cluster.replica(leader).has_log_on_disk()), (2, false));
+    }
+}
+
+#[test]
+fn the_disk_does_not_wait_for_a_dead_receiver_or_after_an_election() {
+    let mut cluster = Cluster::new(3);
+    let (leader, follower) = long_snapshot(&mut cluster);
+    cluster.crash(follower);
+    cluster.tick(100);
+    assert!(cluster.replica(leader).has_log_on_disk(), "it may return");
+    cluster.tick(1_200);
+    assert!(!cluster.replica(leader).has_log_on_disk());
+
+    let mut cluster = Cluster::new(3);
+    let (leader, follower) = long_snapshot(&mut cluster);
+    cluster.isolate(leader);
+    let others: Vec<u64> = ALL.into_iter().filter(|id| *id != leader).collect();
+    cluster.elect(&others);
+    cluster.heal();
+    cluster.ships = true;
+    cluster.tick(60);
+    assert!(!cluster.replica(leader).has_log_on_disk());
+    assert_eq!(cluster.values(follower), cluster.values(leader));
+}

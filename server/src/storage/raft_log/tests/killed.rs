@@ -38,9 +38,12 @@ fn writes_and_purges_until_killed() {
         if index % EVERY == 0 {
             println!("{BEGINS}");
             let mut changes = LogWrite::default();
-            changes.truncate(ONE, Truncated { index: index - KEPT, term: 1 }).unwrap();
+            changes.truncate(ONE, truncation(index - KEPT)).unwrap();
             log.write(changes).unwrap();
             log.purge().unwrap();
+            if index.is_multiple_of(3) {
+                log.scrub().unwrap();
+            }
             println!("{OVER}");
         }
     }

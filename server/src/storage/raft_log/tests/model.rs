@@ -48,13 +48,14 @@ impl Model {
         Persist { hard_state: Some(self.hard_state.clone()), entries: new, ..Persist::default() }
     }
 
-    /// Truncates at any committed entry, often at the last.
-    fn truncate(&mut self, rng: &mut StdRng) -> Option<Truncated> {
+    /// Truncates at any committed entry, often at the last. Sometimes keeps the older ones on disk.
+    fn truncate(&mut self, rng: &mut StdRng) -> Option<Truncation> {
         let committed = self.committed();
         let gone = if rng.random() { committed } else { rng.random_range(0..=committed) };
+        let delete_to = if rng.random() { self.truncated.index } else { self.truncated.index + gone as u64 };
         let last = self.entries.drain(..gone).next_back()?;
         self.truncated = Truncated { index: last.index, term: last.term };
-        Some(self.truncated)
+        Some(Truncation { begins: self.truncated, delete_to })
     }
 
     /// Installs a snapshot that is newer than all committed entries.
@@ -87,12 +88,13 @@ fn after_random_operations_the_log_equals_the_model() {
             match rng.random_range(0..100) {
                 0..70 => changes.persist(partition, &model.append(&mut rng)).unwrap(),
                 70..85 => {
-                    if let Some(truncated) = model.truncate(&mut rng) {
-                        changes.truncate(partition, truncated).unwrap();
+                    if let Some(truncation) = model.truncate(&mut rng) {
+                        changes.truncate(partition, truncation).unwrap();
                     }
                 }
                 85..87 => changes.persist(partition, &model.reset(&mut rng)).unwrap(),
-                87..97 => log.purge().unwrap(),
+                87..96 => log.purge().unwrap(),
+                96 => log.scrub().unwrap(),
                 _ => {
                     drop(log);
                     log = open(dir.path());

@@ -1,0 +1,224 @@
+//! Requests, invitations and blocks.
+//!
+//! Only inbox entries change a standing, so all devices of the account agree. A command that
+//! changes a standing is answered when its inbox entry has arrived. The store keeps the messages of
+//! blocked accounts: they are hidden when the app reads them.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{AnswerRequest, Block, Body, ChangeMembers, ChangeSettings, Join, Joined, Right};
+use rove_protocol::registry::{ConversationKind, ErrorCode, Method, RequestAnswer, Role};
+
+use super::{Answer, CallId, Client, Conversation};
+use crate::consent::Standing;
+use crate::error::{Error, describe};
+use crate::search::{Found, Wanted};
+use crate::settings;
+use crate::timeline::{Content, TimelineItem};
+
+/// The longest wait for the inbox entry after the server has accepted a change. 3 s: many round
+/// trips. The entry may never come, if another device has reversed the change.
+const ENTRY_MS: u64 = 3_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Consent {
+    /// The accounts whose direct conversations have [`Standing::Blocked`].
+    pub(super) blocked: BTreeSet<AccountId>,
+    /// Commands that wait for an inbox entry, each with its response and its deadline.
+    waiting: Vec<(CallId, Decision, Bytes, u64)>,
+}
+
+/// A request to the server whose effect arrives in an inbox entry.
+#[derive(Debug)]
+pub(super) enum Decision {
+    Answer(AnswerRequest),
+    Block(Block),
+    Settings(ChangeSettings),
+    Members(ChangeMembers),
+    Join(ConversationId, Joined),
+}
+
+impl Decision {
+    pub(super) fn of(method: Method, body: Bytes, response: &Bytes) -> Option<Self> {
+        match method {
+            Method::AnswerRequest => AnswerRequest::decode_body(body).ok().map(Self::Answer),
+            Method::Block => Block::decode_body(body).ok().map(Self::Block),
+            Method::ChangeSettings => ChangeSettings::decode_body(body).ok().map(Self::Settings),
+            Method::ChangeMembers => ChangeMembers::decode_body(body).ok().map(Self::Members),
+            Method::Join => Some(Self::Join(
+                Join::decode_body(body).ok()?.conversation,
+                Joined::decode_body(response.clone()).ok()?,
+            )),
+            _ => None,
+        }
+    }
+}
+
+impl Conversation {
+    /// Returns whether the account has never taken part, and has nothing to answer. A withdrawn
+    /// invitation leaves such a row, and so does the end of a block without a conversation.
+    pub fn is_placeholder(&self) -> bool {
+        self.row.standing == Standing::Normal && self.has_never_joined() && self.outbox.pending().is_empty()
+    }
+
+    fn has_never_joined(&self) -> bool {
+        self.row.role == Role::None && self.row.held.head == Seq(0)
+    }
+
+    /// Returns whether a stream is useless until the user accepts: the server would only close it.
+    pub(super) fn awaits_consent(&self) -> bool {
+        let row = &self.row;
+        row.standing != Standing::Normal
+            && row.role == Role::None
+            && row.held.is_up_to_date()
+            && self.outbox.queued() == 0
+    }
+}
+
+impl Client {
+    pub(super) fn set_standing(&mut self, id: ConversationId, standing: Standing) {
+        let before = std::mem::replace(&mut self.conv(id).row.standing, standing);
+        if let Some(by) = standing.asked_by() {
+            self.request_name(by);
+        }
+        match (before, standing) {
+            _ if before == standing => {}
+            (_, Standing::Blocked(account)) => {
+                self.consent.blocked.insert(account);
+                self.feeds.accounts.insert(account);
+            }
+            (Standing::Blocked(account), _) => {
+                self.consent.blocked.remove(&account);
+                self.feeds.accounts.insert(account);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the standing that the app sees. An invitation by a blocked account counts as
+    /// declined, also if it came before the block.
+    pub(super) fn standing(&self, conv: &Conversation) -> Standing {
+        match conv.row.standing {
+            Standing::Request(by) if self.consent.blocked.contains(&by) => Standing::Declined(by),
+            standing => standing,
+        }
+    }
+
+    /// Answers a command as soon as the list of conversations shows its effect.
+    pub(super) fn done_when_listed(&mut self, call: CallId, decision: Decision, response: Bytes) {
+        self.consent.waiting.push((call, decision, response, self.now.clock_ms + ENTRY_MS));
+    }
+
+    pub(super) fn advance_consent(&mut self) {
+        for (call, decision, response, deadline_ms) in std::mem::take(&mut self.consent.waiting) {
+            if self.is_listed(&decision) || deadline_ms <= self.now.clock_ms || self.session().is_none() {
+                self.done_when_stored(call, Answer::Body(response));
+            } else {
+                self.wake_at(deadline_ms);
+                self.consent.waiting.push((call, decision, response, deadline_ms));
+            }
+        }
+    }
+
+    fn is_listed(&self, decision: &Decision) -> bool {
+        let row = |id: ConversationId| self.conversations.get(&id).map(|conv| &conv.row);
+        match decision {
+            Decision::Settings(request) => row(request.conversation).is_some_and(|row| {
+                request.changes.iter().all(|change| settings::is_applied(change, &row.title, &row.settings))
+            }),
+            Decision::Members(request) => row(request.conversation)
+                .is_none_or(|row| request.changes.iter().all(|change| !row.asking.contains(&change.account))),
+            Decision::Join(id, joined) => {
+                row(*id).is_some_and(|row| row.role != Role::None || (joined.asked && row.standing == Standing::Asked))
+            }
+            Decision::Block(block) => self.consent.blocked.contains(&block.account) == block.blocked,
+            Decision::Answer(answer) => self.conversations.get(&answer.conversation).is_some_and(|conv| {
+                let standing = conv.row.standing;
+                if answer.answer == RequestAnswer::Accept {
+                    standing.asked_by().is_none()
+                } else {
+                    standing.is_unwanted()
+                }
+            }),
+        }
+    }
+
+    /// Returns the blocked accounts, ascending.
+    pub fn blocked(&self) -> impl Iterator<Item = AccountId> {
+        self.consent.blocked.iter().copied()
+    }
+
+    /// Returns whether the messages of `author` are hidden. A direct conversation has only messages
+    /// from before the block, and the user may need them for a report.
+    pub fn hides(&self, id: ConversationId, author: AccountId) -> bool {
+        self.consent.blocked.contains(&author)
+            && self.conversations.get(&id).is_none_or(|conv| conv.row.kind != ConversationKind::Direct)
+    }
+
+    /// Prepares an item for the app: adds names and spans, and hides what blocked accounts wrote.
+    pub(super) fn shown(&self, id: ConversationId, item: TimelineItem) -> TimelineItem {
+        let mut item = self.with_spans(id, self.with_author_name(item));
+        item.reactions.retain(|(account, _)| !self.hides(id, *account));
+        let content = match item.content {
+            // An open timeline still has the texts that were erased in the store.
+            Content::Text(_) if self.is_deleted(item.author) => Content::Deleted,
+            Content::Text(_) | Content::Other { .. } if self.hides(id, item.author) => Content::Blocked,
+            _ => return item,
+        };
+        item.clear(content);
+        TimelineItem { refers_to: Seq(0), ..item }
+    }
+
+    /// Prepares a match of a search for the app. Returns `None` if the message is hidden.
+    pub fn found(&self, wanted: &Wanted, found: Found) -> Option<Found> {
+        let item = self.shown(found.conversation, found.item);
+        let is_unwanted =
+            self.conversations.get(&found.conversation).is_some_and(|conv| conv.row.standing.is_unwanted());
+        let has_expired = item.expires_ms.is_some_and(|at_ms| at_ms <= self.expiry_time_ms());
+        let is_shown = item.text().is_some() && !has_expired && (!is_unwanted || wanted.conversation.is_some());
+        is_shown.then_some(Found { item, ..found })
+    }
+
+    /// Returns an error if the user must accept or unblock before a post.
+    pub(super) fn check_consent(&self, id: ConversationId) -> Result<(), Error> {
+        match self.conversations.get(&id).and_then(missing_consent) {
+            Some(why) => Err(Error::Server { code: ErrorCode::Forbidden, message: why.to_owned(), retry_after_ms: 0 }),
+            None => Ok(()),
+        }
+    }
+
+    /// Explains to a user why the server refuses a message in this conversation.
+    pub fn explain_refusal(&self, id: ConversationId, code: ErrorCode) -> String {
+        let Some(conv) = self.conversations.get(&id).filter(|_| code == ErrorCode::Forbidden) else {
+            return describe(code);
+        };
+        let lowest = conv.row.settings.lowest_role(Right::Post, conv.row.member_count);
+        match missing_consent(conv) {
+            Some(why) => why.to_owned(),
+            None if self.is_deleted(conv.row.peer) => "the other account was deleted".to_owned(),
+            // The server does not tell the asking account that its request is open. But a direct
+            // conversation has no other reason for this code.
+            None if conv.row.kind == ConversationKind::Direct => {
+                format!("only {} messages can be sent until the other account accepts", limits::REQUEST_EVENTS)
+            }
+            None if conv.row.role.may_post() && conv.row.role < lowest => {
+                format!("{} can post in this group", settings::holders(lowest))
+            }
+            None => describe(code),
+        }
+    }
+}
+
+fn missing_consent(conv: &Conversation) -> Option<&'static str> {
+    match conv.row.standing {
+        Standing::Asked => Some("you have asked to join this group: wait for an admin"),
+        Standing::Blocked(_) => Some("you have blocked this account: unblock it first"),
+        Standing::Request(_) | Standing::Declined(_) if conv.row.role == Role::None => {
+            Some("you are only invited to this group: accept first")
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,120 @@
+//! Links with which an account joins a group.
+
+use std::fmt;
+use std::str::FromStr;
+
+use rove_protocol::ids::ConversationId;
+use rove_protocol::message::JoinLink;
+
+use crate::error::Error;
+
+/// A join link as users share it: `https://HOST[:PORT]/j#` and 64 hex digits. Browsers do not send
+/// the part after `#`, so no web server logs the secret.
+#[derive(Clone, PartialEq, Eq)]
+pub struct GroupLink {
+    /// `HOST[:PORT]`.
+    pub server: String,
+    pub conversation: ConversationId,
+    pub secret: [u8; 16],
+}
+
+impl GroupLink {
+    /// Returns whether the link names this `HOST:PORT`.
+    pub fn names(&self, node: &str) -> bool {
+        [node, node.trim_end_matches(":443")].iter().any(|name| name.eq_ignore_ascii_case(&self.server))
+    }
+}
+
+/// Leaves out the secret, which must not appear in logs.
+impl fmt::Debug for GroupLink {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("GroupLink").field("conversation", &self.conversation).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Display for GroupLink {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let server = self.server.strip_suffix(":443").unwrap_or(&self.server);
+        write!(f, "https://{server}/j#{}{:032x}", self.conversation, u128::from_be_bytes(self.secret))
+    }
+}
+
+impl FromStr for GroupLink {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Self, Error> {
+        let parse = || {
+            let (server, digits) = text.trim().strip_prefix("https://")?.split_once("/j#")?;
+            if server.is_empty() || digits.len() != 64 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+                return None;
+            }
+            let bytes = |digits| u128::from_str_radix(digits, 16).ok().map(u128::to_be_bytes);
+            let (id, secret) = digits.split_at(32);
+            Some(Self { server: server.to_owned(), conversation: ConversationId(bytes(id)?), secret: bytes(secret)? })
+        };
+        parse().ok_or_else(|| Error::InvalidArgument("this is not a complete join link: copy all of it".to_owned()))
+    }
+}
+
+/// The conditions of a new join link. The default has none.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct LinkOptions {
+    /// The end of the link, in milliseconds of the Unix epoch.
+    pub until_ms: Option<u64>,
+    /// The number of accounts that can use the link.
+    pub max_uses: Option<u32>,
+    /// If true, an admin must approve each new member.
+    pub approval: bool,
+}
+
+impl LinkOptions {
+    /// Creates the setting. `secret` must be random.
+    pub fn with_secret(self, secret: [u8; 16]) -> Result<JoinLink, Error> {
+        // On the wire, 0 means "no limit".
+        if self.until_ms == Some(0) || self.max_uses == Some(0) {
+            return Err(Error::InvalidArgument("the end and the uses of a link must be above 0".to_owned()));
+        }
+        let (until_ms, max_uses) = (self.until_ms.unwrap_or(0), self.max_uses.unwrap_or(0));
+        Ok(JoinLink { secret, until_ms, max_uses, used: 0, approval: self.approval })
+    }
+}
+
+/// The result of using a join link.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Joined {
+    pub conversation: ConversationId,
+    pub title: String,
+    /// If true, the account is not a member yet, and waits for the approval of an admin.
+    pub asked: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn link(server: &str) -> GroupLink {
+        GroupLink { server: server.to_owned(), conversation: ConversationId([0xab; 16]), secret: [1; 16] }
+    }
+
+    #[test]
+    fn a_link_round_trips_through_text() {
+        let text = format!("https://chat.example/j#{}{}", "ab".repeat(16), "01".repeat(16));
+        assert_eq!(link("chat.example:443").to_string(), text);
+        for link in [link("chat.example"), link("[::1]:7683")] {
+            assert_eq!(format!(" {link}\n").parse::<GroupLink>().unwrap(), link);
+        }
+    }
+
+    #[test]
+    fn a_damaged_link_is_rejected() {
+        let text = link("x").to_string();
+        for (part, damaged) in [("https", "http"), ("x", ""), ("#a", "#"), ("#", "#a"), ("#a", "#+"), ("b0", "é")] {
+            assert!(text.replace(part, damaged).parse::<GroupLink>().is_err(), "{damaged}");
+        }
+    }
+
+    #[test]
+    fn zero_uses_do_not_make_an_unlimited_link() {
+        assert!(LinkOptions { max_uses: Some(0), ..LinkOptions::default() }.with_secret([1; 16]).is_err());
+    }
+}

@@ -1,0 +1,91 @@
+//! Finds names that a reader could take for those of another account.
+//!
+//! Any account can call itself "Alice". Handles are unique, so such a name is shown with the
+//! handle. Names are compared among all accounts that the device knows.
+
+use std::collections::BTreeSet;
+
+use rove_protocol::ids::AccountId;
+use unicode_security::confusable_detection::skeleton;
+
+use crate::types::{AccountInfo, DELETED_ACCOUNT};
+
+/// The looks of names and handles, each with its account.
+#[derive(Debug, Default)]
+pub(crate) struct LookAlikes(BTreeSet<(String, AccountId)>);
+
+impl LookAlikes {
+    pub(crate) fn new<'a>(accounts: impl IntoIterator<Item = &'a AccountInfo>) -> Self {
+        Self(accounts.into_iter().flat_map(looks).chain([(look(DELETED_ACCOUNT), AccountId(0))]).collect())
+    }
+
+    /// Replaces the names of an account. Returns the accounts whose label may have changed.
+    pub(crate) fn replace(&mut self, old: Option<&AccountInfo>, new: &AccountInfo) -> Vec<AccountId> {
+        let old: Vec<_> = old.into_iter().flat_map(looks).collect();
+        for entry in &old {
+            self.0.remove(entry);
+        }
+        self.0.extend(looks(new));
+        // Among more than two accounts with one look, the others keep their labels.
+        old.into_iter().chain(looks(new)).flat_map(|(look, _)| self.with(look).take(2)).collect()
+    }
+
+    /// Returns the name to show: "Alice", or "@alice2 (Alice)" if the name could mislead. The
+    /// handle comes first, so that it stays when an app shortens the label.
+    pub(crate) fn label(&self, info: &AccountInfo) -> String {
+        if info.name.is_empty() || info.is_deleted() {
+            return info.shown_name().to_owned();
+        }
+        let look = look(&info.name);
+        // A name with an @ could imitate a label.
+        let misleads = look.is_empty() || look.contains(AT) || self.with(look).any(|other| other != info.account);
+        if misleads { format!("@{} ({})", info.handle, info.name) } else { info.name.clone() }
+    }
+
+    fn with(&self, look: String) -> impl Iterator<Item = AccountId> {
+        self.0.range((look.clone(), AccountId(0))..=(look, AccountId(u64::MAX))).map(|(_, account)| *account)
+    }
+}
+
+const AT: [char; 3] = ['@', '\u{fe6b}', '\u{ff20}'];
+/// The fillers of Hangul: letters that are invisible.
+const FILLERS: [char; 4] = ['\u{115f}', '\u{1160}', '\u{3164}', '\u{ffa0}'];
+
+fn looks(info: &AccountInfo) -> impl Iterator<Item = (String, AccountId)> {
+    [&info.handle, &info.name].into_iter().filter(|text| !text.is_empty()).map(|text| (look(text), info.account))
+}
+
+/// Returns the skeleton (UTS 39) of a name, without case, accents, spaces and punctuation.
+fn look(name: &str) -> String {
+    let lower: String = skeleton(name).flat_map(char::to_lowercase).collect();
+    let letters = skeleton(&lower).filter(|c| AT.contains(c) || (c.is_alphanumeric() && !FILLERS.contains(c)));
+    // The skeleton of a capital I is an l.
+    letters.map(|c| if c == 'i' { 'l' } else { c }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn info(account: u64, handle: &str, name: &str) -> AccountInfo {
+        AccountInfo { account: AccountId(account), handle: handle.to_owned(), name: name.to_owned() }
+    }
+
+    #[test]
+    fn a_name_that_could_mislead_is_shown_with_the_handle() {
+        let alike = ["Alice M", "ALICE m.", "AIice M", "\u{410}lice M", "Ali\u{200b}ce M\u{3164}", "Álice  M"];
+        for name in alike.into_iter().chain(["Ally", "@ally (A)", " ", DELETED_ACCOUNT]) {
+            let accounts = [info(1, "ally", "Alice M"), info(2, "eve", name)];
+            assert_eq!(LookAlikes::new(&accounts).label(&accounts[1]), format!("@eve ({name})"));
+        }
+    }
+
+    #[test]
+    fn the_handle_disappears_when_the_other_account_is_renamed() {
+        let (alice, eve) = (info(1, "alice", "Alice"), info(2, "eve", "Alice"));
+        let mut alikes = LookAlikes::new([&alice, &eve]);
+        assert_eq!(alikes.label(&alice), "@alice (Alice)");
+        assert!(alikes.replace(Some(&eve), &info(2, "eve", "Eve")).contains(&alice.account));
+        assert_eq!(alikes.label(&alice), "Alice");
+    }
+}

@@ -1,0 +1,67 @@
+//! When names and statuses are loaded, and how long they last.
+
+use rove_client_core::client::{Command, Event, FeedId, Filter, Shows};
+use rove_protocol::message::{
+    AccountInfo, AccountRef, Accounts, Body as _, ControlUp, Profile, Profiles, ProfilesChanged, Response, Status,
+};
+use rove_protocol::registry::{ErrorCode, Method, StreamType};
+
+use super::BOB;
+use super::shell::{Shell, Up, event};
+
+/// Answers the open request of this method. Returns false if there is none.
+fn answer(shell: &mut Shell, method: Method, body: Vec<u8>) -> bool {
+    let is_it = |(_, up): &mut (_, Up)| matches!(up, Up::Control(ControlUp::Request(one)) if one.method == method);
+    let Some((_, Up::Control(ControlUp::Request(request)))) = shell.up.extract_if(.., is_it).last() else {
+        return false;
+    };
+    let response = Response { id: request.id, code: ErrorCode::None, retry_after_ms: 0, body: body.into() };
+    shell.down(StreamType::Control, &response);
+    true
+}
+
+fn answer_status(shell: &mut Shell, until_ms: u64) -> bool {
+    let status = Some(Status { text: "away".to_owned(), until_ms });
+    let profiles = vec![Profile { account: BOB, handle: "bob".to_owned(), name: String::new(), status }].into();
+    answer(shell, Method::GetProfiles, Profiles { profiles }.encode_body())
+}
+
+fn watching() -> Shell {
+    let (mut shell, _) = Shell::in_room(&[]);
+    shell.command(1, Command::Watch(vec![BOB]));
+    assert!(!answer_status(&mut shell, 0), "the server would not report a change yet");
+    assert!(answer(&mut shell, Method::Watch, Vec::new()));
+    shell
+}
+
+#[test]
+fn rove_6_12_2_a_status_disappears_at_its_end() {
+    let mut shell = watching();
+    let end_ms = shell.now_ms + 5;
+    answer_status(&mut shell, end_ms);
+    assert!(shell.client.status(BOB).is_some());
+    assert_eq!(shell.client.next_wake_ms(), Some(end_ms));
+    shell.now_ms = end_ms;
+    shell.handle(Event::Woke);
+    assert_eq!(shell.client.status(BOB), None);
+}
+
+#[test]
+fn a_profile_that_changes_while_it_is_loaded_is_loaded_again() {
+    let mut shell = watching();
+    shell.down(StreamType::Control, &ProfilesChanged { accounts: vec![AccountRef { account: BOB }].into() });
+    assert_eq!([0, u64::MAX, 0].map(|until_ms| answer_status(&mut shell, until_ms)), [true, true, false]);
+}
+
+#[test]
+fn the_name_of_an_author_is_loaded_again_after_an_hour() {
+    let (mut shell, _) = Shell::in_room(&[]);
+    shell.command(1, Command::OpenFeed(FeedId(1), Shows::Conversations(Filter::All, 10)));
+    let asked = [(1, 0), (2, 100), (3, 3_600_000)].map(|(seq, later_ms)| {
+        shell.now_ms += later_ms;
+        shell.down(StreamType::Conversation, &event(seq, 1));
+        let accounts = vec![AccountInfo { account: BOB, handle: "bob".to_owned(), name: String::new() }].into();
+        answer(&mut shell, Method::GetAccounts, Accounts { accounts }.encode_body())
+    });
+    assert_eq!(asked, [true, false, true]);
+}

@@ -1,0 +1,176 @@
+//! The account: sign-up, log-in, passwords, export and deletion.
+
+use std::sync::Arc;
+
+use rove_client_core::client::{Answer, Command, Credentials, IdTokenLogIn, PasswordChange, Proof};
+use rove_client_core::types::ExportPage;
+
+use super::{Client, open_store};
+use crate::net::Network;
+use crate::{Error, Options, ServerAddress, StoreLocation};
+
+fn device_name(options: &Options) -> String {
+    options.device_name.clone().unwrap_or_else(|| options.name.clone())
+}
+
+fn credentials(server: &ServerAddress, handle: &str, password: &str, options: &Options) -> Credentials {
+    Credentials {
+        server: server.to_string(),
+        handle: handle.to_owned(),
+        password: password.to_owned(),
+        device_name: device_name(options),
+        invitation: options.invitation.clone(),
+    }
+}
+
+impl Client {
+    /// Creates an account with this device as its first one, and connects.
+    ///
+    /// # Errors
+    /// - [`Error::Server`] with `NameTaken` if another account has the handle, or with
+    ///   `InvalidArgument` for an invalid handle or password.
+    /// - [`Error::Server`] with `Forbidden` if sign-up is closed, or [`Options::invitation`] is not
+    ///   valid.
+    /// - [`Error::AlreadyLoggedIn`] if an account is logged in with this store.
+    /// - The errors of the store and of the network.
+    pub async fn sign_up(
+        server: &ServerAddress,
+        handle: &str,
+        password: &str,
+        options: Options,
+    ) -> Result<Self, Error> {
+        Self::enter(server, Command::SignUp(credentials(server, handle, password, &options)), options).await
+    }
+
+    /// Adds this device to an existing account, and connects.
+    ///
+    /// # Errors
+    /// - [`Error::Server`] with `Unauthenticated` for a wrong handle or password.
+    /// - [`Error::AlreadyLoggedIn`] if an account is logged in with this store.
+    /// - The errors of the store and of the network.
+    pub async fn log_in(server: &ServerAddress, handle: &str, password: &str, options: Options) -> Result<Self, Error> {
+        Self::enter(server, Command::LogIn(credentials(server, handle, password, &options)), options).await
+    }
+
+    /// Logs in with an ID token of the server's OIDC issuer, and connects. The first log-in creates
+    /// the account, and only then `handle` is used. [`Client::handle`] returns the actual handle.
+    ///
+    /// # Errors
+    /// - [`Error::Server`] with `Unauthenticated` if the server rejects the token.
+    /// - [`Error::Server`] with `NameTaken` or `InvalidArgument`: try again with another handle.
+    /// - [`Error::Server`] with `NotFound` if the server has no issuer.
+    /// - [`Error::AlreadyLoggedIn`] if an account is logged in with this store.
+    /// - The errors of the store and of the network.
+    pub async fn log_in_with_id_token(
+        server: &ServerAddress,
+        id_token: &str,
+        handle: Option<&str>,
+        options: Options,
+    ) -> Result<Self, Error> {
+        let log_in = IdTokenLogIn {
+            server: server.to_string(),
+            id_token: id_token.to_owned(),
+            handle: handle.map(str::to_owned),
+            device_name: device_name(&options),
+        };
+        Self::enter(server, Command::LogInWithIdToken(log_in), options).await
+    }
+
+    async fn enter(server: &ServerAddress, command: Command, options: Options) -> Result<Self, Error> {
+        let (mut store, mut loaded) = open_store(&options).await?;
+        if loaded.account.as_ref().is_some_and(|account| !account.is_revoked()) {
+            return Err(Error::AlreadyLoggedIn);
+        }
+        if loaded.account.is_some() || !loaded.conversations.is_empty() {
+            // The conversations belong to a device that was logged out, or whose secrets are lost.
+            store.wipe().await?;
+            (store, loaded) = open_store(&options).await?;
+        }
+        let network = Network::new(&server.trust, options.endpoint.as_ref())?;
+        let mut client = Self::new(store, loaded, String::new(), server.clone(), network, options);
+        if let Err(error) = client.inner.call(command).await {
+            // Release the store for the next attempt, and delete the data of this one.
+            client.inner.end().await;
+            client.inner.store.wipe().await?;
+            return Err(error);
+        }
+        // The client has no clones yet.
+        if let Some(guard) = Arc::get_mut(&mut client.guard) {
+            guard.handle.clone_from(&client.inner.client().account().handle);
+        }
+        client.inner.submit(Command::Start);
+        Ok(client)
+    }
+
+    /// Sets a new password for an owner who has forgotten the old one. `code` is one of the
+    /// account's recovery codes, or a code from the operator of the server. All devices of the
+    /// account are logged out. Returns the handle, for [`Client::log_in`].
+    ///
+    /// # Errors
+    /// - [`Error::Server`] with `Unauthenticated` if the code is wrong, used or expired.
+    /// - The errors of the network.
+    pub async fn reset_password(server: &ServerAddress, code: &str, new_password: &str) -> Result<String, Error> {
+        let options = Options::new(StoreLocation::Memory);
+        let (store, loaded) = open_store(&options).await?;
+        let network = Network::new(&server.trust, None)?;
+        let client = Self::new(store, loaded, String::new(), server.clone(), network, options);
+        let command = Command::ResetPassword { code: code.to_owned(), new_password: new_password.to_owned() };
+        let answer = client.inner.call(command).await;
+        client.inner.end().await;
+        match answer? {
+            Answer::Handle(handle) => Ok(handle),
+            _ => Ok(String::new()),
+        }
+    }
+
+    /// Changes the password of the account. Earlier recovery codes no longer work afterwards.
+    ///
+    /// # Errors
+    /// [`Error::Server`] with `Forbidden` if the present password is wrong.
+    pub async fn change_password(&self, change: PasswordChange) -> Result<(), Error> {
+        self.inner.call(Command::ChangePassword(change)).await.map(|_| ())
+    }
+
+    /// Replaces the recovery codes of the account, and returns the new ones. With each of them,
+    /// [`Client::reset_password`] works once. Show them to the user: they are not stored here.
+    ///
+    /// # Errors
+    /// [`Error::Server`] with `Forbidden` if the password is wrong.
+    pub async fn recovery_codes(&self, password: &str) -> Result<Vec<String>, Error> {
+        match self.inner.call(Command::RecoveryCodes(password.to_owned())).await? {
+            Answer::Codes(codes) => Ok(codes),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Returns a part of everything that the server has about the account: its devices, its
+    /// conversations, and all events that it may see. Begin with `None`, and continue with
+    /// [`ExportPage::next`] of the previous page.
+    pub async fn export(&self, after: Option<&str>) -> Result<ExportPage, Error> {
+        match self.inner.call(Command::Export(after.map(str::to_owned))).await? {
+            Answer::Exported(page) => Ok(page),
+            _ => Ok(ExportPage::default()),
+        }
+    }
+
+    /// Deletes the account: logs out all its devices, empties the store and closes the client.
+    ///
+    /// Returns when the server erases the account and its messages, in milliseconds of the Unix
+    /// epoch. A log-in before that time cancels the deletion.
+    ///
+    /// # Errors
+    /// - [`Error::Server`] with `Forbidden` if the proof is wrong. The client then stays open.
+    /// - [`Error::Store`] if the store cannot be emptied.
+    /// - The errors of the network.
+    pub async fn delete_account(&self, proof: Proof) -> Result<u64, Error> {
+        let client = self.clone();
+        let delete = async move {
+            let answer = client.inner.call(Command::DeleteAccount(proof)).await?;
+            client.end().await;
+            client.inner.store.wipe().await?;
+            Ok(if let Answer::EraseAt(time_ms) = answer { time_ms } else { 0 })
+        };
+        // A separate task empties the store even if the caller drops the future.
+        self.inner.runtime.spawn(delete).await.map_err(|error| Error::Store(error.to_string()))?
+    }
+}

@@ -1,0 +1,71 @@
+//! The command `rove profile`. The doc comments of the arguments are the texts of `--help`.
+
+use std::path::Path;
+
+use clap::Args;
+use jiff::tz::TimeZone;
+use rove_client::{Client, Profile};
+use serde_json::json;
+
+use super::error::Failure;
+use super::output::{local, print_json, print_line};
+use super::profile;
+use crate::about::About;
+use crate::consent;
+use crate::mute::parse_time;
+use crate::ui::now_ms;
+use crate::ui::wrap::clean_line;
+
+#[derive(Debug, Args)]
+pub struct AboutArgs {
+    /// Show this account instead of your own
+    #[arg(conflicts_with_all = ["name", "status"])]
+    handle: Option<String>,
+    /// Set the name that everybody sees; '' removes it
+    #[arg(long)]
+    name: Option<String>,
+    /// Set the status, for those who see you online; '' removes it
+    #[arg(long, value_name = "TEXT")]
+    status: Option<String>,
+    /// End the status after this time, such as 30m, 8h or 2d
+    #[arg(long = "for", value_name = "TIME", requires = "status", value_parser = parse_time)]
+    for_ms: Option<u64>,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+pub async fn run(at: Option<&Path>, args: AboutArgs) -> Result<(), Failure> {
+    let client = profile::open(at).await?;
+    let result = set_and_show(&client, args).await;
+    client.close().await;
+    result
+}
+
+async fn set_and_show(client: &Client, args: AboutArgs) -> Result<(), Failure> {
+    let status = args.status.map(|text| About::Status { text, for_ms: args.for_ms });
+    for change in args.name.map(About::Name).into_iter().chain(status) {
+        change.set(client, now_ms()).await?;
+    }
+    let account = match &args.handle {
+        Some(handle) => consent::account(client, handle).await?.account,
+        None => client.account(),
+    };
+    let Profile { info, status, is_bot } = client.profile(account).await?;
+    if args.json {
+        let status = status.map(|status| json!({ "text": status.text, "until_ms": status.until_ms }));
+        return print_json(
+            &json!({ "account": account.0, "handle": info.handle, "name": info.name, "status": status, "bot": is_bot }),
+        );
+    }
+    print_line(&format!("handle: {}\nname: {}", consent::name(&info), clean_line(info.shown_name())))?;
+    if is_bot {
+        print_line("bot: yes")?;
+    }
+    let Some(status) = status else { return Ok(()) };
+    let end = match status.until_ms {
+        0 => String::new(),
+        until_ms => format!(" (until {})", local(until_ms, &TimeZone::system())),
+    };
+    print_line(&format!("status: {}{end}", clean_line(&status.text)))
+}

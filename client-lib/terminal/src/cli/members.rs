@@ -1,0 +1,72 @@
+//! The command `rove members`.
+
+use std::path::Path;
+
+use rove_client::Client;
+use serde_json::json;
+
+use super::error::Failure;
+use super::output::{print_json, print_line};
+use super::{list, profile, target};
+use crate::consent;
+use crate::group::{self, MemberAction, role_name};
+
+#[derive(Debug, clap::Args)]
+#[command(
+    disable_help_subcommand = true,
+    after_help = "Examples:
+  rove members '#Lunch'                  lists the members with their roles
+  rove members '#Lunch' add bob carla
+  rove members '#Lunch' remove bob
+  rove members '#Lunch' role carla admin
+  rove members '#Lunch' approve dora     answers a request to join; or: decline
+
+Roles:
+  read-only  reads
+  member     also writes
+  admin      also adds and removes members, and deletes their messages
+  owner      also appoints admins and owners"
+)]
+pub struct MembersArgs {
+    /// #TITLE or the id of the group
+    group: String,
+
+    #[command(subcommand)]
+    action: Option<MemberAction>,
+
+    /// Print the list as one JSON object per line
+    #[arg(long)]
+    json: bool,
+}
+
+pub async fn run(at: Option<&Path>, args: MembersArgs) -> Result<(), Failure> {
+    if !target::names_group(&args.group) {
+        return Err(Failure::usage(format!("name a group: write '#{}', or its id", args.group)));
+    }
+    let client = profile::open(at).await?;
+    let result = carry_out(&client, args).await;
+    client.close().await;
+    result
+}
+
+async fn carry_out(client: &Client, args: MembersArgs) -> Result<(), Failure> {
+    let id = target::find(client, &args.group).await?;
+    // Requests to join come with the list of conversations.
+    target::synced(client, target::PATIENCE).await?;
+    if let Some(action) = args.action {
+        return print_line(&action.carry_out(client, id).await?);
+    }
+    let members = group::members(client, id).await?.into_iter().map(|(info, role)| (info, role_name(role)));
+    let mut asking = client.summary(id).map(|summary| summary.asking).unwrap_or_default();
+    for info in &mut asking {
+        list::load_name(client, info).await;
+    }
+    for (info, role) in members.chain(asking.into_iter().map(|info| (info, "asking"))) {
+        if args.json {
+            print_json(&json!({ "account": info.account.0, "handle": info.handle, "name": info.name, "role": role }))?;
+        } else {
+            print_line(&format!("{role:9}  {}", consent::name(&info)))?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,138 @@
+//! The commands `rove settings`, `rove pin` and `rove unpin`.
+
+use clap::{Args, ValueEnum};
+use rove_client::ids::Seq;
+use rove_client::registry::{ConversationKind, Role};
+use rove_client::{Client, ConversationSummary, Right, SettingChange, describe_seconds};
+use serde_json::{Value, json};
+
+use super::error::Failure;
+use super::output::{print_json, print_line};
+use super::target;
+use crate::group::role_name;
+use crate::mute::parse_time;
+use crate::ui::wrap::clean_line;
+
+/// The names of the options, in the order of [`Right::ALL`].
+const RIGHTS: [&str; 4] = ["may-post", "may-add", "may-edit", "may-mention-all"];
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  rove settings '#Lunch'                     shows the settings and the pins
+  rove settings '#Lunch' --topic 'Noodles on Friday'
+  rove settings '#News' --may-post admin     members only read and react
+  rove settings bob --keep 7d                new messages disappear after a week")]
+pub struct SettingsArgs {
+    /// A handle, #TITLE for a group, or the id of a conversation
+    target: String,
+
+    /// Rename the group
+    #[arg(long)]
+    title: Option<String>,
+
+    /// Set the topic; '' removes it
+    #[arg(long)]
+    topic: Option<String>,
+
+    /// Make new messages disappear after 30m, 8h, 7d, …; `forever` keeps them
+    #[arg(long, value_name = "TIME", value_parser = keep)]
+    keep: Option<SettingChange>,
+
+    /// The lowest role that may post
+    #[arg(long, value_name = "ROLE")]
+    may_post: Option<Lowest>,
+
+    /// The lowest role that may add members and see the join link
+    #[arg(long, value_name = "ROLE")]
+    may_add: Option<Lowest>,
+
+    /// The lowest role that may pin, and use --title, --topic and --keep
+    #[arg(long, value_name = "ROLE")]
+    may_edit: Option<Lowest>,
+
+    /// The lowest role that may mention @everyone
+    #[arg(long, value_name = "ROLE")]
+    may_mention_all: Option<Lowest>,
+
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Lowest {
+    Member,
+    Admin,
+    Owner,
+    Default,
+}
+
+impl Lowest {
+    fn role(self) -> Option<Role> {
+        match self {
+            Self::Member => Some(Role::Member),
+            Self::Admin => Some(Role::Admin),
+            Self::Owner => Some(Role::Owner),
+            Self::Default => None,
+        }
+    }
+}
+
+#[derive(Debug, Args)]
+pub struct MessageArgs {
+    /// A handle, #TITLE for a group, or the id of a conversation
+    pub target: String,
+
+    /// The seq of the message, from `rove send` or `rove history --json`
+    pub seq: u64,
+}
+
+fn keep(text: &str) -> Result<SettingChange, String> {
+    Ok(SettingChange::Keep(if text == "forever" { None } else { Some(parse_time(text)?.div_ceil(1_000)) }))
+}
+
+pub async fn run(client: &Client, args: SettingsArgs) -> Result<(), Failure> {
+    let conversation = target::open_synced(client, &args.target).await?;
+    let rights = Right::ALL.into_iter().zip([args.may_post, args.may_add, args.may_edit, args.may_mention_all]);
+    let rights = rights.map(|(right, lowest)| Some(SettingChange::Right(right, lowest?.role())));
+    let others = [args.title.map(SettingChange::Title), args.topic.map(SettingChange::Topic), args.keep];
+    let changes: Vec<_> = others.into_iter().chain(rights).flatten().collect();
+    if !changes.is_empty() {
+        conversation.change_settings(&changes).await?;
+    }
+    let Some(summary) = conversation.summary() else { return Ok(()) };
+    if args.json { print_json(&to_json(&summary)) } else { print_line(&to_text(&summary)) }
+}
+
+pub async fn pin(client: &Client, args: &MessageArgs, change: fn(Seq) -> SettingChange) -> Result<(), Failure> {
+    let conversation = target::open_synced(client, &args.target).await?;
+    Ok(conversation.change_settings(&[change(Seq(args.seq))]).await?)
+}
+
+/// Returns the name and the lowest role of each right. A direct conversation has no roles.
+fn rights(summary: &ConversationSummary) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let roles = Right::ALL.map(|right| role_name(summary.settings.lowest_role(right, summary.member_count)));
+    RIGHTS.into_iter().zip(roles).filter(|_| summary.kind != ConversationKind::Direct)
+}
+
+/// Leaves out the join link, because it is a secret.
+pub fn to_json(summary: &ConversationSummary) -> Value {
+    let settings = &summary.settings;
+    let pins: Vec<u64> = settings.pins().iter().map(|seq| seq.0).collect();
+    let mut value =
+        json!({ "title": summary.title, "topic": settings.topic(), "keep_s": settings.keep_s(), "pins": pins });
+    for (name, role) in rights(summary) {
+        value[name.replace('-', "_")] = json!(role);
+    }
+    value
+}
+
+fn to_text(summary: &ConversationSummary) -> String {
+    let settings = &summary.settings;
+    let keep = settings.keep_s().map_or("forever".to_owned(), describe_seconds);
+    let pins = settings.pins().iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
+    let mut lines = vec![("title", &*summary.title), ("topic", settings.topic()), ("keep", &keep), ("pins", &pins)];
+    lines.extend(rights(summary).collect::<Vec<_>>());
+    lines.retain(|(_, value)| !value.is_empty());
+    lines.iter().map(|(name, value)| format!("{name:15}  {}", clean_line(value))).collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,125 @@
+//! Answers to requests, blocks and reports, for the commands and for the chat.
+
+use rove_client::ids::{AccountId, Seq};
+use rove_client::registry::{ContentType, ReportReason};
+use rove_client::{AccountInfo, Client, Conversation, Error, Report};
+
+use crate::ui::wrap::clean_line;
+
+/// Events that are searched for evidence: several screens.
+const RECENT: u16 = 200;
+/// Messages in a report, unless the user chooses them: all that a request can have.
+const EVIDENCE: usize = 10;
+/// Their size: a little less than the 64 KiB that the server accepts.
+const EVIDENCE_BYTES: usize = 60 << 10;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Reason {
+    Spam,
+    Harassment,
+    Illegal,
+    Impersonation,
+    Other,
+}
+
+/// A decision of the user. Without a handle, it is about the other account of the conversation, or
+/// the account that has invited the user.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Decision {
+    Accept,
+    Decline,
+    Block(Option<String>),
+    Unblock(Option<String>),
+    /// Without `seqs`, the last messages of the account are the evidence.
+    Report {
+        handle: Option<String>,
+        reason: Reason,
+        comment: String,
+        seqs: Vec<Seq>,
+    },
+}
+
+impl Decision {
+    /// Tells the server. Returns a confirmation for the user.
+    pub async fn carry_out(self, client: &Client, open: Option<&Conversation>) -> Result<String, Error> {
+        let conversation = || open.ok_or_else(|| Error::InvalidArgument("open a conversation first".to_owned()));
+        match self {
+            Self::Accept => client.accept(conversation()?.id()).await.map(|()| "accepted".to_owned()),
+            Self::Decline => {
+                client.decline(conversation()?.id()).await.map(|()| "declined; the sender is not told".to_owned())
+            }
+            Self::Block(handle) => {
+                let other = other(client, open, handle).await?;
+                client.block(other.account).await?;
+                Ok(format!("{} is blocked, and is not told", name(&other)))
+            }
+            Self::Unblock(handle) => {
+                let other = other(client, open, handle).await?;
+                client.unblock(other.account).await?;
+                Ok(format!("{} is no longer blocked", name(&other)))
+            }
+            Self::Report { handle, reason, comment, seqs } => {
+                let (conversation, other) = (conversation()?, other(client, open, handle).await?);
+                let messages = if seqs.is_empty() { evidence(conversation, other.account).await? } else { seqs };
+                let count =
+                    if messages.len() == 1 { "1 message".to_owned() } else { format!("{} messages", messages.len()) };
+                let (conversation, reason) = (conversation.id(), reason.into());
+                client.report(Report { conversation, account: other.account, messages, reason, comment }).await?;
+                Ok(format!("reported {} to the operators, with {count}", name(&other)))
+            }
+        }
+    }
+}
+
+impl From<Reason> for ReportReason {
+    fn from(reason: Reason) -> Self {
+        match reason {
+            Reason::Spam => Self::Spam,
+            Reason::Harassment => Self::Harassment,
+            Reason::Illegal => Self::Illegal,
+            Reason::Impersonation => Self::Impersonation,
+            Reason::Other => Self::Other,
+        }
+    }
+}
+
+/// Returns the handle of an account, or its number if the handle is unknown.
+pub fn name(info: &AccountInfo) -> String {
+    if info.is_deleted() {
+        info.name.clone()
+    } else if info.handle.is_empty() {
+        format!("account {}", info.account)
+    } else {
+        clean_line(&info.handle)
+    }
+}
+
+/// Returns the account with this handle.
+pub async fn account(client: &Client, handle: &str) -> Result<AccountInfo, Error> {
+    let handle = handle.trim_start_matches('@');
+    let found = client.find_accounts(&[handle]).await?.pop();
+    found.ok_or_else(|| Error::NotFound(format!("an account with the handle \"{handle}\"")))
+}
+
+async fn other(client: &Client, open: Option<&Conversation>, handle: Option<String>) -> Result<AccountInfo, Error> {
+    if let Some(handle) = handle {
+        return account(client, &handle).await;
+    }
+    let other = open.and_then(|open| client.summary(open.id())).and_then(|summary| summary.peer.or(summary.asked_by));
+    other.ok_or_else(|| Error::InvalidArgument("name the account: add @HANDLE after the command".to_owned()))
+}
+
+/// Returns the last texts of an account, ascending.
+async fn evidence(conversation: &Conversation, account: AccountId) -> Result<Vec<Seq>, Error> {
+    let after = Seq(conversation.cursor().0.saturating_sub(RECENT.into()));
+    let mut events = conversation.events_after(after, RECENT.into()).await?;
+    events.retain(|stored| stored.event.author == account && stored.event.content_type == ContentType::Text);
+    let (mut seqs, mut bytes) = (Vec::new(), 0);
+    for stored in events.iter().rev().take(EVIDENCE) {
+        bytes += stored.encoded.len();
+        if bytes <= EVIDENCE_BYTES {
+            seqs.insert(0, stored.seq);
+        }
+    }
+    Ok(seqs)
+}

@@ -1,0 +1,195 @@
+//! Carries out actions on the messages, members and settings of the open conversation.
+
+use futures::FutureExt as _;
+use rove_client::ids::{ConversationId, Seq};
+use rove_client::registry::Role;
+use rove_client::{AccountInfo, Cancel, Conversation, Error, LinkOptions, LocalId, Outcome, PostHandle, SettingChange};
+
+use super::places::Loaded;
+use super::{App, Done};
+use crate::consent::{self, Decision};
+use crate::explain;
+use crate::ui::command::NewLink;
+use crate::ui::state::{Action, MessageAction, NOT_OPEN, Overlay, Picker};
+
+impl App {
+    pub(super) async fn act_on_message(&mut self, seq: Seq, action: MessageAction) -> Result<(), Error> {
+        let Some(open) = &self.open else { return Ok(()) };
+        let conversation = open.conversation.clone();
+        match action {
+            MessageAction::Edit(text) => {
+                let (id, post) = (conversation.id(), conversation.edit(seq, &text).await?);
+                self.watch(&conversation, post, move |why| Done::EditRejected { id, seq, text, why });
+            }
+            MessageAction::Pin(true) => {
+                self.confirm("pinned; /pins lists all", |open| async move { open.pin(seq).await });
+            }
+            MessageAction::Pin(false) => self.confirm("unpinned", |open| async move { open.unpin(seq).await }),
+            MessageAction::Save(text) => self.confirm("saved in your /notes", |open| async move {
+                let notes = open.client().open_conversation(open.client().notes().await?).await?;
+                notes.forward(&text).await.map(drop)
+            }),
+            MessageAction::ShowReaders => self.load(|open| async move { readers(&open, seq).await.map(Loaded::Page) }),
+            MessageAction::Delete => self.watch(&conversation, conversation.delete(seq).await?, rejected("deletion")),
+            MessageAction::React(reactions) => {
+                for reaction in reactions {
+                    self.watch(&conversation, conversation.react(seq, &reaction).await?, rejected("reaction"));
+                }
+            }
+            MessageAction::Forward(to, text) => {
+                self.client.open_conversation(to).await?.forward(&text).await?;
+                // The timeline of that conversation shows the result.
+                self.jobs.spawn(async move { Done::Made(Ok(to)) });
+            }
+            MessageAction::Report(reason) => {
+                let item = open.shown.items.iter().find(|item| item.seq == Some(seq));
+                let author = item.ok_or_else(|| Error::NotFound("the message".to_owned()))?.author;
+                let report = async move {
+                    let client = conversation.client();
+                    let handle = Some(client.account_info(author).await?.handle);
+                    let report = Decision::Report { handle, reason, comment: String::new(), seqs: vec![seq] };
+                    report.carry_out(client, Some(&conversation)).await
+                };
+                self.request(|_| async { Done::Decided(report.await) });
+            }
+        }
+        Ok(())
+    }
+
+    /// Tells the user if the server rejects a post that the timeline does not show.
+    fn watch(
+        &mut self,
+        conversation: &Conversation,
+        post: PostHandle,
+        rejected: impl FnOnce(String) -> Done + Send + 'static,
+    ) {
+        let conversation = conversation.clone();
+        self.jobs.spawn(async move {
+            let item = post.item();
+            match post.outcome().await {
+                Ok(Outcome::Posted { .. }) => Done::Nothing,
+                Ok(Outcome::Refused(code)) => {
+                    // If this fails, the post stays in the store, and has no effect there.
+                    _ = conversation.cancel(item).await;
+                    rejected(conversation.explain_refusal(code))
+                }
+                Err(error) => Done::NotPosted(explain::error(&error)),
+            }
+        });
+    }
+
+    /// Gives the text of a rejected edit back, also if the user has left its conversation.
+    pub(super) async fn restore_edit(&mut self, id: ConversationId, seq: Seq, text: &str, why: &str) {
+        if self.is_open(id) {
+            self.state.restore_edit(seq, text);
+            self.state.notice = Some(format!("edit rejected, text kept: {why}"));
+            return;
+        }
+        let saved = async {
+            let conversation = self.client.open_conversation(id).await?;
+            conversation.save_draft(format!("{}\n{text}", conversation.draft()).trim_start_matches('\n')).await
+        };
+        if saved.await.is_ok() {
+            self.state.notice = Some(format!("edit rejected, text kept as a draft of its chat: {why}"));
+        } else {
+            let mut page = Picker::new(format!("Edit rejected: {why}"), text);
+            page.add("Copy the text", Action::Copy(text.to_owned()));
+            self.state.overlay = Some(Overlay::Picker(page));
+        }
+    }
+
+    pub(super) async fn cancel(&mut self, local: LocalId) -> Result<(), Error> {
+        let Some(open) = &self.open else { return Ok(()) };
+        let notice = match open.conversation.cancel(local).await? {
+            Cancel::Done => "cancelled",
+            Cancel::Requested => "already sent: cancelled only if the server has not stored it yet",
+            Cancel::TooLate => "too late: the server has stored the message",
+        };
+        self.state.notice = Some(notice.to_owned());
+        Ok(())
+    }
+
+    pub(super) fn set(&mut self, change: SettingChange) {
+        let changes = [change];
+        let notice = format!("you {}", SettingChange::describe(&changes));
+        self.confirm(&notice, |open| async move { open.change_settings(&changes).await });
+    }
+
+    pub(super) fn create_link(&mut self, NewLink { for_ms, max_uses, approval }: NewLink) {
+        let until_ms = for_ms.map(|for_ms| self.state.now_ms.saturating_add(for_ms));
+        self.request(|open| async move {
+            match open.create_link(LinkOptions { until_ms, max_uses, approval }).await {
+                Ok(_) => Done::LinkCreated(open.id()),
+                Err(error) => Done::Decided(Err(error)),
+            }
+        });
+    }
+
+    /// Starts a request about the open conversation, and shows `notice` when it has succeeded.
+    pub(super) fn confirm<F>(&mut self, notice: &str, job: impl FnOnce(Conversation) -> F)
+    where
+        F: Future<Output = Result<(), Error>> + Send + 'static,
+    {
+        let notice = notice.to_owned();
+        self.request(|open| job(open).map(|result| Done::Decided(result.map(|()| notice))));
+    }
+
+    /// Starts a request about the open conversation.
+    pub(super) fn request<F>(&mut self, job: impl FnOnce(Conversation) -> F)
+    where
+        F: Future<Output = Done> + Send + 'static,
+    {
+        let Some(open) = &self.open else {
+            self.state.notice = Some(NOT_OPEN.to_owned());
+            return;
+        };
+        self.state.notice = Some("waiting for the server".to_owned());
+        self.jobs.spawn(job(open.conversation.clone()));
+    }
+
+    pub(super) fn show_members(&mut self, members: &[(AccountInfo, Role)]) {
+        let members = members.iter().map(|(info, role)| (consent::name(info), *role)).collect();
+        (self.state.overlay, self.state.notice) = (Some(Overlay::Members(members)), None);
+    }
+
+    /// Loads the handles for Tab. This waits for an `@`, because a large group needs many requests.
+    pub(super) fn load_handles(&mut self) {
+        if let Some(open) = self.open.as_mut().filter(|open| !open.has_handles)
+            && self.state.input.text().contains('@')
+        {
+            open.has_handles = true;
+            let (client, id) = (self.client.clone(), open.conversation.id());
+            self.jobs.spawn(async move { Done::Handles(id, client.members(id).await) });
+        }
+    }
+
+    /// Keeps the handles for Tab. After an error there are no members, and the next key retries.
+    pub(super) fn handles_loaded(&mut self, id: ConversationId, members: Vec<(AccountInfo, Role)>) {
+        if let Some(open) = self.open.as_mut().filter(|open| open.conversation.id() == id) {
+            open.has_handles &= !members.is_empty();
+            let handles = members.into_iter().map(|(info, _)| info.handle);
+            self.state.members = handles.filter(|handle| !handle.is_empty() && *handle != self.state.handle).collect();
+        }
+    }
+}
+
+fn rejected(post: &'static str) -> impl FnOnce(String) -> Done {
+    move |why| Done::NotPosted(format!("{post} rejected: {why}"))
+}
+
+/// Returns a page with the members who have read a message.
+async fn readers(open: &Conversation, seq: Seq) -> Result<Picker, Error> {
+    let most = rove_protocol::limits::RECEIPT_MEMBERS;
+    if open.summary().is_some_and(|summary| summary.member_count > most) {
+        return Ok(Picker::new("Seen by", format!("Groups with more than {most} members have no read receipts.")));
+    }
+    let readers = open.read_by(seq).await?;
+    let members = crate::group::members(open.client(), open.id()).await?;
+    let seen = members.iter().filter(|(info, _)| readers.contains(&info.account));
+    let handles: Vec<String> = seen.map(|(info, _)| consent::name(info)).collect();
+    let list = if handles.is_empty() { "Nobody yet.".to_owned() } else { handles.join(", ") };
+    Ok(Picker::new(
+        format!("Seen by: {}", handles.len()),
+        format!("{list}\n\nNot listed: you, the author, and members who hide their read receipts."),
+    ))
+}

@@ -1,0 +1,91 @@
+//! The menu above the input. It completes a command after `/`, and a handle after `@`.
+
+use crossterm::event::{KeyCode, KeyEvent};
+use rove_client::Right;
+
+use super::{Focus, Pane, State, Step};
+use crate::ui::command;
+
+/// An entry of the menu.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Completion {
+    /// With its `/` or `@`.
+    pub word: String,
+    pub arguments: &'static str,
+    pub about: &'static str,
+}
+
+impl Pane {
+    pub fn may_mention_all(&self) -> bool {
+        self.thread.is_none() && self.can(Right::MentionAll)
+    }
+}
+
+impl State {
+    /// Returns the word before the cursor, if it begins a handle or a command.
+    pub(super) fn word_to_complete(&self) -> Option<&str> {
+        let before = self.input.before_cursor();
+        let word = before.rsplit(char::is_whitespace).next()?;
+        let is_whole = self.input.text()[before.len()..].chars().next().is_none_or(char::is_whitespace);
+        let is_writing = self.focus == Focus::Input && self.step().is_none_or(Step::has_input);
+        let is_command = word == before && self.is_command();
+        (is_writing && is_whole && (word.starts_with('@') || is_command)).then_some(word)
+    }
+
+    /// Returns whether Enter would run the input as a command.
+    pub fn is_command(&self) -> bool {
+        let text = self.input.text();
+        text.starts_with('/') && !text.starts_with("//") && matches!(self.step(), None | Some(Step::Reply))
+    }
+
+    /// Returns the entries of the menu and the index of the chosen one, if the menu is open.
+    pub fn menu(&self) -> Option<(Vec<Completion>, usize)> {
+        let (word, at) = (self.word_to_complete()?.to_lowercase(), self.menu_at?);
+        let mut found = match word.strip_prefix('/') {
+            Some(name) => command::find(name),
+            None => self.handles(&word[1..]),
+        };
+        // A complete word must not become a longer one.
+        found.sort_by_cached_key(|entry| entry.word.to_lowercase() != word);
+        let last = found.len().checked_sub(1)?;
+        Some((found, at.min(last)))
+    }
+
+    fn handles(&self, start: &str) -> Vec<Completion> {
+        let everyone = !self.is_command() && self.pane.as_ref().is_some_and(Pane::may_mention_all);
+        let outside = if self.members.is_empty() { "" } else { "not in this conversation" };
+        (self.members.iter().map(|handle| (handle.as_str(), "")))
+            .chain(everyone.then_some(("everyone", "notify all members")))
+            .chain(self.contacts.difference(&self.members).map(|handle| (handle.as_str(), outside)))
+            .filter(|(handle, _)| handle.to_lowercase().starts_with(start))
+            .map(|(handle, about)| Completion { word: format!("@{handle}"), arguments: "", about })
+            .collect()
+    }
+
+    /// Returns whether the menu has used up the key.
+    pub(super) fn key_in_menu(&mut self, key: KeyEvent) -> bool {
+        if key.code == KeyCode::Tab {
+            self.menu_at.get_or_insert(0);
+        }
+        let menu = self.menu().filter(|_| key.modifiers.is_empty());
+        self.menu_at = Some(0);
+        let Some((entries, at)) = menu else { return false };
+        let chosen = &entries[at];
+        let is_typed = self.word_to_complete().is_some_and(|word| word.to_lowercase() == chosen.word.to_lowercase());
+        match key.code {
+            KeyCode::Up => self.menu_at = Some((at + entries.len() - 1) % entries.len()),
+            KeyCode::Down => self.menu_at = Some((at + 1) % entries.len()),
+            KeyCode::Esc if self.is_command() && !self.input.text().contains(' ') => _ = self.input.take(),
+            KeyCode::Esc => self.menu_at = None,
+            KeyCode::Enter if is_typed => return false,
+            KeyCode::Tab | KeyCode::Enter => {
+                self.input.delete_word();
+                self.input.insert(&format!("{} ", chosen.word));
+                // The same Enter runs a command that has no arguments.
+                return key.code == KeyCode::Tab || chosen.word.starts_with('@') || !chosen.arguments.is_empty();
+            }
+            _ => return false,
+        }
+        true
+    }
+}

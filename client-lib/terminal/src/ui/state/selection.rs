@@ -1,0 +1,424 @@
+//! The selected message, and the keys that act on it.
+
+use clap::ValueEnum as _;
+use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use rove_client::ids::{ConversationId, Seq};
+use rove_client::{GroupLink, Right};
+
+use super::{Action, Body, Focus, Glyphs, Item, MoreItems, State};
+use crate::consent::Reason;
+use crate::ui::input::Input;
+use crate::ui::{layout, rich};
+
+/// The reactions on the keys 1 to 6, with their names for terminals that have no emoji.
+const REACTIONS: [(&str, &str); 6] =
+    [("👍", "yes"), ("💖", "love"), ("😂", "haha"), ("😮", "wow"), ("😢", "sad"), ("🙏", "thanks")];
+
+/// An action on a message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MessageAction {
+    Edit(String),
+    Delete,
+    /// Post these reactions in order. An empty one removes all reactions of the user.
+    React(Vec<String>),
+    Report(Reason),
+    /// Post this text in a conversation, and open that conversation.
+    Forward(ConversationId, String),
+    /// Forward this text to the notes of the user.
+    Save(String),
+    /// Pin the message, or unpin it.
+    Pin(bool),
+    ShowReaders,
+}
+
+/// What the user does with the selected message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Step {
+    /// The user chooses one of the other steps, or another message.
+    Choose,
+    Reply,
+    Edit,
+    React,
+    Delete,
+    Report,
+    /// The user chooses a conversation in the list.
+    Forward,
+    Pin,
+    Unpin,
+    /// The user confirms joining the group whose link is in the message.
+    Join,
+    // The following steps need no further key.
+    Thread,
+    Quote,
+    Save,
+    Readers,
+}
+
+impl Step {
+    /// Returns whether the user can type text. The other steps are menus.
+    pub fn has_input(self) -> bool {
+        matches!(self, Self::Reply | Self::Edit | Self::React)
+    }
+}
+
+/// The key and the name of each step.
+const STEPS: &[(char, &str, Step)] = &[
+    ('r', "reply", Step::Reply),
+    ('t', "thread", Step::Thread),
+    ('+', "react", Step::React),
+    ('f', "forward", Step::Forward),
+    ('e', "edit", Step::Edit),
+    ('d', "delete", Step::Delete),
+    ('p', "pin", Step::Pin),
+    ('p', "unpin", Step::Unpin),
+    ('s', "save", Step::Save),
+    ('i', "seen by", Step::Readers),
+    ('q', "go to quote", Step::Quote),
+    ('l', "join group", Step::Join),
+    ('!', "report", Step::Report),
+];
+
+/// The selected message.
+#[derive(Debug, Clone)]
+pub struct Selection {
+    pub seq: Seq,
+    step: Step,
+    /// A copy, because the timeline may unload the message while the user writes a reply.
+    item: Item,
+    /// The unsent message, while the input has an edit or a reaction.
+    draft: Option<Input>,
+}
+
+impl Selection {
+    /// Selects an item, if it is a message that the server has stored, or the root of a thread.
+    fn of(item: &Item) -> Option<Self> {
+        let seq = item.seq.filter(|_| matches!(item.body, Body::Text(_)) || item.replies.is_some())?;
+        Some(Self { seq, step: Step::Choose, item: item.clone(), draft: None })
+    }
+
+    fn text(&self) -> &str {
+        let (Body::Text(text) | Body::Notice(text)) = &self.item.body;
+        text
+    }
+
+    /// Returns the line above the input.
+    pub fn prompt(&self) -> Option<String> {
+        Some(match self.step {
+            Step::Choose | Step::Thread | Step::Quote | Step::Save | Step::Readers => return None,
+            Step::Pin => "Pin this message for everybody?".to_owned(),
+            Step::Unpin => "Unpin this message for everybody?".to_owned(),
+            Step::Join => "Join the group of this link?".to_owned(),
+            Step::Reply => format!("Reply to {}: {}", self.item.author, rich::text(&self.item.spans)),
+            Step::Forward => "Forward to which conversation in the list?".to_owned(),
+            Step::Edit => "Edit your message".to_owned(),
+            Step::React => "React: press a number, or type a reaction and Enter".to_owned(),
+            Step::Delete => "Delete this message for everybody?".to_owned(),
+            Step::Report => "Report this message to the operators. Why?".to_owned(),
+        })
+    }
+
+    /// Adds a reaction, or removes it if the user has it already.
+    fn toggle(&self, reaction: &str) -> MessageAction {
+        let own = &self.item.own_reactions;
+        if !own.iter().any(|own| own == reaction) {
+            return MessageAction::React(vec![reaction.to_owned()]);
+        }
+        let others = own.iter().filter(|own| *own != reaction).cloned();
+        MessageAction::React([String::new()].into_iter().chain(others).collect())
+    }
+}
+
+impl State {
+    pub fn step(&self) -> Option<Step> {
+        self.selection.as_ref().map(|selection| selection.step)
+    }
+
+    /// Returns the unsent message of the open conversation.
+    pub fn draft(&self) -> &str {
+        if let Some((_, draft)) = &self.behind {
+            return draft.text();
+        }
+        self.selection.as_ref().and_then(|selection| selection.draft.as_ref()).unwrap_or(&self.input).text()
+    }
+
+    /// Returns whether marks in the input count. An edit keeps the format of its message.
+    pub fn is_formatted(&self) -> bool {
+        match &self.selection {
+            Some(selection) if selection.step == Step::Edit => selection.item.formatted,
+            _ => !self.input.is_literal,
+        }
+    }
+
+    /// Gives the text of a rejected edit back to the user. The edit opens again if the user is not
+    /// busy with another message. Otherwise the text is added to the draft.
+    pub fn restore_edit(&mut self, seq: Seq, text: &str) {
+        let item = self.pane.iter().flat_map(|pane| &pane.items).find(|item| item.seq == Some(seq));
+        let is_idle = self.selection.is_none() && self.input.is_empty() && self.focus == Focus::Input;
+        let item = item.filter(|item| is_idle && matches!(item.body, Body::Text(_)));
+        if let Some(found) = item.and_then(Selection::of) {
+            self.select(Selection { step: Step::Edit, draft: Some(Input::default()), ..found });
+            self.input.insert(text);
+        } else {
+            let draft = self.selection.as_mut().and_then(|selection| selection.draft.as_mut());
+            draft.unwrap_or(&mut self.input).append(text);
+        }
+    }
+
+    /// Ends the selection, and puts the unsent message back into the input.
+    pub fn deselect(&mut self) {
+        if self.step() == Some(Step::Forward) {
+            self.focus = Focus::Input;
+        }
+        if let Some(draft) = self.selection.take().and_then(|selection| selection.draft) {
+            self.input = draft;
+        }
+    }
+
+    /// Ends the selection, unless the user is typing.
+    pub(super) fn leave_menu(&mut self) {
+        if self.step().is_some_and(|step| !step.has_input()) {
+            self.deselect();
+        }
+    }
+
+    /// Returns the keys of the present step, with two spaces between them.
+    pub fn selection_keys(&self) -> Option<String> {
+        let selection = self.selection.as_ref()?;
+        let keys = match selection.step {
+            Step::Choose | Step::Thread | Step::Quote | Step::Save | Step::Readers => {
+                let steps = STEPS.iter().filter(|(.., step)| self.obstacle(&selection.item, *step).is_none());
+                let steps: Vec<String> = steps.map(|(key, name, _)| format!("{key} {name}")).collect();
+                return Some(format!("{}  Up/Down  Esc newest", steps.join("  ")));
+            }
+            Step::Reply => "Enter send".to_owned(),
+            Step::Forward => "Up/Down choose  Enter forward".to_owned(),
+            Step::Edit => "Enter save".to_owned(),
+            Step::React => {
+                let keys =
+                    numbered(REACTIONS.map(|(emoji, name)| if self.glyphs == Glyphs::Unicode { emoji } else { name }));
+                if selection.item.own_reactions.is_empty() { keys } else { format!("{keys}  0 take back") }
+            }
+            Step::Delete => "y delete".to_owned(),
+            Step::Pin | Step::Unpin | Step::Join => "y or Enter yes".to_owned(),
+            Step::Report => {
+                numbered(Reason::value_variants().iter().map(|reason| format!("{reason:?}").to_lowercase()))
+            }
+        };
+        Some(format!("{keys}  Esc cancel"))
+    }
+
+    /// Returns why the user cannot take this step with a message.
+    fn obstacle(&self, item: &Item, step: Step) -> Option<&'static str> {
+        let pane = self.pane.as_ref()?;
+        let (is_admin, is_pinned) = (pane.role.may_manage(), pane.settings.pins().contains(&item.seq?));
+        match step {
+            Step::Thread => pane.thread.map(|_| "this thread is open already"),
+            _ if matches!(item.body, Body::Notice(_)) => Some("only the thread of this message is left"),
+            Step::Reply | Step::Edit if pane.read_only.is_some() => Some("you may not post here"),
+            Step::Pin | Step::Unpin if !pane.can(Right::Edit) => Some("you may not change the pins here"),
+            Step::Pin if is_pinned => Some("the message is pinned already"),
+            Step::Unpin if !is_pinned => Some("the message is not pinned"),
+            Step::Quote if item.reply_to.is_none() => Some("the message quotes no other one"),
+            Step::Join if join_link(item).is_none() => Some("the message has no link to a group"),
+            Step::Edit if !item.mine => Some("you can edit only your own messages"),
+            Step::Delete if !item.mine && !is_admin => Some("only admins of a group can delete the messages of others"),
+            Step::Report if item.mine => Some("you cannot report your own message"),
+            _ => None,
+        }
+    }
+
+    pub(super) fn key_in_selection(&mut self, key: KeyEvent) -> Option<Action> {
+        let selection = self.selection.as_ref()?;
+        let is_plain = !key.modifiers.intersects(KeyModifiers::CONTROL | KeyModifiers::ALT);
+        let text = self.input.text();
+        let action = match (selection.step, key.code) {
+            (step, _) if !is_plain && !step.has_input() => return None,
+            (Step::Choose, code) => return self.choose(code),
+            (Step::Edit | Step::React, KeyCode::Enter) if text.trim().is_empty() => return None,
+            (Step::Edit, KeyCode::Enter) if is_plain => {
+                (text != selection.text()).then(|| MessageAction::Edit(text.to_owned()))
+            }
+            (Step::React, KeyCode::Enter) => Some(selection.toggle(text.trim())),
+            (Step::React, KeyCode::Char('0')) if text.is_empty() => Some(MessageAction::React(vec![String::new()])),
+            (Step::React, KeyCode::Char(digit @ '1'..='6')) if text.is_empty() => {
+                Some(selection.toggle(chosen(&REACTIONS, digit)?.0))
+            }
+            (Step::Delete, KeyCode::Char('y' | 'Y')) => Some(MessageAction::Delete),
+            (Step::Pin | Step::Unpin, KeyCode::Char('y' | 'Y') | KeyCode::Enter) => {
+                Some(MessageAction::Pin(selection.step == Step::Pin))
+            }
+            (Step::Join, KeyCode::Char('y' | 'Y') | KeyCode::Enter) => {
+                let link = join_link(&selection.item);
+                self.deselect();
+                return link.map(Action::Join);
+            }
+            (Step::Report, KeyCode::Char(digit)) => {
+                Some(MessageAction::Report(chosen(Reason::value_variants(), digit)?))
+            }
+            (Step::Forward, KeyCode::Enter) => {
+                Some(MessageAction::Forward(self.rows.get(self.selected)?.id, selection.text().to_owned()))
+            }
+            (Step::Forward, KeyCode::Up | KeyCode::Down | KeyCode::Home | KeyCode::End | KeyCode::Char('j' | 'k')) => {
+                return self.key_in_list(key);
+            }
+            (_, KeyCode::Esc)
+            | (Step::Delete | Step::Pin | Step::Unpin | Step::Join, _)
+            | (Step::Forward, KeyCode::Char(_)) => None,
+            (Step::Reply, _) => return self.key_in_input(key),
+            // A typing notice would announce a new message.
+            (Step::Edit | Step::React, _) => {
+                return self.key_in_input(key).filter(|action| *action != Action::Typing(true));
+            }
+            _ => return None,
+        };
+        let action = action.map(|action| Action::Message(selection.seq, action));
+        if action.is_none() {
+            self.deselect();
+        }
+        action
+    }
+
+    fn choose(&mut self, code: KeyCode) -> Option<Action> {
+        let item = &self.selection.as_ref()?.item;
+        match code {
+            KeyCode::Up | KeyCode::Char('k') => self.select_older(),
+            KeyCode::Down | KeyCode::Char('j') => self.select_newer(),
+            KeyCode::Esc | KeyCode::End => self.back_to_the_end(),
+            KeyCode::Enter if item.replies.is_some() && self.thread().is_none() => self.begin(Step::Thread),
+            KeyCode::Enter => self.begin(Step::Reply),
+            KeyCode::Delete | KeyCode::Backspace => self.begin(Step::Delete),
+            KeyCode::Char(pressed) => {
+                let steps = STEPS.iter().filter(|(key, ..)| *key == pressed).map(|(.., step)| *step);
+                let Some(step) = steps.min_by_key(|step| self.obstacle(item, *step).is_some()) else {
+                    // The user is writing a message, whose later letters must not be commands.
+                    self.deselect();
+                    return self.key_in_input(code.into());
+                };
+                self.begin(step)
+            }
+            _ => None,
+        }
+    }
+
+    fn begin(&mut self, step: Step) -> Option<Action> {
+        let obstacle = self.obstacle(&self.selection.as_ref()?.item, step);
+        self.notice = obstacle.map(str::to_owned);
+        let (Some(selection), None) = (&mut self.selection, obstacle) else { return None };
+        if matches!(step, Step::Edit | Step::React) {
+            selection.draft = Some(std::mem::take(&mut self.input));
+        }
+        match step {
+            Step::Thread => return Some(Action::Thread(selection.seq)),
+            Step::Quote => return selection.item.reply_to.as_ref().map(|(seq, _)| Action::Jump(*seq)),
+            Step::Save => return Some(Action::Message(selection.seq, MessageAction::Save(selection.text().into()))),
+            Step::Readers => return Some(Action::Message(selection.seq, MessageAction::ShowReaders)),
+            Step::Edit => self.input.insert(selection.text()),
+            Step::Forward => self.focus = Focus::List,
+            _ => {}
+        }
+        selection.step = step;
+        None
+    }
+
+    /// Selects the first message from `seq` on, or else the last one, and scrolls it to the middle.
+    /// Returns false if there is no message.
+    pub fn select_from(&mut self, seq: Seq) -> bool {
+        // A jump that ends late must not interrupt a reply or an edit.
+        if self.step().is_some_and(|step| step != Step::Choose) {
+            return true;
+        }
+        let items = || self.pane.iter().flat_map(|pane| &pane.items);
+        let found = items().filter(|item| item.seq >= Some(seq)).find_map(Selection::of);
+        self.selection = found.or_else(|| items().rev().find_map(Selection::of));
+        let half = layout::timeline_height(self) / 2;
+        let (Some(rows), Some(pane)) = (layout::selected_rows(self), &mut self.pane) else { return false };
+        (pane.scroll, self.focus) = (rows.start.saturating_sub(half), Focus::Input);
+        self.clamp_scroll();
+        self.reveal();
+        true
+    }
+
+    /// Selects the lowest message on the screen.
+    pub(super) fn select_visible(&mut self) -> Option<Action> {
+        let pane = self.pane.as_ref()?;
+        let found = layout::spans(self, pane)
+            .filter(|(_, rows)| rows.end > pane.scroll)
+            .find_map(|(item, _)| Selection::of(item));
+        self.move_up(found)
+    }
+
+    fn select_older(&mut self) -> Option<Action> {
+        let seq = self.selection.as_ref()?.seq;
+        let found = self.pane.as_ref()?.items.iter().rev().filter(|item| item.seq < Some(seq)).find_map(Selection::of);
+        self.move_up(found)
+    }
+
+    /// Selects a message, or scrolls if there is none. Loads older messages at the top.
+    fn move_up(&mut self, found: Option<Selection>) -> Option<Action> {
+        let Some(found) = found else { return self.scroll_up(1) };
+        self.select(found);
+        self.scroll_up(0)
+    }
+
+    fn select_newer(&mut self) -> Option<Action> {
+        let (seq, pane) = (self.selection.as_ref()?.seq, self.pane.as_ref()?);
+        match pane.items.iter().filter(|item| item.seq > Some(seq)).find_map(Selection::of) {
+            Some(found) => {
+                self.select(found);
+                self.scroll_down(0)
+            }
+            None if pane.newer == MoreItems::Nothing => self.back_to_the_end(),
+            None => self.scroll_down(usize::MAX),
+        }
+    }
+
+    fn select(&mut self, selection: Selection) {
+        self.selection = Some(selection);
+        self.reveal();
+    }
+
+    /// Scrolls to the selected message. If it is taller than the screen, its beginning is shown.
+    fn reveal(&mut self) {
+        let height = layout::timeline_height(self);
+        if let (Some(rows), Some(pane)) = (layout::selected_rows(self), &mut self.pane) {
+            pane.scroll = pane.scroll.min(rows.start).max(rows.end.saturating_sub(height));
+        }
+    }
+
+    /// Follows a change of the timeline, so that a menu never acts on an invisible message.
+    pub(super) fn refresh_selection(&mut self) {
+        let (Some(selection), Some(pane)) = (&mut self.selection, &self.pane) else { return };
+        match pane.items.iter().find(|item| item.seq == Some(selection.seq)).map(Selection::of) {
+            Some(Some(now)) if selection.step == Step::Choose || matches!(now.item.body, Body::Text(_)) => {
+                selection.item = now.item;
+                if !selection.step.has_input() {
+                    self.reveal();
+                }
+            }
+            None if selection.item.expires_ms.is_none_or(|end| end > self.now_ms) => self.leave_menu(),
+            _ => {
+                let is_changed = selection.step == Step::Edit && selection.text() != self.input.text();
+                if let Some(draft) = selection.draft.as_mut().filter(|_| is_changed) {
+                    draft.append(self.input.text());
+                }
+                self.deselect();
+                self.notice = Some("the selected message was removed".to_owned());
+            }
+        }
+    }
+}
+
+/// Returns the first link to a group in a message.
+fn join_link(item: &Item) -> Option<String> {
+    item.spans.iter().map(|span| &span.text).find(|text| text.parse::<GroupLink>().is_ok()).cloned()
+}
+
+/// Formats a menu with the keys 1, 2, 3 and so on.
+fn numbered(names: impl IntoIterator<Item = impl std::fmt::Display>) -> String {
+    names.into_iter().zip(1..).map(|(name, key)| format!("{key} {name}")).collect::<Vec<_>>().join("  ")
+}
+
+/// Returns the entry of a [`numbered`] menu.
+fn chosen<T: Copy>(entries: &[T], pressed: char) -> Option<T> {
+    entries.iter().zip('1'..='9').find(|(_, key)| *key == pressed).map(|(entry, _)| *entry)
+}

@@ -1,0 +1,352 @@
+//! Applies history that an operator imports from another chat system.
+//!
+//! 1. An import writes only to conversations that it has created under the same key.
+//! 2. Each imported post has a writer of its own, derived from its id in the other system. So a
+//!    repeat adds nothing, and a later export may overlap an earlier one.
+//! 3. Events get their original times, but times never decrease within a conversation. Message ids
+//!    are those of the present, so that inbox cursors find the events.
+//! 4. A member who had no unread message before a command has none after it, and so gets no push.
+
+use std::collections::BTreeMap;
+
+use rove_protocol::extension::Extensions;
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostNo, Seq, WriterId};
+use rove_protocol::limits;
+use rove_protocol::message::{AccountRef, Body as _, Post, Right};
+use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, PostExtension, Role};
+use serde::{Deserialize, Serialize};
+
+use super::machine::{Applier, End, failed};
+use super::members::{Change, is_account};
+use super::rows::{ImportRow, Recorded, Row as _};
+use super::{Consent, ConversationRow, Mention, ReadError, keys};
+use crate::command::{Actor, ConversationOutcome};
+use crate::store::StateRead;
+
+/// Limit of the steps of one command, in bytes. It has room for the longest post. A command has at
+/// most 64 KiB, and the [`Readers`] of the largest group need 40 KiB.
+pub const STEP_BYTES: usize = 20 * 1024;
+
+/// A part of the history of one conversation. Creates the conversation if it does not exist.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Import {
+    /// Identifies the conversation of the other system.
+    pub key: [u8; 16],
+    /// The first owner of a group, or one account of a direct conversation.
+    pub creator: AccountId,
+    pub target: Target,
+    /// The time of the creation, and of the event that adds `members`.
+    pub time_ms: u64,
+    /// Members to add to a group. Accounts that are or were in it are ignored.
+    pub members: Vec<(AccountId, Role)>,
+    pub steps: Vec<Step>,
+    /// A message that is older than the last event gets that event's time, and is not skipped.
+    pub append_late: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Target {
+    Direct { peer: AccountId },
+    Group { title: String },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Step {
+    Post(ImportedPost),
+    /// Removes a former member after their last post.
+    Leave(AccountId),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImportedPost {
+    pub writer: WriterId,
+    /// A message or a reaction.
+    pub kind: EventKind,
+    pub author: AccountId,
+    pub time_ms: u64,
+    /// The writer of the thread's root, or of the message that is reacted to.
+    pub parent: Option<WriterId>,
+    pub text: String,
+    pub mentions: Vec<AccountId>,
+    pub is_formatted: bool,
+    pub is_automatic: bool,
+}
+
+/// The numbers of posts with each result.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Imported {
+    pub messages: u32,
+    pub reactions: u32,
+    /// Imported before.
+    pub repeated: u32,
+    /// Older than the last event of the conversation.
+    pub late: u32,
+    /// Newer than the cluster's time.
+    pub future: u32,
+    /// Reactions to a message that was not imported.
+    pub orphaned: u32,
+    /// The author may not post.
+    pub refused: u32,
+}
+
+/// The members of a conversation, for whom its history is not unread. Apply cannot list them by
+/// itself. Each id is stored as its distance from the one before, which needs fewer bytes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Readers(Vec<u64>);
+
+impl FromIterator<AccountId> for Readers {
+    fn from_iter<I: IntoIterator<Item = AccountId>>(ascending: I) -> Self {
+        let mut last = 0;
+        Self(ascending.into_iter().map(|id| id.0.wrapping_sub(std::mem::replace(&mut last, id.0))).collect())
+    }
+}
+
+impl Readers {
+    fn accounts(&self) -> impl Iterator<Item = AccountId> {
+        self.0.iter().scan(0u64, |last, distance| {
+            *last = last.wrapping_add(*distance);
+            Some(AccountId(*last))
+        })
+    }
+}
+
+impl Step {
+    /// Returns an upper bound of the encoded size. An account needs at most 10 bytes.
+    pub fn bytes(&self) -> usize {
+        const FIXED_FIELDS: usize = 64;
+        match self {
+            Self::Post(post) => FIXED_FIELDS + post.text.len() + 10 * post.mentions.len(),
+            Self::Leave(_) => FIXED_FIELDS,
+        }
+    }
+}
+
+impl Import {
+    /// Returns the id of the conversation. There is no account 0, so no client can take the id of
+    /// an imported group.
+    pub fn conversation(&self) -> ConversationId {
+        match self.target {
+            Target::Direct { peer } => ConversationId::direct(self.creator, peer),
+            Target::Group { .. } => ConversationId::group(AccountId(0), self.key),
+        }
+    }
+
+    pub fn is_valid(&self) -> bool {
+        let has_valid_target = match &self.target {
+            Target::Direct { peer } => is_account(*peer) && *peer != self.creator && self.members.is_empty(),
+            Target::Group { title } => title.len() <= limits::TITLE,
+        };
+        let is_valid_step = |step: &Step| match step {
+            Step::Post(post) => {
+                [EventKind::Message, EventKind::Reaction].contains(&post.kind)
+                    && post.mentions.len() <= limits::MENTIONS
+            }
+            Step::Leave(_) => true,
+        };
+        has_valid_target
+            && is_account(self.creator)
+            && self.members.len() <= limits::MEMBERS_PER_REQUEST
+            && self
+                .members
+                .iter()
+                .all(|(account, role)| is_account(*account) && role.may_post() && *role <= Role::Owner)
+            && self.steps.iter().all(is_valid_step)
+            && self.steps.iter().map(Step::bytes).sum::<usize>() <= STEP_BYTES
+    }
+}
+
+/// The unread state of a member before a command.
+struct Reader {
+    account: AccountId,
+    has_read_all: bool,
+    mentions: Vec<Mention>,
+}
+
+impl<S: StateRead> Applier<'_, S> {
+    pub(super) fn import(&mut self, import: Import, readers: &Readers) -> Result<ConversationOutcome, ReadError> {
+        if !import.is_valid() {
+            return Ok(failed(ErrorCode::InvalidArgument));
+        }
+        let id = import.conversation();
+        let marker = keys::import(self.rows.partition, id);
+        let own = ImportRow { key: import.key };
+        if self.rows.conversations.get(self.store, self.rows.partition, id)?.is_none() {
+            self.append_row(marker, own.encode(self.row.apply_version));
+            self.backdated(id, import.time_ms, |this| this.create_imported(id, &import))?;
+        } else if self.appended_row(&marker)?.map(|row| ImportRow::decode(&row)).transpose()? == Some(own) {
+            self.backdated(id, import.time_ms, |this| this.add_imported(id, &import))?;
+        } else if self.conversation(id)?.consent.blocks() != Consent::NONE {
+            // After `NameTaken`, the two accounts would get a group, in which the block is void.
+            let refused = import.steps.iter().map(|step| u32::from(matches!(step, Step::Post(_)))).sum();
+            return Ok(ConversationOutcome::Imported(Imported { refused, ..Imported::default() }));
+        } else {
+            return Ok(failed(ErrorCode::NameTaken));
+        }
+        let before = End::of(self.conversation(id)?);
+        let readers = self.readers(id, readers, before)?;
+        let mut imported = Imported::default();
+        for step in import.steps {
+            match step {
+                Step::Post(post) => self.import_post(id, post, import.append_late, &mut imported)?,
+                Step::Leave(account) => self.remove_imported(id, account)?,
+            }
+        }
+        let end = End::of(self.conversation(id)?);
+        for Reader { account, has_read_all, mentions } in readers.into_iter().filter(|_| end.head > before.head) {
+            self.own_change(id, account, |member| {
+                member.mentions = mentions;
+                if has_read_all {
+                    (member.read, member.seen) = (member.left.unwrap_or(end.head), end.messages);
+                }
+            })?;
+        }
+        Ok(ConversationOutcome::Imported(imported))
+    }
+
+    /// Runs `change` with the partition's clock set back to `time_ms`, but not to before the last
+    /// event of the conversation.
+    fn backdated<T>(
+        &mut self,
+        id: ConversationId,
+        time_ms: u64,
+        change: impl FnOnce(&mut Self) -> Result<T, ReadError>,
+    ) -> Result<T, ReadError> {
+        let row = self.rows.conversations.get(self.store, self.rows.partition, id)?;
+        let earliest_ms = row.map_or(0, |row| row.last_event_time_ms);
+        let (now_ms, last_hi, before_next) = (self.row.last_time_ms, self.row.last_hi, self.mint(id).1 - 1);
+        (self.row.last_time_ms, self.row.last_hi) = (time_ms.max(earliest_ms).min(now_ms), before_next);
+        let result = change(self);
+        self.row.last_time_ms = now_ms;
+        if self.row.last_hi == before_next {
+            // The change has used no message id.
+            self.row.last_hi = last_hi;
+        }
+        result
+    }
+
+    fn create_imported(&mut self, id: ConversationId, import: &Import) -> Result<(), ReadError> {
+        let creator = import.creator;
+        let (row, members) = match &import.target {
+            Target::Direct { peer } => {
+                let peers = [creator.min(*peer), creator.max(*peer)];
+                (ConversationRow::empty(ConversationKind::Direct, peers), peers.map(|one| (one, Role::Member)).to_vec())
+            }
+            Target::Group { title } => {
+                let empty = ConversationRow::empty(ConversationKind::Group, [AccountId(0); 2]);
+                let mut members: BTreeMap<_, _> = import.members.iter().copied().collect();
+                members.insert(creator, Role::Owner);
+                (ConversationRow { title: title.clone(), ..empty }, members.into_iter().collect())
+            }
+        };
+        self.create(id, creator, row, members)
+    }
+
+    fn add_imported(&mut self, id: ConversationId, import: &Import) -> Result<(), ReadError> {
+        let row = self.conversation(id)?;
+        let (end, mut members, mut owners) = (End::of(row), row.member_count, row.owner_count);
+        let mut changes = Vec::new();
+        for (account, new) in import.members.iter().copied().collect::<BTreeMap<_, _>>() {
+            let is_new = self.find_member(id, account)?.is_none();
+            // A group that all members have left stays empty.
+            if is_new && (1..limits::MEMBERS).contains(&members) {
+                changes.push(Change { account, old: Role::None, new });
+                members += 1;
+                owners += u32::from(new == Role::Owner);
+            }
+        }
+        if changes.is_empty() {
+            return Ok(());
+        }
+        self.commit_changes(import.creator, id, end, &changes, (members, owners), Extensions::default())
+    }
+
+    fn remove_imported(&mut self, id: ConversationId, account: AccountId) -> Result<(), ReadError> {
+        let member = self.find_member(id, account)?;
+        // A repeat must not remove an account that the members have added again, or have promoted.
+        let is_as_imported = member.is_some_and(|member| member.role == Role::Member && member.earlier.is_empty());
+        let row = self.conversation(id)?;
+        if !is_as_imported || row.kind == ConversationKind::Direct {
+            return Ok(());
+        }
+        let (end, counts) = (End::of(row), (row.member_count.saturating_sub(1), row.owner_count));
+        let leave = [Change { account, old: Role::Member, new: Role::None }];
+        self.backdated(id, 0, |this| this.commit_changes(account, id, end, &leave, counts, Extensions::default()))
+    }
+
+    fn readers(&mut self, id: ConversationId, members: &Readers, end: End) -> Result<Vec<Reader>, ReadError> {
+        let mut readers = Vec::new();
+        for account in members.accounts() {
+            let member = self.find_member(id, account)?;
+            readers.extend(member.filter(|member| member.is_member()).map(|member| Reader {
+                account,
+                has_read_all: member.seen >= end.messages,
+                mentions: member.mentions.clone(),
+            }));
+        }
+        Ok(readers)
+    }
+
+    fn import_post(
+        &mut self,
+        id: ConversationId,
+        post: ImportedPost,
+        append_late: bool,
+        imported: &mut Imported,
+    ) -> Result<(), ReadError> {
+        let ImportedPost { writer, author, time_ms, .. } = post;
+        let is_message = post.kind == EventKind::Message;
+        let parent = post.parent.map(|parent| self.imported_seq(id, parent)).transpose()?.flatten();
+        let member = self.find_member(id, author)?;
+        let role = member.map_or(Role::None, |member| member.role);
+        // A reply without a visible root becomes an ordinary message.
+        let parent = parent.filter(|seq| member.is_some_and(|member| member.may_see(*seq)));
+        // `post` would record a refusal, and a later run would get it again.
+        let row = self.conversation(id)?;
+        let may_post = row.allows(Right::Post, role) && !row.lacks_consent(author, post.kind);
+        if self.imported_seq(id, writer)?.is_some() {
+            imported.repeated += 1;
+        } else if !may_post {
+            imported.refused += 1;
+        } else if !is_message && parent.is_none() {
+            imported.orphaned += 1;
+        } else if time_ms > self.row.last_time_ms {
+            imported.future += 1;
+        } else if is_message && !append_late && time_ms < self.conversation(id)?.last_event_time_ms {
+            imported.late += 1;
+        } else {
+            let actor = Actor { account: author, device: DeviceId(0) };
+            let bytes = post_of(post, parent).encode_body().into();
+            match self.backdated(id, time_ms, |this| this.post(id, actor, writer, &bytes, u64::MAX))? {
+                ConversationOutcome::Posted(_) if is_message => imported.messages += 1,
+                ConversationOutcome::Posted(_) => imported.reactions += 1,
+                _ => imported.refused += 1,
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the seq of an imported post.
+    fn imported_seq(&mut self, id: ConversationId, writer: WriterId) -> Result<Option<Seq>, ReadError> {
+        let row = self.rows.writers.get(self.store, self.rows.partition, (id, writer))?;
+        Ok(row.filter(|row| row.device == DeviceId(0)).and_then(|row| match row.open.first()?.recorded {
+            Recorded::Posted(seq) => Some(seq),
+            Recorded::Refused(_) => None,
+        }))
+    }
+}
+
+fn post_of(post: ImportedPost, parent: Option<Seq>) -> Post {
+    Post {
+        post_no: PostNo(1),
+        kind: post.kind,
+        refers_to: parent.unwrap_or_default(),
+        content_type: ContentType::Text,
+        crypto_epoch: 0,
+        mentions: post.mentions.into_iter().map(|account| AccountRef { account }).collect(),
+        body: post.text.into(),
+        extensions: Extensions::default()
+            .with_thread(parent.filter(|_| post.kind == EventKind::Message))
+            .with_format(post.is_formatted)
+            .with_flag(PostExtension::Automatic, post.is_automatic),
+    }
+}

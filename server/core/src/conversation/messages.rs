@@ -1,0 +1,148 @@
+//! Applies the effects of a message beside its event: mentions, its thread and its expiry.
+
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{Event, Post, Right};
+use rove_protocol::registry::{ErrorCode, EventKind, PostExtension, Role};
+
+use super::erase::decoded;
+use super::machine::{Applier, failed};
+use super::rows::{ExpiryRow, Row};
+use super::{ConversationRow, MemberRow, Mention, ReadError, keys};
+use crate::apply_version::WITH_THREADS;
+use crate::command::{ConversationOutcome, Expiry};
+use crate::store::StateRead;
+
+/// The effects that a message asks for.
+#[derive(Default)]
+pub(super) struct Extras {
+    mentioned: Vec<AccountId>,
+    pub(super) thread: Option<Seq>,
+    everyone: bool,
+    expires_s: Option<u64>,
+}
+
+impl Extras {
+    pub(super) fn of(Event { kind, mentions, extensions, .. }: &Event, apply: u16) -> Self {
+        let mentioned = mentions.iter().map(|one| one.account).collect();
+        if apply < WITH_THREADS {
+            return Self { mentioned, ..Self::default() };
+        }
+        let everyone = extensions.has(PostExtension::Everyone);
+        // The server erases an edit together with its message.
+        let expires_s = extensions.expires_s().filter(|_| *kind == EventKind::Message);
+        Self { mentioned, thread: extensions.thread(), everyone, expires_s }
+    }
+}
+
+impl ConversationRow {
+    /// Returns the unread mentions of a member, including those of everyone, ascending.
+    pub fn mentions(&self, account: AccountId, member: &MemberRow) -> Vec<Mention> {
+        let is_unread = |one: &&Mention| one.seq > member.read && one.author != account && member.may_see(one.seq);
+        let mut all: Vec<_> = self.everyone.iter().filter(is_unread).chain(&member.mentions).copied().collect();
+        all.sort_by_key(|mention| mention.seq);
+        all.dedup();
+        all.drain(..all.len().saturating_sub(limits::UNREAD_MENTIONS));
+        all
+    }
+}
+
+impl<S: StateRead> Applier<'_, S> {
+    /// Checks a post against the settings, and corrects its extensions, so that readers can trust
+    /// them. Returns the reason to reject the post permanently, or `None`.
+    pub(super) fn admit(
+        &mut self,
+        id: ConversationId,
+        (author, role): (AccountId, Role),
+        post: &mut Post,
+    ) -> Result<Option<ErrorCode>, ReadError> {
+        if self.row.apply_version < WITH_THREADS {
+            return Ok(None);
+        }
+        let (row, is_message) = (self.conversation(id)?, post.kind == EventKind::Message);
+        let settings = row.settings();
+        let allows = |right| settings.allows(right, role, row.kind, row.member_count);
+        if (is_message || post.kind == EventKind::Edit) && !allows(Right::Post) {
+            return Ok(Some(ErrorCode::Forbidden));
+        }
+        let asked = std::mem::take(&mut post.extensions);
+        let target = asked.thread().filter(|_| is_message);
+        let everyone =
+            asked.has(PostExtension::Everyone) && is_message && target.is_none() && allows(Right::MentionAll);
+        let expiry = match post.kind {
+            EventKind::Message => asked.expires_s().into_iter().chain(settings.keep_s()).min(),
+            EventKind::Edit => self.remaining_s(id, post.refers_to)?,
+            _ => None,
+        };
+        let root = target.map(|seq| self.root_for(id, author, seq)).transpose()?;
+        post.extensions =
+            asked.with_thread(root.flatten()).with_flag(PostExtension::Everyone, everyone).with_expiry(expiry);
+        let is_invalid = root == Some(None) || post.extensions.iter().count() > limits::EXTENSIONS;
+        Ok(is_invalid.then_some(ErrorCode::InvalidArgument))
+    }
+
+    /// Returns the seconds until the message at `seq` expires. They are rounded up: if an edit
+    /// expired first, devices would show the text that it has replaced.
+    fn remaining_s(&mut self, id: ConversationId, seq: Seq) -> Result<Option<u64>, ReadError> {
+        if !(Seq(1)..=self.conversation(id)?.head).contains(&seq) {
+            return Ok(None);
+        }
+        let at_ms = decoded(&self.event(id, seq)?)?.expires_ms();
+        Ok(at_ms.map(|at_ms| at_ms.saturating_sub(self.row.last_time_ms).div_ceil(1_000).max(1)))
+    }
+
+    /// Applies the effects of the new message at `seq`.
+    pub(super) fn announce(
+        &mut self,
+        id: ConversationId,
+        author: AccountId,
+        seq: Seq,
+        extras: &Extras,
+    ) -> Result<(), ReadError> {
+        if let Some(seconds) = extras.expires_s {
+            let time_ms = self.row.last_time_ms.saturating_add(seconds.saturating_mul(1_000));
+            let key = keys::expiry(self.rows.partition, Expiry { time_ms, conversation: id, seq });
+            self.append_row(key, ExpiryRow.encode(self.row.apply_version));
+        }
+        let mention = Mention { seq, thread: extras.thread.unwrap_or_default(), author };
+        if extras.thread.is_some() {
+            return self.reply(id, mention, &extras.mentioned);
+        }
+        if extras.everyone {
+            self.change_conversation(id, |row| {
+                row.everyone.push(mention);
+                row.everyone.drain(..row.everyone.len().saturating_sub(limits::UNREAD_EVERYONE));
+            })?;
+        }
+        extras.mentioned.iter().try_for_each(|account| self.mention(id, *account, mention))
+    }
+
+    /// Removes the mentions and the pin of a message that is about to lose its text.
+    pub(super) fn retract(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
+        let event = decoded(&self.event(id, seq)?)?;
+        if let Some(root) = self.thread_of(id, &event)? {
+            self.withdraw_reply(id, root, &event)?;
+        }
+        if self.conversation(id)?.everyone.iter().any(|mention| mention.seq == seq) {
+            self.change_conversation(id, |row| row.everyone.retain(|mention| mention.seq != seq))?;
+        }
+        self.unpin(id, seq)?;
+        self.unmention(id, &event)
+    }
+
+    pub(super) fn expire(&mut self, due: &[Expiry]) -> Result<ConversationOutcome, ReadError> {
+        if due.iter().any(|expiry| expiry.time_ms > self.row.last_time_ms) {
+            return Ok(failed(ErrorCode::Unavailable));
+        }
+        for expiry @ Expiry { conversation, seq, .. } in due.iter().copied() {
+            let key = keys::expiry(self.rows.partition, expiry);
+            if self.appended_row(&key)?.is_some() {
+                self.delete_row(key);
+                self.retract(conversation, seq)?;
+                self.erase(conversation, EventKind::Deletion, seq, seq)?;
+                self.shared_change(conversation, |_| {})?;
+            }
+        }
+        Ok(ConversationOutcome::Done)
+    }
+}

@@ -1,0 +1,81 @@
+//! Applies reports to the operators, and the privacy settings of accounts.
+
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
+use rove_protocol::limits;
+use rove_protocol::registry::{Audience, ErrorCode, ReportReason};
+
+use super::machine::{Applier, failed};
+use super::rows::{PrivacyRow, ReportRow, Row};
+use super::{ReadError, keys};
+use crate::command::{Actor, ConversationOutcome, Effect};
+use crate::store::StateRead;
+
+/// Limit of the events in a report, in bytes.
+const REPORTED_BYTES: usize = 64 * 1024;
+
+impl<S: StateRead> Applier<'_, S> {
+    pub(super) fn report(
+        &mut self,
+        actor: Actor,
+        id: ConversationId,
+        account: AccountId,
+        seqs: &[Seq],
+        (reason, comment): (ReportReason, String),
+    ) -> Result<ConversationOutcome, ReadError> {
+        if self.is_actor_blocked(actor)? {
+            return Ok(failed(ErrorCode::Revoked));
+        }
+        let partition = self.rows.partition;
+        let head = self.rows.conversations.get(self.store, partition, id)?.map_or(Seq(0), |row| row.head);
+        let Some(member) = self.rows.members.get(self.store, partition, (id, actor.account))? else {
+            return Ok(failed(ErrorCode::NotFound));
+        };
+        // Also the messages of a blocked account can be reported: another device may have them.
+        let exists = |seq: &Seq| *seq > Seq(0) && *seq <= head && member.was_present(*seq);
+        if seqs.len() > limits::REPORTED_EVENTS || comment.len() > limits::REPORT_COMMENT || !seqs.iter().all(exists) {
+            return Ok(failed(ErrorCode::InvalidArgument));
+        }
+        let events = seqs.iter().map(|seq| Ok(self.event(id, *seq)?.body().to_vec()));
+        let events = events.collect::<Result<Vec<_>, ReadError>>()?;
+        if events.iter().map(Vec::len).sum::<usize>() > REPORTED_BYTES {
+            return Ok(failed(ErrorCode::LimitExceeded));
+        }
+        let report = ReportRow {
+            reporter: actor.account,
+            account,
+            conversation: id,
+            time_ms: self.row.last_time_ms,
+            reason,
+            comment,
+            events,
+            closed: false,
+        };
+        let number = self.change(id);
+        self.append_row(keys::report(partition, number), report.encode(self.row.apply_version));
+        Ok(ConversationOutcome::Done)
+    }
+
+    /// Removes the evidence of a report.
+    pub(super) fn close_report(&mut self, number: MessageId) -> Result<ConversationOutcome, ReadError> {
+        let key = keys::report(self.rows.partition, number);
+        let Some(row) = self.appended_row(&key)? else { return Ok(failed(ErrorCode::NotFound)) };
+        let report = ReportRow { comment: String::new(), events: Vec::new(), closed: true, ..ReportRow::decode(&row)? };
+        self.append_row(key, report.encode(self.row.apply_version));
+        Ok(ConversationOutcome::Done)
+    }
+
+    pub(super) fn set_privacy(
+        &mut self,
+        actor: Actor,
+        presence: Audience,
+        activity: bool,
+    ) -> Result<ConversationOutcome, ReadError> {
+        if self.is_actor_blocked(actor)? {
+            return Ok(failed(ErrorCode::Revoked));
+        }
+        let privacy = PrivacyRow { presence, activity };
+        self.append_row(keys::privacy(self.rows.partition, actor.account), privacy.encode(self.row.apply_version));
+        self.effects.push(Effect::Privacy { account: actor.account, privacy });
+        Ok(ConversationOutcome::Done)
+    }
+}

@@ -1,0 +1,36 @@
+//! Fences stop the posts of a client's earlier run.
+
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::message::Body as _;
+
+use super::support::*;
+use crate::command::{Actor, ConversationCommand, ConversationOutcome};
+
+fn post(conversation: ConversationId, actor: Actor, no: u64, fence: u64) -> ConversationCommand {
+    let post = message(no, "text").encode_body().into();
+    ConversationCommand::FencedPost { conversation, actor, writer: writer_of(actor), post, fence }
+}
+
+#[test]
+fn rove_6_3_9_a_post_with_an_old_fence_uses_up_no_number() {
+    let mut world = World::raised();
+    let id = world.direct(alice(), bob());
+    let first = posted(world.run(post(id, alice(), 1, 0))).seq;
+    world.run(ConversationCommand::RaiseFence { conversation: id, account: alice().account });
+    assert_eq!(world.run(post(id, alice(), 2, 0)), ConversationOutcome::Fenced(1));
+    assert_eq!(posted(world.run(post(id, alice(), 1, 0))).seq, first, "a repeat gets its outcome");
+    assert_eq!(posted(world.run(post(id, alice(), 2, 1))).seq, first.next());
+    assert_eq!(world.replay(1).1.state_hash(), world.machine.state_hash());
+}
+
+#[test]
+fn a_fence_stops_neither_other_accounts_nor_older_clients() {
+    let mut world = World::raised();
+    let id = world.direct(alice(), bob());
+    for actor in [alice(), carol()] {
+        world.run(ConversationCommand::RaiseFence { conversation: id, account: actor.account });
+    }
+    assert_eq!(posted(world.run(post(id, bob(), 1, 0))).seq, Seq(2));
+    assert_eq!(world.say(id, alice(), 1, "without a fence").seq, Seq(3));
+    assert_eq!(world.member(id, carol()), None, "a stranger leaves no row");
+}

@@ -1,0 +1,369 @@
+//! Accounts and invitations, as operators manage them.
+
+use std::fmt;
+use std::time::Duration;
+
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{self, Path, Query};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use http::StatusCode;
+use rove_core::apply_version::{WITH_CODES, WITH_DELETION, WITH_QUOTAS};
+use rove_core::directory::{
+    AccountFilter, AccountRow, AccountState, CodePurpose, DAY_MS, DeviceRow, DirectoryCommand, DirectoryError,
+    DirectoryOutcome, DirectoryRead, HandleLookup, NewCode,
+};
+use rove_protocol::ids::AccountId;
+use rove_protocol::registry::PresenceStatus;
+use serde::{Deserialize, Serialize};
+
+use super::server::failure;
+use super::size::Size;
+use crate::engine::Node;
+use crate::http::{Api, codes};
+use crate::limits::table::POSTED_A_DAY;
+
+/// How long an owner has to use a code for a new password: time to meet or call the operator.
+const RESET_MS: u64 = 24 * 60 * 60 * 1_000;
+/// How long a request waits for the newest apply version. A new cluster has it a moment after its
+/// start.
+const RISE: Duration = Duration::from_secs(5);
+/// The most invitations in one request.
+const INVITATIONS: u32 = 100;
+/// The longest life of an invitation, in days.
+const DAYS: u32 = 366;
+
+/// The number of accounts in a page of the list, unless the request has another one.
+pub const PAGE: usize = 100;
+/// The most accounts in a page: about 200 kB.
+const LARGEST_PAGE: usize = 1_000;
+
+/// An account in the answer to `GET /v1/accounts`. All times are in milliseconds of the Unix epoch.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Account {
+    pub account: u64,
+    pub handle: String,
+    pub name: String,
+    pub suspended: bool,
+    /// When the account is erased, if it was deleted.
+    pub erase_at_ms: Option<u64>,
+    pub created_ms: u64,
+    /// Whether the account is connected to any node.
+    pub online: bool,
+    /// When the account was last online; 0 if this node does not know it, or if it is online now. A
+    /// node forgets it at a restart.
+    pub last_seen_ms: u64,
+}
+
+/// The answer to `GET /v1/accounts`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Accounts {
+    pub accounts: Vec<Account>,
+    /// The value of `after` for the next page.
+    pub next: Option<String>,
+}
+
+/// The answer to `GET /v1/accounts/{handle}`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountDetails {
+    #[serde(flatten)]
+    pub account: Account,
+    /// The devices that are logged in.
+    pub devices: Vec<Device>,
+    /// How many bytes the account may post in a day.
+    pub quota: u64,
+    /// How many of them the nodes have counted today. 0 for an account that posts little.
+    pub posted_today: u64,
+}
+
+/// A device of an account.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Device {
+    pub device: u64,
+    pub name: String,
+    pub created_ms: u64,
+}
+
+/// The parameters of `GET /v1/accounts`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ListQuery {
+    /// A part of the handle or the name.
+    pub search: String,
+    /// `suspended`, or nothing for all accounts.
+    pub state: Option<State>,
+    /// The last handle of the previous page.
+    pub after: String,
+    /// The number of accounts, at most 1,000.
+    pub limit: Option<usize>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum State {
+    Suspended,
+}
+
+/// The body of `POST /v1/accounts/{handle}/quota`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetQuota {
+    /// In bytes a day. `null`: the quota of all accounts.
+    pub quota: Option<u64>,
+}
+
+/// The body of `POST /v1/accounts/{handle}/delete`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Delete {
+    /// Erase the account at once.
+    pub now: bool,
+}
+
+/// The answer to `POST /v1/accounts/{handle}/delete`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Deleted {
+    pub erase_at_ms: u64,
+}
+
+/// Writes a time in UTC, to the minute.
+pub(crate) fn time(ms: u64) -> String {
+    let time = i64::try_from(ms).ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+    time.map_or_else(|| "-".to_owned(), |time| time.strftime("%Y-%m-%d %H:%M").to_string())
+}
+
+impl Account {
+    pub(super) fn state(&self) -> &'static str {
+        match self.erase_at_ms {
+            Some(_) => "deleted",
+            None if self.suspended => "suspended",
+            None => "active",
+        }
+    }
+
+    fn seen(&self) -> String {
+        match self.last_seen_ms {
+            _ if self.online => "online".to_owned(),
+            0 => "-".to_owned(),
+            ms => time(ms),
+        }
+    }
+}
+
+impl fmt::Display for Accounts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let width = self.accounts.iter().map(|account| account.handle.chars().count()).max().unwrap_or(0).max(7);
+        write!(f, "{:width$}  {:9}  {:16}  {:16}  NAME", "ACCOUNT", "STATE", "CREATED", "LAST SEEN")?;
+        for account in &self.accounts {
+            let (created, seen) = (time(account.created_ms), account.seen());
+            write!(f, "\n{:width$}  {:9}  {created:16}  {seen:16}  {}", account.handle, account.state(), account.name)?;
+        }
+        self.next.iter().try_for_each(|next| write!(f, "\n\nMore accounts follow: use --after {next}"))
+    }
+}
+
+impl fmt::Display for AccountDetails {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let account = &self.account;
+        writeln!(f, "account    {} ({})", account.handle, account.account)?;
+        writeln!(f, "name       {}", if account.name.is_empty() { "-" } else { &account.name })?;
+        writeln!(f, "state      {}", account.state())?;
+        if let Some(at_ms) = account.erase_at_ms {
+            writeln!(f, "deleted    to be erased at {}", time(at_ms))?;
+        }
+        writeln!(f, "created    {}", time(account.created_ms))?;
+        writeln!(f, "last seen  {}", account.seen())?;
+        let posted = if self.posted_today == 0 { "little".to_owned() } else { Size(self.posted_today).to_string() };
+        write!(f, "posted     {posted} today, of {} a day", Size(self.quota))?;
+        for Device { device, name, created_ms } in &self.devices {
+            write!(f, "\ndevice     {device} {name}, since {}", time(*created_ms))?;
+        }
+        Ok(())
+    }
+}
+
+/// The body of `POST /v1/invitations`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Invite {
+    pub count: u32,
+    /// How long the invitations are valid.
+    pub days: u32,
+}
+
+/// One-time codes. The server never returns them again.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Codes {
+    pub codes: Vec<String>,
+}
+
+pub(super) fn router(api: Api) -> Router {
+    Router::new()
+        .route("/v1/accounts", get(list))
+        .route("/v1/accounts/{handle}", get(show))
+        .route("/v1/accounts/{handle}/suspend", post(suspend))
+        .route("/v1/accounts/{handle}/restore", post(restore))
+        .route("/v1/accounts/{handle}/delete", post(delete))
+        .route("/v1/accounts/{handle}/quota", post(set_quota))
+        .route("/v1/accounts/{handle}/reset-password", post(reset_password))
+        .route("/v1/invitations", post(invite))
+        .with_state(api)
+}
+
+/// Reads the directory after a linearizable read, so that a new account is not missed.
+pub(super) async fn read<T: Send + 'static>(
+    api: &Api,
+    read: impl FnOnce(&dyn DirectoryRead) -> Result<T, DirectoryError> + Send + 'static,
+) -> Result<T, Response> {
+    let failed = |error: &dyn fmt::Display| failure(StatusCode::SERVICE_UNAVAILABLE, error.to_string());
+    api.node().catch_up_directory().await.map_err(|error| failed(&error))?;
+    api.node().read_directory(read).await.map_err(|error| failed(&error))?.map_err(|error| failed(&error))
+}
+
+pub(super) async fn find(api: &Api, handle: &str) -> Result<AccountRow, Response> {
+    let unknown = || failure(StatusCode::NOT_FOUND, format!("there is no account with the handle {handle}"));
+    let lookup = HandleLookup::parse(handle).map_err(|_| unknown())?;
+    read(api, move |directory| lookup.find(directory)).await?.ok_or_else(unknown)
+}
+
+pub(super) fn account(api: &Api, row: AccountRow, erase_at_ms: Option<u64>) -> Account {
+    let presence = api.hub().presence_of(row.id);
+    Account {
+        account: row.id.0,
+        handle: row.handle,
+        name: row.name,
+        suspended: row.state == AccountState::Suspended,
+        erase_at_ms,
+        created_ms: row.created_ms,
+        online: presence.status == PresenceStatus::Online,
+        last_seen_ms: presence.last_seen_ms,
+    }
+}
+
+async fn list(
+    extract::State(api): extract::State<Api>,
+    query: Result<Query<ListQuery>, QueryRejection>,
+) -> Result<Json<Accounts>, Response> {
+    let wrong = |error: QueryRejection| failure(StatusCode::UNPROCESSABLE_ENTITY, error.body_text());
+    let Query(ListQuery { search, state, after, limit }) = query.map_err(wrong)?;
+    let filter = AccountFilter {
+        after: after.to_lowercase(),
+        text: search,
+        suspended: state == Some(State::Suspended),
+        bots: false,
+    };
+    let limit = limit.unwrap_or(PAGE).clamp(1, LARGEST_PAGE);
+    let mut rows = read(&api, move |directory| directory.list_accounts(&filter, limit + 1)).await?;
+    let has_more = rows.len() > limit;
+    rows.truncate(limit);
+    let next = rows.last().filter(|_| has_more).map(|row| row.handle.clone());
+    let rows: Vec<_> =
+        read(&api, |directory| rows.into_iter().map(|row| Ok((directory.erasure(row.id)?, row))).collect()).await?;
+    Ok(Json(Accounts { accounts: rows.into_iter().map(|(at_ms, row)| account(&api, row, at_ms)).collect(), next }))
+}
+
+async fn show(
+    extract::State(api): extract::State<Api>,
+    Path(handle): Path<String>,
+) -> Result<Json<AccountDetails>, Response> {
+    let row = find(&api, &handle).await?;
+    let id = row.id;
+    let (devices, usage, erase_at_ms) =
+        read(&api, move |rows| Ok((rows.devices_of(id)?, rows.usage(id)?, rows.erasure(id)?))).await?;
+    let device = |row: DeviceRow| Device { device: row.id.0, name: row.name, created_ms: row.created_ms };
+    let today = api.node().now_ms() / DAY_MS;
+    Ok(Json(AccountDetails {
+        account: account(&api, row, erase_at_ms),
+        devices: devices.into_iter().map(device).collect(),
+        quota: usage.as_ref().and_then(|usage| usage.quota).unwrap_or(POSTED_A_DAY),
+        posted_today: usage.filter(|usage| usage.day == today).map_or(0, |usage| usage.posted),
+    }))
+}
+
+async fn suspend(extract::State(api): extract::State<Api>, Path(handle): Path<String>) -> Result<StatusCode, Response> {
+    let account = find(&api, &handle).await?.id;
+    propose(api.node(), &DirectoryCommand::SuspendAccount { account }).await
+}
+
+async fn restore(extract::State(api): extract::State<Api>, Path(handle): Path<String>) -> Result<StatusCode, Response> {
+    let account = find(&api, &handle).await?.id;
+    propose(api.node(), &DirectoryCommand::RestoreAccount { account }).await
+}
+
+async fn delete(
+    extract::State(api): extract::State<Api>,
+    Path(handle): Path<String>,
+    Json(Delete { now }): Json<Delete>,
+) -> Result<Json<Deleted>, Response> {
+    let account = find(&api, &handle).await?.id;
+    needs(api.node(), WITH_DELETION).await?;
+    let erase_at_ms = if now { api.node().now_ms() } else { api.erase_at_ms() };
+    propose(api.node(), &DirectoryCommand::DeleteAccount { account, owner: None, erase_at_ms }).await?;
+    Ok(Json(Deleted { erase_at_ms }))
+}
+
+async fn set_quota(
+    extract::State(api): extract::State<Api>,
+    Path(handle): Path<String>,
+    Json(SetQuota { quota }): Json<SetQuota>,
+) -> Result<StatusCode, Response> {
+    let account = find(&api, &handle).await?.id;
+    needs(api.node(), WITH_QUOTAS).await?;
+    propose(api.node(), &DirectoryCommand::SetQuota { account, quota }).await
+}
+
+async fn reset_password(
+    extract::State(api): extract::State<Api>,
+    Path(handle): Path<String>,
+) -> Result<Json<Codes>, Response> {
+    let row = find(&api, &handle).await?;
+    if row.is_bot() {
+        return Err(failure(StatusCode::CONFLICT, "a bot has no password; use `rove-server admin bot token`"));
+    }
+    add_codes(api.node(), 1, CodePurpose::Reset, row.id, RESET_MS).await
+}
+
+async fn invite(extract::State(api): extract::State<Api>, Json(invite): Json<Invite>) -> Result<Json<Codes>, Response> {
+    if !(1..=INVITATIONS).contains(&invite.count) || !(1..=DAYS).contains(&invite.days) {
+        let wrong = format!("give 1 to {INVITATIONS} invitations, for 1 to {DAYS} days");
+        return Err(failure(StatusCode::UNPROCESSABLE_ENTITY, wrong));
+    }
+    let lifetime_ms = u64::from(invite.days) * 86_400_000;
+    add_codes(api.node(), invite.count, CodePurpose::Invitation, AccountId(0), lifetime_ms).await
+}
+
+/// Refuses a request while nodes of an earlier release cannot apply its command.
+pub(super) async fn needs(node: &Node, version: u16) -> Result<(), Response> {
+    let mut versions = node.apply_version_changes();
+    let raised = tokio::time::timeout(RISE, versions.wait_for(|in_force| *in_force >= version)).await;
+    if raised.is_ok_and(|raised| raised.is_ok()) {
+        return Ok(());
+    }
+    Err(failure(StatusCode::CONFLICT, "this needs the new release on every node; upgrade all nodes first"))
+}
+
+async fn add_codes(
+    node: &Node,
+    count: u32,
+    purpose: CodePurpose,
+    account: AccountId,
+    lifetime_ms: u64,
+) -> Result<Json<Codes>, Response> {
+    needs(node, WITH_CODES).await?;
+    let texts = (0..count).map(|_| codes::draw()).collect::<Result<Vec<_>, _>>();
+    let texts = texts.map_err(IntoResponse::into_response)?;
+    let new = |text: &String| Some(NewCode { code: codes::digest_of(text)?, purpose, account, lifetime_ms });
+    propose(node, &DirectoryCommand::AddCodes { codes: texts.iter().filter_map(new).collect() }).await?;
+    Ok(Json(Codes { codes: texts }))
+}
+
+pub(super) async fn propose(node: &Node, command: &DirectoryCommand) -> Result<StatusCode, Response> {
+    match node.propose_directory(command).await {
+        Ok(DirectoryOutcome::Gated { .. } | DirectoryOutcome::Done | DirectoryOutcome::SignedIn { .. }) => {
+            Ok(StatusCode::NO_CONTENT)
+        }
+        Ok(outcome) => Err(failure(StatusCode::CONFLICT, format!("the directory refused: {outcome:?}"))),
+        Err(error) => Err(failure(StatusCode::SERVICE_UNAVAILABLE, error.to_string())),
+    }
+}

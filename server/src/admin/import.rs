@@ -1,0 +1,154 @@
+//! The node's side of `rove-server admin import`. The command reads the export and makes the plan.
+//! Every request can be repeated, so the node repeats it by itself while a leader changes.
+
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::Response;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use http::StatusCode;
+use rove_core::apply_version::WITH_IMPORT;
+use rove_core::command::{ConversationCommand, ConversationOutcome};
+use rove_core::conversation::import::{Import, Imported};
+use rove_core::conversation::read;
+use rove_core::directory::{
+    AccountRow, AccountState, Digest, DirectoryCommand, DirectoryError, Handle, LinkRow, NEVER_MS,
+};
+use rove_protocol::ids::AccountId;
+use rove_protocol::limits;
+use rove_protocol::registry::ErrorCode;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::accounts::needs;
+use super::server::failure;
+use crate::engine::Node;
+
+/// How long a request is repeated: many elections, but less than the time-out of the command.
+const RETRY_FOR: Duration = Duration::from_secs(10);
+/// Less than the shortest election time-out.
+const RETRY_AFTER: Duration = Duration::from_millis(200);
+
+pub(crate) const PERSON: &str = "/v1/import/person";
+pub(crate) const HISTORY: &str = "/v1/import/history";
+
+/// A person of the other system. `GET` looks for the account, and `POST` creates or links it.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Person {
+    pub(crate) source: String,
+    pub(crate) id: String,
+    pub(crate) handle: String,
+    pub(crate) name: String,
+    /// The account that the operator has identified as this person's.
+    pub(crate) same: Option<AccountId>,
+}
+
+/// The answer to a [`Person`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Found {
+    /// An import has given this account to the person.
+    Linked(Account),
+    /// Another account has the handle, or one that looks like it.
+    Taken(AccountId),
+    /// The handle was that of an erased account.
+    Erased,
+    Free,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Account {
+    pub(crate) account: AccountId,
+    pub(crate) handle: String,
+}
+
+type Attempt<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+pub(super) fn router(node: Node) -> Router {
+    Router::new().route(PERSON, get(find_person).post(add_person)).route(HISTORY, post(add_history)).with_state(node)
+}
+
+impl Person {
+    fn link(&self) -> Digest {
+        Digest::of_parts(&[b"import", self.source.as_bytes(), self.id.as_bytes()])
+    }
+
+    /// Returns the handle, if it and the name are valid.
+    fn checked(&self) -> Option<Handle> {
+        let is_name = self.name.len() <= limits::TITLE && !self.name.contains(char::is_control);
+        Handle::parse(&self.handle).ok().filter(|_| is_name)
+    }
+}
+
+fn invalid() -> Response {
+    failure(StatusCode::UNPROCESSABLE_ENTITY, "invalid import; use the rove-server version that the node runs")
+}
+
+async fn find_person(State(node): State<Node>, Json(person): Json<Person>) -> Result<Json<Found>, Response> {
+    let handle = person.checked().ok_or_else(invalid)?;
+    retried(|| find(&node, person.link(), handle.clone())).await.map(Json)
+}
+
+async fn find(node: &Node, link: Digest, handle: Handle) -> Attempt<Found> {
+    node.catch_up_directory().await?;
+    let read = node.read_directory(move |rows| -> Result<Found, DirectoryError> {
+        if let Some(link) = rows.link(&link)?
+            && let Some(AccountRow { id, handle, .. }) = rows.account(link.account)?
+        {
+            return Ok(Found::Linked(Account { account: id, handle }));
+        }
+        Ok(match handle.owner(rows)? {
+            Some(owner) if owner.state == AccountState::Erased => Found::Erased,
+            Some(owner) => Found::Taken(owner.id),
+            None => Found::Free,
+        })
+    });
+    Ok(read.await??)
+}
+
+async fn add_person(State(node): State<Node>, Json(person): Json<Person>) -> Result<Json<Found>, Response> {
+    needs(&node, WITH_IMPORT).await?;
+    let (link, handle) = (person.link(), person.checked().ok_or_else(invalid)?);
+    let command = match person.same {
+        Some(account) => DirectoryCommand::Link(LinkRow { key: link, account, expires_ms: NEVER_MS }),
+        None => DirectoryCommand::ImportAccount { link, handle: handle.clone(), name: person.name },
+    };
+    let add = || async {
+        node.propose_directory(&command).await?;
+        find(&node, link, handle.clone()).await
+    };
+    retried(add).await.map(Json)
+}
+
+/// Answers `null` if the conversation exists, and this import has not created it.
+async fn add_history(State(node): State<Node>, Json(import): Json<Import>) -> Result<Json<Option<Imported>>, Response> {
+    needs(&node, WITH_IMPORT).await?;
+    if !import.is_valid() {
+        return Err(invalid());
+    }
+    retried(|| propose(&node, import.clone())).await.map(Json)
+}
+
+async fn propose(node: &Node, import: Import) -> Attempt<Option<Imported>> {
+    let id = import.conversation();
+    let partition = node.partition_of(id);
+    let members = node.read(move |state| read::members(state, partition, id, AccountId(0), usize::MAX)).await??;
+    let readers = members.into_iter().map(|(account, _)| account).collect();
+    let command = ConversationCommand::Import { import: Box::new(import), readers };
+    match node.propose_conversation(partition, &command)?.await {
+        Ok(ConversationOutcome::Imported(imported)) => Ok(Some(imported)),
+        Ok(ConversationOutcome::Failed(ErrorCode::NameTaken)) => Ok(None),
+        _ => Err(format!("partition {partition} is not available").into()),
+    }
+}
+
+async fn retried<T, F: Future<Output = Attempt<T>>>(attempt: impl Fn() -> F) -> Result<T, Response> {
+    let deadline = Instant::now() + RETRY_FOR;
+    loop {
+        match attempt().await {
+            Ok(answer) => return Ok(answer),
+            Err(_) if Instant::now() < deadline => tokio::time::sleep(RETRY_AFTER).await,
+            Err(error) => return Err(failure(StatusCode::SERVICE_UNAVAILABLE, error.to_string())),
+        }
+    }
+}

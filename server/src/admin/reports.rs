@@ -1,0 +1,161 @@
+//! Reports of accounts, as operators read and close them.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use axum::extract::{self, Path, Query};
+use axum::response::Response;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use bytes::Bytes;
+use http::StatusCode;
+use rove_core::command::{ConversationCommand, ConversationOutcome};
+use rove_core::conversation::{ReadError, ReportRow, read};
+use rove_protocol::ids::{AccountId, MessageId, PartitionId};
+use rove_protocol::message::{Body as _, Event};
+use rove_protocol::registry::ErrorCode;
+use serde::{Deserialize, Serialize};
+
+use super::accounts::time;
+use super::server::failure;
+use crate::http::Api;
+
+/// The most reports of one partition in a list. Close them to see more.
+const PAGE: usize = 100;
+
+/// A report in the answer to `GET /v1/reports`. Times are in milliseconds of the Unix epoch.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Report {
+    /// Identifies the report, to close it.
+    pub report: u64,
+    pub time_ms: u64,
+    /// The handle of the account that is reported.
+    pub account: String,
+    pub reporter: String,
+    pub conversation: String,
+    pub reason: String,
+    pub comment: String,
+    /// Copies of the reported messages. They may have been deleted since.
+    pub messages: Vec<Message>,
+    pub closed: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Message {
+    pub from: String,
+    pub time_ms: u64,
+    /// Empty if the message is not a text.
+    pub text: String,
+}
+
+/// The answer to `GET /v1/reports`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reports {
+    /// The oldest first.
+    pub reports: Vec<Report>,
+}
+
+/// The parameters of `GET /v1/reports`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct ListQuery {
+    /// Also list closed reports.
+    pub closed: bool,
+}
+
+impl fmt::Display for Reports {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.reports.is_empty() {
+            return f.write_str("there are no open reports");
+        }
+        for (index, report) in self.reports.iter().enumerate() {
+            let Report { report: number, time_ms, account, reporter, reason, comment, messages, closed, .. } = report;
+            let (gap, state) = (if index > 0 { "\n\n" } else { "" }, if *closed { ", closed" } else { "" });
+            write!(f, "{gap}{number}  {}  {reporter} reports {account}: {reason}{state}", time(*time_ms))?;
+            if !comment.is_empty() {
+                write!(f, "\n  {comment:?}")?;
+            }
+            for message in messages {
+                write!(f, "\n  {}  {}: {:?}", time(message.time_ms), message.from, message.text)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn router(api: Api) -> Router {
+    Router::new().route("/v1/reports", get(list)).route("/v1/reports/{report}/close", post(close)).with_state(api)
+}
+
+async fn list(
+    extract::State(api): extract::State<Api>,
+    Query(ListQuery { closed }): Query<ListQuery>,
+) -> Result<Json<Reports>, Response> {
+    let mut rows = find(&api, move |row| closed || !row.closed).await?;
+    rows.sort_by_key(|(number, row)| (row.time_ms, *number));
+    let events = |row: &ReportRow| -> Vec<Event> {
+        row.events.iter().filter_map(|event| Event::decode_body(Bytes::copy_from_slice(event)).ok()).collect()
+    };
+    let rows: Vec<_> = rows.into_iter().map(|(number, row)| (number, events(&row), row)).collect();
+    let mut accounts: Vec<AccountId> = rows
+        .iter()
+        .flat_map(|(_, events, row)| events.iter().map(|event| event.author).chain([row.account, row.reporter]))
+        .collect();
+    accounts.sort_unstable();
+    accounts.dedup();
+    let names = api.node().read_directory(move |directory| directory.accounts(&accounts)).await;
+    let names = names.map_err(|error| unavailable(&error))?.map_err(|error| unavailable(&error))?;
+    let names: BTreeMap<AccountId, String> =
+        names.into_iter().filter(|row| !row.handle.is_empty()).map(|row| (row.id, row.handle)).collect();
+    let name = |account: AccountId| names.get(&account).cloned().unwrap_or_else(|| account.to_string());
+    let message = |event: &Event| Message {
+        from: name(event.author),
+        time_ms: event.time_ms,
+        text: std::str::from_utf8(&event.body).unwrap_or_default().to_owned(),
+    };
+    let report = |(number, events, row): (MessageId, Vec<Event>, ReportRow)| Report {
+        report: number.0,
+        time_ms: row.time_ms,
+        account: name(row.account),
+        reporter: name(row.reporter),
+        conversation: row.conversation.to_string(),
+        reason: row.reason.name().unwrap_or("Other").to_lowercase(),
+        comment: row.comment,
+        messages: events.iter().map(message).collect(),
+        closed: row.closed,
+    };
+    Ok(Json(Reports { reports: rows.into_iter().map(report).collect() }))
+}
+
+async fn close(extract::State(api): extract::State<Api>, Path(number): Path<u64>) -> Result<StatusCode, Response> {
+    let report = MessageId(number);
+    let partition = api.node().shards().partition_of(report.shard());
+    let answer = api.node().propose_conversation(partition, &ConversationCommand::CloseReport { report });
+    match answer.map_err(|error| unavailable(&error))?.await {
+        Ok(ConversationOutcome::Done) => Ok(StatusCode::NO_CONTENT),
+        Ok(ConversationOutcome::Failed(ErrorCode::NotFound)) => {
+            Err(failure(StatusCode::NOT_FOUND, format!("there is no report with the number {number}")))
+        }
+        _ => Err(failure(StatusCode::SERVICE_UNAVAILABLE, "the report could not be closed now; try again")),
+    }
+}
+
+/// Returns reports of all partitions, each with its number.
+async fn find(
+    api: &Api,
+    wanted: impl Fn(&ReportRow) -> bool + Send + 'static,
+) -> Result<Vec<(MessageId, ReportRow)>, Response> {
+    let partitions = api.node().partitions();
+    let read = api.node().read(move |state| -> Result<Vec<_>, ReadError> {
+        let mut found = Vec::new();
+        for partition in (1..=partitions).map(PartitionId) {
+            found.extend(read::reports(state, partition, &wanted, PAGE)?);
+        }
+        Ok(found)
+    });
+    read.await.map_err(|error| unavailable(&error))?.map_err(|error| unavailable(&error))
+}
+
+fn unavailable(error: &dyn fmt::Display) -> Response {
+    failure(StatusCode::SERVICE_UNAVAILABLE, error.to_string())
+}

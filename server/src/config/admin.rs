@@ -1,0 +1,77 @@
+//! The table `[admin]`.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::{ConfigError, wrong};
+
+/// The shortest token: 32 characters in hexadecimal are 128 bits.
+const TOKEN: usize = 32;
+
+/// The admin interface for other machines. Without this table, only the socket in the data
+/// directory has it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AdminSection {
+    pub listen: SocketAddr,
+    /// The file with the token that each request must name. It is read for each request, so a new
+    /// token needs no restart.
+    pub token_file: PathBuf,
+    /// Serve `/metrics` at `listen_https` too, without the token.
+    #[serde(default = "yes")]
+    pub public_metrics: bool,
+}
+
+fn yes() -> bool {
+    true
+}
+
+impl AdminSection {
+    /// A section with a value for every key.
+    pub(super) fn example() -> Self {
+        Self {
+            listen: SocketAddr::from(([127, 0, 0, 1], super::DEFAULT_ADMIN_PORT)),
+            token_file: "admin-token".into(),
+            public_metrics: yes(),
+        }
+    }
+
+    pub(super) fn check_files(&self) -> Result<(), ConfigError> {
+        read_token(&self.token_file).map(|_| ()).map_err(|problem| {
+            let advice =
+                format!("{problem}; write one with `openssl rand -hex 32`, and let only the node's user read it");
+            wrong("admin.token_file", &self.token_file.display(), advice)
+        })
+    }
+}
+
+/// Reads the token of the admin interface.
+///
+/// # Errors
+/// The file cannot be read, or the token is too short or has spaces.
+pub fn read_token(path: &Path) -> Result<String, String> {
+    let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
+    let token = text.trim();
+    if token.len() < TOKEN || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err(format!("the token must have {TOKEN} ASCII characters or more, without spaces"));
+    }
+    Ok(token.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_or_short_token_is_an_error() {
+        let dir = tempfile::tempdir().unwrap();
+        let section = AdminSection { token_file: dir.path().join("token"), ..AdminSection::example() };
+        assert!(section.check_files().unwrap_err().to_string().contains("openssl rand"));
+        for (text, is_good) in [("", false), ("short\n", false), ("0123456789abcdef0123456789abcdef\n", true)] {
+            std::fs::write(&section.token_file, text).unwrap();
+            assert_eq!(section.check_files().is_ok(), is_good, "{text}");
+        }
+    }
+}

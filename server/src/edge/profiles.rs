@@ -1,0 +1,89 @@
+//! Answers the requests about names and status, and collects their changes for a session.
+
+use std::collections::BTreeSet;
+
+use parking_lot::Mutex;
+use rove_core::apply_version::WITH_PROFILES;
+use rove_core::directory::{AccountRow, DirectoryCommand, DirectoryOutcome, StatusRow};
+use rove_protocol::ids::AccountId;
+use rove_protocol::limits;
+use rove_protocol::message::{
+    AccountRef, Body as _, GetProfiles, Profile, Profiles, ProfilesChanged, SetProfile, Status,
+};
+use rove_protocol::registry::ErrorCode;
+use tokio::sync::Notify;
+
+use super::control::{self, ANSWER_WITHIN, Reply};
+use super::entitlement;
+use super::session::Session;
+use crate::engine::CallError;
+
+/// The accounts whose profiles a client has to load again.
+#[derive(Debug, Default)]
+pub(crate) struct ChangedProfiles {
+    /// `None` until the client loads a profile.
+    accounts: Mutex<Option<BTreeSet<AccountId>>>,
+    wake: Notify,
+}
+
+impl ChangedProfiles {
+    pub(super) fn add(&self, account: AccountId) {
+        // Only a client that does not read its control stream reaches the limit.
+        if let Some(accounts) = self.accounts.lock().as_mut().filter(|all| all.len() < limits::LIST_ITEMS) {
+            accounts.insert(account);
+            self.wake.notify_one();
+        }
+    }
+
+    /// Waits for changes and takes them. Cancel safe.
+    pub(super) async fn next(&self) -> ProfilesChanged {
+        loop {
+            let accounts = self.accounts.lock().as_mut().map(std::mem::take).unwrap_or_default();
+            if !accounts.is_empty() {
+                return ProfilesChanged {
+                    accounts: accounts.into_iter().map(|account| AccountRef { account }).collect(),
+                };
+            }
+            self.wake.notified().await;
+        }
+    }
+}
+
+pub(super) async fn set(session: &Session, set: SetProfile) -> Reply {
+    if !set.is_printable() {
+        return Err(ErrorCode::InvalidArgument.into());
+    }
+    // Older nodes cannot decode this command.
+    if session.node.apply_version() < WITH_PROFILES {
+        return Err(ErrorCode::Unavailable.into());
+    }
+    session.edge.hub.limits().profile(session.account(), session.node.now_ms())?;
+    let status = set.status.map(|Status { text, until_ms }| StatusRow { text, until_ms });
+    let command = DirectoryCommand::SetProfile { actor: session.actor(), name: set.name, status };
+    let outcome = tokio::time::timeout(ANSWER_WITHIN, session.node.propose_directory(&command)).await;
+    match outcome.map_err(|_| ErrorCode::Unavailable)?.map_err(CallError::code)? {
+        DirectoryOutcome::Failed(code) => Err(code.into()),
+        _ => Ok(Vec::new()),
+    }
+}
+
+pub(super) async fn get(session: &Session, get: GetProfiles) -> Reply {
+    // Before the reads, so that the client misses no change.
+    session.subscriber.profiles.accounts.lock().get_or_insert_default();
+    let ids: Vec<AccountId> = get.accounts.iter().map(|one| one.account).collect();
+    let rows = control::search(session, ids.len(), move |directory| directory.accounts(&ids)).await?;
+    let shown = entitlement::shown(session, rows.iter().map(|row| row.id).collect()).await?;
+    let now_ms = session.node.now_ms();
+    let read = session.node.read_directory(move |directory| {
+        let profile = |account: AccountRow| {
+            let is_bot = account.is_bot();
+            let AccountRow { id, handle, name, .. } = account;
+            let row = if shown.contains(&id) { directory.status(id)? } else { None };
+            let status = row.map(|StatusRow { text, until_ms }| Status { text, until_ms });
+            let status = status.filter(|status| !status.has_ended(now_ms));
+            Ok((Profile { account: id, handle, name, status }, is_bot))
+        };
+        rows.into_iter().map(profile).collect()
+    });
+    Ok(Profiles::with_bot_flags(control::directory(read.await)?).encode_body())
+}

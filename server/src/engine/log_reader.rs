@@ -1,0 +1,48 @@
+//! Reads entries from the Raft log for followers that lag behind the entries in memory. A thread of
+//! its own does this, so that a slow disk never delays the driver.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use crossbeam_channel::{Receiver, bounded};
+use rove_core::node::Event;
+use rove_core::raft::MAX_MESSAGE_BYTES;
+use rove_protocol::ids::PartitionId;
+use tokio::sync::mpsc::Sender;
+
+use super::error::StartError;
+use super::supervisor::{Stage, Supervisor};
+use crate::storage::raft_log::RaftLog;
+
+/// The entries to read of a partition.
+pub(super) type LogRead = (PartitionId, RangeInclusive<u64>);
+
+/// Starts the thread. It ends when the returned channel is closed. The channel has room for one
+/// read of each partition.
+pub(super) fn start(
+    supervisor: &mut Supervisor,
+    partitions: u16,
+    log: &Arc<RaftLog>,
+    reports: &Sender<Event>,
+) -> Result<crossbeam_channel::Sender<LogRead>, StartError> {
+    let (reads, to_read) = bounded(usize::from(partitions) + 1);
+    let (log, reports) = (Arc::clone(log), reports.clone());
+    supervisor.spawn(Stage::Pipeline, "log-reader", move || {
+        run(&log, &to_read, &reports);
+        Ok(())
+    })?;
+    Ok(reads)
+}
+
+fn run(log: &RaftLog, reads: &Receiver<LogRead>, reports: &Sender<Event>) {
+    for (partition, entries) in reads {
+        let read = log.read(partition, &entries, usize::try_from(MAX_MESSAGE_BYTES).unwrap_or(usize::MAX));
+        let entries = read.unwrap_or_else(|error| {
+            // The entries may have been truncated since.
+            tracing::warn!(%partition, %error, "a replica that lags may need another snapshot");
+            Vec::new()
+        });
+        // This fails only if the driver has ended. Then the channel of reads ends as well.
+        let _ = reports.blocking_send(Event::LogRead { partition, entries });
+    }
+}

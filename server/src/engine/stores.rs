@@ -1,0 +1,116 @@
+//! Opens the stores of a node's state. If one is damaged, the node copies it from the others.
+
+use std::path::Path;
+
+use rove_core::conversation::ApplyError;
+use rove_core::directory::DirectoryError;
+use rove_core::raft::Install;
+use rove_core::store::StoreError;
+use rove_protocol::ids::PartitionId;
+
+use super::config::NodeConfig;
+use super::error::StartError;
+use super::machine::{Applier, SqlDirectory};
+use crate::storage::damaged::{Store, StoreFiles};
+use crate::storage::directory::{DirectoryDb, DirectoryFiles, DirectoryReader};
+use crate::storage::raft_log::RaftLog;
+use crate::storage::state::{StateDb, StateOptions};
+
+/// The reason why a store cannot be used.
+pub(super) enum StoreFault {
+    /// Files are damaged or missing.
+    Damaged(String),
+    Other(StartError),
+}
+
+/// Opens a store with `load`. If it is damaged and other nodes have copies of it, sets its files
+/// aside and creates an empty one.
+pub(super) fn open_store<T>(
+    config: &NodeConfig,
+    log: &RaftLog,
+    store: Store,
+    load: impl Fn(&Path) -> Result<T, StoreFault>,
+) -> Result<T, StartError> {
+    let files = StoreFiles::of(&config.data_dir, store);
+    let failed = |source| StartError::data_dir(&config.data_dir, source);
+    let set_aside = || {
+        if let Some(reason) = files.set_aside_if_marked().map_err(failed)? {
+            tracing::error!(
+                reason, damaged = %files.aside().display(),
+                "the {store} is damaged: this node copies it from the other nodes, and serves no \
+                 clients until then. It still votes. Check the disk (`dmesg`, `smartctl`)"
+            );
+        }
+        Ok::<_, StartError>(())
+    };
+    set_aside()?;
+    match load(&files.path()) {
+        Err(StoreFault::Damaged(reason)) if have_copies(config, log)? => {
+            files.mark(&reason).map_err(failed)?;
+            set_aside()?;
+            load(&files.path())
+        }
+        loaded => loaded,
+    }
+    .map_err(|fault| match (fault, store) {
+        (StoreFault::Damaged(reason), Store::Conversations) => StartError::State(reason),
+        (StoreFault::Damaged(reason), Store::Directory) => StartError::Directory(reason),
+        (StoreFault::Other(error), _) => error,
+    })
+}
+
+pub(super) fn load_state(
+    config: &NodeConfig,
+    path: &Path,
+    options: &StateOptions,
+) -> Result<(StateDb, Vec<Applier>), StoreFault> {
+    let state = StateDb::open(path, options).map_err(|error| match error {
+        StoreError::Corrupt(reason) => StoreFault::Damaged(reason),
+        StoreError::Failed(reason) => StoreFault::Other(StartError::State(reason)),
+    })?;
+    let machines = (1..=config.partitions).map(|number| Applier::load(&state, PartitionId(number), config.applies));
+    let machines = machines.collect::<Result<Vec<_>, _>>().map_err(|error| match error {
+        ApplyError::ApplyVersion(why) => {
+            StoreFault::Other(StartError::CannotApply { path: config.data_dir.clone(), why })
+        }
+        other if state.damage().reason().is_some() => StoreFault::Damaged(other.to_string()),
+        other => StoreFault::Other(StartError::State(other.to_string())),
+    })?;
+    Ok((state, machines))
+}
+
+/// The directory as found on disk, with a reader for each thread of the read pool.
+pub(super) struct LoadedDirectory {
+    pub(super) directory: SqlDirectory,
+    pub(super) files: DirectoryFiles,
+    pub(super) readers: Vec<DirectoryReader>,
+    pub(super) installed: Option<Install>,
+}
+
+pub(super) fn load_directory(config: &NodeConfig, path: &Path, readers: usize) -> Result<LoadedDirectory, StoreFault> {
+    let load = || -> Result<LoadedDirectory, DirectoryError> {
+        let database = DirectoryDb::open(path)?;
+        let readers = (0..readers).map(|_| database.reader()).collect::<Result<_, _>>()?;
+        let files = database.files().clone();
+        let installed = files.installed()?;
+        let directory = SqlDirectory::load(database, config.applies)?;
+        Ok(LoadedDirectory { directory, files, readers, installed })
+    };
+    load().map_err(|error| match error {
+        DirectoryError::Corrupt(reason) => StoreFault::Damaged(reason),
+        DirectoryError::ApplyVersion(why) => {
+            StoreFault::Other(StartError::CannotApply { path: config.data_dir.clone(), why })
+        }
+        other => StoreFault::Other(StartError::Directory(other.to_string())),
+    })
+}
+
+/// Returns whether every partition has other voters, according to the log.
+fn have_copies(config: &NodeConfig, log: &RaftLog) -> Result<bool, StartError> {
+    for number in 0..=config.partitions {
+        if log.load(PartitionId(number), 0)?.conf_state.voters.len() < 2 {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}

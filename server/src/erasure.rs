@@ -1,0 +1,148 @@
+//! Background tasks that erase deleted accounts, and deleted and expired messages.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use rove_core::apply_version::FIRST;
+use rove_core::cluster::placement::DIRECTORY;
+use rove_core::command::{ConversationCommand, ConversationOutcome, Gate};
+use rove_core::conversation::{ReadError, erasure_step, read};
+use rove_core::directory::{DirectoryCommand, DirectoryError, DirectoryOutcome};
+use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
+use tokio_util::sync::CancellationToken;
+
+use crate::engine::{CallError, EraseWithin, Node, ProposeError};
+
+/// How often a leader looks for accounts or messages to erase: one read of an index.
+const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// Messages that one command erases. It delays posts by a few milliseconds.
+const EXPIRED_AT_ONCE: usize = 128;
+
+#[derive(Debug, thiserror::Error)]
+enum Interrupted {
+    #[error(transparent)]
+    Call(#[from] CallError),
+    #[error(transparent)]
+    Propose(#[from] ProposeError),
+    #[error(transparent)]
+    Directory(#[from] DirectoryError),
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error("a command was not applied")]
+    NotApplied,
+}
+
+/// Runs until `stop` is cancelled.
+pub(crate) async fn watch(node: Node, within: EraseWithin, stop: CancellationToken) {
+    stop.run_until_cancelled(async {
+        tokio::join!(erase_accounts(&node), expire_messages(&node), advance_logs(&node, within.append_every()))
+    })
+    .await;
+}
+
+async fn expire_messages(node: &Node) {
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        // The partitions take turns, so that a long backlog in one does not delay the others.
+        let mut partitions: VecDeque<_> = node.led().into_iter().filter(|partition| *partition != DIRECTORY).collect();
+        let now_ms = node.now_ms();
+        while let Some(partition) = partitions.pop_front() {
+            match expire_some(node, partition, now_ms).await {
+                Ok(count) => partitions.extend((count == EXPIRED_AT_ONCE).then_some(partition)),
+                Err(error) => tracing::info!(%partition, %error, "expired messages are erased later"),
+            }
+        }
+    }
+}
+
+/// Erases the oldest expired messages. Returns their number.
+async fn expire_some(node: &Node, partition: PartitionId, now_ms: u64) -> Result<usize, Interrupted> {
+    let due = node.read(move |state| read::expired(state, partition, now_ms, EXPIRED_AT_ONCE)).await??;
+    let count = due.len();
+    if count > 0
+        && node.propose_conversation(partition, &ConversationCommand::Expire { due })?.await
+            != Ok(ConversationOutcome::Done)
+    {
+        return Err(Interrupted::NotApplied);
+    }
+    Ok(count)
+}
+
+async fn erase_accounts(node: &Node) {
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        if let Err(error) = erase_due(node).await {
+            tracing::info!(%error, "the erasure of an account was interrupted, and is repeated");
+        }
+    }
+}
+
+/// Erases the deleted accounts whose time has come, while this node leads the directory.
+async fn erase_due(node: &Node) -> Result<(), Interrupted> {
+    while node.leader(DIRECTORY) == Some(node.id()) {
+        let now_ms = node.now_ms();
+        let Some(account) = node.read_directory(move |rows| rows.due_erasure(now_ms)).await?? else { break };
+        let outcome = node.propose_directory(&DirectoryCommand::EraseAccount { account }).await?;
+        if !matches!(outcome, DirectoryOutcome::Gated { .. }) {
+            // The owner has just logged in.
+            break;
+        }
+        for partition in (1..=node.partitions()).map(PartitionId) {
+            for conversation in conversations_of(node, partition, account).await? {
+                erase_in(node, conversation, account).await?;
+            }
+        }
+        node.propose_directory(&DirectoryCommand::ErasureDone { account }).await?;
+        tracing::info!(%account, "an account was erased");
+    }
+    Ok(())
+}
+
+async fn conversations_of(
+    node: &Node,
+    partition: PartitionId,
+    account: AccountId,
+) -> Result<Vec<ConversationId>, Interrupted> {
+    node.catch_up(partition).await?;
+    let read = node.read(move |state| {
+        let mut ids = Vec::new();
+        read::memberships(state, partition, account, &mut |id| {
+            ids.push(id);
+            true
+        })?;
+        Ok(ids)
+    });
+    read.await?
+}
+
+async fn erase_in(node: &Node, conversation: ConversationId, account: AccountId) -> Result<(), Interrupted> {
+    let partition = node.partition_of(conversation);
+    let mut next = Some(Seq(1));
+    while let Some(from) = next {
+        let step = node.read(move |state| erasure_step(state, partition, conversation, account, from)).await??;
+        if let Some(command) = &step.command
+            && node.propose_conversation(partition, command)?.await != Ok(ConversationOutcome::Done)
+        {
+            return Err(Interrupted::NotApplied);
+        }
+        next = step.next;
+    }
+    Ok(())
+}
+
+/// Appends an entry without effect to each log that this node leads. Otherwise the last entry of an
+/// idle log would stay on the disks for ever.
+async fn advance_logs(node: &Node, every: Duration) {
+    loop {
+        tokio::time::sleep(every).await;
+        for partition in node.led() {
+            // A partition that refuses is busy or gets a new leader, so its log advances anyway.
+            if partition == DIRECTORY {
+                _ = node.propose_directory(&DirectoryCommand::RaiseApplyVersion { version: FIRST, members: 0 }).await;
+            } else {
+                let gate = ConversationCommand::Gate { number: 0, gate: Gate::ApplyVersion(FIRST) };
+                _ = node.propose_conversation(partition, &gate);
+            }
+        }
+    }
+}

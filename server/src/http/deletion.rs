@@ -1,0 +1,59 @@
+//! The endpoint to delete an account.
+
+use axum::Json;
+use axum::extract::State;
+use rove_core::apply_version::WITH_DELETION;
+use rove_core::directory::DirectoryCommand;
+use rove_protocol::registry::ErrorCode;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::api::{Api, Peer};
+use super::error::{ApiError, ErrorBody};
+use super::extract::{Bearer, Body};
+use super::{identities, passwords};
+
+/// The proof that the owner makes the request: one of the two members.
+#[derive(Deserialize, ToSchema)]
+pub(super) struct DeleteAccount {
+    /// The password of the account.
+    password: Option<String>,
+    /// A new ID token of the identity that the account belongs to.
+    id_token: Option<String>,
+}
+
+/// A planned erasure.
+#[derive(Serialize, ToSchema)]
+pub(super) struct AccountDeleted {
+    /// When the account and its messages are erased, in milliseconds of the Unix epoch.
+    erase_at_ms: u64,
+}
+
+/// Deletes the account.
+///
+/// All its devices are logged out at once. A log-in before the erasure cancels the deletion.
+#[utoipa::path(post, path = "/v1/delete-account", tag = "accounts", request_body = DeleteAccount, security(("bearer" = [])),
+    responses((status = 200, body = AccountDeleted), (status = 400, body = ErrorBody),
+        (status = 401, body = ErrorBody), (status = 403, description = "The proof is wrong", body = ErrorBody),
+        (status = 429, body = ErrorBody), (status = 503, body = ErrorBody)))]
+pub(super) async fn delete_account(
+    State(api): State<Api>,
+    Bearer(actor): Bearer,
+    from: Peer,
+    Body(request): Body<DeleteAccount>,
+) -> Result<Json<AccountDeleted>, ApiError> {
+    api.needs(WITH_DELETION)?;
+    let verified = match (request.password, request.id_token) {
+        (Some(password), None) => passwords::verified(&api, actor, from, password).await?,
+        (None, Some(token)) => {
+            let (_, account) = identities::verified(&api, from.0, &token, ErrorCode::Forbidden).await?;
+            let other = || ApiError::new(ErrorCode::Forbidden, "the ID token does not belong to this account");
+            account.filter(|account| account.id == actor.account).ok_or_else(other)?.password_hash
+        }
+        _ => return Err(ApiError::invalid("give either password or id_token")),
+    };
+    let (owner, erase_at_ms) = (Some((actor.device, verified)), api.erase_at_ms());
+    let command = DirectoryCommand::DeleteAccount { account: actor.account, owner, erase_at_ms };
+    passwords::done(api.node().propose_directory(&command).await?)?;
+    Ok(Json(AccountDeleted { erase_at_ms }))
+}

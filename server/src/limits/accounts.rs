@@ -1,0 +1,224 @@
+//! What each account may send on one node, in its sessions and to the HTTP API.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use rove_protocol::ids::{AccountId, ConversationId};
+
+use super::quotas::Quotas;
+use super::table::{
+    CALLS, CHANGED_MEMBERS, CHANGES, POSTED_KIB, POSTS, POSTS_DURING_FLOOD, POSTS_IN_CONVERSATION, PROFILES, REPORTS,
+    STRANGERS, UNKNOWN_ACCOUNTS,
+};
+use super::{Buckets, Limit, Refusals, TooOften};
+
+#[derive(Debug)]
+pub(crate) struct AccountLimits {
+    enabled: AtomicBool,
+    tables: Mutex<Tables>,
+    refusals: Arc<Refusals>,
+}
+
+#[derive(Debug)]
+struct Tables {
+    posts: Buckets<AccountId>,
+    posted_kib: Buckets<AccountId>,
+    calls: Buckets<AccountId>,
+    conversations: Buckets<ConversationId>,
+    during_flood: Buckets<AccountId>,
+    changes: Buckets<AccountId>,
+    unknown: Buckets<AccountId>,
+    strangers: Buckets<AccountId>,
+    reports: Buckets<AccountId>,
+    profiles: Buckets<AccountId>,
+    quotas: Quotas,
+}
+
+impl AccountLimits {
+    pub(crate) fn new(enabled: bool, refusals: Arc<Refusals>) -> Self {
+        let tables = Tables {
+            posts: Buckets::new(POSTS),
+            posted_kib: Buckets::new(POSTED_KIB),
+            calls: Buckets::new(CALLS),
+            conversations: Buckets::new(POSTS_IN_CONVERSATION),
+            during_flood: Buckets::new(POSTS_DURING_FLOOD),
+            changes: Buckets::new(CHANGES),
+            unknown: Buckets::new(UNKNOWN_ACCOUNTS),
+            strangers: Buckets::new(STRANGERS),
+            reports: Buckets::new(REPORTS),
+            profiles: Buckets::new(PROFILES),
+            quotas: Quotas::default(),
+        };
+        Self { enabled: AtomicBool::new(enabled), tables: Mutex::new(tables), refusals }
+    }
+
+    pub(crate) fn set_enabled(&self, enabled: bool) {
+        self.enabled.store(enabled, Ordering::Relaxed);
+    }
+
+    /// Counts a post with a body of `bytes`.
+    pub(crate) fn post(
+        &self,
+        account: AccountId,
+        to: ConversationId,
+        bytes: usize,
+        now_ms: u64,
+    ) -> Result<(), TooOften> {
+        if !self.enabled.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let tables = &mut *self.tables.lock();
+        self.refusals.unless_free(Limit::PostedInDay, tables.quotas.wait(account, now_ms))?;
+        let (posts, data) = (tables.posts.wait(&account, now_ms), tables.posted_kib.wait(&account, now_ms));
+        self.refusals.unless_free(if posts >= data { Limit::Posts } else { Limit::PostedData }, posts.max(data))?;
+        if tables.conversations.wait(&to, now_ms) > 0 {
+            self.refusals.unless_free(Limit::PostsInConversation, tables.during_flood.wait(&account, now_ms))?;
+            tables.during_flood.take(account, now_ms);
+        }
+        tables.conversations.take(to, now_ms);
+        tables.quotas.count(account, bytes as u64);
+        tables.posts.take(account, now_ms);
+        tables.posted_kib.take_many(account, (bytes as u64).div_ceil(1_024), now_ms);
+        Ok(())
+    }
+
+    /// Counts each mention of an accepted post as a further post, because it writes a row.
+    pub(crate) fn mentioned(&self, account: AccountId, mentions: usize, now_ms: u64) {
+        if mentions > 0 && self.enabled.load(Ordering::Relaxed) {
+            self.tables.lock().posts.take_many(account, mentions as u64, now_ms);
+        }
+    }
+
+    /// Counts strangers that an account asks for a conversation, or invites.
+    pub(crate) fn ask(&self, account: AccountId, strangers: u64, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::Strangers, |tables| &mut tables.strangers, account, strangers, now_ms)
+    }
+
+    /// Counts a report to the operators.
+    pub(crate) fn report(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::Reports, |tables| &mut tables.reports, account, 1, now_ms)
+    }
+
+    /// Counts a change of the name or the status.
+    pub(crate) fn profile(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::Profiles, |tables| &mut tables.profiles, account, 1, now_ms)
+    }
+
+    /// Counts a new group, a change of members, or a block.
+    pub(crate) fn change(&self, account: AccountId, members: usize, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::Changes, |tables| &mut tables.changes, account, 1 + (members / CHANGED_MEMBERS) as u64, now_ms)
+    }
+
+    /// Counts a search that has not found `unknown` of its accounts. Over the limit, a search that
+    /// has found all is refused too. Otherwise the refusal would tell which accounts exist.
+    pub(crate) fn search(&self, account: AccountId, unknown: usize, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::UnknownAccounts, |tables| &mut tables.unknown, account, unknown as u64, now_ms)
+    }
+
+    fn take(
+        &self,
+        limit: Limit,
+        table: impl FnOnce(&mut Tables) -> &mut Buckets<AccountId>,
+        account: AccountId,
+        tokens: u64,
+        now_ms: u64,
+    ) -> Result<(), TooOften> {
+        if !self.enabled.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let mut tables = self.tables.lock();
+        let buckets = table(&mut tables);
+        self.refusals.unless_free(limit, buckets.wait(&account, now_ms))?;
+        if tokens > 0 {
+            buckets.take_many(account, tokens, now_ms);
+        }
+        Ok(())
+    }
+
+    /// Returns the accounts that have posted much since the last call, with the number of bytes.
+    pub(crate) fn take_posted(&self) -> Vec<(AccountId, u64)> {
+        self.tables.lock().quotas.report()
+    }
+
+    /// Sets which accounts have reached their quota on `day`.
+    pub(crate) fn set_over_quota(&self, day: u64, over: HashSet<AccountId>) {
+        self.tables.lock().quotas.set_over(day, over);
+    }
+
+    /// Counts an action as `calls` requests.
+    pub(crate) fn call(&self, account: AccountId, calls: u64, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::Calls, |tables| &mut tables.calls, account, calls, now_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: u64 = 1_000_000_000;
+    const ALICE: AccountId = AccountId(1);
+    const CHAT: ConversationId = ConversationId([1; 16]);
+
+    /// Posts for `seconds` as fast as the limits allow. Returns the number of posts.
+    fn flood(limits: &AccountLimits, bytes: usize, seconds: u64) -> u64 {
+        let mut posts = 0;
+        for ms in 0..seconds * 1_000 {
+            while limits.post(ALICE, CHAT, bytes, NOW + ms).is_ok() {
+                posts += 1;
+            }
+        }
+        posts
+    }
+
+    #[test]
+    fn each_mention_counts_as_a_post() {
+        let limits = AccountLimits::new(true, Arc::default());
+        limits.mentioned(ALICE, 64, NOW);
+        let left = (0..999).take_while(|_| limits.post(ALICE, CHAT, 1, NOW).is_ok()).count();
+        assert_eq!(left + 64, POSTS.burst as usize);
+    }
+
+    #[test]
+    fn a_flood_is_limited_by_posts_and_by_bytes() {
+        for (bytes, expected) in [(1, 500 + 10 * 50), (16 * 1_024, 256 + 10 * 200 / 16)] {
+            let limits = AccountLimits::new(true, Arc::default());
+            let posts = flood(&limits, bytes, 10);
+            assert!(posts.abs_diff(expected) <= 2, "{posts} posts of {bytes} bytes instead of {expected}");
+            assert!(limits.post(AccountId(2), CHAT, bytes, NOW).is_ok(), "other accounts are not affected");
+        }
+    }
+
+    #[test]
+    fn a_flood_of_many_accounts_in_one_conversation_silences_nobody() {
+        let limits = AccountLimits::new(true, Arc::default());
+        let posts = |account, to| (0..999).take_while(|_| limits.post(AccountId(account), to, 1, NOW).is_ok()).count();
+        assert_eq!((2..22).map(|account| posts(account, CHAT)).sum::<usize>(), 2_000 + 16 * 10);
+        assert!((0..60).all(|second| limits.post(ALICE, CHAT, 1, NOW + second * 1_000).is_ok()));
+        assert_eq!(posts(99, ConversationId([2; 16])), 500);
+    }
+
+    #[test]
+    fn trying_ids_ends_all_searches_of_an_account_for_a_while() {
+        let limits = AccountLimits::new(true, Arc::default());
+        assert!((0..10_000).all(|_| limits.search(ALICE, 0, NOW).is_ok()));
+        assert_eq!((0..99).take_while(|_| limits.search(ALICE, 250, NOW).is_ok()).count(), 8);
+        assert_eq!(limits.search(ALICE, 0, NOW), Err(TooOften(UNKNOWN_ACCOUNTS.every_ms)));
+    }
+
+    #[test]
+    fn an_expensive_action_counts_as_many_requests() {
+        let limits = AccountLimits::new(true, Arc::default());
+        let large = (0..10_000).take_while(|_| limits.call(ALICE, 10, NOW).is_ok()).count();
+        assert_eq!(large, CALLS.burst as usize / 10);
+    }
+
+    #[test]
+    fn disabled_limits_allow_everything() {
+        let limits = AccountLimits::new(false, Arc::default());
+        assert!((0..10_000).all(|_| limits.post(ALICE, CHAT, 1, NOW).is_ok() && limits.call(ALICE, 1, NOW).is_ok()));
+        limits.set_enabled(true);
+        assert_eq!((0..10_000).take_while(|_| limits.call(ALICE, 1, NOW).is_ok()).count(), CALLS.burst as usize);
+    }
+}

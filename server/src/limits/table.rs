@@ -1,0 +1,158 @@
+//! All limits of what clients can use. `docs/limits.md` is generated from this file.
+
+use super::{Rate, Share};
+
+/// TCP connections without notification streams. Each costs about 50 KiB with TLS. TCP is for curl,
+/// load balancers and clients that cannot use UDP, not for sessions.
+pub(crate) const TCP_CONNECTIONS: Share = Share { total: 1_024, per_network: 128, local: 16 };
+/// HTTP requests in progress. Each may hold a body of 16 KiB and wait for a password hash.
+pub(crate) const REQUESTS: Share = Share { total: 1_024, per_network: 256, local: 16 };
+/// Password hashes of one network that wait. With one core, the last one waits about 3 s.
+pub(crate) const HASHES_PER_NETWORK: usize = 64;
+
+/// The networks of one prefix together get as many places as two networks: at most half of a node.
+pub(crate) const PLACES_OF_PREFIX: usize = 2;
+/// Reads of one account that wait. A device has at most 70 streams and requests, and few devices
+/// start at the same moment.
+pub(crate) const READS_PER_ACCOUNT: usize = 256;
+/// Reads of all accounts that wait. A cached read takes tens of microseconds, so this is some tens
+/// of milliseconds of work. Authentication and the operator have a queue of their own of this size.
+pub(crate) const READS: usize = 4_096;
+
+/// Failed log-ins from one network. An office behind one address does not reach the limit.
+pub(crate) const FAILED_LOG_INS: Rate = Rate { burst: 30, every_ms: 4_000 };
+/// Failed log-ins from one network to one account: enough to remember the right password.
+pub(crate) const FAILED_LOG_INS_OF_PAIR: Rate = Rate { burst: 8, every_ms: 60_000 };
+/// Failed log-ins from unknown networks to one account: 2,900 a day guess no good password.
+pub(crate) const FAILED_LOG_INS_TO_ACCOUNT: Rate = Rate { burst: 60, every_ms: 30_000 };
+pub(crate) const SIGN_UPS: Rate = Rate { burst: 10, every_ms: 60_000 };
+/// Failed log-ins and sign-ups from one prefix: four times those of a network. A single customer
+/// can have a /48 with 65,536 networks.
+pub(crate) const FAILED_LOG_INS_OF_PREFIX: Rate = Rate { burst: 120, every_ms: 1_000 };
+pub(crate) const SIGN_UPS_OF_PREFIX: Rate = Rate { burst: 40, every_ms: 15_000 };
+/// Refreshes from one network. They are cheap, but each writes to the log.
+pub(crate) const REFRESHES: Rate = Rate { burst: 120, every_ms: 500 };
+
+/// Posts of an account. Nobody types faster than the rate, and the burst is the queue of a phone
+/// that was offline for a day.
+pub(crate) const POSTS: Rate = Rate { burst: 500, every_ms: 20 };
+/// Posted KiB of an account: 200 KiB a second.
+pub(crate) const POSTED_KIB: Rate = Rate { burst: 4_096, every_ms: 5 };
+/// Posts in one conversation, each of which goes to up to 10,000 members. Nobody reads this fast.
+pub(crate) const POSTS_IN_CONVERSATION: Rate = Rate { burst: 2_000, every_ms: 10 };
+/// Posts of an account in conversations that are over their limit. It is enough for a person, so
+/// a flood cannot silence the other members.
+pub(crate) const POSTS_DURING_FLOOD: Rate = Rate { burst: 10, every_ms: 1_000 };
+/// What an account may post in a day, on all nodes together. 256 MiB are a million short messages,
+/// which no person writes. A program that needs more gets a quota of its own.
+pub(crate) const POSTED_A_DAY: u64 = 256 * 1_024 * 1_024;
+/// Accounts that post less than this in a minute are not counted: 70 short messages. In a day,
+/// these are 23 MiB for each node, a tenth of the quota.
+pub(crate) const REPORTED_BYTES: u64 = 16 * 1_024;
+/// Requests of an account on control streams. An app that starts sends a few dozen.
+pub(crate) const CALLS: Rate = Rate { burst: 300, every_ms: 50 };
+/// How many requests a page of an export counts as. It reads up to 96 KiB, and asks the leader of
+/// each partition for its newest entry. So an account gets two pages a second, which is the rate at
+/// which it can post.
+pub(crate) const EXPORT_CALLS: u64 = 10;
+/// A request counts once more for each part of its body of this size, which can name 30 accounts.
+/// Most of the work of large requests is to look up accounts.
+pub(crate) const CALL_BYTES: usize = 256;
+
+/// Strangers that an account asks for a direct conversation, or invites to a group. Nobody meets
+/// that many new people in a day, and a spammer reaches few.
+pub(crate) const STRANGERS: Rate = Rate { burst: 50, every_ms: 1_800_000 };
+/// Reports of an account. Operators read each of them.
+pub(crate) const REPORTS: Rate = Rate { burst: 20, every_ms: 3_600_000 };
+/// Changes of an account's name or status. Every node applies them, and every watcher loads them. A
+/// calendar that sets the status for each meeting stays below the rate.
+pub(crate) const PROFILES: Rate = Rate { burst: 20, every_ms: 60_000 };
+/// New groups, changes of members, and blocks of an account. Each stays on the disks for ever. A
+/// request counts once more for each [`CHANGED_MEMBERS`] members.
+pub(crate) const CHANGES: Rate = Rate { burst: 1_000, every_ms: 10_000 };
+pub(crate) const CHANGED_MEMBERS: usize = 25;
+/// Searches of an account for handles and ids that do not exist. The burst is an address book. Only
+/// a few ids of 8 million a day belong to accounts, so nobody can copy the list by trying them.
+pub(crate) const UNKNOWN_ACCOUNTS: Rate = Rate { burst: 2_000, every_ms: 10_000 };
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::limits::Limit;
+
+    const NO_CONNECTION: &str = "the connection is refused";
+    const BUSY: &str = "`Busy`; over HTTP `503`";
+    const LIMITED: &str = "`RateLimited`; over HTTP `429`";
+    const AGAIN: &str = "`RateLimited`; the client sends the posts again";
+
+    fn rate_in(unit: &str, rate: Rate) -> String {
+        let often = match rate.every_ms {
+            ms if ms <= 1_000 => format!("{}{unit} a second", 1_000 / ms),
+            ms => format!("1 every {} s", ms / 1_000),
+        };
+        format!("{}{unit}, then {often}", rate.burst)
+    }
+
+    /// Returns what is limited, for whom, how much is allowed, and the answer.
+    #[rustfmt::skip]
+    fn row(limit: Limit) -> (&'static str, &'static str, String, &'static str) {
+        let rate = |rate| rate_in("", rate);
+        let places = |count: &dyn std::fmt::Display| format!("{count}; {PLACES_OF_PREFIX} times as many for a prefix");
+        let calls = format!("{}; each {CALL_BYTES} bytes count as one more, a page of an export as {EXPORT_CALLS}", rate(CALLS));
+        let flood = format!("{}; beyond that for each account {}", rate(POSTS_IN_CONVERSATION), rate(POSTS_DURING_FLOOD));
+        let day = format!("{} MiB a day (UTC), or its own quota", POSTED_A_DAY >> 20);
+        let changes = format!("{}; each {CHANGED_MEMBERS} members count as one more", rate(CHANGES));
+        match limit {
+            Limit::QuicConnectionsOfNetwork => ("QUIC connections", "network", places(&"`max_connections_per_address`"), NO_CONNECTION),
+            Limit::QuicConnections => ("QUIC connections", "node", "`max_connections`".to_owned(), NO_CONNECTION),
+            Limit::TcpConnectionsOfNetwork => ("TCP connections", "network", places(&TCP_CONNECTIONS.per_network), NO_CONNECTION),
+            Limit::TcpConnections => ("TCP connections", "node", TCP_CONNECTIONS.total.to_string(), NO_CONNECTION),
+            Limit::RequestsOfNetwork => ("HTTP requests in progress", "network", places(&REQUESTS.per_network), BUSY),
+            Limit::Requests => ("HTTP requests in progress", "node", REQUESTS.total.to_string(), BUSY),
+            Limit::PasswordsOfNetwork => ("passwords that wait to be checked", "network", places(&HASHES_PER_NETWORK), BUSY),
+            Limit::Passwords => ("passwords that wait to be checked", "node", "`hash_queue`".to_owned(), BUSY),
+            Limit::SignUps => ("sign-ups", "network", rate(SIGN_UPS), LIMITED),
+            Limit::SignUpsOfPrefix => ("sign-ups", "prefix", rate(SIGN_UPS_OF_PREFIX), LIMITED),
+            Limit::Refreshes => ("refreshes of tokens, ID tokens, revocations", "network", rate(REFRESHES), LIMITED),
+            Limit::FailedLogInsOfNetwork => ("failed log-ins, and wrong one-time codes", "network", rate(FAILED_LOG_INS), LIMITED),
+            Limit::FailedLogInsOfPair => ("failed log-ins", "network and account", rate(FAILED_LOG_INS_OF_PAIR), LIMITED),
+            Limit::FailedLogInsOfPrefix => ("failed log-ins from unknown networks", "prefix", rate(FAILED_LOG_INS_OF_PREFIX), LIMITED),
+            Limit::FailedLogInsToAccount => ("failed log-ins from unknown networks", "account", rate(FAILED_LOG_INS_TO_ACCOUNT), LIMITED),
+            Limit::Posts => ("posts and mentions", "account", rate(POSTS), AGAIN),
+            Limit::PostsInConversation => ("posts", "conversation", flood, AGAIN),
+            Limit::PostedData => ("posted data", "account", rate_in(" KiB", POSTED_KIB), AGAIN),
+            Limit::PostedInDay => ("posted data", "account, on all nodes together", day, AGAIN),
+            Limit::Calls => ("requests in a session", "account", calls, LIMITED),
+            Limit::Reads => ("reads that wait; accounts take turns", "account", format!("{READS_PER_ACCOUNT}, of {READS} in all"), BUSY),
+            Limit::Changes => ("new groups, changes of members and settings, uses of links, blocks", "account", changes, LIMITED),
+            Limit::UnknownAccounts => ("searches for accounts that do not exist", "account", rate(UNKNOWN_ACCOUNTS), LIMITED),
+            Limit::Strangers => ("requests and invitations to strangers", "account", rate(STRANGERS), LIMITED),
+            Limit::Reports => ("reports to the operators", "account", rate(REPORTS), LIMITED),
+            Limit::Profiles => ("changes of the name or the status", "account", rate(PROFILES), LIMITED),
+        }
+    }
+
+    fn markdown() -> String {
+        let line = |(limit, label): &(Limit, &str)| {
+            let (what, whom, amount, answer) = row(*limit);
+            format!("| {what} | {whom} | {amount} | {answer} | `{label}` |\n")
+        };
+        let lines: String = Limit::ALL.iter().map(line).collect();
+        format!("| what | for each | limit | answer | label |\n|---|---|---|---|---|\n{lines}")
+    }
+
+    /// `ROVE_WRITE_LIMITS=1` writes the table instead.
+    #[test]
+    fn the_documented_limits_are_those_of_the_code() {
+        let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/limits.md");
+        let text = std::fs::read_to_string(&path).unwrap();
+        let (before, rest) = text.split_once("| what |").expect("the table");
+        let after = rest.split_once("\n\n").map_or("", |(_, after)| after);
+        let wanted = format!("{before}{}\n{after}", markdown());
+        if std::env::var_os("ROVE_WRITE_LIMITS").is_some() {
+            std::fs::write(&path, wanted).unwrap();
+        } else {
+            assert_eq!(text, wanted, "run this test with ROVE_WRITE_LIMITS=1");
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! Checks the signature and the claims of an ID token (OpenID Connect Core 1.0, section 3.1.3.7).
+//!
+//! The signatures are checked by ring, as in TLS. Only algorithms with public keys are accepted,
+//! and only keys that the provider has published.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
+use rove_core::directory::Digest;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+
+use super::OidcSection;
+
+/// How far the provider's clock may differ, in seconds.
+const LEEWAY_S: u64 = 60;
+/// The greatest age of a token, in seconds. A token creates a device that stays logged in, so one
+/// that has leaked must soon be useless. Ten minutes leave time to choose a handle.
+const AGE_S: u64 = 600;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum TokenError {
+    #[error("the server cannot reach its OpenID provider; try again later")]
+    NoKeys,
+    #[error("the ID token is not a signed JWT with the claims iss, sub, aud, exp and iat")]
+    Malformed,
+    #[error("the ID token is not signed by a key of the provider with RS256, PS256, ES256 or EdDSA")]
+    Signature,
+    #[error("the ID token is from another provider")]
+    Issuer,
+    #[error("the ID token is for another app")]
+    Audience,
+    #[error("the ID token has expired, is older than 10 minutes, or is not valid yet; get a new one")]
+    Time,
+}
+
+/// A person for whom the provider vouches.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Identity {
+    /// Identifies the person in the directory.
+    pub(crate) key: Digest,
+    pub(crate) subject: String,
+    /// A proposal for the handle. May be empty.
+    pub(crate) username: String,
+    pub(crate) name: String,
+}
+
+/// A set of JSON web keys (RFC 7517).
+#[derive(Deserialize)]
+pub(super) struct Keys {
+    keys: Vec<Key>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Key {
+    kty: String,
+    kid: Option<String>,
+    alg: Option<String>,
+    r#use: Option<String>,
+    crv: String,
+    n: String,
+    e: String,
+    x: String,
+    y: String,
+}
+
+#[derive(Deserialize)]
+struct Header {
+    alg: String,
+    kid: Option<String>,
+    /// Extensions that a receiver must understand.
+    crit: Option<IgnoredAny>,
+}
+
+#[derive(Deserialize)]
+struct Claims {
+    iss: String,
+    sub: String,
+    aud: Audience,
+    /// The app that the token was issued to.
+    azp: Option<String>,
+    exp: u64,
+    iat: u64,
+    nbf: Option<u64>,
+    preferred_username: Option<String>,
+    name: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Audience {
+    One(String),
+    Many(Vec<String>),
+}
+
+impl Key {
+    fn fits(&self, header: &Header) -> bool {
+        (header.kid.is_none() || header.kid == self.kid)
+            && self.alg.as_ref().is_none_or(|alg| *alg == header.alg)
+            && self.r#use.as_ref().is_none_or(|purpose| purpose == "sig")
+    }
+
+    fn has_signed(&self, alg: &str, message: &[u8], signed: &[u8]) -> bool {
+        let bytes = |text: &str| URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).unwrap_or_default();
+        // Some providers write numbers with a leading zero, which ring rejects.
+        let number = |text| bytes(text).into_iter().skip_while(|byte| *byte == 0).collect::<Vec<_>>();
+        let rsa = || RsaPublicKeyComponents { n: number(&self.n), e: number(&self.e) };
+        let checked = match (alg, self.kty.as_str(), self.crv.as_str()) {
+            ("RS256", "RSA", _) => rsa().verify(&signature::RSA_PKCS1_2048_8192_SHA256, message, signed),
+            ("PS256", "RSA", _) => rsa().verify(&signature::RSA_PSS_2048_8192_SHA256, message, signed),
+            ("ES256", "EC", "P-256") => {
+                let point = [vec![4], bytes(&self.x), bytes(&self.y)].concat();
+                UnparsedPublicKey::new(&signature::ECDSA_P256_SHA256_FIXED, point).verify(message, signed)
+            }
+            ("EdDSA", "OKP", "Ed25519") => {
+                UnparsedPublicKey::new(&signature::ED25519, bytes(&self.x)).verify(message, signed)
+            }
+            _ => return false,
+        };
+        checked.is_ok()
+    }
+}
+
+fn part<T: DeserializeOwned>(text: &str) -> Result<T, TokenError> {
+    let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| TokenError::Malformed)?;
+    serde_json::from_slice(&bytes).map_err(|_| TokenError::Malformed)
+}
+
+pub(super) fn verify(token: &str, keys: &Keys, config: &OidcSection, now_s: u64) -> Result<Identity, TokenError> {
+    let (message, signed) = token.rsplit_once('.').ok_or(TokenError::Malformed)?;
+    let (header, claims) = message.split_once('.').ok_or(TokenError::Malformed)?;
+    let (header, claims): (Header, Claims) = (part(header)?, part(claims)?);
+    let signed = URL_SAFE_NO_PAD.decode(signed).map_err(|_| TokenError::Malformed)?;
+    if header.crit.is_some() || claims.sub.is_empty() {
+        return Err(TokenError::Malformed);
+    }
+    if !keys.keys.iter().any(|key| key.fits(&header) && key.has_signed(&header.alg, message.as_bytes(), &signed)) {
+        return Err(TokenError::Signature);
+    }
+    claims.check(config, now_s)?;
+    let username = claims.preferred_username.unwrap_or_default();
+    Ok(Identity {
+        key: Digest::of_parts(&[b"identity", claims.iss.as_bytes(), claims.sub.as_bytes()]),
+        subject: claims.sub,
+        // Some providers use e-mail addresses as names.
+        username: username.split('@').next().unwrap_or_default().to_owned(),
+        name: claims.name.unwrap_or_default(),
+    })
+}
+
+impl Claims {
+    fn check(&self, config: &OidcSection, now_s: u64) -> Result<(), TokenError> {
+        if self.iss != config.issuer {
+            return Err(TokenError::Issuer);
+        }
+        let is_ours = |id: &String| config.client_ids.contains(id);
+        let is_for_us = match &self.aud {
+            Audience::One(id) => is_ours(id),
+            Audience::Many(ids) => ids.iter().any(is_ours) && (self.azp.is_some() || ids.iter().all(is_ours)),
+        };
+        if !is_for_us || !self.azp.as_ref().is_none_or(is_ours) {
+            return Err(TokenError::Audience);
+        }
+        let from = self.iat.max(self.nbf.unwrap_or(0)).saturating_sub(LEEWAY_S);
+        let until = self.exp.min(self.iat.saturating_add(AGE_S)).saturating_add(LEEWAY_S);
+        if (from..until).contains(&now_s) { Ok(()) } else { Err(TokenError::Time) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+
+    /// Tokens that PyJWT has signed, by the expected result and by their names.
+    #[derive(Deserialize)]
+    struct Samples {
+        now: u64,
+        jwks: Keys,
+        tokens: BTreeMap<String, BTreeMap<String, String>>,
+    }
+
+    #[test]
+    fn rove_7_13_1_only_a_new_token_of_the_provider_for_this_app_is_valid() {
+        let samples: Samples = serde_json::from_str(include_str!("../../testdata/id-tokens.json")).unwrap();
+        assert_eq!(samples.tokens.len(), 6);
+        for (expected, tokens) in &samples.tokens {
+            for (name, token) in tokens {
+                let result = verify(token, &samples.jwks, &OidcSection::example(), samples.now);
+                assert_eq!(
+                    result.map_or_else(|error| format!("{error:?}"), |found| found.username),
+                    *expected,
+                    "{name}"
+                );
+            }
+        }
+    }
+}

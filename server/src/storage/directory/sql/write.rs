@@ -1,0 +1,227 @@
+//! Writes the rows of the tables.
+
+use rove_core::cluster::membership::MemberMap;
+use rove_core::command::Gate;
+use rove_core::directory::{
+    AccessTokenRow, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, DirectoryError, DirectoryTx,
+    FamilyId, IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, StatusRow, UsageRow,
+};
+use rove_protocol::ids::{AccountId, DeviceId};
+use rusqlite::{Transaction, params};
+
+use super::{DirectoryRows, sql};
+
+fn purpose_number(purpose: CodePurpose) -> i64 {
+    match purpose {
+        CodePurpose::Recovery => 1,
+        CodePurpose::Reset => 2,
+        CodePurpose::Invitation => 3,
+    }
+}
+
+impl DirectoryTx for DirectoryRows<Transaction<'_>> {
+    fn put_meta(&mut self, meta: &Meta) -> Result<(), DirectoryError> {
+        self.execute(
+            "INSERT OR REPLACE INTO meta VALUES (1, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
+            params![
+                sql(meta.applied),
+                sql(meta.state_hash),
+                sql(meta.time_ms),
+                sql(meta.last_account),
+                sql(meta.last_device),
+                sql(meta.last_family),
+                sql(meta.last_gate),
+                meta.apply_version,
+            ],
+        )
+    }
+
+    fn put_account(&mut self, row: &AccountRow) -> Result<(), DirectoryError> {
+        let state = match row.state {
+            AccountState::Active => 0,
+            AccountState::Suspended => 1,
+            AccountState::Erased => 2,
+        };
+        // `OR REPLACE` would silently delete another account with the same handle.
+        self.execute(
+            "INSERT INTO account VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT (id) DO UPDATE SET \
+             handle = ?2, handle_key = ?3, name = ?4, password_hash = ?5, state = ?6, created_ms = ?7",
+            params![sql(row.id.0), row.handle, row.handle_key, row.name, row.password_hash, state, sql(row.created_ms)],
+        )
+    }
+
+    fn put_device(&mut self, row: &DeviceRow) -> Result<(), DirectoryError> {
+        self.execute(
+            "INSERT OR REPLACE INTO device VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+            params![
+                sql(row.id.0),
+                sql(row.account.0),
+                row.name,
+                row.secret.0,
+                sql(row.created_ms),
+                row.revoked_ms.map(sql)
+            ],
+        )
+    }
+
+    fn put_access_token(&mut self, row: &AccessTokenRow) -> Result<(), DirectoryError> {
+        self.execute(
+            "INSERT OR REPLACE INTO access_token VALUES (?1, ?2, ?3, ?4, ?5)",
+            params![row.token.0, sql(row.account.0), sql(row.device.0), sql(row.family.0), sql(row.expires_ms)],
+        )
+    }
+
+    fn put_refresh_token(&mut self, row: &RefreshTokenRow) -> Result<(), DirectoryError> {
+        self.execute(
+            "INSERT OR REPLACE INTO refresh_token VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+            params![
+                row.token.0,
+                sql(row.account.0),
+                sql(row.device.0),
+                sql(row.family.0),
+                sql(row.expires_ms),
+                row.used_ms.map(sql),
+                row.successor.map(|token| token.0)
+            ],
+        )
+    }
+
+    fn put_idempotency(&mut self, row: &IdempotencyRow) -> Result<(), DirectoryError> {
+        self.execute(
+            "INSERT OR REPLACE INTO idempotency VALUES (?1, ?2, ?3, ?4)",
+            params![row.key.0, sql(row.account.0), sql(row.device.0), sql(row.expires_ms)],
+        )
+    }
+
+    fn put_outbox(&mut self, row: &OutboxRow) -> Result<(), DirectoryError> {
+        let (kind, subject) = match row.gate {
+            Gate::DeviceRevoked(device) => (1, device.0),
+            Gate::AccountSuspended(account) => (2, account.0),
+            Gate::AccountRestored(account) => (3, account.0),
+            Gate::ApplyVersion(version) => (4, u64::from(version)),
+        };
+        self.execute("INSERT OR REPLACE INTO outbox VALUES (?1, ?2, ?3)", params![sql(row.number), kind, sql(subject)])
+    }
+
+    fn put_code(&mut self, row: &CodeRow) -> Result<(), DirectoryError> {
+        self.execute(
+            "INSERT OR REPLACE INTO code VALUES (?1, ?2, ?3, ?4)",
+            params![row.code.0, purpose_number(row.purpose), sql(row.account.0), sql(row.expires_ms)],
+        )
+    }
+
+    fn remove_code(&mut self, code: &Digest) -> Result<(), DirectoryError> {
+        self.execute("DELETE FROM code WHERE code = ?1", [code.0])
+    }
+
+    fn remove_codes_of(&mut self, account: AccountId, purpose: CodePurpose) -> Result<(), DirectoryError> {
+        let purpose = purpose_number(purpose);
+        self.execute("DELETE FROM code WHERE account = ?1 AND purpose = ?2", [sql(account.0), purpose])
+    }
+
+    fn put_push_target(&mut self, row: &PushTargetRow) -> Result<(), DirectoryError> {
+        let quiet = row.options.quiet;
+        self.execute(
+            "INSERT OR REPLACE INTO push_target VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
+            params![
+                sql(row.device.0),
+                sql(row.account.0),
+                row.service,
+                row.address,
+                row.digest.0,
+                row.options.preview,
+                quiet.map(|quiet| quiet.from),
+                quiet.map(|quiet| quiet.to),
+            ],
+        )
+    }
+
+    fn remove_push_target(&mut self, device: DeviceId) -> Result<(), DirectoryError> {
+        self.execute("DELETE FROM push_target WHERE device = ?1", [sql(device.0)])
+    }
+
+    fn set_status(&mut self, account: AccountId, status: Option<&StatusRow>) -> Result<(), DirectoryError> {
+        match status {
+            Some(row) => self.execute(
+                "INSERT OR REPLACE INTO status VALUES (?1, ?2, ?3)",
+                params![sql(account.0), row.text, sql(row.until_ms)],
+            ),
+            None => self.execute("DELETE FROM status WHERE account = ?1", [sql(account.0)]),
+        }
+    }
+
+    fn put_usage(&mut self, row: &UsageRow) -> Result<(), DirectoryError> {
+        self.execute(
+            "INSERT OR REPLACE INTO usage VALUES (?1, ?2, ?3, ?4)",
+            params![sql(row.account.0), row.quota.map(sql), sql(row.day), sql(row.posted)],
+        )
+    }
+
+    fn purge_usage(&mut self, day: u64, limit: usize) -> Result<(), DirectoryError> {
+        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+        self.execute(
+            "DELETE FROM usage WHERE account IN (SELECT account FROM usage \
+             WHERE day < ?1 AND quota IS NULL ORDER BY day, account LIMIT ?2)",
+            [sql(day), limit],
+        )
+    }
+
+    fn put_link(&mut self, row: &LinkRow) -> Result<(), DirectoryError> {
+        self.execute(
+            "INSERT OR REPLACE INTO link VALUES (?1, ?2, ?3)",
+            params![row.key.0, sql(row.account.0), sql(row.expires_ms)],
+        )
+    }
+
+    fn set_erasure(&mut self, account: AccountId, at_ms: Option<u64>) -> Result<(), DirectoryError> {
+        match at_ms {
+            Some(at_ms) => self.execute("INSERT OR REPLACE INTO erasure VALUES (?1, ?2)", [sql(account.0), sql(at_ms)]),
+            None => self.execute("DELETE FROM erasure WHERE account = ?1", [sql(account.0)]),
+        }
+    }
+
+    fn forget(&mut self, account: AccountId) -> Result<(), DirectoryError> {
+        self.execute("DELETE FROM code WHERE account = ?1", [sql(account.0)])?;
+        self.execute("DELETE FROM link WHERE account = ?1", [sql(account.0)])?;
+        self.execute("DELETE FROM usage WHERE account = ?1", [sql(account.0)])?;
+        self.set_status(account, None)?;
+        self.execute("UPDATE device SET name = '' WHERE account = ?1 AND name != ''", [sql(account.0)])
+    }
+
+    fn put_members(&mut self, map: &MemberMap) -> Result<(), DirectoryError> {
+        self.execute("INSERT OR REPLACE INTO members VALUES (1, ?1)", [map.encode()])
+    }
+
+    fn remove_outbox(&mut self, number: u64) -> Result<(), DirectoryError> {
+        self.execute("DELETE FROM outbox WHERE number <= ?1", [sql(number)])
+    }
+
+    fn remove_family(&mut self, family: FamilyId) -> Result<(), DirectoryError> {
+        self.execute("DELETE FROM access_token WHERE family = ?1", [sql(family.0)])?;
+        self.execute("DELETE FROM refresh_token WHERE family = ?1", [sql(family.0)])
+    }
+
+    fn remove_tokens_of(&mut self, device: DeviceId) -> Result<(), DirectoryError> {
+        self.execute("DELETE FROM access_token WHERE device = ?1", [sql(device.0)])?;
+        self.execute("DELETE FROM refresh_token WHERE device = ?1", [sql(device.0)])
+    }
+
+    fn purge(&mut self, now_ms: u64, limit: usize) -> Result<(), DirectoryError> {
+        let (now, limit) = (sql(now_ms), i64::try_from(limit).unwrap_or(i64::MAX));
+        let expiring = [
+            ("access_token", "token"),
+            ("refresh_token", "token"),
+            ("idempotency", "key"),
+            ("link", "key"),
+            ("code", "code"),
+        ];
+        for (table, key) in expiring {
+            let statement = format!(
+                "DELETE FROM {table} WHERE {key} IN (SELECT {key} FROM {table} \
+                 WHERE expires_ms <= ?1 ORDER BY expires_ms, {key} LIMIT ?2)"
+            );
+            self.execute(&statement, [now, limit])?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,66 @@
+//! Tests of names and status: who sees them, and who is told about changes.
+
+use rove_protocol::ids::AccountId;
+use rove_protocol::message::{
+    AccountRef, Body as _, ControlDown, GetProfiles, Profiles, ProfilesChanged, SetPrivacy, SetProfile, Status,
+};
+use rove_protocol::registry::{Audience, ErrorCode, Method, RequestAnswer};
+
+use crate::consent::{answer, block, done, watch};
+use crate::support::{Client, World};
+
+fn status(text: &str, until_ms: u64) -> Vec<u8> {
+    SetProfile { name: None, status: Some(Status { text: text.to_owned(), until_ms }) }.encode_body()
+}
+
+/// Returns the status of an account. Panics if the client is told about a change before.
+async fn status_of(client: &mut Client, account: AccountId) -> Option<String> {
+    let get = GetProfiles { accounts: vec![AccountRef { account }].into() };
+    let profiles = Profiles::decode_body(client.ask(Method::GetProfiles, get.encode_body()).await.body).unwrap();
+    profiles.profiles.into_vec().remove(0).status.map(|status| status.text)
+}
+
+async fn next_status_of(client: &mut Client, account: AccountId) -> Option<String> {
+    let changed = ProfilesChanged { accounts: vec![AccountRef { account }].into() };
+    assert_eq!(client.control.control().await, ControlDown::ProfilesChanged(changed));
+    status_of(client, account).await
+}
+
+#[tokio::test]
+async fn rove_6_12_1_the_status_is_hidden_like_the_presence() {
+    let world = World::start_asking().await;
+    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    let id = a.direct(bob.account).await.conversation;
+    watch(&mut a, bob.account).await;
+    assert_eq!(status_of(&mut a, bob.account).await, None);
+    done(&mut b, Method::SetProfile, status("at work", 0)).await;
+    assert_eq!(status_of(&mut a, bob.account).await, None, "she is a stranger");
+    answer(&mut b, id, RequestAnswer::Accept).await;
+    assert_eq!(next_status_of(&mut a, bob.account).await.unwrap(), "at work");
+
+    block(&mut b, alice.account, true).await;
+    assert_eq!(next_status_of(&mut a, bob.account).await, None);
+    done(&mut b, Method::SetProfile, status("at home", 0)).await;
+    assert_eq!(status_of(&mut a, bob.account).await, None);
+    block(&mut b, alice.account, false).await;
+    assert_eq!(next_status_of(&mut a, bob.account).await.unwrap(), "at home");
+
+    done(&mut b, Method::SetPrivacy, SetPrivacy { presence: Audience::Nobody, activity: true }.encode_body()).await;
+    assert_eq!(next_status_of(&mut a, bob.account).await, None, "the same as for a block");
+    assert_eq!(status_of(&mut b, bob.account).await.unwrap(), "at home");
+    world.stop().await;
+}
+
+#[tokio::test]
+async fn a_status_that_is_unprintable_or_has_ended_is_not_shown() {
+    let world = World::start_asking().await;
+    let alice = world.user("alice").await;
+    let mut a = world.session(&alice).await;
+    done(&mut a, Method::SetProfile, status("long ago", 1)).await;
+    for text in ["two\nlines", "\u{202e}desrever"] {
+        assert_eq!(a.ask(Method::SetProfile, status(text, 0)).await.code, ErrorCode::InvalidArgument);
+    }
+    assert_eq!(status_of(&mut a, alice.account).await, None);
+    world.stop().await;
+}

@@ -1,0 +1,132 @@
+//! The commands of `rove` that act on messages and members.
+
+#![allow(clippy::unwrap_used, clippy::large_futures, reason = "a test fails if something that it needs is missing")]
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use rove_client::ids::Seq;
+use rove_client::{Content, Conversation, TimelineItem};
+use rove_protocol::registry::PostExtension;
+use rove_tests::Server;
+use rove_tests::people::{PASSWORD, sign_up};
+use rove_tests::server::binary;
+use rove_tests::talk::{say, wait_for_events};
+use serde_json::Value;
+
+/// The program with the profile of one account.
+pub(crate) struct Rove(PathBuf);
+
+impl Rove {
+    pub(crate) fn sign_up(server: &Server, dir: &Path, handle: &str) -> Self {
+        let rove = Self(dir.join(handle));
+        rove.prints(&format!("sign-up {handle} --server {}", server.address()));
+        rove
+    }
+
+    fn run(&self, line: &str, code: i32) -> Output {
+        let mut command = Command::new(binary("rove"));
+        command.args(line.split(' ')).env("ROVE_PROFILE", &self.0).env("ROVE_PASSWORD", PASSWORD);
+        let output = tokio::task::block_in_place(|| command.output()).unwrap();
+        assert_eq!(output.status.code(), Some(code), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+        output
+    }
+
+    pub(crate) fn prints(&self, line: &str) -> String {
+        String::from_utf8(self.run(line, 0).stdout).unwrap()
+    }
+
+    pub(crate) fn posts(&self, line: &str) -> Seq {
+        let posted: Value = serde_json::from_str(&self.prints(&format!("{line} --json"))).unwrap();
+        Seq(posted["seq"].as_u64().unwrap())
+    }
+
+    pub(crate) fn fails(&self, line: &str, code: i32, reason: &str) {
+        let error = String::from_utf8(self.run(line, code).stderr).unwrap();
+        assert!(error.contains(reason), "{line}: {error}");
+    }
+}
+
+/// Returns the newest item after the event `seq` has arrived.
+async fn newest(conversation: &Conversation, seq: Seq) -> TimelineItem {
+    wait_for_events(conversation, seq).await;
+    conversation.items(1).await.unwrap().pop().unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_writes_and_reads_threads_and_mentions() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let [alice, bob] = ["alice", "bob"].map(|handle| Rove::sign_up(&server, dir.path(), handle));
+    let root = alice.posts("send bob building");
+    bob.posts("send alice elsewhere");
+    let reply = alice.posts(&format!("send bob --thread {root} --format --automatic --expires 2h **done** @bob"));
+    bob.posts(&format!("react alice {reply} 👍"));
+
+    let thread = bob.prints(&format!("history alice --thread {root} --json"));
+    let events: Vec<Value> = thread.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert_eq!(events.iter().map(|event| &event["text"]).collect::<Vec<_>>(), ["building", "**done** @bob", "👍"]);
+    for flag in ["formatted", "automatic", "mentions_me"] {
+        assert!(events[0][flag] == false && events[1][flag] == true, "{flag}: {thread}");
+    }
+    assert!(events[1]["thread"] == root.0 && events[1]["expires_s"] == 7_200, "{thread}");
+    let tail = bob.prints(&format!("tail alice --since yesterday --count {reply}"));
+    assert!(tail.ends_with(&format!("alice (automatic) (in thread {root}): **done** @bob\n")), "{tail}");
+    alice.fails("history bob --since soon", 2, "is not a date");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_replies_edits_reacts_and_deletes() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let (alice, bob) = (Rove::sign_up(&server, dir.path(), "alice"), sign_up(&server, "bob").await);
+    let chat = bob.open_conversation(bob.create_direct("alice").await.unwrap()).await.unwrap();
+    let question = say(&chat, "lunch?").await;
+
+    let reply = alice.posts(&format!("send bob --reply-to {question} at one"));
+    alice.posts(&format!("edit bob {reply} at two"));
+    let item = newest(&chat, alice.posts(&format!("react bob {reply} 🍜"))).await;
+    assert_eq!((item.text(), item.refers_to, item.edited), (Some("at two"), question, true));
+    assert_eq!(item.reactions, [(item.author, "🍜".to_owned())]);
+    assert_eq!(newest(&chat, alice.posts(&format!("react bob {reply} --undo"))).await.reactions, []);
+
+    alice.fails(&format!("edit bob {question} dinner?"), 5, "not yours");
+    alice.fails("delete bob 99", 5, "no message has this seq");
+    assert_eq!(newest(&chat, alice.posts(&format!("delete bob {reply}"))).await.content, Content::Deleted);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_manages_the_members_of_a_group() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let [alice, bob, _] = ["alice", "bob", "carla"].map(|handle| Rove::sign_up(&server, dir.path(), handle));
+    alice.prints("new-group Lunch bob");
+    bob.fails("members #Lunch add carla", 5, "only admins");
+    alice.fails("members #Lunch role carla owner", 2, "not a member");
+    alice.fails("members #Lunch add carla nobody", 5, "nobody");
+
+    alice.prints("members #Lunch role bob admin");
+    assert_eq!(alice.prints("members #Lunch add @bob carla"), "bob is already a member, added carla\n");
+    assert_eq!(bob.prints("members #Lunch"), "owner      alice\nadmin      bob\nmember     carla\n");
+    assert_eq!(bob.prints("members #Lunch remove carla"), "removed carla\n");
+    assert_eq!(alice.prints("members #Lunch --json").lines().count(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rove_6_8_8_a_forwarded_text_is_marked_and_mentions_nobody() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let (alice, bob) = (Rove::sign_up(&server, dir.path(), "alice"), sign_up(&server, "bob").await);
+    let chat = bob.open_conversation(bob.create_direct("alice").await.unwrap()).await.unwrap();
+    alice.prints("new-group Notes");
+    let note = alice.posts("send #Notes ask");
+    let edit = alice.posts(&format!("edit #Notes {note} ask @bob"));
+    alice.fails(&format!("forward #Notes {edit} bob"), 2, "no message has this seq");
+
+    let copy = alice.posts(&format!("forward #Notes {note} bob"));
+    let item = newest(&chat, copy).await;
+    assert_eq!((item.text(), item.forwarded, item.edited), (Some("ask @bob"), true, false));
+    let event = chat.events_after(Seq(copy.0 - 1), 1).await.unwrap().remove(0).event;
+    assert!(event.mentions.is_empty() && event.extensions.get(PostExtension::Forwarded.0).unwrap().is_empty());
+    assert!(alice.prints("history bob").contains("alice (forwarded): ask @bob"));
+}

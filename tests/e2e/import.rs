@@ -1,0 +1,134 @@
+//! `rove-server admin import`, as the operator and the imported people see it.
+
+#![allow(clippy::unwrap_used, clippy::large_futures, reason = "a test fails if something that it needs is missing")]
+
+use rove_client::ids::{ConversationId, Seq};
+use rove_client::registry::{EventKind, Role};
+use rove_client::{Client, ConversationSummary, Options, StoreLocation};
+use rove_protocol::message::Event;
+use rove_tests::people::{PASSWORD, sign_up};
+use rove_tests::talk::{say, texts, wait_for_events};
+use rove_tests::{Cluster, Server, answered, until};
+use serde_json::{Value, json};
+
+fn sample(name: &str) -> String {
+    rove_tests::folder().join("../server/import/samples").join(name).display().to_string()
+}
+
+fn admin(server: &Server, arguments: &[&str]) -> Result<String, String> {
+    let (code, out, error) = tokio::task::block_in_place(|| server.admin(arguments));
+    if code == Some(0) { Ok(out) } else { Err(error) }
+}
+
+/// Returns the numbers of new messages, new reactions and repeats.
+fn import(server: &Server, arguments: &[&str]) -> Result<[u64; 3], String> {
+    let out = admin(server, &[&["import"], arguments, &["--source", "port", "--json"]].concat())?;
+    let summary: Value = serde_json::from_str(&out).unwrap();
+    Ok(["messages", "reactions", "repeated"].map(|name| summary[name].as_u64().unwrap()))
+}
+
+async fn take_over(server: &Server, handle: &str) -> Client {
+    let code = admin(server, &["account", "reset-password", handle]).unwrap();
+    Client::reset_password(&server.address(), code.trim(), PASSWORD).await.unwrap();
+    Client::log_in(&server.address(), handle, PASSWORD, Options::new(StoreLocation::Memory)).await.unwrap()
+}
+
+/// Waits for a conversation that ends at `head` and has nothing unread.
+async fn read_up_to(client: &Client, title: &str, head: u64) -> ConversationSummary {
+    let is_it =
+        |one: &ConversationSummary| one.title == title && (one.head.0, one.unread, one.mentions) == (head, 0, 0);
+    answered(&format!("{title:?} up to {head}"), async || client.conversation_list().into_iter().find(is_it)).await
+}
+
+async fn posts(client: &Client, title: &str, head: u64) -> Vec<Event> {
+    let conversation = client.open_conversation(read_up_to(client, title, head).await.id).await.unwrap();
+    wait_for_events(&conversation, Seq(head)).await;
+    let events = conversation.events_after(Seq(0), 1_000).await.unwrap();
+    events.into_iter().map(|stored| stored.event).filter(|event| event.post_no.0 > 0).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slack_export_reaches_its_people_and_no_stranger() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start(dir.path());
+    cluster.raised().await;
+    let (node, export) = (cluster.node(1), sample("slack"));
+    let (stranger, bob) = (sign_up(node, "ada").await, sign_up(cluster.node(2), "bob").await);
+    assert!(import(node, &["slack", &export]).unwrap_err().contains(": ada,bob\n"));
+    import(node, &["slack", &export, "--rename-taken", "--dry-run"]).unwrap();
+    assert!(admin(node, &["account", "show", "cy"]).is_err());
+    assert_eq!(import(node, &["slack", &export, "--same", "bob", "--rename-taken"]), Ok([6, 1, 0]));
+    assert_eq!(import(cluster.node(3), &["slack", &export]), Ok([0, 0, 7]));
+    assert!(import(node, &["slack", &export, "--same", "ada"]).unwrap_err().contains("ada-2"));
+
+    assert!(Client::log_in(&node.address(), "cy", PASSWORD, Options::new(StoreLocation::Memory)).await.is_err());
+    let (ada, cy) = (take_over(cluster.node(3), "ada-2").await, take_over(node, "cy").await);
+    let general = posts(&ada, "general", 5).await;
+    let [root, reaction, reply, _] = &general[..] else { panic!("{general:?}") };
+    assert_eq!(root.body, "@ada-2 fish & chips? 🎉");
+    assert_eq!((root.author, root.time_ms), (bob.account(), 1_600_000_001_250));
+    assert!(root.mentions.iter().map(|one| one.account).eq([ada.account()]));
+    assert_eq!((reaction.kind, reaction.refers_to, &*reaction.body), (EventKind::Reaction, root.seq, "👍".as_bytes()));
+    assert_eq!((reply.author, reply.extensions.thread()), (cy.account(), Some(root.seq)));
+    assert_eq!(posts(&bob, "general", 5).await, general);
+    assert_eq!(posts(&ada, "", 2).await[0].body, "between us");
+    let members = ada.members(read_up_to(&ada, "board", 4).await.id).await.unwrap();
+    assert!(members.iter().all(|(one, _)| one.account != cy.account()));
+    assert_eq!(posts(&ada, "board", 4).await[1].seq, Seq(4), "Cy has left before the last message");
+    assert!(stranger.conversation_list().is_empty());
+
+    let direct = ConversationId::direct(ada.account(), bob.account());
+    say(&ada.open_conversation(direct).await.unwrap(), "here again").await;
+    until("the new message", async || bob.summary(direct).is_some_and(|one| one.unread == 1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn history_beside_an_existing_direct_conversation_becomes_a_group() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let (alice, _bob, _) = rove_tests::alice_and_bob(&server).await;
+    let export = sample("mattermost.jsonl");
+    assert_eq!(import(&server, &["mattermost", &export, "--same", "ada=alice,bob"]), Ok([5, 1, 0]));
+    assert_eq!(posts(&alice, "alice, bob", 3).await[1].body, "two");
+
+    admin(&server, &["account", "delete", "bob", "--now"]).unwrap();
+    until("the erasure", async || admin(&server, &["account", "show", "bob"]).is_err()).await;
+    assert_eq!(import(&server, &["mattermost", &export, "--rename-taken"]), Ok([0, 0, 1]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_growing_irc_log_is_continued_after_its_node_was_killed() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(dir.path());
+    cluster.raised().await;
+    let alice = sign_up(cluster.node(3), "alice").await;
+    let log = dir.path().join("20240531.log");
+    let said: Vec<_> = (0..600).map(|number| format!("line {number}")).collect();
+    let lines: Vec<_> = said.iter().map(|text| format!("[10:00] <ada> {text}\n")).collect();
+    let arguments = ["irc", "#port", log.to_str().unwrap(), "--owner", "alice"];
+    std::fs::write(&log, lines[..300].concat()).unwrap();
+    assert_eq!(import(cluster.node(1), &arguments), Ok([300, 0, 0]));
+    let summary = read_up_to(&alice, "port", 301).await;
+    assert_eq!(summary.role, Role::Owner);
+    let conversation = alice.open_conversation(summary.id).await.unwrap();
+
+    cluster.node_mut(1).kill();
+    std::fs::write(&log, lines.concat()).unwrap();
+    answered("the second import", async || import(cluster.node(2), &arguments).ok()).await;
+    wait_for_events(&conversation, Seq(601)).await;
+    assert_eq!(texts(&conversation).await, said);
+    read_up_to(&alice, "port", 601).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_very_long_text_is_imported_in_pieces() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let (text, export) = ("€".repeat(50_000), dir.path().join("import.jsonl"));
+    let post = json!({ "channel_members": ["ada", "ada"], "user": "ada", "message": text, "create_at": 1 });
+    let lines = [json!({ "type": "version", "version": 1 }), json!({ "type": "direct_post", "direct_post": post })];
+    std::fs::write(&export, lines.map(|line| line.to_string()).join("\n")).unwrap();
+    assert_eq!(import(&server, &["mattermost", export.to_str().unwrap()]), Ok([10, 0, 0]));
+    let pieces = posts(&take_over(&server, "ada").await, "ada", 11).await;
+    assert_eq!(pieces.iter().map(|piece| str::from_utf8(&piece.body).unwrap()).collect::<String>(), text);
+}

@@ -1,0 +1,104 @@
+//! Log-in with the ID tokens of an OpenID provider.
+
+#![allow(clippy::unwrap_used, clippy::large_futures, reason = "a test fails if something that it needs is missing")]
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::SystemTime;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use ring::signature::{Ed25519KeyPair, KeyPair as _};
+use rove_client::registry::ErrorCode;
+use rove_client::{Client, Error, Options, Proof, StoreLocation};
+use rove_push_fakes::Http;
+use rove_tests::{Server, http3, sign_up, until};
+use serde_json::json;
+
+/// A provider that publishes one key.
+struct Provider {
+    server: rove_push_fakes::Server,
+    published: Arc<AtomicU8>,
+}
+
+fn key(number: u8) -> Ed25519KeyPair {
+    Ed25519KeyPair::from_seed_unchecked(&[number; 32]).unwrap()
+}
+
+impl Provider {
+    /// Starts a provider, and a Rove server that trusts it.
+    async fn start(dir: &Path, sign_up: bool) -> (Self, Server) {
+        let published = Arc::new(AtomicU8::new(1));
+        let number = published.clone();
+        let server = rove_push_fakes::Server::start(Http::One, move |head, _| {
+            let x = BASE64.encode(key(number.load(Ordering::Relaxed)).public_key());
+            let keys = format!("https://{}/keys", head.headers["host"].to_str().unwrap());
+            let document = match head.uri.path() {
+                "/.well-known/openid-configuration" => json!({ "jwks_uri": keys }),
+                "/keys" => json!({ "keys": [{ "kty": "OKP", "crv": "Ed25519", "x": x }] }),
+                _ => json!({}),
+            };
+            http::Response::new(document.to_string())
+        })
+        .await;
+        std::fs::write(dir.join("id.pem"), server.certificate()).unwrap();
+        let section =
+            format!("[oidc]\nissuer = '{}'\nclient_ids = ['app']\nsign_up = {sign_up}\nca = 'id.pem'\n", server.url());
+        (Self { server, published }, Server::start_with(dir, &section))
+    }
+
+    fn token(&self, key_number: u8, subject: &str, username: &str) -> String {
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
+        let claims = json!({
+            "iss": self.server.url(), "sub": subject, "aud": "app", "iat": now, "exp": now + 300,
+            "preferred_username": username,
+        });
+        let message = format!("{}.{}", BASE64.encode(r#"{"alg":"EdDSA"}"#), BASE64.encode(claims.to_string()));
+        format!("{message}.{}", BASE64.encode(key(key_number).sign(message.as_bytes())))
+    }
+}
+
+async fn log_in(server: &Server, token: &str, handle: Option<&str>) -> Result<Client, ErrorCode> {
+    let options = Options::new(StoreLocation::Memory);
+    Client::log_in_with_id_token(&server.address(), token, handle, options).await.map_err(|error| match error {
+        Error::Server { code, .. } => code,
+        other => panic!("{other}"),
+    })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rove_7_13_2_an_identity_has_one_account_whatever_its_name_is() {
+    let dir = tempfile::tempdir().unwrap();
+    let (provider, server) = Provider::start(dir.path(), true).await;
+    let bob = sign_up(&server, "bob").await;
+    let alice = log_in(&server, &provider.token(1, "a", "alice"), None).await.unwrap();
+    assert_eq!(alice.create_direct("bob").await.unwrap(), bob.create_direct("alice").await.unwrap());
+    let renamed = log_in(&server, &provider.token(1, "a", "bob"), None).await.unwrap();
+    assert_eq!(renamed.account(), alice.account());
+
+    let impostor = provider.token(1, "m", "bob");
+    assert_eq!(log_in(&server, &impostor, None).await.err(), Some(ErrorCode::NameTaken));
+    assert_ne!(log_in(&server, &impostor, Some("mallory")).await.unwrap().account(), bob.account());
+    let (status, _) = http3::post(&server, "/v1/log-in", &json!({ "handle": "alice", "password": "" })).await;
+    assert_eq!(status, 401, "the account has no password");
+
+    let refused = alice.delete_account(Proof::IdToken(impostor)).await;
+    assert!(matches!(refused, Err(Error::Server { code: ErrorCode::Forbidden, .. })), "{refused:?}");
+    alice.delete_account(Proof::IdToken(provider.token(1, "a", ""))).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_key_of_the_provider_replaces_the_old_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let (provider, server) = Provider::start(dir.path(), false).await;
+    let refusal = async |key| log_in(&server, &provider.token(key, "a", "alice"), None).await.err().unwrap();
+    assert_eq!(refusal(1).await, ErrorCode::Forbidden, "the token is valid, but sign-up is closed");
+    for _ in 0..20 {
+        assert_eq!(refusal(2).await, ErrorCode::Unauthenticated);
+    }
+    assert!(provider.server.requests() < 20, "forged tokens must not flood the provider");
+    provider.published.store(2, Ordering::Relaxed);
+    until("the new key", async || refusal(2).await == ErrorCode::Forbidden).await;
+    assert_eq!(refusal(1).await, ErrorCode::Unauthenticated);
+}

@@ -1,0 +1,104 @@
+//! Connects the processes of nodes, so that they form the cluster and confirm their data
+//! directories. Operators help nodes that wait for lost ones.
+
+use rove_core::cluster::formation::FormationError;
+use rove_core::cluster::runs::Testimony;
+use rove_protocol::ids::NodeId;
+
+use super::{World, WorldEvent};
+use crate::disk::Crash;
+use crate::history::Record;
+use crate::node::{DataDir, NODES, Node, Waits};
+
+/// The share of processes with news that reach each other in one step, in thousandths. So they meet
+/// in any order.
+const MEET: u64 = 300;
+
+/// The shortest and the longest age of a disk that goes back.
+const AGE_US: (u64, u64) = (200_000, 4_000_000);
+
+impl World {
+    pub(super) fn look_after_joining(&mut self) {
+        for (at, one) in NODES.into_iter().enumerate() {
+            for other in NODES.into_iter().skip(at + 1) {
+                self.meet(one, other);
+            }
+            if self.waits_for_lost_nodes(one) {
+                // The operator runs `rove-server cluster trust`.
+                self.with_node(one, Node::run);
+            }
+        }
+    }
+
+    /// Lets two processes greet each other, if they can and have news.
+    fn meet(&mut self, one: NodeId, other: NodeId) {
+        let (Some(first), Some(second)) = (self.node(one).greeting(), self.node(other).greeting()) else { return };
+        let has_news = self.node(one).has_news_from(other, &second) || self.node(other).has_news_from(one, &first);
+        if !has_news || self.network.is_blocked(one, other) || !self.rng.chance(MEET) {
+            return;
+        }
+        let about_first = self.node(other).greet(one, &first);
+        let about_second = self.node(one).greet(other, &second);
+        match (about_first, about_second) {
+            (Ok(about_first), Ok(about_second)) => {
+                self.node(one).admitted_by(other, &second, about_first);
+                self.node(other).admitted_by(one, &first, about_second);
+            }
+            (Err(why), _) | (_, Err(why)) => self.refused(&why),
+        }
+        // A refusal can end a wait too: a node without its disk cannot confirm another one.
+        self.with_node(one, Node::join);
+        self.with_node(other, Node::join);
+    }
+
+    fn refused(&mut self, why: &FormationError) {
+        match why {
+            // The original is lost, so this is the end of the node.
+            FormationError::OldCopy { node } => {
+                self.with_node(*node, |node, context| node.quarantine(why.to_string(), context));
+            }
+            // The node waits for an operator, or will learn that it was removed.
+            FormationError::OtherStore { .. } | FormationError::NotMember { .. } | FormationError::Removed { .. } => {}
+            _ => self.record(Record::Wrong { what: why.to_string() }),
+        }
+    }
+
+    /// Returns whether only nodes without a disk could confirm the disk of this node.
+    fn waits_for_lost_nodes(&mut self, id: NodeId) -> bool {
+        let Some(Waits::ForConfirmation(nodes)) = self.node(id).waits() else { return false };
+        nodes.iter().all(|node| self.node(*node).quarantined)
+    }
+
+    /// Copies the disk of a node. Later the disk goes back to this copy.
+    pub(super) fn copy_disk(&mut self, id: NodeId) {
+        if self.node(id).is_running() {
+            let copy = Box::new(self.node(id).data.clone());
+            let age_us = self.rng.between(AGE_US.0, AGE_US.1);
+            self.queue.after(age_us, WorldEvent::DiskGoesBack(id, copy));
+        }
+    }
+
+    /// Replaces the disk of a node with an old copy, as when the snapshot of a machine is restored.
+    /// At most one disk is damaged.
+    pub(super) fn go_back(&mut self, id: NodeId, mut copy: DataDir) {
+        let damaged = self.all_present().any(Node::is_damaged);
+        if self.healed || self.change.is_some() || damaged || !self.is_protected(id, &copy) {
+            return;
+        }
+        self.crash(id, Crash::Kill, false);
+        copy.log.crash(Crash::Power, false, &mut self.rng);
+        copy.is_old = true;
+        self.node(id).data = copy;
+        self.restart_later(id);
+    }
+
+    /// Returns whether the other nodes know enough to recognise an old copy, whichever of them are
+    /// absent later. `rove_core::cluster::runs` lists the cases in which they do not.
+    fn is_protected(&self, id: NodeId, copy: &DataDir) -> bool {
+        let others = || self.all_present().filter(|node| node.id != id).map(|node| node.remembered(id));
+        let objects = others().any(|(on_disk, _)| copy.judged_by(on_disk) == Testimony::WentBack);
+        let confirms = others().flat_map(<[_; 2]>::from).any(|run| copy.judged_by(run) == Testimony::Confirmed);
+        let is_same = self.all_present().any(|node| node.id == id && node.data.store == copy.store);
+        is_same && objects && !confirms
+    }
+}
