@@ -9,6 +9,7 @@ use std::sync::Arc;
 use rove_client_core::client::{self as core, Answer, Command, ItemChange, Shows};
 use rove_client_core::outbox::{Cancel, Draft, Outcome};
 use rove_client_core::timeline::{ItemId, TimelineItem};
+use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::{ErrorCode, EventKind};
 use tokio::sync::{oneshot, watch};
@@ -89,12 +90,14 @@ impl Conversation {
     }
 
     /// Queues the text of another message in this conversation, marked as forwarded. The copy does
-    /// not name the original author, and `@handle` in it mentions nobody.
+    /// not name the original author, and `@handle` in it mentions nobody. `formatted` is
+    /// [`TimelineItem::formatted`] of the original.
     ///
     /// # Errors
     /// The errors of [`Conversation::post`].
-    pub async fn forward(&self, text: &str) -> Result<PostHandle, Error> {
-        let draft = Draft { forwarded: true, ..Draft::text(EventKind::Message, Seq(0), not_empty(text)?) };
+    pub async fn forward(&self, text: &str, formatted: bool) -> Result<PostHandle, Error> {
+        let extensions = Extensions::default().with_format(formatted);
+        let draft = Draft { forwarded: true, extensions, ..Draft::text(EventKind::Message, Seq(0), not_empty(text)?) };
         let turn = self.client.inner.turn(self.id).await;
         let queued = queue(&self.client, Command::Post(self.id, draft));
         drop(turn);

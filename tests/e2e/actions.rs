@@ -119,13 +119,13 @@ async fn rove_6_8_8_a_forwarded_text_is_marked_and_mentions_nobody() {
     let (alice, bob) = (Rove::sign_up(&server, dir.path(), "alice"), sign_up(&server, "bob").await);
     let chat = bob.open_conversation(bob.create_direct("alice").await.unwrap()).await.unwrap();
     alice.prints("new-group Notes");
-    let note = alice.posts("send #Notes ask");
+    let note = alice.posts("send #Notes --format ask");
     let edit = alice.posts(&format!("edit #Notes {note} ask @bob"));
     alice.fails(&format!("forward #Notes {edit} bob"), 2, "no message has this seq");
 
     let copy = alice.posts(&format!("forward #Notes {note} bob"));
     let item = newest(&chat, copy).await;
-    assert_eq!((item.text(), item.forwarded, item.edited), (Some("ask @bob"), true, false));
+    assert_eq!((item.text(), item.forwarded, item.formatted, item.edited), (Some("ask @bob"), true, true, false));
     let event = chat.events_after(Seq(copy.0 - 1), 1).await.unwrap().remove(0).event;
     assert!(event.mentions.is_empty() && event.extensions.get(PostExtension::Forwarded.0).unwrap().is_empty());
     assert!(alice.prints("history bob").contains("alice (forwarded): ask @bob"));

@@ -32,6 +32,9 @@ async def main(server: str, directory: str) -> None:
         first, item = await until(thread, lambda items: len(items) == 2)
         assert first.replies.is_unread and item.mentions_me and item.is_automatic and item.thread == root
         assert [(span.text, span.account, span.is_bold) for span in item.spans] == [("@bob", bob.account(), True)]
+        notes = await bob.notes()
+        await notes.forward(item.text, item.is_formatted)
+        assert (await notes.items())[-1].spans[0].is_bold
         await his.mark_thread_read(root, reply)
         await until(thread, lambda items: not items[0].replies.is_unread)
         await his.follow_thread(root, False)

@@ -82,11 +82,13 @@ impl Conversation {
     }
 
     /// Sends the `text` of another message to this conversation, marked as forwarded. The copy does
-    /// not name the original author, and `@handle` in it mentions nobody.
-    pub async fn forward(&self, text: String) -> Result<Arc<Post>, RoveError> {
+    /// not name the original author, and `@handle` in it mentions nobody. Pass `is_formatted` of the
+    /// original as `formatted`.
+    #[uniffi::method(default(formatted = false))]
+    pub async fn forward(&self, text: String, formatted: bool) -> Result<Arc<Post>, RoveError> {
         let conversation = self.slot.get()?;
         let sent = Sent::Message { forbidden: conversation.explain_refusal(Registered::Forbidden) };
-        run(async move { conversation.forward(&text).await }).await.map(|post| Post::new(post, sent))
+        run(async move { conversation.forward(&text, formatted).await }).await.map(|post| Post::new(post, sent))
     }
 
     /// Replaces the text of an own message.

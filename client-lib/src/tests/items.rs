@@ -99,7 +99,7 @@ async fn a_queued_message_is_still_forwarded_after_a_restart() {
     let no_server = ServerAddress::pinned("127.0.0.1", 1, vec![[0; 32]]);
     let client = logged_in(&no_server, folder.options());
     let offline = room(&client).await;
-    offline.forward("copied").await.unwrap();
+    offline.forward("**copied**", true).await.unwrap();
     offline.post("written").await.unwrap();
     let queued = offline.items(10).await.unwrap();
     client.close().await;
@@ -108,7 +108,7 @@ async fn a_queued_message_is_still_forwarded_after_a_restart() {
     let online = room(&client).await;
     wait_for_events(&online, 2).await;
     for items in [&queued, &online.items(10).await.unwrap()] {
-        let marks: Vec<_> = items.iter().map(|item| (item.id, item.forwarded)).collect();
-        assert_eq!(marks, [(queued[0].id, true), (queued[1].id, false)]);
+        let marks: Vec<_> = items.iter().map(|item| (item.id, item.forwarded, item.formatted)).collect();
+        assert_eq!(marks, [(queued[0].id, true, true), (queued[1].id, false, false)]);
     }
 }

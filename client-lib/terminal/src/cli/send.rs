@@ -183,9 +183,9 @@ async fn carry_out(client: &Client, command: Command, text: &str) -> Result<(), 
         ),
         Command::Edit { message, .. } => ("edit", conversation.edit(Seq(message.seq), text).await?),
         Command::Forward { message, to } => {
-            let text = text_of(&conversation, Seq(message.seq)).await?;
+            let (text, formatted) = text_of(&conversation, Seq(message.seq)).await?;
             conversation = client.open_conversation(target::find(client, to).await?).await?;
-            ("message", conversation.forward(&text).await?)
+            ("message", conversation.forward(&text, formatted).await?)
         }
         Command::Delete(message) => ("deletion", conversation.delete(Seq(message.seq)).await?),
         Command::React { message, reaction, .. } => {
@@ -207,13 +207,13 @@ async fn carry_out(client: &Client, command: Command, text: &str) -> Result<(), 
     }
 }
 
-/// Returns the newest text of a message.
-async fn text_of(conversation: &Conversation, seq: Seq) -> Result<String, Failure> {
+/// Returns the newest text of a message, and whether it is formatted.
+async fn text_of(conversation: &Conversation, seq: Seq) -> Result<(String, bool), Failure> {
     history::synchronize(conversation.client(), conversation).await;
     history::load_from(conversation, seq).await?;
     let items = conversation.items_before(Seq(seq.0.saturating_add(1)), 1).await?;
-    let text = items.iter().find(|item| item.seq == Some(seq)).and_then(|item| item.text());
-    text.map(str::to_owned).ok_or_else(|| Failure::usage(NO_MESSAGE))
+    let item = items.iter().find(|item| item.seq == Some(seq));
+    item.and_then(|item| Some((item.text()?.to_owned(), item.formatted))).ok_or_else(|| Failure::usage(NO_MESSAGE))
 }
 
 async fn outcome(client: &Client, post: PostHandle, what: &str, seconds: u64) -> Result<Outcome, Failure> {

@@ -25,9 +25,9 @@ impl App {
                 self.confirm("pinned; /pins lists all", |open| async move { open.pin(seq).await });
             }
             MessageAction::Pin(false) => self.confirm("unpinned", |open| async move { open.unpin(seq).await }),
-            MessageAction::Save(text) => self.confirm("saved in your /notes", |open| async move {
+            MessageAction::Save { text, formatted } => self.confirm("saved in your /notes", |open| async move {
                 let notes = open.client().open_conversation(open.client().notes().await?).await?;
-                notes.forward(&text).await.map(drop)
+                notes.forward(&text, formatted).await.map(drop)
             }),
             MessageAction::ShowReaders => self.load(|open| async move { readers(&open, seq).await.map(Loaded::Page) }),
             MessageAction::Delete => self.watch(&conversation, conversation.delete(seq).await?, rejected("deletion")),
@@ -36,8 +36,8 @@ impl App {
                     self.watch(&conversation, conversation.react(seq, &reaction).await?, rejected("reaction"));
                 }
             }
-            MessageAction::Forward(to, text) => {
-                self.client.open_conversation(to).await?.forward(&text).await?;
+            MessageAction::Forward { to, text, formatted } => {
+                self.client.open_conversation(to).await?.forward(&text, formatted).await?;
                 // The timeline of that conversation shows the result.
                 self.jobs.spawn(async move { Done::Made(Ok(to)) });
             }

@@ -23,9 +23,16 @@ pub enum MessageAction {
     React(Vec<String>),
     Report(Reason),
     /// Post this text in a conversation, and open that conversation.
-    Forward(ConversationId, String),
+    Forward {
+        to: ConversationId,
+        text: String,
+        formatted: bool,
+    },
     /// Forward this text to the notes of the user.
-    Save(String),
+    Save {
+        text: String,
+        formatted: bool,
+    },
     /// Pin the message, or unpin it.
     Pin(bool),
     ShowReaders,
@@ -256,7 +263,8 @@ impl State {
                 Some(MessageAction::Report(chosen(Reason::value_variants(), digit)?))
             }
             (Step::Forward, KeyCode::Enter) => {
-                Some(MessageAction::Forward(self.rows.get(self.selected)?.id, selection.text().to_owned()))
+                let (text, formatted) = (selection.text().to_owned(), selection.item.formatted);
+                Some(MessageAction::Forward { to: self.rows.get(self.selected)?.id, text, formatted })
             }
             (Step::Forward, KeyCode::Up | KeyCode::Down | KeyCode::Home | KeyCode::End | KeyCode::Char('j' | 'k')) => {
                 return self.key_in_list(key);
@@ -310,7 +318,10 @@ impl State {
         match step {
             Step::Thread => return Some(Action::Thread(selection.seq)),
             Step::Quote => return selection.item.reply_to.as_ref().map(|(seq, _)| Action::Jump(*seq)),
-            Step::Save => return Some(Action::Message(selection.seq, MessageAction::Save(selection.text().into()))),
+            Step::Save => {
+                let (text, formatted) = (selection.text().to_owned(), selection.item.formatted);
+                return Some(Action::Message(selection.seq, MessageAction::Save { text, formatted }));
+            }
             Step::Readers => return Some(Action::Message(selection.seq, MessageAction::ShowReaders)),
             Step::Edit => self.input.insert(selection.text()),
             Step::Forward => self.focus = Focus::List,
