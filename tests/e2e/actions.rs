@@ -76,6 +76,21 @@ async fn a_script_writes_and_reads_threads_and_mentions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_quiet_reply_of_a_script_mentions_nobody() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let [alice, bob] = ["alice", "bob"].map(|handle| Rove::sign_up(&server, dir.path(), handle));
+    alice.prints("new-group Lunch bob");
+    let question = bob.posts("send #Lunch where?");
+    for (option, mentions) in [("", true), (" --quiet-reply", false)] {
+        alice.posts(&format!("send #Lunch --reply-to {question}{option} here"));
+        let history = bob.prints("history #Lunch --json");
+        let reply: Value = serde_json::from_str(history.lines().last().unwrap()).unwrap();
+        assert_eq!(reply["mentions_me"], mentions, "{history}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_script_replies_edits_reacts_and_deletes() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());

@@ -35,6 +35,9 @@ async def main(server: str, directory: str) -> None:
         notes = await bob.notes()
         await notes.forward(item.text, item.is_formatted)
         assert (await notes.items())[-1].spans[0].is_bold
+        await (await notes.send("brief", keep_seconds=3600)).posted()
+        brief = (await until(await notes.timeline(), lambda items: items[-1].expires_ms))[-1]
+        assert brief.expires_ms == brief.time_ms + 3_600_000
         await his.mark_thread_read(root, reply)
         await until(thread, lambda items: not items[0].replies.is_unread)
         await his.follow_thread(root, False)

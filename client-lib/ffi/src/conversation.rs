@@ -9,6 +9,7 @@ use rove_client::{Cancel, Conversation as RustConversation, Error, Outcome, Post
 
 use crate::error::RoveError;
 use crate::feed::{PeopleFeed, TimelineFeed};
+use crate::group::in_range;
 use crate::items::{TimelineItem, item_id};
 use crate::runtime::{run, wait};
 use crate::slot::Slot;
@@ -61,10 +62,12 @@ impl Conversation {
     ///
     /// In a group, a reply mentions the author that it answers, unless `quiet_reply` is true.
     /// `thread` is the position of a thread's root. With `formatted`, marks for bold text and code
-    /// count. Bots set `automatic`, so that other bots do not answer.
+    /// count. Bots set `automatic`, so that other bots do not answer. With `keep_seconds`, the
+    /// message disappears after this time, or earlier by a setting of the conversation.
     #[uniffi::method(default(
-        reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false
+        reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false, keep_seconds = None
     ))]
+    #[allow(clippy::too_many_arguments, reason = "the other languages have named arguments with defaults")]
     pub async fn send(
         &self,
         text: String,
@@ -73,11 +76,13 @@ impl Conversation {
         formatted: bool,
         automatic: bool,
         quiet_reply: bool,
+        keep_seconds: Option<i64>,
     ) -> Result<Arc<Post>, RoveError> {
         let conversation = self.slot.get()?;
         let sent = Sent::Message { forbidden: conversation.explain_refusal(Registered::Forbidden) };
         let (reply_to, thread) = (reply_to.as_deref().map(item_id).transpose()?, thread.map(seq).transpose()?);
-        let options = PostOptions { reply_to, quiet_reply, thread, formatted, automatic, expires_s: None };
+        let options =
+            PostOptions { reply_to, quiet_reply, thread, formatted, automatic, expires_s: in_range(keep_seconds)? };
         run(async move { conversation.post_with(&text, options).await }).await.map(|post| Post::new(post, sent))
     }
 

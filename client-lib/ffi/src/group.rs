@@ -105,7 +105,7 @@ pub struct Joined {
     pub asked: bool,
 }
 
-fn in_range<T: TryFrom<i64>>(number: Option<i64>) -> Result<Option<T>, RoveError> {
+pub(crate) fn in_range<T: TryFrom<i64>>(number: Option<i64>) -> Result<Option<T>, RoveError> {
     number.map(T::try_from).transpose().map_err(|_| RoveError::invalid("a number is negative or too large"))
 }
 

@@ -103,6 +103,10 @@ pub struct SendArgs {
     #[arg(long, value_name = "SEQ")]
     reply_to: Option<u64>,
 
+    /// Do not mention the author of the message that you reply to
+    #[arg(long, requires = "reply_to")]
+    quiet_reply: bool,
+
     /// Reply in the thread of the message with this seq
     #[arg(long, value_name = "SEQ", value_parser = clap::value_parser!(u64).range(1..))]
     thread: Option<u64>,
@@ -128,11 +132,11 @@ impl SendArgs {
     fn to_options(&self) -> PostOptions {
         PostOptions {
             reply_to: self.reply_to.map(|seq| Seq(seq).into()),
+            quiet_reply: self.quiet_reply,
             thread: self.thread.map(Seq),
             formatted: self.format,
             automatic: self.automatic,
             expires_s: self.expires,
-            ..PostOptions::default()
         }
     }
 }
