@@ -1,0 +1,6 @@
+// Real servers, the terminal chat and browsers for tests. Everything ends with the test that started it.
+
+export { PASSWORD, PATIENCE_MS, temporaryDirectory, until } from "./basics.ts";
+export { BROWSERS, launch, type BrowserName } from "./browsers.ts";
+export { Server, startCluster, startServer } from "./servers.ts";
+export { Terminal } from "./terminal.ts";
