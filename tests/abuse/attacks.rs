@@ -73,11 +73,12 @@ impl Attack {
         Self::Bodies,
         Self::Idle,
         Self::Strangers,
+        // Before the posts, after which the server has the members of the group in its cache.
+        Self::Openings,
         Self::Posts,
         Self::LogIns,
         Self::Guesses,
         Self::Silence,
-        Self::Openings,
     ];
 
     /// The name for `ATTACKS`, and a description.
@@ -91,6 +92,19 @@ impl Attack {
             Self::Guesses => ("guesses", "log-ins with wrong passwords"),
             Self::Silence => ("silence", "QUIC connections and streams without data"),
             Self::Openings => ("openings", "opening a large group again and again"),
+        }
+    }
+
+    /// Returns labels of `rove_refused_total`. The attack must be refused at one of these limits.
+    /// Empty if the server only takes turns or waits, and refuses nothing.
+    pub(crate) fn limits(self) -> &'static [&'static str] {
+        match self {
+            Self::Bodies | Self::Idle => &["tcp_connections_per_network"],
+            Self::Strangers => &["calls", "unknown_accounts"],
+            Self::Posts => &["posts", "posted_data"],
+            // A log-in counts as failed until its password is checked.
+            Self::LogIns | Self::Guesses => &["failed_log_ins_per_network"],
+            Self::Silence | Self::Openings => &[],
         }
     }
 

@@ -26,12 +26,8 @@ use network::Network;
 use run::{Arena, table};
 
 /// Runs these attacks in turn. Each must fail to harm the people.
-async fn people_are_unharmed(attacks: &[Attack], members: usize, time: Duration) {
-    let network = match Network::create() {
-        Ok(network) => network,
-        Err(why) => return rove_tests::skipped("attacks from another network", &why),
-    };
-    let arena = Arena::start(&network, members).await;
+async fn people_are_unharmed(network: &Network, attacks: &[Attack], members: usize, time: Duration) {
+    let arena = Arena::start(network, members).await;
     let quiet = arena.quiet(time).await;
     let mut rows = vec![quiet];
     for attack in attacks {
@@ -46,7 +42,10 @@ async fn people_are_unharmed(attacks: &[Attack], members: usize, time: Duration)
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn people_chat_undisturbed_while_others_abuse_the_server() {
     let attacks = [Attack::Bodies, Attack::Idle, Attack::Strangers];
-    people_are_unharmed(&attacks, 4, Duration::from_secs(2)).await;
+    match Network::create() {
+        Ok(network) => people_are_unharmed(&network, &attacks, 4, Duration::from_secs(2)).await,
+        Err(why) => rove_tests::skipped("attacks from another network", &why),
+    }
 }
 
 /// The long run, `make abuse`: each of `ATTACKS` for `ATTACK_SECONDS`.
@@ -59,5 +58,6 @@ async fn every_attack_in_turn() {
     let attacks: Vec<Attack> = Attack::ALL.into_iter().filter(is_chosen).collect();
     assert!(!attacks.is_empty(), "no attack in {chosen:?}; they are {:?}", Attack::ALL.map(|attack| attack.names().0));
     let seconds = text("ATTACK_SECONDS").parse().unwrap_or(10);
-    people_are_unharmed(&attacks, 400, Duration::from_secs(seconds)).await;
+    let network = Network::create().expect("the attacker needs a network of its own");
+    people_are_unharmed(&network, &attacks, 400, Duration::from_secs(seconds)).await;
 }

@@ -9,6 +9,7 @@ use rove_protocol::message::{Body as _, ConversationInfo, CreateGroup, MemberCha
 use rove_protocol::registry::{ALPN, Method, Role};
 use rove_tests::Server;
 use rove_tests::cluster::edit;
+use rove_tests::http3::metric;
 use rove_tests::people::{logged_in, signed_up};
 use rove_tests::server::run;
 use rove_tests::session::Session;
@@ -47,6 +48,8 @@ pub(crate) struct Row {
     attack: Option<Attack>,
     /// What the attacker did: connections, requests and posts.
     actions: u64,
+    /// How often the server refused a client at the limits of the attack.
+    refused: u64,
     calls: Calls,
     /// The most memory of the server in this time, and the memory after it, in MiB.
     peak_mib: u64,
@@ -62,6 +65,8 @@ impl Arena {
         let target = Arc::new(target(&server, members).await);
         // Only the preparations need more than the limits allow.
         edit(server.dir(), |text| text.replace("rate_limits = false", "rate_limits = true"));
+        // With its owner the group is above this size, so the server reads its members to open it.
+        edit(server.dir(), |text| format!("pull_members = {members}\n{text}"));
         let config = server.dir().join("rove.toml");
         tokio::task::block_in_place(|| run(&["reload", "--config", config.to_str().expect("the path is UTF-8")]));
         Self { server, people, target, attacker: network.attacker.clone(), _dir: dir }
@@ -73,10 +78,12 @@ impl Arena {
 
     pub(crate) async fn attacked(&self, attack: Attack, time: Duration) -> Row {
         let before = self.target.actions.load(Ordering::Relaxed);
+        let refused_before = self.refused(attack).await;
         let attacking = self.attacker.spawn(attack.run(self.target.clone()));
         let mut row = self.measured(Some(attack), time).await;
         attacking.abort();
         row.actions = self.target.actions.load(Ordering::Relaxed) - before;
+        row.refused = self.refused(attack).await - refused_before;
         let _ = timeout(SETTLE_WITHIN, async {
             while row.after_mib > MEMORY_AFTER_MIB {
                 sleep(SAMPLE_EVERY).await;
@@ -85,6 +92,14 @@ impl Arena {
         })
         .await;
         row
+    }
+
+    async fn refused(&self, attack: Attack) -> u64 {
+        let mut refused = 0;
+        for limit in attack.limits() {
+            refused += metric(&self.server, &format!("rove_refused_total{{limit=\"{limit}\"}}")).await;
+        }
+        refused
     }
 
     async fn measured(&self, attack: Option<Attack>, time: Duration) -> Row {
@@ -99,7 +114,7 @@ impl Arena {
             calls = self.people.live(time) => calls,
             () = sampling => unreachable!("the loop does not end"),
         };
-        Row { attack, actions: 0, calls, peak_mib, after_mib: memory_mib(&self.server) }
+        Row { attack, actions: 0, refused: 0, calls, peak_mib, after_mib: memory_mib(&self.server) }
     }
 }
 
@@ -162,6 +177,10 @@ impl Row {
         if self.attack.is_some() && self.actions == 0 {
             wrong.push("the attacker did nothing".to_owned());
         }
+        let limits = self.attack.map(Attack::limits).unwrap_or_default();
+        if !limits.is_empty() && self.refused == 0 {
+            wrong.push(format!("the server refused nothing at the limits {limits:?}"));
+        }
         if self.peak_mib > MEMORY_MIB || self.after_mib > MEMORY_AFTER_MIB {
             let (peak, after) = (self.peak_mib, self.after_mib);
             wrong.push(format!("the server used {peak} MiB of memory, and {after} MiB afterwards"));
@@ -173,17 +192,26 @@ impl Row {
 /// Returns the results as a table.
 pub(crate) fn table(rows: &[Row]) -> String {
     let mut text = format!(
-        "{:44} {:>7} {:>8} {:>8} {:>8} {:>7} {:>8} {:>8}\n",
-        "99 % of the calls are faster than", "actions", "log-in", "message", "health", "failed", "memory", "after"
+        "{:44} {:>7} {:>7} {:>8} {:>8} {:>8} {:>7} {:>8} {:>8}\n",
+        "99 % of the calls are faster than",
+        "actions",
+        "refused",
+        "log-in",
+        "message",
+        "health",
+        "failed",
+        "memory",
+        "after"
     );
     for row in rows {
         let calls = &row.calls;
         let failed = calls.failed.len() + calls.failed_health_checks.len();
         let _ = writeln!(
             text,
-            "{:44} {:>7} {:>8} {:>8} {:>8} {failed:>7} {:>4} MiB {:>4} MiB",
+            "{:44} {:>7} {:>7} {:>8} {:>8} {:>8} {failed:>7} {:>4} MiB {:>4} MiB",
             row.name(),
             row.actions,
+            row.refused,
             p99(&calls.log_ins),
             p99(&calls.messages),
             p99(&calls.health_checks),
