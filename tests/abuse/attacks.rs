@@ -64,12 +64,14 @@ pub(crate) enum Attack {
     Guesses,
     Silence,
     Openings,
+    Metrics,
+    Document,
 }
 
 type Attempt = Result<(), Box<dyn std::error::Error + Send + Sync>>;
 
 impl Attack {
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Bodies,
         Self::Idle,
         Self::Strangers,
@@ -79,6 +81,8 @@ impl Attack {
         Self::LogIns,
         Self::Guesses,
         Self::Silence,
+        Self::Metrics,
+        Self::Document,
     ];
 
     /// The name for `ATTACKS`, and a description.
@@ -92,6 +96,8 @@ impl Attack {
             Self::Guesses => ("guesses", "log-ins with wrong passwords"),
             Self::Silence => ("silence", "QUIC connections and streams without data"),
             Self::Openings => ("openings", "opening a large group again and again"),
+            Self::Metrics => ("metrics", "a flood of requests for the metrics"),
+            Self::Document => ("document", "a flood of requests for /openapi.json"),
         }
     }
 
@@ -104,7 +110,7 @@ impl Attack {
             Self::Posts => &["posts", "posted_data"],
             // A log-in counts as failed until its password is checked.
             Self::LogIns | Self::Guesses => &["failed_log_ins_per_network"],
-            Self::Silence | Self::Openings => &[],
+            Self::Silence | Self::Openings | Self::Metrics | Self::Document => &[],
         }
     }
 
@@ -120,6 +126,8 @@ impl Attack {
             Self::Guesses => repeat(60, target, |target, client| log_ins(target, client, "wrong password")).await,
             Self::Silence => repeat(300, target, silence).await,
             Self::Openings => repeat(devices, target, openings).await,
+            Self::Metrics => repeat(100, target, |target, _| downloads(target, "/metrics")).await,
+            Self::Document => repeat(100, target, |target, _| downloads(target, "/openapi.json")).await,
         }
     }
 }
@@ -264,6 +272,14 @@ async fn log_ins(target: Arc<Target>, client: usize, password: &str) -> Attempt 
             sleep(PAUSE / 10).await;
         }
     }
+}
+
+async fn downloads(target: Arc<Target>, path: &str) -> Attempt {
+    let mut api = Api::connect(target.quic, &target.trust).await?;
+    while api.ask(Method::GET, path, Bytes::new()).await?.0 == 200 {
+        target.count();
+    }
+    Ok(())
 }
 
 /// Half of the clients speak HTTP/3, but send no request. The others open many streams. The server

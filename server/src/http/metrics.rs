@@ -5,12 +5,14 @@
 //! has another unit, and sizes in bytes.
 
 mod push;
+mod scrapes;
 
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use http::StatusCode;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::encode;
@@ -27,6 +29,7 @@ use crate::edge::EdgeStats;
 use crate::engine::{Node, Role};
 use crate::push::Push;
 use push::PushCollector;
+use scrapes::Scrapes;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct RequestLabels {
@@ -40,6 +43,7 @@ pub(super) struct Metrics {
     requests: Family<RequestLabels, Counter>,
     duration: Histogram,
     hashes: Gauge,
+    scrapes: Scrapes,
 }
 
 impl Metrics {
@@ -63,7 +67,7 @@ impl Metrics {
         if let Some(push) = push {
             registry.register_collector(Box::new(PushCollector(push)));
         }
-        Self { registry, requests, duration, hashes }
+        Self { registry, requests, duration, hashes, scrapes: Scrapes::default() }
     }
 
     /// Counts a response. Unknown paths share one label, so that clients cannot create labels.
@@ -73,11 +77,14 @@ impl Metrics {
         self.duration.observe(took.as_secs_f64());
     }
 
-    pub(super) fn encode(&self, hashes: usize) -> Result<String, fmt::Error> {
+    pub(super) async fn encode(&self, hashes: usize) -> Result<Bytes, fmt::Error> {
         self.hashes.set(i64::try_from(hashes).unwrap_or(i64::MAX));
-        let mut text = String::new();
-        encode(&mut text, &self.registry)?;
-        Ok(text)
+        let text = || {
+            let mut text = String::new();
+            encode(&mut text, &self.registry)?;
+            Ok(text)
+        };
+        self.scrapes.next(text).await
     }
 }
 

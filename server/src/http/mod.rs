@@ -143,10 +143,10 @@ async fn count(State(api): State<Api>, request: Request, next: Next) -> Response
     if streams { notifications::retry_instead_of_error(response) } else { response }
 }
 
-/// Limits the number and the duration of requests that have arrived completely. Health checks and
-/// metrics are always answered.
+/// Limits the number and the duration of requests that have arrived completely. Health checks are
+/// always answered.
 async fn admit(State(api): State<Api>, Peer(from): Peer, request: Request, next: Next) -> Response {
-    let is_free = ["/healthz", "/readyz", "/metrics"].contains(&request.uri().path());
+    let is_free = ["/healthz", "/readyz"].contains(&request.uri().path());
     let place = api.0.requests.enter(from);
     if let Err(full) = place
         && !is_free

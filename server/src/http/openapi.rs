@@ -1,5 +1,7 @@
 //! The OpenAPI document, generated from the handlers.
 
+use std::sync::LazyLock;
+
 use axum::response::{IntoResponse, Response};
 use http::header;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
@@ -96,6 +98,7 @@ pub fn document() -> Result<String, serde_json::Error> {
 }
 
 pub(super) async fn openapi() -> Result<Response, ApiError> {
-    let text = document().map_err(|error| ApiError::internal(&error))?;
+    static DOCUMENT: LazyLock<Result<String, serde_json::Error>> = LazyLock::new(document);
+    let text: &'static str = DOCUMENT.as_ref().map_err(|error| ApiError::internal(error))?;
     Ok(([(header::CONTENT_TYPE, "application/json")], text).into_response())
 }

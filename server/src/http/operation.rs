@@ -117,7 +117,7 @@ pub(super) async fn public_metrics(State(api): State<Api>) -> Result<Response, A
 
 pub(super) async fn metrics(State(api): State<Api>) -> Result<Response, ApiError> {
     let hashing = api.0.passwords.load();
-    let text = api.0.metrics.encode(hashing).map_err(|error| ApiError::internal(&error))?;
+    let text = api.0.metrics.encode(hashing).await.map_err(|error| ApiError::internal(&error))?;
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     Ok(([(header::CONTENT_TYPE, kind)], text).into_response())
 }

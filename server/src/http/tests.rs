@@ -1,5 +1,6 @@
 //! Tests the API on a real node, without a network.
 
+mod limits;
 mod notifications;
 
 use std::net::SocketAddr;

@@ -1,5 +1,7 @@
 //! All limits of what clients can use. `docs/limits.md` is generated from this file.
 
+use std::time::Duration;
+
 use super::{Rate, Share};
 
 /// TCP connections without notification streams. Each costs about 50 KiB with TLS. TCP is for curl,
@@ -7,6 +9,9 @@ use super::{Rate, Share};
 pub(crate) const TCP_CONNECTIONS: Share = Share { total: 1_024, per_network: 128, local: 16 };
 /// HTTP requests in progress. Each may hold a body of 16 KiB and wait for a password hash.
 pub(crate) const REQUESTS: Share = Share { total: 1_024, per_network: 256, local: 16 };
+/// The least time between two encodings of the metrics. 20 ms: a flood of requests gets a small
+/// part of one core, and Prometheus does not notice the wait.
+pub(crate) const METRICS_PAUSE: Duration = Duration::from_millis(20);
 /// Password hashes of one network that wait. With one core, the last one waits about 3 s.
 pub(crate) const HASHES_PER_NETWORK: usize = 64;
 
