@@ -18,8 +18,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::tls::{self, Tls};
 
 const PEOPLE: usize = 10;
-/// Messages until a person logs out and in again.
-const MESSAGES: usize = 10;
+/// Log-ins of a person during one attack. Those of all attacks stay below the limit of 30.
+const LOG_INS: u32 = 2;
 /// The time between two messages of a person, or between two health checks.
 const PAUSE: Duration = Duration::from_millis(200);
 /// After this time, a call counts as failed. Much longer than any call on a busy machine.
@@ -116,19 +116,20 @@ async fn timed<T, E: Display>(
 
 async fn chat(person: Person, server: ServerAddress, end: Instant) -> Calls {
     let mut calls = Calls::default();
-    while Instant::now() < end {
+    for left in (1..=LOG_INS).rev() {
+        let log_out_at = Instant::now() + end.saturating_duration_since(Instant::now()) / left;
         let entering = enter(&person, &server);
         let Some((client, conversation)) = timed("log-in", &mut calls.log_ins, &mut calls.failed, entering).await
         else {
             sleep(PAUSE).await;
             continue;
         };
-        for _ in 0..MESSAGES {
-            if Instant::now() >= end {
-                break;
-            }
+        loop {
             timed("message", &mut calls.messages, &mut calls.failed, say(&conversation)).await;
             sleep(PAUSE).await;
+            if Instant::now() >= log_out_at {
+                break;
+            }
         }
         timed("log-out", &mut Vec::new(), &mut calls.failed, client.log_out()).await;
     }

@@ -102,3 +102,21 @@ async fn a_new_key_of_the_provider_replaces_the_old_one() {
     until("the new key", async || refusal(2).await == ErrorCode::Forbidden).await;
     assert_eq!(refusal(1).await, ErrorCode::Unauthenticated);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_id_token_adds_a_limited_number_of_devices() {
+    let dir = tempfile::tempdir().unwrap();
+    let (provider, mut server) = Provider::start(dir.path(), true).await;
+    let token = provider.token(1, "a", "alice");
+    log_in(&server, &token, None).await.unwrap();
+    server.kill();
+    server.restart_with_variable("ROVE_ACCOUNTS_RATE_LIMITS", "true");
+    let (body, mut devices) = (json!({ "id_token": token }), 0);
+    until("the limit", async || {
+        let (status, _) = http3::post(&server, "/v1/log-in/oidc", &body).await;
+        devices += u32::from(status == 200);
+        status == 429
+    })
+    .await;
+    assert_eq!(devices, 30);
+}

@@ -183,6 +183,8 @@ pub(super) async fn log_in(
     let (Some(account), Some(handle), true) = (account, handle, right) else {
         return Err(ApiError::wrong_password());
     };
+    // If this refuses, the attempt stays counted as failed. So repeats soon cost no hash either.
+    api.0.limits.log_in(from, account.id, api.node().now_ms())?;
     api.0.limits.password_was_right(from, handle.normalised(), api.node().now_ms());
     let secrets = DeviceSecrets::draw()?;
     let command = DirectoryCommand::AddDevice {

@@ -58,7 +58,10 @@ pub(super) async fn log_in_oidc(
     short("device_name", &request.device_name)?;
     let (identity, account) = verified(&api, from, &request.id_token, ErrorCode::Unauthenticated).await?;
     let new = match account {
-        Some(_) => None,
+        Some(account) => {
+            api.0.limits.log_in(from, account.id, api.node().now_ms())?;
+            None
+        }
         None => Some(new_account(&api, from, &identity, request.handle.as_deref()).await?),
     };
     let secrets = DeviceSecrets::draw()?;

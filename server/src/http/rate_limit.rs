@@ -11,15 +11,17 @@
 //! Attempts are counted whether or not the account exists. Otherwise the limits would reveal which
 //! accounts exist.
 
+use std::hash::Hash;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use rove_protocol::ids::AccountId;
 
 use crate::limits::table::{
-    FAILED_LOG_INS, FAILED_LOG_INS_OF_PAIR, FAILED_LOG_INS_OF_PREFIX, FAILED_LOG_INS_TO_ACCOUNT, REFRESHES, SIGN_UPS,
-    SIGN_UPS_OF_PREFIX,
+    FAILED_LOG_INS, FAILED_LOG_INS_OF_PAIR, FAILED_LOG_INS_OF_PREFIX, FAILED_LOG_INS_TO_ACCOUNT, LOG_INS, REFRESHES,
+    SIGN_UPS, SIGN_UPS_OF_PREFIX,
 };
 use crate::limits::{Buckets, Limit, Network, Refusals, TooOften};
 
@@ -37,6 +39,7 @@ struct Tables {
     sign_ups_of_prefix: Buckets<Network>,
     prefix: Buckets<Network>,
     refreshes: Buckets<Network>,
+    log_ins: Buckets<(Network, AccountId)>,
     pair: Buckets<(Network, String)>,
     account: Buckets<String>,
     /// Addresses from which accounts have signed in. Used as a set of limited size.
@@ -54,6 +57,7 @@ impl RateLimits {
                 sign_ups_of_prefix: Buckets::new(SIGN_UPS_OF_PREFIX),
                 prefix: Buckets::new(FAILED_LOG_INS_OF_PREFIX),
                 refreshes: Buckets::new(REFRESHES),
+                log_ins: Buckets::new(LOG_INS),
                 pair: Buckets::new(FAILED_LOG_INS_OF_PAIR),
                 account: Buckets::new(FAILED_LOG_INS_TO_ACCOUNT),
                 known: Buckets::new(FAILED_LOG_INS_OF_PAIR),
@@ -79,20 +83,25 @@ impl RateLimits {
         self.one(Limit::Refreshes, Network::of(from), now_ms, |tables| &mut tables.refreshes)
     }
 
-    fn one(
+    /// Counts a new device, after the owner has proved who it is.
+    pub(super) fn log_in(&self, from: IpAddr, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.one(Limit::LogIns, (Network::of(from).prefix(), account), now_ms, |tables| &mut tables.log_ins)
+    }
+
+    fn one<K: Eq + Hash + Clone>(
         &self,
         limit: Limit,
-        network: Network,
+        key: K,
         now_ms: u64,
-        table: impl Fn(&mut Tables) -> &mut Buckets<Network>,
+        table: impl Fn(&mut Tables) -> &mut Buckets<K>,
     ) -> Result<(), TooOften> {
         if !self.enabled() {
             return Ok(());
         }
         let mut tables = self.tables.lock();
         let buckets = table(&mut tables);
-        self.refusals.unless_free(limit, buckets.wait(&network, now_ms))?;
-        buckets.take(network, now_ms);
+        self.refusals.unless_free(limit, buckets.wait(&key, now_ms))?;
+        buckets.take(key, now_ms);
         Ok(())
     }
 
@@ -245,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn right_passwords_cost_nothing() {
+    fn right_passwords_do_not_count_as_failed() {
         let limits = RateLimits::new(true, Arc::default());
         let office = ip("198.51.100.7");
         for number in 0..1_000 {

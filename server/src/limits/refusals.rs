@@ -30,6 +30,7 @@ limits! {
     Passwords = "passwords",
     SignUps = "sign_ups",
     SignUpsOfPrefix = "sign_ups_per_prefix",
+    LogIns = "log_ins",
     Refreshes = "refreshes",
     FailedLogInsOfNetwork = "failed_log_ins_per_network",
     FailedLogInsOfPair = "failed_log_ins_per_network_and_account",

@@ -30,6 +30,9 @@ pub(crate) const FAILED_LOG_INS: Rate = Rate { burst: 30, every_ms: 4_000 };
 pub(crate) const FAILED_LOG_INS_OF_PAIR: Rate = Rate { burst: 8, every_ms: 60_000 };
 /// Failed log-ins from unknown networks to one account: 2,900 a day guess no good password.
 pub(crate) const FAILED_LOG_INS_TO_ACCOUNT: Rate = Rate { burst: 60, every_ms: 30_000 };
+/// Successful log-ins to one account from one prefix. Each adds a device, whose row stays for ever.
+/// Devices stay logged in, so even a test of an app needs fewer than 288 a day.
+pub(crate) const LOG_INS: Rate = Rate { burst: 30, every_ms: 300_000 };
 pub(crate) const SIGN_UPS: Rate = Rate { burst: 10, every_ms: 60_000 };
 /// Failed log-ins and sign-ups from one prefix: four times those of a network. A single customer
 /// can have a /48 with 65,536 networks.
@@ -118,6 +121,7 @@ mod tests {
             Limit::Passwords => ("passwords that wait to be checked", "node", "`hash_queue`".to_owned(), BUSY),
             Limit::SignUps => ("sign-ups", "network", rate(SIGN_UPS), LIMITED),
             Limit::SignUpsOfPrefix => ("sign-ups", "prefix", rate(SIGN_UPS_OF_PREFIX), LIMITED),
+            Limit::LogIns => ("successful log-ins, also with ID tokens", "prefix and account", rate(LOG_INS), LIMITED),
             Limit::Refreshes => ("refreshes of tokens, ID tokens, revocations", "network", rate(REFRESHES), LIMITED),
             Limit::FailedLogInsOfNetwork => ("failed log-ins, and wrong one-time codes", "network", rate(FAILED_LOG_INS), LIMITED),
             Limit::FailedLogInsOfPair => ("failed log-ins", "network and account", rate(FAILED_LOG_INS_OF_PAIR), LIMITED),
