@@ -9,6 +9,7 @@ use rove_protocol::registry::{Audience, ErrorCode, RequestAnswer};
 
 use super::control::{self, Refusal, Reply};
 use super::session::Session;
+use crate::limits::TooManyStrangers;
 
 /// Whether accounts must agree before strangers can talk to them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -19,6 +20,15 @@ pub enum Consents {
     Ask,
     /// Everybody can talk to everybody.
     Open,
+}
+
+impl From<TooManyStrangers> for Refusal {
+    fn from(too_many: TooManyStrangers) -> Self {
+        match too_many {
+            TooManyStrangers::ForNow(wait) => wait.into(),
+            TooManyStrangers::AtOnce => ErrorCode::LimitExceeded.into(),
+        }
+    }
 }
 
 /// Names the strangers among the new members of a conversation, so that the log asks them first.
@@ -65,7 +75,8 @@ pub(super) async fn asking(
     if is_open && strangers.is_empty() {
         return Ok(command);
     }
-    if newly_asked > 0 {
+    // Where everybody can write to everybody, a limit of invitations would protect nobody.
+    if !is_open {
         session.edge.hub.limits().ask(account, newly_asked, session.node.now_ms())?;
     }
     Ok(ConversationCommand::Ask { strangers, command: Box::new(command) })

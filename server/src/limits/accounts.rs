@@ -21,6 +21,14 @@ pub(crate) struct AccountLimits {
     refusals: Arc<Refusals>,
 }
 
+/// Why an account may not ask these strangers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TooManyStrangers {
+    ForNow(TooOften),
+    /// They are more than the burst, so waiting does not help.
+    AtOnce,
+}
+
 #[derive(Debug)]
 struct Tables {
     posts: Buckets<AccountId>,
@@ -91,9 +99,20 @@ impl AccountLimits {
         }
     }
 
-    /// Counts strangers that an account asks for a conversation, or invites.
-    pub(crate) fn ask(&self, account: AccountId, strangers: u64, now_ms: u64) -> Result<(), TooOften> {
-        self.take(Limit::Strangers, |tables| &mut tables.strangers, account, strangers, now_ms)
+    /// Counts strangers that an account asks for a conversation, or invites. Allows all or none.
+    pub(crate) fn ask(&self, account: AccountId, strangers: u64, now_ms: u64) -> Result<(), TooManyStrangers> {
+        if strangers == 0 || !self.enabled.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        if strangers > u64::from(STRANGERS.burst) {
+            self.refusals.count(Limit::Strangers);
+            return Err(TooManyStrangers::AtOnce);
+        }
+        let buckets = &mut self.tables.lock().strangers;
+        let wait_ms = buckets.wait_for(&account, strangers, now_ms);
+        self.refusals.unless_free(Limit::Strangers, wait_ms).map_err(TooManyStrangers::ForNow)?;
+        buckets.take_many(account, strangers, now_ms);
+        Ok(())
     }
 
     /// Counts a report to the operators.
@@ -117,6 +136,8 @@ impl AccountLimits {
         self.take(Limit::UnknownAccounts, |tables| &mut tables.unknown, account, unknown as u64, now_ms)
     }
 
+    /// Takes all tokens if there is one, and later calls wait for the rest. This suits limits whose
+    /// burst is larger than any single action.
     fn take(
         &self,
         limit: Limit,
@@ -205,6 +226,17 @@ mod tests {
         assert!((0..10_000).all(|_| limits.search(ALICE, 0, NOW).is_ok()));
         assert_eq!((0..99).take_while(|_| limits.search(ALICE, 250, NOW).is_ok()).count(), 8);
         assert_eq!(limits.search(ALICE, 0, NOW), Err(TooOften(UNKNOWN_ACCOUNTS.every_ms)));
+    }
+
+    #[test]
+    fn no_request_asks_more_strangers_than_are_left() {
+        let limits = AccountLimits::new(true, Arc::default());
+        let (burst, every_ms) = (u64::from(STRANGERS.burst), STRANGERS.every_ms);
+        assert_eq!(limits.ask(ALICE, burst + 1, NOW), Err(TooManyStrangers::AtOnce));
+        assert_eq!(limits.ask(ALICE, burst - 1, NOW), Ok(()));
+        assert_eq!(limits.ask(ALICE, 3, NOW), Err(TooManyStrangers::ForNow(TooOften(2 * every_ms))));
+        assert_eq!(limits.ask(ALICE, 3, NOW + 2 * every_ms), Ok(()), "a refusal takes nothing");
+        assert_eq!(limits.ask(ALICE, 0, NOW), Ok(()));
     }
 
     #[test]

@@ -39,9 +39,14 @@ impl<K: Eq + Hash + Clone> Buckets<K> {
 
     /// Returns the time until a token is available, in milliseconds; 0 if there is one.
     pub(crate) fn wait(&mut self, key: &K, now_ms: u64) -> u64 {
+        self.wait_for(key, 1, now_ms)
+    }
+
+    /// Returns the time until `tokens` are available. They must not be more than the burst.
+    pub(crate) fn wait_for(&mut self, key: &K, tokens: u64, now_ms: u64) -> u64 {
         let full_at_ms = self.full_at(key).max(now_ms);
         let depth = u64::from(self.rate.burst) * self.rate.every_ms;
-        (full_at_ms + self.rate.every_ms).saturating_sub(now_ms + depth)
+        (full_at_ms + tokens * self.rate.every_ms).saturating_sub(now_ms + depth)
     }
 
     /// Takes a token, even if there is none.

@@ -17,7 +17,7 @@ mod rotation;
 pub(crate) mod table;
 mod turns;
 
-pub(crate) use accounts::AccountLimits;
+pub(crate) use accounts::{AccountLimits, TooManyStrangers};
 pub(crate) use buckets::{Buckets, Rate, TooOften};
 pub(crate) use network::Network;
 pub(crate) use places::{Full, Place, Places, Share};

@@ -135,7 +135,7 @@ mod tests {
             Limit::Reads => ("reads that wait; accounts take turns", "account", format!("{READS_PER_ACCOUNT}, of {READS} in all"), BUSY),
             Limit::Changes => ("new groups, changes of members and settings, uses of links, blocks", "account", changes, LIMITED),
             Limit::UnknownAccounts => ("searches for accounts that do not exist", "account", rate(UNKNOWN_ACCOUNTS), LIMITED),
-            Limit::Strangers => ("requests and invitations to strangers", "account", rate(STRANGERS), LIMITED),
+            Limit::Strangers => ("requests and invitations to strangers", "account", rate(STRANGERS), "`RateLimited`; `LimitExceeded` for more in one request"),
             Limit::Reports => ("reports to the operators", "account", rate(REPORTS), LIMITED),
             Limit::Profiles => ("changes of the name or the status", "account", rate(PROFILES), LIMITED),
         }

@@ -117,6 +117,9 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (Method::ChangeSettings, ErrorCode::InvalidArgument) => {
             "a value is invalid, the message cannot be pinned, or only groups have this setting"
         }
+        (Method::CreateGroup | Method::ChangeMembers, ErrorCode::LimitExceeded) => {
+            "the group would be too large, or too many strangers are invited at once"
+        }
         (Method::ChangeSettings, ErrorCode::LimitExceeded) => "there are too many pins or settings; remove one first",
         (Method::Join, ErrorCode::NotFound) => "the link is wrong, revoked or for another server; ask for a new one",
         (Method::Join, ErrorCode::Forbidden) => "the link has ended or is used up; ask for a new one",
