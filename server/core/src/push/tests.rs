@@ -3,6 +3,8 @@
 
 #![allow(clippy::cast_possible_truncation, reason = "the numbers of these tests are small")]
 
+mod consent;
+
 use crate::versioned::RowField;
 use std::collections::{BTreeMap, BTreeSet};
 
