@@ -7,7 +7,8 @@ use axum::extract::State;
 use http::StatusCode;
 use rove_core::apply_version::WITH_CODES;
 use rove_core::directory::{
-    AccountRow, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, Handle, HandleLookup, NewDevice,
+    AccountRow, CodePurpose, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, Handle, HandleLookup,
+    NewDevice,
 };
 use rove_protocol::ids::{AccountId, DeviceId};
 use rove_protocol::limits;
@@ -115,17 +116,20 @@ pub(super) async fn sign_up(
     new_password(&request.password)?;
     short("name", &request.name)?;
     short("device_name", &request.device_name)?;
+    let idempotency = idempotency("sign-up", handle.key(), key);
+    if let Some(invitation) = invitation {
+        must_be_invited(&api, invitation, idempotency).await?;
+    }
     // The log has the final decision, but cannot see an older account with this handle under
     // another key. Rejecting a taken handle here also saves the hash. A sign-up with an idempotency
     // key may be a repeat, which the log must answer.
     let owner = owner(&api, &handle).await?;
-    if owner.is_some_and(|owner| key.is_none() || owner.handle_key != handle.key()) {
+    if owner.is_some_and(|owner| idempotency.is_none() || owner.handle_key != handle.key()) {
         return Err(name_taken());
     }
     let password_hash = api.0.passwords.hash(request.password.clone(), from).await?;
     let secrets = DeviceSecrets::draw()?;
     let lifetimes = api.lifetimes();
-    let idempotency = idempotency("sign-up", handle.key(), key);
     let device = NewDevice { name: request.device_name, credentials: secrets.credentials(lifetimes) };
     let name = request.name;
     let command = match invitation {
@@ -265,6 +269,20 @@ fn invitation(api: &Api, invitation: Option<&str>) -> Result<Option<Digest>, Api
             code.map_or_else(|| refused(INVITATION), |code| Ok(Some(code)))
         }
     }
+}
+
+/// Refuses a false invitation, before it reveals whether a handle exists or costs a hash. A
+/// repeated sign-up passes, although it has used up its invitation.
+async fn must_be_invited(api: &Api, invitation: Digest, idempotency: Option<Digest>) -> Result<(), ApiError> {
+    let now_ms = api.node().now_ms();
+    let absent = |found: &Result<bool, DirectoryError>| matches!(found, Ok(false));
+    let found = api.node().read_directory_linearizable(absent, move |directory| {
+        let code = directory.code(&invitation)?.filter(|row| row.purpose == CodePurpose::Invitation);
+        let earlier = idempotency.map_or(Ok(None), |key| directory.idempotency(&key))?;
+        Ok(code.is_some_and(|row| row.expires_ms > now_ms) || earlier.is_some_and(|row| row.expires_ms > now_ms))
+    });
+    let is_invited = found.await?.map_err(|error| ApiError::internal(&error))?;
+    if is_invited { Ok(()) } else { Err(ApiError::new(ErrorCode::Forbidden, INVITATION)) }
 }
 
 const INVITATION: &str = "the invitation is wrong, was used before, or has expired";

@@ -5,7 +5,9 @@ use axum::extract::State;
 use http::StatusCode;
 use rove_core::apply_version::WITH_CODES;
 use rove_core::command::Actor;
-use rove_core::directory::{CodePurpose, DirectoryCommand, DirectoryError, DirectoryOutcome, HandleLookup};
+use rove_core::directory::{
+    AccountRow, AccountState, CodePurpose, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, HandleLookup,
+};
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -105,19 +107,35 @@ pub(super) async fn reset(
     new_password(&request.new_password)?;
     api.0.limits.code(from, api.node().now_ms())?;
     let code = codes::digest_of(&request.code).ok_or_else(wrong_code)?;
-    // A wrong code must cost neither a hash nor an entry in the log.
-    let absent = |found: &Result<Option<_>, DirectoryError>| matches!(found, Ok(None));
-    let found = api.node().read_directory_linearizable(absent, move |directory| {
-        let row = directory.code(&code)?.filter(|row| row.purpose != CodePurpose::Invitation);
-        Ok(row.map(|row| directory.account(row.account)).transpose()?.flatten())
-    });
-    let account = found.await?.map_err(|error| ApiError::internal(&error))?.ok_or_else(wrong_code)?;
-    api.0.limits.code_was_right(from);
+    let account = account_to_reset(&api, code).await?;
     let password_hash = api.0.passwords.hash(request.new_password, from).await?;
     match api.node().propose_directory(&DirectoryCommand::ResetPassword { code, password_hash }).await? {
-        DirectoryOutcome::Gated { .. } | DirectoryOutcome::Done => Ok(Json(PasswordReset { handle: account.handle })),
+        DirectoryOutcome::Gated { .. } | DirectoryOutcome::Done => {
+            api.0.limits.code_was_right(from);
+            Ok(Json(PasswordReset { handle: account.handle }))
+        }
         DirectoryOutcome::Failed(ErrorCode::Unauthenticated) => Err(wrong_code()),
         other => Err(unexpected(other)),
+    }
+}
+
+/// Returns the account of a code, or the refusal that the log would give. A code that does not work
+/// must cost neither a hash nor an entry in the log.
+async fn account_to_reset(api: &Api, code: Digest) -> Result<AccountRow, ApiError> {
+    let now_ms = api.node().now_ms();
+    let absent = |found: &Result<Option<AccountRow>, DirectoryError>| {
+        !matches!(found, Ok(Some(AccountRow { state: AccountState::Active, .. })))
+    };
+    let found = api.node().read_directory_linearizable(absent, move |directory| {
+        let row =
+            directory.code(&code)?.filter(|row| row.purpose != CodePurpose::Invitation && row.expires_ms > now_ms);
+        row.map_or(Ok(None), |row| directory.account(row.account))
+    });
+    let account = found.await?.map_err(|error| ApiError::internal(&error))?.ok_or_else(wrong_code)?;
+    match account.state {
+        AccountState::Active => Ok(account),
+        AccountState::Suspended => Err(unexpected(DirectoryOutcome::Failed(ErrorCode::Revoked))),
+        AccountState::Erased => Err(wrong_code()),
     }
 }
 
