@@ -80,7 +80,7 @@ pub(crate) const PROFILES: Rate = Rate { burst: 20, every_ms: 60_000 };
 pub(crate) const CHANGES: Rate = Rate { burst: 1_000, every_ms: 10_000 };
 pub(crate) const CHANGED_MEMBERS: usize = 25;
 /// Searches of an account for handles and ids that do not exist. The burst is an address book. Only
-/// a few ids of 8 million a day belong to accounts, so nobody can copy the list by trying them.
+/// a few ids of 8 million a day belong to accounts, so trying them finds few.
 pub(crate) const UNKNOWN_ACCOUNTS: Rate = Rate { burst: 2_000, every_ms: 10_000 };
 
 #[cfg(test)]
