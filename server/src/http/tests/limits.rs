@@ -5,7 +5,7 @@ use rove_protocol::ids::AccountId;
 
 use super::*;
 use crate::http::{HashLimits, SignUps, codes};
-use crate::limits::table::LOG_INS;
+use crate::limits::table::{FAILED_LOG_INS_OF_PAIR, LOG_INS};
 
 impl Server {
     /// Creates a one-time code, as an operator does.
@@ -89,4 +89,14 @@ async fn a_reset_that_cannot_succeed_costs_no_hash_and_counts_as_failed() {
         let answers = futures::future::join_all((0..100).map(|_| reset())).await;
         assert!(answers.iter().any(|answer| answer.error() == (429, "RateLimited")));
     }
+}
+
+#[tokio::test]
+async fn attempts_over_the_limit_cost_no_hash() {
+    let server = Server::limited(true).await;
+    server.stop_hashing();
+    for _ in 0..FAILED_LOG_INS_OF_PAIR.burst {
+        assert_eq!(server.log_in("alice", PASSWORD).await.error(), (503, "Busy"));
+    }
+    assert_eq!(server.log_in("alice", PASSWORD).await.error(), (429, "RateLimited"));
 }

@@ -183,3 +183,15 @@ async fn silent_connections_do_not_keep_peers_out() {
     one.stop().await;
     two.stop().await;
 }
+
+#[tokio::test]
+async fn a_link_does_not_follow_a_peer_to_another_address() {
+    let fixture = Fixture::new(2);
+    let two = fixture.start(2);
+    let rogue = Rogue::link(&fixture, &two).await;
+    rogue.stranger.endpoint.rebind(UdpSocket::bind("127.0.0.1:0").unwrap()).unwrap();
+    let _stream = rogue.stream(StreamType::PRESENCE.0, &raw(FrameType::PRESENCE.0, &[1, 9])).await;
+    two.sink.exactly(Received::Down(1)).await;
+    assert!(!two.sink.received.lock().iter().any(|received| matches!(received, Received::Presence(..))));
+    two.stop().await;
+}

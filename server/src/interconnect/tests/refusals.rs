@@ -13,7 +13,7 @@ use super::*;
 
 /// An endpoint without a transport: the tests perform each step themselves.
 pub(super) struct Stranger {
-    endpoint: quinn::Endpoint,
+    pub(super) endpoint: quinn::Endpoint,
     client: quinn::ClientConfig,
 }
 
