@@ -55,6 +55,16 @@ bugs! {
     UnconfirmedDisk = "unconfirmed-disk",
     /// Nodes answer `Confirm` without raising the fence first.
     FenceNotRaised = "fence-not-raised",
+    /// A node confirms every disk of which it knows nothing.
+    BlindConfirmation = "blind-confirmation",
+    /// The applied index of a partition is written before its rows, in a batch of its own.
+    IndexBeforeRows = "index-before-rows",
+    /// A leader answers linearizable reads alone, for some ticks after a message of a follower.
+    LeaseRead = "lease-read",
+    /// A node sends no Raft messages while one writer of its state is full.
+    SlowStoreSilences = "slow-store-silences",
+    /// A node follows the majority of the wall clocks at once, although their reports are old.
+    TwoJumpsBelieved = "two-jumps-believed",
 }
 
 impl Bug {

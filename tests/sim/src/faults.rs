@@ -57,7 +57,7 @@ kinds! {
     /// A writer of a node's state takes very long for each round.
     SlowStore = "slow-store",
     /// The wall clock of a node jumps by up to a day, forward or back, for a moment or for good.
-    /// All other clocks are right.
+    /// All other clocks are right, but another one may make the same jump directly afterwards.
     Clock = "clock",
     /// An operator hands over leadership to another node.
     Transfer = "transfer",
@@ -101,6 +101,11 @@ kinds! {
     /// The disk of a node goes back to an older copy, such as a snapshot of the machine. Counted
     /// when the node or its peers notice this.
     OldDisk = "old-disk",
+    /// A crash leaves some of the changes of the state since its last flush: the stores also write
+    /// by themselves.
+    PartialFlush = "partial-flush",
+    /// The Raft ticks of a node come up to twice as fast, or up to four times as slowly.
+    Drift = "drift",
 }
 
 impl Fault {

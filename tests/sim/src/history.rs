@@ -41,8 +41,9 @@ pub enum PostEnd {
 pub enum Record {
     /// The Unix time at which the history begins. Only a simulation knows it exactly.
     Begins { time_ms: u64 },
-    /// A node has started and must rely on too few clocks, of which one is wrong: no other node
-    /// knows the time, and some nodes are down. From now on, events may have a wrong time.
+    /// A node has started and cannot know the time. Either a clock is wrong, no other node knows
+    /// the time, and some nodes are down; or two clocks were wrong when the node read them. From
+    /// now on, events may have a wrong time.
     ClocksUnclear { node: NodeId },
     /// Introduces a client. Comes before its other records.
     Client { client: ClientId, account: AccountId, conversation: ConversationId },
@@ -121,6 +122,8 @@ pub enum Record {
     GatesDone { number: u64 },
     /// A node considers itself the leader of a partition.
     Leads { node: NodeId, partition: PartitionId, term: u64 },
+    /// A leader has sent no message of its partition for this number of its own ticks.
+    Silent { node: NodeId, partition: PartitionId, ticks: u64 },
     Applied {
         node: NodeId,
         partition: PartitionId,

@@ -49,6 +49,11 @@ impl Nemesis {
         self.faults.has(Fault::TornTail)
     }
 
+    /// Returns whether a crash leaves changes of the state that were not flushed.
+    pub fn flushes_partly(&self) -> bool {
+        self.faults.has(Fault::PartialFlush)
+    }
+
     /// Makes the network worse in one respect.
     pub fn worsen(&self, fault: Fault, conditions: &mut Conditions, rng: &mut Rng) {
         match fault {

@@ -5,12 +5,14 @@ mod streams;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::{
     Action, Answer, CallId, Client as Core, Command, ConnectionId, Conversation, Event, Note, Now, Options, StreamId,
 };
 use rove_client_core::outbox::{Cancel, Outcome};
 use rove_client_core::store::{AccountRow, Change, Loaded};
 use rove_client_core::timeline::ItemId;
+use rove_client_core::types::Carrier;
 use rove_core::command::Actor;
 use rove_protocol::frame::FrameDecoder;
 use rove_protocol::ids::{ConversationId, NodeId, PostNo, WriterId};
@@ -360,6 +362,8 @@ fn core(loaded: Loaded, first: u64) -> Core {
         // The client reads all events from the beginning.
         initial_events: u64::MAX,
         max_backoff_ms: MAX_BACKOFF_MS,
+        carriers: Carriers::Only(Carrier::Quic),
+        quic_retry_ms: QUIC_RETRY_MS,
     };
     Core::new(options, loaded)
 }

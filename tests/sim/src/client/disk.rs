@@ -60,7 +60,8 @@ impl Rows {
             | Change::Expired { .. }
             | Change::Forget(_)
             | Change::Name(_)
-            | Change::Nodes(_) => {}
+            | Change::Nodes(_)
+            | Change::NetworksWithoutUdp(_) => {}
         }
         None
     }

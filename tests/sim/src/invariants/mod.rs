@@ -2,6 +2,7 @@
 //! visible only at the end of the history.
 
 mod commands_once;
+mod heartbeats;
 mod i11_receipts;
 mod i12_liveness;
 mod i14_gates;
@@ -54,6 +55,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(i14_gates::Gates::default()),
         Box::new(i15_time::Time::default()),
         Box::new(commands_once::CommandsOnce::default()),
+        Box::new(heartbeats::Heartbeats),
         Box::new(sound::Sound),
     ]
 }

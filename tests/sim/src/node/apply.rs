@@ -2,7 +2,7 @@
 //! planted bugs are here.
 
 use rove_core::command::{Batch, ConversationCommand, Effect, Envelope, Gate};
-use rove_core::conversation::read;
+use rove_core::conversation::{partition_key, read};
 use rove_core::node::Applied;
 use rove_core::raft::Committed;
 use rove_core::store::{MemoryStore, Op, StateRead, StateStore};
@@ -48,6 +48,12 @@ impl Running {
             });
         }
         self.store.write(&batch).map_err(|error| error.to_string())?;
+        if context.bug == Some(Bug::IndexBeforeRows) {
+            let is_index = |op: &Op| matches!(op, Op::Put(key, _) if key[..] == partition_key(partition)[..]);
+            let mut index = batch.clone();
+            index.ops.retain(is_index);
+            self.unflushed.push(index);
+        }
         self.unflushed.push(batch);
         let answered = self.publish(partition, effects, context)?;
         Ok(Applied { index, term, state_hash, answered })

@@ -4,7 +4,7 @@ use rove_core::node::{Action as Do, Event, LogRound};
 use rove_core::raft::PeerMessage;
 use rove_protocol::ids::PartitionId;
 
-use super::{Action, Context, FLUSH_US, Node, NodeEvent, Running, reason};
+use super::{Action, Context, FLUSH_US, Node, NodeEvent, Running, Writer, reason};
 use crate::bugs::Bug;
 use crate::faults::Fault;
 use crate::history::Record;
@@ -62,7 +62,10 @@ impl Running {
                 let delay_us = context.rng.below(FLUSH_US);
                 context.after(delay_us, NodeEvent::Flushed);
             }
+            Do::SendRaft { .. }
+                if context.bug == Some(Bug::SlowStoreSilences) && self.writers.iter().any(Writer::is_full) => {}
             Do::SendRaft { to, messages } => {
+                messages.iter().for_each(|(partition, _)| self.leaderships.sent(*partition));
                 let encode = |(partition, message): (PartitionId, PeerMessage)| {
                     message.encode().map(|message| (partition, message.into())).map_err(|error| error.to_string())
                 };

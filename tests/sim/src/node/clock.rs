@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::TICK_US;
 use crate::rng::Rng;
 
 /// The Unix time at which the simulation starts.
@@ -22,12 +23,14 @@ pub struct Clocks {
     ahead_ms: i64,
     /// Millionths by which the monotonic clock is fast.
     drift: u64,
+    /// The interval of ticks while the timer is far too fast or too slow.
+    wrong_tick_us: Option<u64>,
 }
 
 impl Clocks {
     /// Returns clocks that are as accurate as real ones usually are.
     pub fn new(rng: &mut Rng) -> Self {
-        let mut clocks = Self { ahead_ms: 0, drift: rng.below(DRIFT) };
+        let mut clocks = Self { ahead_ms: 0, drift: rng.below(DRIFT), wrong_tick_us: None };
         clocks.synchronize(rng);
         clocks
     }
@@ -42,6 +45,26 @@ impl Clocks {
         let most = rng.pick(&[10_000, 1_000_000, 86_400_000]).unwrap_or(10_000);
         let apart = signed(rng.between(2 * WRONG_MS, most));
         self.ahead_ms = if rng.chance(500) { apart } else { -apart };
+    }
+
+    /// Sets the wall clock to that of another machine.
+    pub fn set_like(&mut self, other: &Self) {
+        self.ahead_ms = other.ahead_ms;
+    }
+
+    /// Makes the ticks faster or slower.
+    pub fn set_drift(&mut self, rng: &mut Rng) {
+        let (low, high) = if rng.chance(500) { (TICK_US / 2, TICK_US) } else { (TICK_US, 4 * TICK_US) };
+        self.wrong_tick_us = Some(rng.between(low, high));
+    }
+
+    pub fn end_drift(&mut self) {
+        self.wrong_tick_us = None;
+    }
+
+    /// Returns the true time between two ticks.
+    pub fn tick_us(&self) -> u64 {
+        self.wrong_tick_us.unwrap_or(TICK_US - TICK_US * self.drift / 1_000_000)
     }
 
     /// Returns whether a wall clock that is ahead by `other_ms` of this one is wrong.

@@ -4,15 +4,25 @@ use std::collections::BTreeMap;
 
 use rove_core::cluster::formation::{Boot, Record, StoreId};
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::cluster::runs::{Run, Runs, Testimony};
+use rove_core::cluster::runs::{Run, Runs};
 use rove_core::directory::MemoryDirectory;
 use rove_core::raft::Install;
-use rove_core::store::MemoryStore;
+use rove_core::store::{MemoryStore, StateStore as _};
 use rove_protocol::ids::{NodeId, PartitionId};
 
-use super::Node;
+use super::{Context, Node, snapshots};
 use crate::bugs::Bug;
 use crate::disk::LogDisk;
+use crate::faults::Fault;
+use crate::history;
+
+/// The present run of a node, as it reports it.
+#[derive(Debug, Clone, Copy)]
+pub struct Pulse {
+    pub run: Run,
+    /// See [`DataDir::contacts`].
+    pub contacts: u64,
+}
 
 #[derive(Debug, Clone)]
 pub struct DataDir {
@@ -30,8 +40,11 @@ pub struct DataDir {
     /// What the node knows about its cluster.
     pub(super) record: Record,
     pub(super) runs: Runs,
+    /// How often the runs were written after contact with a peer. Only the simulation reads this
+    /// number: it tells the age of a copy without the code that is tested.
+    pub contacts: u64,
     /// The last known run of each peer.
-    pub(super) peers: BTreeMap<NodeId, Run>,
+    pub(super) peers: BTreeMap<NodeId, Pulse>,
     /// Whether the directory went back in time. The node has to find this out.
     pub is_old: bool,
 }
@@ -49,6 +62,7 @@ impl DataDir {
             starts: 0,
             record: Record::default(),
             runs: Runs::default(),
+            contacts: 0,
             peers: BTreeMap::new(),
             is_old: false,
         }
@@ -67,13 +81,6 @@ impl DataDir {
         self.runs.begin(boot);
         boot
     }
-
-    /// Returns what a peer that remembers this run would say about a start from this copy.
-    pub fn judged_by(&self, remembered: Option<Run>) -> Testimony {
-        let mut copy = self.runs.clone();
-        copy.begin(Boot { store: self.store, number: self.starts + 1, nonce: 0 });
-        copy.compare(remembered)
-    }
 }
 
 impl Node {
@@ -82,10 +89,44 @@ impl Node {
         self.data.log.is_rotten() || self.data.is_old || self.state_lost
     }
 
-    /// Deletes the state of all conversations. The logs stay.
-    pub fn lose_state(&mut self) {
-        self.data.flushed = MemoryStore::new();
-        self.data.installed.retain(|partition, _| *partition == DIRECTORY);
+    /// Makes all written changes of conversations durable. Returns the durable index of each
+    /// partition.
+    pub(super) fn flush(&mut self) -> Result<Vec<(PartitionId, u64)>, String> {
+        let Some(running) = &mut self.running else { return Ok(Vec::new()) };
+        for batch in running.unflushed.drain(..) {
+            self.data.flushed.write(&batch).map_err(|error| error.to_string())?;
+        }
+        let conversations = running.machines.iter().filter(|(partition, _)| **partition != DIRECTORY);
+        Ok(conversations.map(|(partition, machine)| (*partition, machine.applied())).collect())
+    }
+
+    /// Makes a random prefix of the written changes durable, before a crash. The directory keeps
+    /// all its changes or none.
+    pub fn flush_partly(&mut self, context: &mut Context<'_>) {
+        let Some(running) = &mut self.running else { return };
+        if context.rng.chance(500) {
+            self.data.checkpoint = running.directory.clone();
+        }
+        let kept = usize::try_from(context.rng.below(running.unflushed.len() as u64 + 1)).unwrap_or(0);
+        if (1..running.unflushed.len()).contains(&kept) {
+            context.fired.count(Fault::PartialFlush);
+        }
+        running.unflushed.truncate(kept);
+        if let Err(what) = self.flush() {
+            context.record(history::Record::Wrong { what });
+        }
+    }
+
+    /// Deletes the state of one partition of conversations, or of all. The logs stay.
+    pub fn lose_state(&mut self, context: &mut Context<'_>) {
+        let only = Some(context.rng.between(1, context.plan.partitions.into())).filter(|_| context.rng.chance(500));
+        let lost = (1..=context.plan.partitions).filter(|number| only.is_none_or(|only| only == u64::from(*number)));
+        for partition in lost.map(PartitionId) {
+            self.data.installed.remove(&partition);
+            if let Err(what) = snapshots::replace(&self.data.flushed, partition, &Vec::new()) {
+                context.record(history::Record::Wrong { what });
+            }
+        }
         self.state_lost = true;
     }
 

@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rove_core::cluster::duties::{Duties, View};
-use rove_core::cluster::runs::Run;
 use rove_core::cluster::steady_clock::Others;
 use rove_core::node::Event;
 use rove_core::raft::{Membership, node_of};
 use rove_protocol::ids::{NodeId, PartitionId};
 
-use super::{Action, Clocks, Context, Node, NodeEvent, Running, reason};
+use super::{Action, Clocks, Context, Node, NodeEvent, Pulse, Running, reason};
+use crate::bugs::Bug;
 use crate::history::Record;
 
 /// How often a node sends its report and checks its leaderships.
@@ -35,7 +35,7 @@ pub struct Report {
     /// The applied index of each partition in which the node votes.
     applied: BTreeMap<PartitionId, u64>,
     /// The present run of the node.
-    pub(super) run: Option<Run>,
+    pub(super) run: Option<Pulse>,
 }
 
 /// The clocks of a node, and when it has read them, as far as this node knows.
@@ -76,7 +76,7 @@ impl Watch {
 }
 
 impl Running {
-    fn report(&self, clocks: Clocks, draining: bool, run: Option<Run>, now_us: u64) -> Report {
+    fn report(&self, clocks: Clocks, draining: bool, run: Option<Pulse>, now_us: u64) -> Report {
         let voters = self.core.statuses().filter(|(_, status)| status.replica.membership == Membership::Voter);
         Report {
             may_lead: self.watch.may_lead && !draining && self.stalled().is_empty() && !self.is_restoring(),
@@ -145,12 +145,19 @@ impl Node {
         self.state_lost &= running.is_restoring();
         let (now_us, nodes) = (context.now_us, running.map.all_present().count());
         let wall_ms = self.clocks.wall_ms(now_us);
-        let clocks = running.clocks(wall_ms, nodes, now_us);
+        let mut clocks = running.clocks(wall_ms, nodes, now_us);
         let knew = running.steady.known_ms(running.now.clock).is_some();
+        if knew && context.bug == Some(Bug::TwoJumpsBelieved) {
+            // As if another node had the time of the majority already.
+            let mut all = [clocks.ahead_ms.as_slice(), &[0]].concat();
+            all.sort_unstable();
+            clocks.time_ahead_ms = Some(all[all.len() / 2]);
+        }
         running.steady.look(wall_ms, running.now.clock, &clocks);
         let knows = running.steady.known_ms(running.now.clock).is_some();
         let all = clocks.time_ahead_ms.is_some() || clocks.ahead_ms.len() + 1 >= nodes;
-        if knows && !knew && !all && clocks.ahead_ms.iter().chain([&0]).any(|other| self.clocks.shows_wrong(*other)) {
+        let wrong = clocks.ahead_ms.iter().chain([&0]).filter(|other| self.clocks.shows_wrong(**other)).count();
+        if knows && !knew && wrong > usize::from(all) {
             context.record(Record::ClocksUnclear { node: self.id });
         }
         let own = running.report(self.clocks, self.draining, run, now_us);

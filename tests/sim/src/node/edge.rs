@@ -5,7 +5,8 @@ use bytes::Bytes;
 use rove_core::cluster::placement::ShardMap;
 use rove_core::command::{Actor, ConversationCommand, ConversationOutcome, Envelope, Origin};
 use rove_core::conversation::{ReadError, read};
-use rove_core::node::Event;
+use rove_core::node::{Event, Status};
+use rove_core::raft::ReplicaRole;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{Posted, Refused};
 use rove_protocol::registry::ErrorCode;
@@ -124,13 +125,22 @@ impl Running {
                 let command = ConversationCommand::MarkRead { conversation, account: actor.account, read };
                 self.take(partition, command.encode().into(), Waiter::Session { session, post_no: None }, context);
             }
-            ToNode::ReadHead(call) if context.bug == Some(Bug::StaleRead) => {
+            ToNode::ReadHead(call) if self.reads_alone(partition, context.bug) => {
                 let row = read::conversation(&self.store, partition, conversation).map_err(|error| failed(&error))?;
                 self.send(session, ToClient::Head(call, row.map(|row| row.head)), context);
             }
             ToNode::ReadHead(call) => self.ask(partition, Reader::Head(session, call)),
         }
         Ok(())
+    }
+
+    /// Returns whether a planted bug answers a linearizable read from the local state.
+    fn reads_alone(&self, partition: PartitionId, bug: Option<Bug>) -> bool {
+        let is_current = |status: Status| {
+            status.replica.role == ReplicaRole::Leader && status.replica.applied == status.replica.committed
+        };
+        let has_lease = || self.leaderships.has_lease(partition) && self.core.status(partition).is_some_and(is_current);
+        bug == Some(Bug::StaleRead) || (bug == Some(Bug::LeaseRead) && has_lease())
     }
 
     fn send(&self, session: SessionId, message: ToClient, context: &mut Context<'_>) {

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use rove_core::apply_version::ApplyVersions;
 use rove_core::cluster::formation::{Boot, Formation, FormationError, Identity, Introduction, founders};
 use rove_core::cluster::membership::MemberMap;
-use rove_core::cluster::runs::{Run, Runs, Testimony, Verdict, verdict};
+use rove_core::cluster::runs::{Runs, Testimony, Verdict, verdict};
 use rove_core::raft::GroupMember;
 use rove_protocol::ids::NodeId;
 
-use super::{Context, FOUNDERS, NODES, Node};
+use super::{Context, FOUNDERS, NODES, Node, Pulse};
 use crate::bugs::Bug;
 use crate::history::Record;
 
@@ -33,7 +33,7 @@ pub(super) struct Process {
     /// The peers that have admitted this process, and their answers about its data directory.
     admitted: BTreeMap<NodeId, (News, Testimony)>,
     /// The last known run of each peer. The data directory may have older ones.
-    runs: BTreeMap<NodeId, Run>,
+    runs: BTreeMap<NodeId, Pulse>,
     /// Whether a peer has answered since the last write.
     contact: bool,
 }
@@ -113,7 +113,12 @@ impl Node {
     fn verdict(&self, bug: Option<Bug>) -> Option<Result<(), NodeId>> {
         let process = self.process.as_ref()?;
         process.formation.rebuild()?;
-        match verdict(&self.data.runs, &self.answers()) {
+        let mut answers = self.answers();
+        if bug == Some(Bug::BlindConfirmation) {
+            let unknown = answers.values_mut().flatten().filter(|answer| **answer == Testimony::Unknown);
+            unknown.for_each(|answer| *answer = Testimony::Confirmed);
+        }
+        match verdict(&self.data.runs, &answers) {
             _ if bug == Some(Bug::UnconfirmedDisk) => Some(Ok(())),
             Verdict::Start => Some(Ok(())),
             Verdict::WentBack(by) => Some(Err(by)),
@@ -164,7 +169,7 @@ impl Node {
         let Some(process) = &mut self.process else { return Ok(Testimony::Unknown) };
         process.formation.hear(peer, &greeting.introduction)?;
         process.formation.connected(peer);
-        let testimony = greeting.runs.compare(process.runs.get(&peer).copied());
+        let testimony = greeting.runs.compare(process.runs.get(&peer).map(|pulse| pulse.run));
         if testimony == Testimony::WentBack {
             process.formation.note_old_copy(peer);
         }
@@ -199,7 +204,7 @@ impl Node {
     }
 
     /// Returns the last run of a peer that this node has on its disk, and the one in its memory.
-    pub fn remembered(&self, peer: NodeId) -> (Option<Run>, Option<Run>) {
+    pub fn remembered(&self, peer: NodeId) -> (Option<Pulse>, Option<Pulse>) {
         (
             self.data.peers.get(&peer).copied(),
             self.process.as_ref().and_then(|process| process.runs.get(&peer).copied()),
@@ -207,7 +212,7 @@ impl Node {
     }
 
     /// Notes the present run of a peer.
-    pub(super) fn heard(&mut self, peer: NodeId, run: Option<Run>) {
+    pub(super) fn heard(&mut self, peer: NodeId, run: Option<Pulse>) {
         if let Some(process) = &mut self.process {
             process.contact = true;
             // Real reports need a connection, so none arrives from a process that has ended before.
@@ -216,12 +221,13 @@ impl Node {
     }
 
     /// Writes the runs, as the server does once a second. Returns the present run of this node.
-    pub(super) fn write_runs(&mut self) -> Option<Run> {
+    pub(super) fn write_runs(&mut self) -> Option<Pulse> {
         let process = self.process.as_mut()?;
         if std::mem::take(&mut process.contact) {
             self.data.runs.count_second();
+            self.data.contacts += 1;
         }
         self.data.peers.clone_from(&process.runs);
-        self.data.runs.present()
+        self.data.runs.present().map(|run| Pulse { run, contacts: self.data.contacts })
     }
 }

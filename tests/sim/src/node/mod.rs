@@ -12,6 +12,7 @@ mod directory;
 mod duties;
 mod edge;
 mod joining;
+mod leaderships;
 mod snapshots;
 mod writers;
 
@@ -44,13 +45,14 @@ use crate::options::Plan;
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};
 pub use clock::{Clocks, EPOCH_MS};
-pub use data_dir::DataDir;
+pub use data_dir::{DataDir, Pulse};
 use directory::Machine;
 pub use directory::founded;
 use duties::{Report, Watch};
 use edge::{Session, Waiter};
 use joining::Process;
 pub use joining::Waits;
+use leaderships::Leaderships;
 use snapshots::{Due, SnapshotMessage, Snapshots};
 use writers::Writer;
 
@@ -180,6 +182,7 @@ struct Running {
     directory: MemoryDirectory,
     snapshots: Snapshots,
     watch: Watch,
+    leaderships: Leaderships,
     next_ticket: u64,
     tickets: BTreeMap<u64, Waiter>,
     sessions: BTreeMap<SessionId, Session>,
@@ -268,6 +271,9 @@ impl Node {
     /// Starts the replicas with the data on the disk, or quarantines the node if the data cannot be
     /// trusted.
     pub fn run(&mut self, context: &mut Context<'_>) {
+        if self.data.is_old {
+            context.record(Record::Wrong { what: format!("node {} starts with an old copy of its disk", self.id) });
+        }
         self.data.runs.start_replicas();
         match self.recover(context) {
             Ok(running) => {
@@ -343,6 +349,7 @@ impl Node {
             directory: self.data.checkpoint.clone(),
             snapshots: Snapshots::default(),
             watch: Watch::new(self.id, context.now_us),
+            leaderships: Leaderships::default(),
             next_ticket: Life::new(rebuild, self.data.starts).first_number(),
             tickets: BTreeMap::new(),
             sessions: BTreeMap::new(),
@@ -390,11 +397,13 @@ impl Node {
                 running.notify_core(Event::Members(Arc::clone(&running.map)));
                 // A slow disk is also almost full.
                 running.notify_core(Event::DiskLow(self.slow_disk));
+                running.count_tick(context);
                 running.notify_core(Event::Tick);
                 running.time_out_opens(context);
-                context.after(TICK_US, NodeEvent::Tick);
+                context.after(self.clocks.tick_us(), NodeEvent::Tick);
             }
             NodeEvent::Raft(from, mail) => {
+                mail.iter().for_each(|(partition, _)| running.leaderships.received(*partition));
                 let decoded = mail.into_iter().filter_map(|(partition, message)| {
                     PeerMessage::decode(&message).ok().map(|message| (partition, message))
                 });
@@ -456,17 +465,6 @@ impl Node {
         if let Some(running) = &mut self.running {
             running.notify_core(event);
         }
-    }
-
-    /// Makes all written changes of conversations durable. Returns the durable index of each
-    /// partition.
-    fn flush(&mut self) -> Result<Vec<(PartitionId, u64)>, String> {
-        let Some(running) = &mut self.running else { return Ok(Vec::new()) };
-        for batch in running.unflushed.drain(..) {
-            rove_core::store::StateStore::write(&self.data.flushed, &batch).map_err(|error| error.to_string())?;
-        }
-        let conversations = running.machines.iter().filter(|(partition, _)| **partition != DIRECTORY);
-        Ok(conversations.map(|(partition, machine)| (*partition, machine.applied())).collect())
     }
 
     /// Returns the status of each partition, or `None` if the node does not run.

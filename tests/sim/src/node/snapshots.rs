@@ -179,7 +179,7 @@ fn rows_of(store: &MemoryStore, partition: PartitionId) -> Result<Rows, String> 
     scanned.map(|()| rows).map_err(|error| error.to_string())
 }
 
-fn replace(store: &MemoryStore, partition: PartitionId, rows: &Rows) -> Result<(), String> {
+pub(super) fn replace(store: &MemoryStore, partition: PartitionId, rows: &Rows) -> Result<(), String> {
     let mut batch = WriteBatch::default();
     rows_of(store, partition)?.into_iter().for_each(|(key, _)| batch.delete(key));
     for (key, value) in rows {

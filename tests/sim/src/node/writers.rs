@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::node::{Applied, ApplyRound, DIRECTORY_WRITER, Event};
+use rove_core::node::{Applied, ApplyRound, DIRECTORY_WRITER, Event, ROUNDS};
 use rove_core::raft::Install;
 use rove_protocol::ids::PartitionId;
 
@@ -30,6 +30,10 @@ pub(super) struct Writer {
 impl Writer {
     pub(super) fn is_busy(&self) -> bool {
         self.busy
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.queue.len() >= ROUNDS
     }
 
     pub(super) fn installing(&self) -> Option<&(PartitionId, Install)> {

@@ -1,13 +1,11 @@
-//! The wall clocks of the machines. At most one of them is wrong, so that the others can tell.
+//! The clocks and timers of the machines. At most one wall clock is wrong at a time, so that the
+//! others can tell.
 
 use rove_protocol::ids::NodeId;
 
 use super::{World, WorldEvent};
 use crate::faults::Fault;
 use crate::nemesis::Cure;
-
-/// The age at which nodes ignore a report, with its clock.
-const REPORTED_WITHIN_US: u64 = 3_500_000;
 
 impl World {
     /// Sets the clock of a node wrong, for a moment or for good. If a clock is wrong already,
@@ -16,24 +14,42 @@ impl World {
         if let Some(wrong) = self.wrong_clock {
             return self.correct_clock(wrong);
         }
-        // Otherwise two clocks would be wrong according to the last reports.
-        if self.queue.now_us() < self.clocks_right_since_us + REPORTED_WITHIN_US {
+        self.nodes[World::place_of(id)].clocks.set_wrong(&mut self.rng);
+        let is_short = self.rng.chance(500);
+        self.jumped(id, is_short);
+    }
+
+    /// Corrects a clock. In half of the cases, another clock makes the same jump at once. Both are
+    /// wrong then according to the last reports, and look like a majority.
+    pub(super) fn end_short_jump(&mut self, id: NodeId) {
+        if self.wrong_clock != Some(id) {
             return;
         }
-        let at = World::place_of(id);
-        self.nodes[at].clocks.set_wrong(&mut self.rng);
+        let wrong = self.node(id).clocks;
+        self.correct_clock(id);
+        let others: Vec<NodeId> = self.present().into_iter().filter(|other| *other != id).collect();
+        if let Some(next) = self.rng.pick(&others).filter(|_| self.rng.chance(500)) {
+            self.node(next).clocks.set_like(&wrong);
+            self.jumped(next, true);
+        }
+    }
+
+    fn jumped(&mut self, id: NodeId, is_short: bool) {
         self.wrong_clock = Some(id);
         self.fired.count(Fault::Clock);
-        if self.rng.chance(500) {
+        if is_short {
             self.queue.after(self.rng.between(50, 500) * 1_000, WorldEvent::Cure(Cure::Clock(id)));
         }
     }
 
-    pub(super) fn correct_clock(&mut self, id: NodeId) {
-        let at = World::place_of(id);
-        self.nodes[at].clocks.synchronize(&mut self.rng);
-        if self.wrong_clock.take_if(|wrong| *wrong == id).is_some() {
-            self.clocks_right_since_us = self.queue.now_us();
-        }
+    fn correct_clock(&mut self, id: NodeId) {
+        self.nodes[World::place_of(id)].clocks.synchronize(&mut self.rng);
+        self.wrong_clock = None;
+    }
+
+    /// Changes the speed of a node's ticks, until the next change or the end of all faults.
+    pub(super) fn drift(&mut self, id: NodeId) {
+        self.nodes[World::place_of(id)].clocks.set_drift(&mut self.rng);
+        self.fired.count(Fault::Drift);
     }
 }

@@ -57,6 +57,11 @@ impl World {
                 self.crash(id, Crash::Power, true);
                 self.restart_later(id);
             }
+            Fault::PartialFlush => {
+                self.crash(id, Crash::Kill, false);
+                self.restart_later(id);
+            }
+            Fault::Drift => self.drift(id),
             Fault::SyncFailure => self.node(id).sync_fails = true,
             Fault::BitRot => self.rot(id),
             Fault::OldDisk => self.copy_disk(id),
@@ -72,8 +77,9 @@ impl World {
                 self.queue.after(lasts, WorldEvent::Cure(Cure::QuickDisk(id)));
             }
             Fault::SlowStore => {
-                let partitions = self.plan.all_partitions().count() as u64;
-                self.node(id).slow_store = usize::try_from(self.rng.below(partitions)).ok();
+                // Each partition has the writer with its number.
+                let writers: Vec<usize> = self.plan.all_partitions().map(|partition| partition.0.into()).collect();
+                self.node(id).slow_store = self.rng.pick(&writers);
                 self.queue.after(lasts, WorldEvent::Cure(Cure::QuickStore(id)));
             }
             Fault::Clock => self.jump_clock(id),
@@ -135,7 +141,7 @@ impl World {
         let sound = |node: &Node| node.is_running() && !node.state_lost;
         if self.change.is_none() && self.all_present().all(sound) {
             self.crash(id, Crash::Kill, false);
-            self.node(id).lose_state();
+            self.with_node(id, Node::lose_state);
             self.restart_later(id);
         }
     }
@@ -196,7 +202,7 @@ impl World {
             Cure::QuickDisk(id) => self.node(id).slow_disk = false,
             Cure::QuickStore(id) => self.node(id).slow_store = None,
             Cure::Serve(id) => self.node(id).draining = false,
-            Cure::Clock(id) => self.correct_clock(id),
+            Cure::Clock(id) => self.end_short_jump(id),
             Cure::Upgrade(id) => self.upgrade(id),
             Cure::Restore(at) => self.restore_store(at),
         }
@@ -227,6 +233,7 @@ impl World {
             let node = self.node(id);
             (node.slow_disk, node.sync_fails, node.cuts_snapshot) = (false, false, false);
             node.slow_store = None;
+            node.clocks.end_drift();
             (node.crash_at, node.away_until_us, node.draining) = (None, 0, false);
             self.restart_later(id);
         }

@@ -2,13 +2,12 @@
 //! directories. Operators help nodes that wait for lost ones.
 
 use rove_core::cluster::formation::FormationError;
-use rove_core::cluster::runs::Testimony;
 use rove_protocol::ids::NodeId;
 
 use super::{World, WorldEvent};
 use crate::disk::Crash;
 use crate::history::Record;
-use crate::node::{DataDir, NODES, Node, Waits};
+use crate::node::{DataDir, NODES, Node, Pulse, Waits};
 
 /// The share of processes with news that reach each other in one step, in thousandths. So they meet
 /// in any order.
@@ -16,6 +15,10 @@ const MEET: u64 = 300;
 
 /// The shortest and the longest age of a disk that goes back.
 const AGE_US: (u64, u64) = (200_000, 4_000_000);
+
+/// The documented window: a peer may confirm a copy that was made this many seconds of contact
+/// after the peer last heard of the node. A simulated node counts one with each report.
+const WINDOW: u64 = 3;
 
 impl World {
     pub(super) fn look_after_joining(&mut self) {
@@ -93,12 +96,15 @@ impl World {
     }
 
     /// Returns whether the other nodes know enough to recognise an old copy, whichever of them are
-    /// absent later. `rove_core::cluster::runs` lists the cases in which they do not.
+    /// absent later: one knows a later state, and none was left behind shortly before the copy.
+    /// `docs/operations.md` lists the other cases. Such a copy must never start.
     fn is_protected(&self, id: NodeId, copy: &DataDir) -> bool {
         let others = || self.all_present().filter(|node| node.id != id).map(|node| node.remembered(id));
-        let objects = others().any(|(on_disk, _)| copy.judged_by(on_disk) == Testimony::WentBack);
-        let confirms = others().flat_map(<[_; 2]>::from).any(|run| copy.judged_by(run) == Testimony::Confirmed);
+        let contacts = |pulse: Option<Pulse>| Some(pulse.filter(|pulse| pulse.run.boot.store == copy.store)?.contacts);
+        let knows_more = others().filter_map(|(on_disk, _)| contacts(on_disk)).any(|known| known > copy.contacts);
+        let mut known = others().flat_map(<[_; 2]>::from).filter_map(contacts);
+        let in_window = known.any(|known| (known..=known + WINDOW).contains(&copy.contacts));
         let is_same = self.all_present().any(|node| node.id == id && node.data.store == copy.store);
-        is_same && objects && !confirms
+        is_same && knows_more && !in_window
     }
 }

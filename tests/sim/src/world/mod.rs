@@ -104,9 +104,8 @@ pub struct World {
     /// The map that an operator has proposed, until the directory applies it.
     wanted: Option<MemberMap>,
     gates: Gates,
-    /// The node whose wall clock is wrong, and since when all clocks are right if there is none.
+    /// The node whose wall clock is wrong.
     wrong_clock: Option<NodeId>,
-    clocks_right_since_us: u64,
     /// The time of an operator's next attempt.
     again_us: u64,
     /// Messages that have arrived, but whose path is blocked.
@@ -147,7 +146,6 @@ impl World {
             wanted: None,
             gates: Gates::default(),
             wrong_clock: None,
-            clocks_right_since_us: 0,
             again_us: 0,
             held: BTreeMap::new(),
             deferred: BTreeMap::new(),
@@ -322,6 +320,10 @@ impl World {
     }
 
     fn deliver_event(&mut self, id: NodeId, boot: Option<u64>, event: NodeEvent) {
+        // Real reports need a connection, so none arrives from the lost future of a disk.
+        if matches!(&event, NodeEvent::Report(from, _) if self.node(*from).data.is_old) {
+            return;
+        }
         let node = self.node(id);
         if !node.is_running() || boot.is_some_and(|boot| boot != node.boot) {
             return;

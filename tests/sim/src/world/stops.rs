@@ -38,6 +38,9 @@ impl World {
         if !self.nodes[at].is_up() {
             return false;
         }
+        if self.nemesis.flushes_partly() {
+            self.with_node(id, Node::flush_partly);
+        }
         let loss = self.nodes[at].crash(crash, tear, &mut self.rng);
         if loss.torn {
             self.fired.count(Fault::TornTail);
