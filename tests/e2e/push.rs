@@ -167,6 +167,28 @@ async fn a_message_that_is_read_while_its_push_waits_is_not_pushed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_message_that_is_deleted_while_its_push_waits_is_not_pushed() {
+    let world = World::start("").await;
+    let (bob, reader) = world.with_phone("bob").await;
+    let (alice, _) = world.with_phone("alice").await;
+    let mut at_alice = alice.connect(&world.server).await;
+    let id = at_alice.group(1, "", &[bob.account()]).await;
+    world.hook.server.hold();
+    world.hook.server.next(Fault::Status(503, None, String::new()));
+    let seq = at_alice.say(id, "wrong chat", &[]).await;
+    until("the first attempt", async || world.hook.server.requests() > 0).await;
+    at_alice.delete(id, seq).await;
+    let content = json!({ "conversation": id.to_string() });
+    until("no message to show", async || {
+        notification(&world.server, &reader, &content).await.1["messages"] == json!([])
+    })
+    .await;
+    world.hook.server.release();
+    world.counts("read_first", 1).await;
+    assert_eq!(world.hook.server.requests(), 1, "no request started after the deletion");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn members_with_an_open_app_get_the_push_later() {
     // The default is 30 s.
     let world = World::start_with_variables("", &[("ROVE_PUSH_AGAIN_MS", "2000")]).await;

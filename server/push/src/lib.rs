@@ -41,5 +41,5 @@ pub use key::{KeyError, PushKey};
 pub use message::{MAX_CONTENT, MAX_PREVIEW, MAX_TTL, Message, Preview, TooLarge, Urgency};
 pub use net::{DocumentError, Documents};
 pub use seal::{Seal, SealError};
-pub use sender::{Counters, Job, Limits, Sender, SubmitError, TIMES_MS, Verdict};
+pub use sender::{Counters, Job, Limits, Sender, SubmitError, TIMES_MS, Verdict, Wanted};
 pub use target::{Environment, Service, Target, TargetError, Token};

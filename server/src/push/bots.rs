@@ -13,7 +13,7 @@ use rove_core::push::Due;
 use rove_core::push::bots::{Page, is_wanted};
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::message::Event;
-use rove_push::{Job, Message};
+use rove_push::{Job, Message, Wanted};
 use serde_json::{Value, json};
 
 use super::Push;
@@ -113,14 +113,15 @@ fn ready(push: &Push, id: ConversationId, event: &Event, target: &PushTargetRow,
             if node.leader(partition) != Some(node.id()) {
                 // The next leader makes this call.
                 left.store(true, Ordering::Relaxed);
-                return false;
+                return Wanted::No;
             }
             let visible = node.read(move |state| is_wanted(state, partition, id, bot, seq)).await;
             let registered = node.read_directory(move |rows| -> Result<bool, DirectoryError> {
                 Ok(rows.admits(device)? && rows.push_target(device)?.is_some_and(|row| row.digest == digest))
             });
             // A read that fails must not lose the message.
-            !matches!(visible, Ok(Ok(false))) && !matches!(registered.await, Ok(Ok(false)))
+            let is_over = matches!(visible, Ok(Ok(false))) || matches!(registered.await, Ok(Ok(false)));
+            if is_over { Wanted::No } else { Wanted::Yes }
         }
         .boxed()
     };

@@ -16,7 +16,7 @@ use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event};
-use rove_push::{Job, Target};
+use rove_push::{Job, Target, Wanted};
 
 use super::Push;
 use super::content::{self, About};
@@ -198,16 +198,22 @@ fn ready(
     let (node, id, left) = (push.node.clone(), about.conversation, Arc::new(AtomicBool::new(false)));
     let leaves = left.clone();
     let wanted = move || {
-        let (node, left, account, seq) = (node.clone(), leaves.clone(), recipient.account, recipient.seq);
+        let (node, left) = (node.clone(), leaves.clone());
         async move {
             if node.leader(partition) != Some(node.id()) {
                 // The next leader sends this push. That may be this node again.
                 left.store(true, Ordering::Relaxed);
-                return false;
+                return Wanted::No;
             }
-            let read = node.read(move |state| is_wanted(state, partition, id, account, seq)).await;
-            // If the read fails, an unnecessary push is better than a missing one.
-            !matches!(read, Ok(Ok(false)))
+            let seqs = [recipient.seq, recipient.earlier];
+            let read = node.read(move |state| seqs.map(|seq| is_wanted(state, partition, id, recipient.account, seq)));
+            match read.await {
+                Ok([Ok(true), _]) => Wanted::Yes,
+                Ok([Ok(false), Ok(false)]) => Wanted::No,
+                // The earlier message has no push of its own. And if a read fails, an unnecessary
+                // push is better than a missing one.
+                _ => Wanted::WithoutPreview,
+            }
         }
         .boxed()
     };

@@ -10,12 +10,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rove_core::conversation::{ConversationRow, MemberRow, ReadError, read};
 use rove_core::directory::{AccountState, DirectoryRead, PushTargetRow};
-use rove_core::push::look::People;
+use rove_core::push::look::{People, may_notify};
 use rove_core::push::rules::level;
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{ErrorCode, EventKind, NotifyLevel};
+use rove_protocol::registry::{ErrorCode, NotifyLevel};
 
 use super::content::{name_of, text_of};
 use super::{Push, look};
@@ -162,7 +162,7 @@ fn find(
         let Some(last) = page.last() else { break };
         next = last.seq.next();
         let decoded = page.into_iter().filter_map(|event| Event::decode_body(event.body).ok());
-        for event in decoded.filter(|event| event.kind == EventKind::Message && event.author != account) {
+        for event in decoded.filter(|event| may_notify(event) && event.author != account) {
             let thread = read::thread_of(state, (partition, id), &event)?;
             events.extend((member.may_see(event.seq) && member.has_not_read(event.seq, thread)).then_some(event));
         }

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use http::Method;
 use rove_protocol::frame::datagram_frames;
-use rove_protocol::ids::{AccountId, ConversationId, MessageId, RequestId, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PostNo, RequestId, Seq, WriterId};
 use rove_protocol::message::{
     AccountRef, Body, ChangeMembers, ControlDown, ConversationDown, ConversationInfo, CreateGroup, DatagramDown, Field,
     Heartbeat, Mark, MemberChange, Message as _, Notify, Post, Request, Response, SetPreferences, Suspend,
 };
-use rove_protocol::registry::{ClientState, ErrorCode, Method as RpcMethod, NotifyLevel, Preference, Role};
+use rove_protocol::registry::{ClientState, ErrorCode, EventKind, Method as RpcMethod, NotifyLevel, Preference, Role};
 use rove_protocol::transport::Connection as _;
 use rove_tests::people::signed_up;
 use rove_tests::raw::{Credentials, Raw, RawStream, text_post};
@@ -149,16 +149,25 @@ impl Session {
 
     /// Posts a message that mentions these accounts, and waits until it is accepted.
     pub(crate) async fn say(&mut self, id: ConversationId, text: &str, mentions: &[AccountId]) -> Seq {
+        let mentions = mentions.iter().map(|account| AccountRef { account: *account }).collect();
+        self.post(id, Post { mentions, ..text_post(1, text) }).await
+    }
+
+    pub(crate) async fn delete(&mut self, id: ConversationId, seq: Seq) {
+        self.post(id, Post { kind: EventKind::Deletion, refers_to: seq, ..text_post(1, "") }).await;
+    }
+
+    /// Sends a post with the next number.
+    async fn post(&mut self, id: ConversationId, post: Post) -> Seq {
         let (stream, posts) = self.conversation(id).await;
         *posts += 1;
-        let mentions: Vec<AccountRef> = mentions.iter().map(|account| AccountRef { account: *account }).collect();
-        stream.write(Post { mentions: mentions.into(), ..text_post(*posts, text) }.to_frame()).await;
+        stream.write(Post { post_no: PostNo(*posts), ..post }.to_frame()).await;
         match stream.next_answer().await {
             ConversationDown::Posted(posted) => {
                 self.last_message = posted.message_id;
                 posted.seq
             }
-            other => panic!("{text:?} was rejected: {other:?}"),
+            other => panic!("a post was rejected: {other:?}"),
         }
     }
 

@@ -1,7 +1,8 @@
 //! Decides which members of one conversation get a push notification for its new messages.
 
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
-use rove_protocol::registry::EventKind;
+use rove_protocol::message::Event;
+use rove_protocol::registry::{ContentType, EventKind};
 
 use super::rules::{Facts, Look, Verdict, level, verdict};
 use crate::conversation::{ConversationRow, MemberRow, ReadError, read};
@@ -37,6 +38,8 @@ pub struct Recipient {
     pub account: AccountId,
     /// The newest message that the notification covers.
     pub seq: Seq,
+    /// An earlier message that the notification covers too, or else `seq`.
+    pub earlier: Seq,
     pub mentioned: bool,
 }
 
@@ -60,7 +63,11 @@ impl News {
         let from = Seq(after.0.max(row.head.0.saturating_sub(EVENTS))).next();
         let mut messages = Vec::new();
         // The last message may be older than the events that are read.
-        if row.last_message > after && row.last_message < from {
+        if row.last_message > after
+            && row.last_message < from
+            && let Some(event) = read::event(store, partition, id, row.last_message)?
+            && may_notify(&event.decode()?)
+        {
             messages.push((row.last_message, row.last_author, None));
         }
         let mut next = from;
@@ -71,7 +78,7 @@ impl News {
             for event in &events {
                 let event = event.decode()?;
                 let message = (event.seq, event.author, read::thread_of(store, (partition, id), &event)?);
-                messages.extend((event.kind == EventKind::Message).then_some(message));
+                messages.extend(may_notify(&event).then_some(message));
             }
         }
         Ok(Some(Self { row, after, messages }))
@@ -101,12 +108,14 @@ impl News {
             }
         };
         for (account, member) in rows {
-            let Some(recipient) = self.unread(account, &member, people) else { continue };
+            let level = level(&member.preferences, now_ms);
+            let wants_all = level.allows(self.row.member_count, false);
+            let Some(recipient) = self.unread(account, &member, wants_all, people) else { continue };
             let facts = Facts {
                 member: member.is_member() && self.is_wanted_by(account),
                 unread: true,
                 mentioned: recipient.mentioned,
-                level: level(&member.preferences, now_ms),
+                level,
                 members: self.row.member_count,
                 foreground: people.is_attentive(account),
             };
@@ -128,7 +137,13 @@ impl News {
     }
 
     /// Returns the newest message that the member has not read and did not write.
-    fn unread(&self, account: AccountId, member: &MemberRow, people: &dyn People) -> Option<Recipient> {
+    fn unread(
+        &self,
+        account: AccountId,
+        member: &MemberRow,
+        wants_all: bool,
+        people: &dyn People,
+    ) -> Option<Recipient> {
         let is_heard = |author: AccountId| author != account && !people.has_blocked(account, author);
         let unread = self.messages.iter().filter(|(seq, author, thread)| {
             member.has_not_read(*seq, *thread) && member.may_see(*seq) && is_heard(*author)
@@ -137,8 +152,10 @@ impl News {
         let mut mentions = self.row.mentions(account, member).into_iter();
         // A mention may be older than the events that were read.
         let mention = mentions.rfind(|mention| mention.seq > self.after && is_heard(mention.author));
-        let seq = unread.map(|(seq, ..)| *seq).next_back().or(mention.map(|mention| mention.seq))?;
-        Some(Recipient { account, seq, mentioned: reply.is_some() || mention.is_some() })
+        let (mention, mut unread) = (mention.map(|mention| mention.seq), unread.map(|(seq, ..)| *seq));
+        let seq = unread.next_back().or(mention)?;
+        let earlier = unread.next().filter(|_| wants_all).or(mention).unwrap_or(seq);
+        Some(Recipient { account, seq, earlier, mentioned: reply.is_some() || mention.is_some() })
     }
 }
 
@@ -150,8 +167,13 @@ pub enum Members<'a> {
     These(&'a [AccountId]),
 }
 
-/// Returns whether a push about the message at `seq` is still useful: the account is a member and
-/// has not read the message.
+/// Returns whether an event is a message that is neither deleted nor expired.
+pub fn may_notify(event: &Event) -> bool {
+    event.kind == EventKind::Message && event.content_type != ContentType::Erased
+}
+
+/// Returns whether a push about the message at `seq` is still useful: the message has its text, and
+/// the account is a member and has not read it.
 pub fn is_wanted(
     store: &impl StateRead,
     partition: PartitionId,
@@ -161,6 +183,7 @@ pub fn is_wanted(
 ) -> Result<bool, ReadError> {
     let member = read::member(store, partition, id, account)?;
     let Some(event) = read::event(store, partition, id, seq)? else { return Ok(false) };
-    let thread = read::thread_of(store, (partition, id), &event.decode()?)?;
-    Ok(member.is_some_and(|member| member.is_member() && member.has_not_read(seq, thread)))
+    let event = event.decode()?;
+    let thread = read::thread_of(store, (partition, id), &event)?;
+    Ok(may_notify(&event) && member.is_some_and(|member| member.is_member() && member.has_not_read(seq, thread)))
 }

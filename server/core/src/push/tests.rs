@@ -201,12 +201,16 @@ impl World {
     }
 
     fn say(&mut self, id: ConversationId, who: u64) {
+        self.post(id, who, EventKind::Message, Seq(0));
+    }
+
+    fn post(&mut self, id: ConversationId, who: u64, kind: EventKind, refers_to: Seq) {
         let writer = WriterId([who as u8; 16]);
         let last = read::last_post_no(&self.store, PARTITION, id, writer).unwrap();
         let post = Post {
             post_no: PostNo(last.0 + 1),
-            kind: EventKind::Message,
-            refers_to: Seq(0),
+            kind,
+            refers_to,
             content_type: ContentType::Text,
             crypto_epoch: 0,
             mentions: List::default(),
@@ -334,6 +338,31 @@ fn a_burst_of_messages_is_one_notification() {
     assert_eq!(world.pushes(id, 2), 1);
     world.finish();
     assert_eq!(world.pushes(id, 2), 2);
+}
+
+#[test]
+fn a_deleted_message_is_not_pushed_but_the_others_of_its_burst_are() {
+    let mut world = World::new();
+    let id = world.group(2);
+    let covered = |world: &World| {
+        let news = News::read(&world.store, PARTITION, id, Seq(0)).unwrap().unwrap();
+        let (all, nobody) = (Members::After(AccountId(0)), Foreground(BTreeSet::new()));
+        let looked = news.look(&world.store, (PARTITION, id), all, world.now, &nobody).unwrap();
+        looked.push.first().map(|recipient| (recipient.earlier.0, recipient.seq.0))
+    };
+    world.say(id, 1);
+    world.say(id, 1);
+    assert_eq!(covered(&world), Some((2, 3)));
+    world.post(id, 1, EventKind::Deletion, Seq(3));
+    assert_eq!(covered(&world), Some((2, 2)));
+    assert_eq!([2, 3].map(|seq| is_wanted(&world.store, PARTITION, id, BOB, Seq(seq))), [Ok(true), Ok(false)]);
+    world.post(id, 1, EventKind::Deletion, Seq(2));
+    assert_eq!(covered(&world), None);
+    // The last message is now before the events that a look reads.
+    for _ in 0..70 {
+        world.post(id, 1, EventKind::Reaction, Seq(3));
+    }
+    assert_eq!(covered(&world), None);
 }
 
 #[test]

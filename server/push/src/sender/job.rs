@@ -17,19 +17,28 @@ pub enum Verdict {
     Rejected(String),
     /// All attempts failed within the time limit. The reason is that of the last attempt.
     GivenUp(String),
-    /// The `wanted` hook returned false.
+    /// The `wanted` hook returned [`Wanted::No`].
     Unwanted,
     /// The sender stopped before the job was finished.
     Unfinished,
 }
 
-type Wanted = Box<dyn Fn() -> BoxFuture<'static, bool> + Send + Sync>;
+/// The answer of the `wanted` hook.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Wanted {
+    Yes,
+    /// The device must wake, but the text may have been deleted.
+    WithoutPreview,
+    No,
+}
+
+type Ask = Box<dyn Fn() -> BoxFuture<'static, Wanted> + Send + Sync>;
 type Done = Box<dyn FnOnce(Verdict) + Send + Sync>;
 
 pub struct Job {
     pub(super) target: Target,
     pub(super) message: Message,
-    wanted: Option<Wanted>,
+    wanted: Option<Ask>,
     done: Completion,
 }
 
@@ -54,9 +63,9 @@ impl Job {
     }
 
     /// Sets a hook that decides, immediately before each attempt, whether the push is still wanted.
-    /// If it takes more than 5 s, the push is sent.
+    /// If it takes more than 5 s, the push is sent without its preview.
     #[must_use]
-    pub fn wanted(mut self, hook: impl Fn() -> BoxFuture<'static, bool> + Send + Sync + 'static) -> Self {
+    pub fn wanted(mut self, hook: impl Fn() -> BoxFuture<'static, Wanted> + Send + Sync + 'static) -> Self {
         self.wanted = Some(Box::new(hook));
         self
     }
@@ -69,11 +78,15 @@ impl Job {
         self
     }
 
-    pub(super) async fn is_wanted(&self) -> bool {
+    pub(super) async fn is_wanted(&mut self) -> bool {
         // 5 s: much longer than a read from another node.
         const TIME: std::time::Duration = std::time::Duration::from_secs(5);
         let Some(wanted) = &self.wanted else { return true };
-        tokio::time::timeout(TIME, wanted()).await.unwrap_or(true)
+        let wanted = tokio::time::timeout(TIME, wanted()).await.unwrap_or(Wanted::WithoutPreview);
+        if wanted == Wanted::WithoutPreview {
+            self.message.preview = None;
+        }
+        wanted != Wanted::No
     }
 
     pub(super) fn finish(mut self, verdict: Verdict) {

@@ -16,7 +16,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
 pub use counters::{Counters, TIMES_MS};
-pub use job::{Job, Verdict};
+pub use job::{Job, Verdict, Wanted};
 
 use crate::config::Gateways;
 use crate::gateway::Outcome;

@@ -3,7 +3,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use rove_push::{Counters, Job, Limits, Sender, Service, SubmitError, Target, Verdict};
+use rove_push::{Counters, Job, Limits, Preview, Sender, Service, SubmitError, Target, Verdict, Wanted};
 use rove_push_fakes::{Fault, Fcm, Http, WebPush, Webhook};
 use tokio::sync::mpsc;
 
@@ -51,12 +51,28 @@ async fn a_message_that_was_read_is_not_retried() {
     let (done, mut ended) = mpsc::unbounded_channel();
     let hook = asked.clone();
     let job = Job::new(target(&service.subscribe()), message())
-        .wanted(move || std::future::ready(hook.fetch_add(1, Ordering::SeqCst) < 2).boxed())
+        .wanted(move || {
+            std::future::ready(if hook.fetch_add(1, Ordering::SeqCst) < 2 { Wanted::Yes } else { Wanted::No }).boxed()
+        })
         .done(move |verdict| done.send(verdict).unwrap());
     sender.submit(job).unwrap();
     assert_eq!(ended.recv().await, Some(Verdict::Unwanted));
     assert_eq!((asked.load(Ordering::SeqCst), service.server.requests()), (3, 2));
     assert_eq!(ended.recv().await, None, "the result is reported once");
+}
+
+#[tokio::test]
+async fn the_hook_can_withdraw_a_preview_and_keep_the_push() {
+    let service = WebPush::start(Http::Any).await;
+    let dir = tempfile::tempdir().unwrap();
+    let sender = start(&[service.section(dir.path())], &hasty());
+    for (wanted, has_text) in [(Wanted::Yes, true), (Wanted::WithoutPreview, false)] {
+        let mut message = message();
+        message.preview = Some(Preview::new("alice", "secret"));
+        let job = Job::new(target(&service.subscribe()), message).wanted(move || std::future::ready(wanted).boxed());
+        sender.submit(job).unwrap();
+        assert_eq!(service.pushes.next().await.json()["body"] == "secret", has_text);
+    }
 }
 
 #[tokio::test]
