@@ -103,6 +103,20 @@ fn an_unchecked_extension_from_before_the_upgrade_is_no_thread() {
 }
 
 #[test]
+fn a_reply_from_before_the_upgrade_stays_a_message_of_the_timeline() {
+    let mut world = World::raised_to(WITH_THREADS - 1);
+    let id = world.direct(alice(), bob());
+    world.say(id, alice(), 1, "the root");
+    posted(world.post(id, bob(), &reply(1, 2)));
+    world.raise();
+    posted(world.post(id, bob(), &reply(2, 2)));
+    let unread = world.conversation(id).unread(alice().account, &world.member(id, alice()).unwrap());
+    assert_eq!((unread, mentions(&world, id, alice())), (1, vec![4]));
+    let related = read::related(&world.store, (PARTITION, id), (Seq(2), Seq(2)), (Seq(2), Seq(4)), 10);
+    assert_eq!(related, Ok(vec![Seq(4)]));
+}
+
+#[test]
 fn a_declined_request_leaves_no_unread_thread() {
     let mut world = World::raised();
     let command = Box::new(ConversationCommand::CreateDirect { actor: bob(), peer: alice().account });
