@@ -121,6 +121,28 @@ async fn a_growing_irc_log_is_continued_after_its_node_was_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn real_irc_logs_are_imported_once() {
+    let Ok(logs) = std::fs::read_dir(rove_tests::folder().join("../../shared/data/irc")) else {
+        rove_tests::skipped("real_irc_logs_are_imported_once", "there are no IRC logs beside the repository");
+        return;
+    };
+    let files: Vec<_> = logs.map(|entry| entry.unwrap().path().display().to_string()).collect();
+    let is_said = |line: &&str| line.starts_with('[');
+    let said: usize =
+        files.iter().map(|file| std::fs::read_to_string(file).unwrap().lines().filter(is_said).count()).sum();
+    let mut arguments = vec!["irc", "#ubuntu", "--owner", "operator"];
+    arguments.extend(files.iter().map(String::as_str));
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let owner = sign_up(&server, "operator").await;
+    let [messages, ..] = import(&server, &arguments).unwrap();
+    assert!(messages.abs_diff(said as u64) < 100, "{messages} of {said} lines; only a few are empty");
+    assert_eq!(import(&server, &arguments), Ok([0, 0, messages]));
+    let is_whole = |one: &ConversationSummary| one.head.0 > messages && one.unread == 0;
+    until("the group", async || owner.conversation_list().iter().any(is_whole)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_very_long_text_is_imported_in_pieces() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
