@@ -290,6 +290,13 @@ fn the_start_and_the_first_new_message_are_marked() {
 }
 
 #[test]
+fn an_own_name_that_is_longer_than_both_handles_is_not_cut() {
+    let mut state = state();
+    state.show(pane(vec![Item { author: "Alice Lind".into(), ..item(2, 0, "alice", "hello") }]), "");
+    assert!(text(&state).contains("Alice Lind hello"), "{}", text(&state));
+}
+
+#[test]
 fn a_narrow_terminal_shows_one_thing_at_a_time() {
     let mut state = busy();
     state.resize(40, 16);

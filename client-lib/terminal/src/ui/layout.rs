@@ -155,7 +155,9 @@ fn item_blocks<'a>(state: &'a State, pane: &'a Pane) -> impl Iterator<Item = (&'
     let nick = if pane.group {
         NICK
     } else {
-        width(&clean_line(&pane.title)).max(width(&clean_line(&state.handle))).min(NICK)
+        // The title has the name of the other account.
+        let own = pane.items.iter().rfind(|item| item.mine).map_or(&state.handle, |item| &item.author);
+        width(&clean_line(&pane.title)).max(width(&clean_line(own))).min(NICK)
     };
     let pins = pane.settings.pins();
     pane.items.iter().enumerate().rev().map(move |(index, item)| {

@@ -5,16 +5,19 @@ use std::collections::BTreeMap;
 use rove_client::ids::{AccountId, Seq};
 use rove_client::registry::{ConversationKind, ErrorCode, NotifyLevel, PresenceStatus, Role, UnavailableReason};
 use rove_client::{
-    ConnectionState, Content, ConversationSummary, Delivery, Person, PresenceInfo, PresenceMap, SettingChange,
-    Standing, TimelineItem,
+    AccountInfo, ConnectionState, Content, ConversationSummary, Delivery, Person, PresenceInfo, PresenceMap,
+    SettingChange, Standing, TimelineItem,
 };
 
 use super::rich;
 use super::state::{Body, Connection, Item, Mark, Presence, Row};
 use super::wrap::{clean_line, cut};
+use crate::consent;
 
 /// The width of the quoted beginning of a message, in a reply to it.
 const REPLY_WORDS: usize = 60;
+/// The width of a name beside its handle. It leaves room for the presence in a title.
+const NAME_COLUMNS: usize = 24;
 
 /// The names of accounts, as far as they are known.
 #[derive(Debug, Clone, Default)]
@@ -85,6 +88,14 @@ pub fn title(summary: &ConversationSummary, names: &mut Names) -> String {
         None if summary.title.is_empty() => "(no title)".to_owned(),
         None => summary.title.clone(),
     }
+}
+
+/// Returns the handle of an account, and its name in brackets if it has one.
+pub fn handle_and_name(info: &AccountInfo) -> String {
+    // A name must not look like the next entry of a list.
+    let name = cut(&clean_line(&info.name).replace(['(', ')', ','], ""), NAME_COLUMNS, "...");
+    let handle = consent::name(info);
+    if name.is_empty() || info.name == handle { handle } else { format!("{handle} ({name})") }
 }
 
 /// Returns whether the conversation is a group. An unknown kind counts as one.
@@ -316,6 +327,18 @@ mod tests {
             mine: true,
             delivery,
             ..TimelineItem::new(ItemId::Event(Seq(0)), seq.map(Seq), AccountId(1), Content::Text("hi".into()))
+        }
+    }
+
+    #[test]
+    fn a_name_follows_its_handle_and_cannot_pose_as_another_entry() {
+        for (name, shown) in
+            [("", "bob"), ("bob", "bob"), ("Bob Lind", "bob (Bob Lind)"), ("B), eve (E", "bob (B eve E)")]
+        {
+            assert_eq!(
+                handle_and_name(&AccountInfo { account: AccountId(2), handle: "bob".into(), name: name.into() }),
+                shown
+            );
         }
     }
 

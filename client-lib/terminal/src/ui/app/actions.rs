@@ -7,10 +7,11 @@ use rove_client::{AccountInfo, Cancel, Conversation, Error, LinkOptions, LocalId
 
 use super::places::Loaded;
 use super::{App, Done};
-use crate::consent::{self, Decision};
+use crate::consent::Decision;
 use crate::explain;
 use crate::ui::command::NewLink;
 use crate::ui::state::{Action, MessageAction, NOT_OPEN, Overlay, Picker};
+use crate::ui::view;
 
 impl App {
     pub(super) async fn act_on_message(&mut self, seq: Seq, action: MessageAction) -> Result<(), Error> {
@@ -148,7 +149,7 @@ impl App {
     }
 
     pub(super) fn show_members(&mut self, members: &[(AccountInfo, Role)]) {
-        let members = members.iter().map(|(info, role)| (consent::name(info), *role)).collect();
+        let members = members.iter().map(|(info, role)| (view::handle_and_name(info), *role)).collect();
         (self.state.overlay, self.state.notice) = (Some(Overlay::Members(members)), None);
     }
 
@@ -186,7 +187,7 @@ async fn readers(open: &Conversation, seq: Seq) -> Result<Picker, Error> {
     let readers = open.read_by(seq).await?;
     let members = crate::group::members(open.client(), open.id()).await?;
     let seen = members.iter().filter(|(info, _)| readers.contains(&info.account));
-    let handles: Vec<String> = seen.map(|(info, _)| consent::name(info)).collect();
+    let handles: Vec<String> = seen.map(|(info, _)| view::handle_and_name(info)).collect();
     let list = if handles.is_empty() { "Nobody yet.".to_owned() } else { handles.join(", ") };
     Ok(Picker::new(
         format!("Seen by: {}", handles.len()),

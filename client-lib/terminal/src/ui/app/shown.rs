@@ -100,7 +100,8 @@ impl App {
         let (Some(Open { conversation, .. }), Some(pane)) = (&self.open, &mut self.state.pane) else { return };
         let Some(summary) = conversation.summary() else { return };
         let online = self.presence.borrow().clone();
-        pane.title = view::title(&summary, &mut self.names);
+        let peer = summary.peer.as_ref().filter(|peer| !peer.handle.is_empty());
+        pane.title = peer.map_or_else(|| view::title(&summary, &mut self.names), view::handle_and_name);
         pane.group = view::is_group(&summary);
         pane.hint = match conversation.post_limit() {
             Some(rove_client::Error::Server { message, .. }) => Some(message),
