@@ -92,6 +92,16 @@ async fn member_ids(client: &Client, id: ConversationId) -> Result<BTreeSet<Acco
     Ok(client.members(id).await?.iter().map(|(info, _)| info.account).collect())
 }
 
+/// Returns those of the handles whose accounts exist and are not members.
+pub async fn outsiders(client: &Client, id: ConversationId, handles: &[String]) -> Result<Vec<String>, Error> {
+    let mut found = client.find_accounts(&handles.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+    if !found.is_empty() {
+        let members = member_ids(client, id).await?;
+        found.retain(|info| !members.contains(&info.account));
+    }
+    Ok(found.into_iter().map(|info| info.handle).collect())
+}
+
 /// A change of the members of a group.
 #[derive(Debug, Clone, PartialEq, Eq, clap::Subcommand)]
 pub enum MemberAction {

@@ -95,6 +95,8 @@ enum Done {
     Others(ConversationId, Result<u32, rove_client::Error>),
     Members(Result<Vec<(AccountInfo, Role)>, rove_client::Error>),
     Handles(ConversationId, Result<Vec<(AccountInfo, Role)>, rove_client::Error>),
+    /// The handles of mentioned accounts that are not members.
+    Outsiders(ConversationId, Vec<String>),
     /// A post without an item in the timeline has failed.
     NotPosted(String),
     EditRejected {
@@ -361,6 +363,7 @@ impl App {
             }
             Done::Members(Ok(members)) => self.show_members(&members),
             Done::Handles(id, result) => self.handles_loaded(id, result.unwrap_or_default()),
+            Done::Outsiders(id, handles) if self.is_open(id) => self.state.offer_to_add(&handles),
             Done::NotPosted(notice) => self.state.notice = Some(notice),
             Done::EditRejected { id, seq, text, why } => self.restore_edit(id, seq, &text, &why).await,
             Done::LinkCreated(id) if self.is_open(id) => {
@@ -406,8 +409,12 @@ impl App {
                 }
             }
             // Without the number of members, no message is marked as received or read by all.
-            Done::Others(_, Err(_)) | Done::LinkCreated(_) | Done::Loaded(..) | Done::Following(..) | Done::Nothing => {
-            }
+            Done::Others(_, Err(_))
+            | Done::Outsiders(..)
+            | Done::LinkCreated(_)
+            | Done::Loaded(..)
+            | Done::Following(..)
+            | Done::Nothing => {}
         }
         Ok(())
     }

@@ -164,6 +164,17 @@ impl App {
         }
     }
 
+    /// Asks the server whether a sent text mentions accounts that are not members.
+    pub(super) fn find_outsiders(&mut self, text: &str, formatted: bool) {
+        let handles = self.state.unknown_mentions(text, formatted);
+        if let Some(open) = self.open.as_ref().filter(|_| !handles.is_empty()) {
+            let (client, id) = (self.client.clone(), open.conversation.id());
+            self.jobs.spawn(async move {
+                Done::Outsiders(id, crate::group::outsiders(&client, id, &handles).await.unwrap_or_default())
+            });
+        }
+    }
+
     /// Keeps the handles for Tab. After an error there are no members, and the next key retries.
     pub(super) fn handles_loaded(&mut self, id: ConversationId, members: Vec<(AccountInfo, Role)>) {
         if let Some(open) = self.open.as_mut().filter(|open| open.conversation.id() == id) {

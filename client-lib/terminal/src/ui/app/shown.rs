@@ -142,6 +142,7 @@ impl App {
             // The timeline shows the result.
             Ok(post) => {
                 self.ask_following(Some(post));
+                self.find_outsiders(text, formatted);
                 self.state.deselect();
                 self.show_newest().await?;
                 self.save_draft().await

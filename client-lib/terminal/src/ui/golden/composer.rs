@@ -46,6 +46,18 @@ fn enter_completes_a_typed_handle_but_not_a_pasted_one() {
 }
 
 #[test]
+fn a_mention_of_an_account_outside_the_group_offers_to_add_it() {
+    for (role, offer) in [(Role::Admin, "@dora. To add: /add @dora"), (Role::Member, "@dora. Ask an admin")] {
+        let mut state = group(role);
+        let handles = state.unknown_mentions("@Bob @alice @everyone `@code` @Dora, @dora", true);
+        state.offer_to_add(&[]);
+        assert_eq!(state.notice, None);
+        state.offer_to_add(&handles);
+        assert!(text(&state).contains(&format!("not notified: {offer}")), "{}", text(&state));
+    }
+}
+
+#[test]
 fn everyone_is_offered_only_where_it_notifies() {
     let mut state = group(Role::Member);
     assert_eq!(keys(&mut state, "@e\thi\n"), Some(send("@everyone hi")));

@@ -1,7 +1,10 @@
-//! The menu above the input. It completes a command after `/`, and a handle after `@`.
+//! The menu above the input. It completes a command after `/`, and a handle after `@`. After a
+//! mention of an account outside the group, the user is offered to add it.
+
+use std::collections::BTreeSet;
 
 use crossterm::event::{KeyCode, KeyEvent};
-use rove_client::Right;
+use rove_client::{Right, SpanKind};
 
 use super::{Focus, Pane, State, Step};
 use crate::ui::command;
@@ -60,6 +63,29 @@ impl State {
             .filter(|(handle, _)| handle.to_lowercase().starts_with(start))
             .map(|(handle, about)| Completion { word: format!("@{handle}"), arguments: "", about })
             .collect()
+    }
+
+    /// Returns the handles that a text for a group mentions, without those of the known members.
+    pub fn unknown_mentions(&self, text: &str, formatted: bool) -> Vec<String> {
+        if !self.pane.as_ref().is_some_and(|pane| pane.group) {
+            return Vec::new();
+        }
+        let spans = rove_client::spans(text, formatted);
+        let mentions = spans.iter().filter(|span| matches!(span.kind, SpanKind::Mention(_)));
+        let mut handles: BTreeSet<_> = mentions.map(|span| span.text.trim_start_matches('@').to_lowercase()).collect();
+        for member in self.members.iter().chain([&self.handle]) {
+            handles.remove(&member.to_lowercase());
+        }
+        handles.into_iter().collect()
+    }
+
+    /// Tells the user that mentioned accounts are not members, and how to add them.
+    pub fn offer_to_add(&mut self, handles: &[String]) {
+        let Some(pane) = self.pane.as_ref().filter(|_| !handles.is_empty()) else { return };
+        let who = format!("@{}", handles.join(" @"));
+        let offer =
+            if pane.can(Right::Add) { format!("To add: /add {who}") } else { "Ask an admin to add.".to_owned() };
+        self.notice = Some(format!("Not in this group, so not notified: {who}. {offer}"));
     }
 
     /// Returns whether the menu has used up the key.
