@@ -1,7 +1,6 @@
 //! The traits that a transport implements, and a reader of frames on top of them.
 //!
-//! QUIC is the only transport so far. WebTransport and TCP would fit too. No async runtime is
-//! needed.
+//! `rove-quic` implements them for QUIC, WebTransport and WebSocket. No async runtime is needed.
 
 use std::future::Future;
 

@@ -1,4 +1,4 @@
-//! The QUIC settings of clients and servers.
+//! The settings of clients and servers. All carriers have the windows and stream limits of QUIC.
 //!
 //! The windows of all streams together fit the window of the connection, so a stream that is not
 //! read blocks only itself (D6). quinn's defaults are an unlimited connection window and 1.25 MB
@@ -71,6 +71,19 @@ pub const UDP_BUFFER: usize = 2 * 1024 * 1024;
 pub const TLS_SESSIONS: usize = 131_072;
 /// TLS sessions that a client remembers for one server name, which all nodes of a cluster share.
 pub const CLIENT_TLS_SESSIONS: usize = 8;
+/// Limit of a received WebSocket message, in bytes: the default and minimum of QMux for a record.
+pub const WEBSOCKET_RECORD: usize = 16_382;
+/// Size of a WebSocket's read buffer, and at which a record to send is full. An idle connection
+/// keeps its buffers, and the library's default is 128 KiB for each direction.
+pub const WEBSOCKET_BUFFER: usize = 4 * 1024;
+/// Unsent bytes of a stream in a WebSocket. All streams together have about [`SERVER_SEND_WINDOW`].
+pub const WEBSOCKET_STREAM_BUFFER: usize = 8 * 1024;
+/// Growth of a window at which a WebSocket tells the peer: a quarter of the smallest window.
+pub const WEBSOCKET_WINDOW_STEP: u64 = SERVER_STREAM_WINDOW as u64 / 4;
+/// Limit of a datagram in a WebSocket, in bytes: about what fits a packet of QUIC.
+pub const WEBSOCKET_DATAGRAM: usize = 1_200;
+/// How long WebTransport and a WebSocket may take to deliver a close: some round trips.
+pub const CLOSE_LINGER: Duration = Duration::from_secs(1);
 
 fn shared() -> TransportConfig {
     let mut mtu = MtuDiscoveryConfig::default();

@@ -79,6 +79,15 @@ pub fn client_tls_with(
     alpn: &[u8],
     transport: quinn::TransportConfig,
 ) -> Result<quinn::ClientConfig, TlsError> {
+    let tls = rustls_config(trust, alpn)?;
+    let crypto = QuicClientConfig::try_from(tls).map_err(|error| TlsError::Config(error.to_string()))?;
+    let mut config = quinn::ClientConfig::new(Arc::new(crypto));
+    config.transport_config(Arc::new(transport));
+    Ok(config)
+}
+
+/// Creates the TLS part of [`client_tls`]. It also serves for TCP.
+pub fn rustls_config(trust: &Trust, alpn: &[u8]) -> Result<rustls::ClientConfig, TlsError> {
     let provider = provider();
     let builder = rustls::ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&rustls::version::TLS13])
@@ -97,10 +106,7 @@ pub fn client_tls_with(
     tls.resumption = rustls::client::Resumption::in_memory_sessions(crate::config::CLIENT_TLS_SESSIONS);
     // Early data of `rove/1` may be repeated without harm (D5). HTTP requests may not.
     tls.enable_early_data = alpn == ALPN;
-    let crypto = QuicClientConfig::try_from(tls).map_err(|error| TlsError::Config(error.to_string()))?;
-    let mut config = quinn::ClientConfig::new(Arc::new(crypto));
-    config.transport_config(Arc::new(transport));
-    Ok(config)
+    Ok(tls)
 }
 
 /// Turns a panic of a certificate verifier into an error.

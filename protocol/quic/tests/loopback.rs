@@ -75,7 +75,7 @@ async fn a_stream_carries_bytes_both_ways_and_ends() {
 async fn one_probe_each_way_finds_datagrams_of_1452_bytes() {
     let (server, client) = (server(), client());
     let (near, far) = pair(&server, &client).await;
-    let path = |connection: &Connection| connection.quinn().stats().path;
+    let path = |connection: &Connection| connection.quinn().unwrap().stats().path;
     let (mut send, mut recv) = near.open().await.unwrap();
     send.write(Bytes::from_static(b"ping")).await.unwrap();
     let (mut back, mut incoming) = far.accept().await.unwrap();
@@ -129,7 +129,7 @@ async fn a_server_with_another_key_is_refused() {
 async fn an_unread_stream_does_not_block_another() {
     let (server, client) = (server(), client());
     let (near, far) = pair(&server, &client).await;
-    far.quinn().set_receive_window(quinn::VarInt::from_u32(rove_quic::config::SERVER_WINDOW));
+    far.set_receive_window(rove_quic::config::SERVER_WINDOW);
     let (mut stuck, _unread) = near.open().await.unwrap();
     let full = Bytes::from(vec![0; rove_quic::config::SERVER_STREAM_WINDOW as usize]);
     stuck.write(full).await.unwrap();

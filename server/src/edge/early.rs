@@ -32,7 +32,7 @@ impl Handshake {
     pub(super) async fn complete(&mut self) -> bool {
         // On the server side, the result of this future has no meaning.
         let _ = (&mut self.complete).await;
-        self.connection.quinn().close_reason().is_none()
+        !self.connection.is_closed()
     }
 
     /// Like [`Handshake::complete`], but never returns if the connection has ended instead.

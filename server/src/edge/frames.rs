@@ -170,8 +170,7 @@ impl Outgoing {
         if self.batch.is_empty() {
             return Ok(());
         }
-        let written = self.stream.quinn().write_chunks(&mut self.batch[self.at..]).await.map_err(write_error)?;
-        self.at += written.chunks;
+        self.at += self.stream.write_chunks(&mut self.batch[self.at..]).await?;
         if self.at == self.batch.len() {
             // An idle stream keeps no buffers.
             self.batch = Vec::new();
@@ -228,16 +227,5 @@ impl Outgoing {
             self.batch.push(frame);
         }
         self.batch_bytes = bytes;
-    }
-}
-
-fn write_error(error: quinn::WriteError) -> TransportError {
-    match error {
-        quinn::WriteError::Stopped(code) => TransportError::Stopped(rove_protocol::registry::ErrorCode(
-            u32::try_from(code.into_inner()).unwrap_or(rove_protocol::registry::ErrorCode::Internal.0),
-        )),
-        quinn::WriteError::ConnectionLost(error) => TransportError::Lost(error.to_string()),
-        quinn::WriteError::ClosedStream => TransportError::Lost("the stream has already ended".to_owned()),
-        quinn::WriteError::ZeroRttRejected => TransportError::EarlyDataRejected,
     }
 }

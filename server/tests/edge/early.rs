@@ -86,7 +86,7 @@ impl Relay {
     async fn first_flight(&self, connection: &Connection, pieces: u64) {
         soon("the first flight to arrive completely", async {
             loop {
-                let stats = connection.quinn().stats();
+                let stats = connection.quinn().unwrap().stats();
                 let here = self.flight.lock().len() as u64;
                 if stats.frame_tx.stream >= pieces && here >= stats.udp_tx.datagrams {
                     return;

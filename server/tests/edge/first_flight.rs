@@ -46,7 +46,7 @@ async fn rove_3_7_1_before_welcome_only_the_control_stream_is_read() {
     stream.raw(FrameType(0x77), b"").await;
     control.send(&hello(&User { secret: [1; 32], ..alice.clone() }, ClientState::Background)).await;
     assert_eq!(closed(&connection).await, ErrorCode::Unauthenticated);
-    let frames = connection.quinn().stats().frame_rx;
+    let frames = connection.quinn().unwrap().stats().frame_rx;
     assert_eq!((frames.max_data, frames.max_stream_data), (0, 0), "and no more credit");
 
     // With the right secret the stream is read, and the client gets more credit.
@@ -59,6 +59,6 @@ async fn rove_3_7_1_before_welcome_only_the_control_stream_is_read() {
     stream.opened().await;
     stream.raw(FrameType(0x77), b"").await;
     assert_eq!(closed(&connection).await, ErrorCode::UnknownFrame);
-    assert!(connection.quinn().stats().frame_rx.max_data > 0);
+    assert!(connection.quinn().unwrap().stats().frame_rx.max_data > 0);
     world.stop().await;
 }
