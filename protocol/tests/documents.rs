@@ -151,8 +151,8 @@ fn every_frame_and_method_lists_its_errors() {
 }
 
 /// The documents with requirements, in order.
-const DOCUMENTS: [&str; 7] =
-    ["framing.md", "streams.md", "messages.md", "errors.md", "conversations.md", "http.md", "groups.md"];
+const DOCUMENTS: [&str; 8] =
+    ["framing.md", "streams.md", "messages.md", "errors.md", "conversations.md", "http.md", "groups.md", "carriers.md"];
 
 /// Returns the ids of all requirements, in the order of the documents.
 fn requirements() -> Vec<String> {

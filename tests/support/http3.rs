@@ -75,7 +75,7 @@ impl Metrics {
     }
 }
 
-async fn connect(server: &Server) -> (Endpoint, quinn::Connection) {
+pub(crate) async fn connect(server: &Server) -> (Endpoint, quinn::Connection) {
     let endpoint = Endpoint::client("0.0.0.0:0".parse().expect("an address")).expect("a socket");
     let config = client_tls(&server.address().trust, b"h3").expect("the pins are valid");
     let connecting = endpoint.connect_with(config, server.quic, "localhost").expect("a valid name");
@@ -101,7 +101,7 @@ async fn request(server: &Server, method: Method, path: &str, token: &str, body:
     }
 }
 
-async fn exchange(
+pub(crate) async fn exchange(
     sender: &mut SendRequest<OpenStreams, Bytes>,
     method: Method,
     path: &str,

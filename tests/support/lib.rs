@@ -10,10 +10,12 @@
 )]
 
 pub mod api;
+pub mod carriers;
 pub mod certificates;
 pub mod cluster;
 pub mod files;
 pub mod http3;
+pub mod network;
 pub mod people;
 pub mod raw;
 pub mod server;

@@ -9,8 +9,10 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ALPN, ClientState, ContentType, ErrorCode, EventKind, Method, StreamType};
 use rove_protocol::transport::{Connection as _, FrameReader, SendStream as _, TransportError};
 use rove_protocol::wire::put_varint;
-use rove_quic::{Connection, RecvStream, SendStream, client_tls};
+use rove_quic::{Carrier, Connection, RecvStream, SESSION_PATH, SendStream, client_tls};
+use tokio::task::JoinSet;
 
+use crate::carriers::{self, Carried};
 use crate::{Server, within_patience};
 
 /// The data with which a device authenticates.
@@ -35,9 +37,15 @@ impl Credentials {
 
 #[derive(Debug)]
 pub struct Raw {
-    // Dropping the endpoint would end the connection.
-    _endpoint: Endpoint,
     pub connection: Connection,
+    /// Does the I/O of the carrier. Dropping it would end the connection.
+    _driver: JoinSet<()>,
+}
+
+impl From<Carried> for Raw {
+    fn from((connection, driver): Carried) -> Self {
+        Self { connection, _driver: JoinSet::from_iter([driver]) }
+    }
 }
 
 #[derive(Debug)]
@@ -53,16 +61,34 @@ impl Raw {
         let config = client_tls(&server.address().trust, ALPN).expect("the pins are valid");
         let connecting = endpoint.connect_with(config, server.quic, "localhost").expect("a valid name");
         let connection = within_patience("the handshake", connecting).await.expect("the server accepts");
-        Self { _endpoint: endpoint, connection: connection.into() }
+        Self { connection: connection.into(), _driver: JoinSet::new() }
+    }
+
+    /// Like [`Raw::connect`], over any carrier.
+    pub async fn over(server: &Server, carrier: Carrier) -> Self {
+        let connected = async {
+            match carrier {
+                Carrier::Quic => Self::connect(server).await,
+                Carrier::WebTransport => carriers::webtransport(server, SESSION_PATH).await.expect("a session").into(),
+                Carrier::WebSocket => carriers::websocket(server, b"").await.expect("an upgrade").into(),
+            }
+        };
+        within_patience("the handshake", Box::pin(connected)).await
     }
 
     /// Connects and authenticates. Returns the control stream too.
     pub async fn welcomed(server: &Server, credentials: &Credentials) -> (Self, RawStream) {
         let raw = Self::connect(server).await;
-        let mut control = raw.stream(StreamType::Control, &credentials.hello().to_frame()).await;
+        let control = raw.hello(credentials).await;
+        (raw, control)
+    }
+
+    /// Authenticates, and returns the control stream.
+    pub async fn hello(&self, credentials: &Credentials) -> RawStream {
+        let mut control = self.stream(StreamType::Control, &credentials.hello().to_frame()).await;
         let frame = control.next().await.expect("an answer to Hello");
         assert!(matches!(ControlDown::decode(frame), Ok(Some(ControlDown::Welcome(_)))));
-        (raw, control)
+        control
     }
 
     /// Opens a stream, and sends its type and `bytes`.

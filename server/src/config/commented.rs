@@ -63,8 +63,8 @@ node_id = {node_id}
 # Directory of the log, the conversations and the accounts.
 data_dir = "data"
 
-# Addresses for clients. UDP carries rove/1 and HTTP/3, TCP carries HTTP/1.1 and HTTP/2. Port 0
-# picks a free port.
+# Addresses for clients. UDP carries rove/1 and HTTP/3. TCP carries HTTP/1.1, HTTP/2, and rove/1 for
+# clients that cannot use UDP. Clients expect one port number for both. Port 0 picks a free one.
 listen_quic = "{listen_quic}"
 listen_https = "{listen_https}"
 
@@ -113,6 +113,14 @@ tls_key = "key.pem"
 # the files that the system allows. Previews contain the beginning of the newest message.
 # notification_streams = {notification_streams}
 # notification_previews = {notification_previews}
+
+# The web chat at /. web_dir names a directory with another page, which is read at the start.
+# web_chat = true
+# web_dir = ""
+
+# Pages on other origins that may call the HTTP API, such as ["https://app.example"]; ["*"] allows
+# all. The nodes of the cluster and pages on localhost always may.
+# web_origins = []
 
 # The interval of a client's heartbeats, in seconds: 15 to 25.
 # heartbeat_s = {heartbeat_s}
@@ -226,7 +234,7 @@ mod tests {
         let all = uncommented(&text).replace("advertise = \"chat.example:7683\"", "advertise = \"\"");
         assert_eq!(load(&all).unwrap(), Config::default());
         let written: toml::Table = toml::from_str(&all).unwrap();
-        assert_eq!(written.len(), 25, "every key is written");
+        assert_eq!(written.len(), 28, "every key is written");
         assert_eq!(written["accounts"].as_table().unwrap().len(), 8);
     }
 

@@ -8,7 +8,9 @@
 //!    complete (`early`). Until then only posts and reads take effect, because an attacker could
 //!    send a copy of this data. A repeated post does no harm: it is recognised by its number.
 //! 3. A `rove/1` connection becomes a session (`session`). An `h3` connection goes to the HTTP
-//!    router.
+//!    router, and becomes a session if it asks for WebTransport (`carriers`).
+//!
+//! A WebSocket comes from the TCP port, and passes steps 1 and 3.
 //!
 //! ```text
 //! session ── control stream, requests, datagrams: one task
@@ -24,6 +26,7 @@
 //! its session, and each session to the task tracker of the edge: [`Edge::drained`] returns when
 //! all have ended.
 
+mod carriers;
 mod control;
 mod conversation;
 mod datagrams;
@@ -67,12 +70,15 @@ use tokio_util::task::TaskTracker;
 use crate::cluster::Nodes;
 use crate::cluster::{Leaving, Wave};
 use crate::engine::Node;
+use crate::limits::table::WEBSOCKET_NETWORKS;
 use crate::limits::{Limit, Place, Places, Share};
 use crate::push::Push;
 use hub::{Group, HubState, PeopleRows};
 use stats::Counted;
 
 pub use crate::limits::Refusals;
+pub(crate) use carriers::Admitted;
+pub use carriers::{Carried, Entrance};
 pub use hub::{Hub, HubConfig, PresencePeers};
 pub use identity::EndpointSecret;
 pub(crate) use notifications::{Cursors, Feed, FeedItem, Notice, Person};
@@ -99,6 +105,8 @@ pub struct EdgeConfig {
     /// Limit of connections from one IPv4 address or one IPv6 /64. Mobile carriers put thousands of
     /// people behind one address.
     pub max_per_address: usize,
+    /// Limit of the connections that are WebSockets. Each needs an open file.
+    pub max_websockets: usize,
     pub consents: Consents,
     /// Number of unfinished handshakes at which clients must first prove their address (QUIC
     /// Retry).
@@ -125,6 +133,7 @@ impl Default for EdgeConfig {
         Self {
             max_connections: 100_000,
             max_per_address: 10_000,
+            max_websockets: 100_000,
             consents: Consents::default(),
             retry_above: 256,
             report_every: Duration::from_secs(60),
@@ -158,6 +167,9 @@ impl EdgeLimits {
 pub(crate) struct Shared {
     config: EdgeConfig,
     places: Arc<Places>,
+    websockets: Arc<Places>,
+    /// The tasks of all connections.
+    connections: TaskTracker,
     /// The current value of [`EdgeConfig::drain`].
     drain: Mutex<Duration>,
     /// The current value of [`EdgeConfig::consents`].
@@ -197,8 +209,10 @@ pub struct Edge {
     shared: Arc<Shared>,
 }
 
-/// Serves an HTTP/3 connection until the connection or the server ends.
-pub type ServeHttp = Arc<dyn Fn(quinn::Connection, CancellationToken) -> BoxFuture<'static, ()> + Send + Sync>;
+/// Serves an HTTP/3 connection until the connection or the server ends, or until the connection
+/// becomes a WebTransport session.
+pub type ServeHttp =
+    Arc<dyn Fn(quinn::Connection, CancellationToken) -> BoxFuture<'static, Option<Carried>> + Send + Sync>;
 
 impl Edge {
     /// Serves `socket` until `shutdown` is cancelled. `hub` must be the sink that `node` was
@@ -224,9 +238,23 @@ impl Edge {
         }
         attach(&hub, &node);
         let places = Places::new(share(config.max_connections, config.max_per_address));
+        let websockets = Places::new(share(config.max_websockets, config.max_websockets / WEBSOCKET_NETWORKS));
+        let connections = TaskTracker::new();
         let leaving = config.nodes.as_ref().map(|nodes| nodes.leaving().clone()).unwrap_or_default();
         let (drain, consents) = (Mutex::new(config.drain), Mutex::new(config.consents));
-        let shared = Arc::new(Shared { config, places, drain, consents, hub, node, http, leaving, shutdown });
+        let shared = Arc::new(Shared {
+            config,
+            places,
+            websockets,
+            connections,
+            drain,
+            consents,
+            hub,
+            node,
+            http,
+            leaving,
+            shutdown,
+        });
         let tasks = TaskTracker::new();
         tasks.spawn(accept(endpoint.clone(), shared.clone()));
         tasks.spawn(leases(shared.clone()));
@@ -237,6 +265,11 @@ impl Edge {
 
     pub fn limits(&self) -> EdgeLimits {
         EdgeLimits(self.shared.clone())
+    }
+
+    /// Returns the extension that the HTTP router needs to accept WebSockets.
+    pub fn entrance(&self) -> Entrance {
+        Entrance(self.shared.clone())
     }
 
     pub fn local_addr(&self) -> std::io::Result<SocketAddr> {
@@ -282,11 +315,11 @@ impl HubState for Node {
 
 /// Accepts connections until shutdown. Then refuses new ones until the existing ones have ended.
 async fn accept(endpoint: quinn::Endpoint, shared: Arc<Shared>) {
-    let connections = TaskTracker::new();
+    let connections = &shared.connections;
     loop {
         tokio::select! {
             incoming = endpoint.accept() => match incoming {
-                Some(incoming) => admit(incoming, &shared, &connections),
+                Some(incoming) => admit(incoming, &shared),
                 None => break,
             },
             () = shared.shutdown.cancelled() => break,
@@ -309,7 +342,7 @@ async fn accept(endpoint: quinn::Endpoint, shared: Arc<Shared>) {
 }
 
 /// Accepts a connection, asks the client to prove its address first, or refuses.
-fn admit(incoming: quinn::Incoming, shared: &Arc<Shared>, tasks: &TaskTracker) {
+fn admit(incoming: quinn::Incoming, shared: &Arc<Shared>) {
     // The client tries another node at once.
     if shared.node.is_restoring() {
         return incoming.refuse();
@@ -325,7 +358,7 @@ fn admit(incoming: quinn::Incoming, shared: &Arc<Shared>, tasks: &TaskTracker) {
     match shared.places.enter(incoming.remote_address().ip()) {
         Ok(place) => {
             EdgeStats::add(&stats.accepted, 1);
-            tasks.spawn(Box::pin(connection(incoming, shared.clone(), place)));
+            shared.connections.spawn(Box::pin(connection(incoming, shared.clone(), place)));
         }
         Err(full) => {
             stats.refusals.count_full(full, Limit::QuicConnectionsOfNetwork, Limit::QuicConnections);
@@ -361,7 +394,12 @@ async fn shake_hands(incoming: quinn::Incoming, shared: Arc<Shared>) -> Option<B
             let connection = tokio::time::timeout(HANDSHAKE, connecting).await.ok()?.ok()?;
             drop(handshaking);
             connection.set_receive_window(quinn::VarInt::from_u32(rove_quic::config::SERVER_WINDOW));
-            Some((shared.http)(connection, shared.shutdown.clone()))
+            Some(Box::pin(async move {
+                let carried = (shared.http)(connection, shared.shutdown.clone()).await;
+                if let Some(carried) = carried {
+                    carried.serve(shared).await;
+                }
+            }))
         }
         // The client offered no ALPN, or one that this server does not speak.
         _ => {

@@ -121,7 +121,10 @@ pub(super) fn run(edge: Arc<Shared>, begun: Begun) -> impl Future<Output = ()> +
 /// Runs the session up to `Welcome`, and returns the future that serves it from then on.
 async fn begin(edge: Arc<Shared>, mut begun: Begun, closer: Closer) -> Option<BoxFuture<'static, ()>> {
     let deadline = Instant::now() + Duration::from_millis(limits::HELLO_DEADLINE_MS);
-    let greeted = tokio::time::timeout_at(deadline, greet(&edge, &mut begun, &closer, deadline)).await;
+    // Outlives a failed greeting. Its drop would end the stream, and a client over WebTransport
+    // would see that before the close code.
+    let mut first = None;
+    let greeted = tokio::time::timeout_at(deadline, greet(&edge, &mut begun, &mut first, &closer, deadline)).await;
     let failed = match greeted {
         Ok(Ok(greeted)) => return Some(Box::pin(serve(Box::new(greeted)))),
         Ok(Err(failed)) => failed,
@@ -148,8 +151,15 @@ struct Greeted {
     state: ClientState,
 }
 
-/// Reads `Hello` and checks it. Registers the session, unless it started early.
-async fn greet(edge: &Arc<Shared>, begun: &mut Begun, closer: &Closer, deadline: Instant) -> Result<Greeted, Failed> {
+/// Reads `Hello` and checks it. Registers the session, unless it started early. The control stream
+/// is in `first` until the session has it.
+async fn greet(
+    edge: &Arc<Shared>,
+    begun: &mut Begun,
+    first: &mut Option<(SendStream, Incoming)>,
+    closer: &Closer,
+    deadline: Instant,
+) -> Result<Greeted, Failed> {
     let connection = begun.connection.clone();
     let early = begun.handshake.is_some();
     let (confirm, confirmed) = confirmation(early);
@@ -162,12 +172,12 @@ async fn greet(edge: &Arc<Shared>, begun: &mut Begun, closer: &Closer, deadline:
     };
     // No filter before `Hello`: a held frame would block `Hello`, which is needed to release it.
     // Frames before `Hello` have no effect anyway.
-    let mut incoming = Incoming::new(recv, limits::FRAME_BEFORE_WELCOME, Passage::open());
+    let (_, incoming) = first.insert((send, Incoming::new(recv, limits::FRAME_BEFORE_WELCOME, Passage::open())));
     let Some(stream_type) = incoming.stream_type().await? else { return Err(ended()) };
     if let Admission::Stop(code) = streams.accept(stream_type)? {
         return Err(Failed::Code(code, "the first stream is not the control stream"));
     }
-    let hello = hello(&mut incoming, &mut control).await?;
+    let hello = hello(incoming, &mut control).await?;
     incoming.set_passage(confirmed.passage());
     let authenticated = match authenticate(edge, &hello).await {
         Ok(authenticated) => authenticated,
@@ -196,9 +206,10 @@ async fn greet(edge: &Arc<Shared>, begun: &mut Begun, closer: &Closer, deadline:
             }))
         }
     };
+    let (send, mut incoming) = first.take().ok_or_else(ended)?;
     control.welcomed();
     incoming.set_limit(limits.frame as usize);
-    connection.quinn().set_receive_window(quinn::VarInt::from_u32(rove_quic::config::SERVER_WINDOW));
+    connection.set_receive_window(rove_quic::config::SERVER_WINDOW);
     let mut outgoing = Outgoing::new(send);
     outgoing.set_priority(priority::CONTROL);
     outgoing.answer(welcome(edge, &subscriber, minor, &limits).to_frame());
@@ -243,7 +254,7 @@ fn welcome(edge: &Shared, subscriber: &Subscriber, minor: u16, limits: &Limits) 
 async fn serve(greeted: Box<Greeted>) {
     let Greeted { session, entry, confirm, control, mut incoming, mut outgoing, state } = *greeted;
     let edge = session.edge.clone();
-    let _counted = Counted::new(edge.stats(), |stats| &stats.sessions);
+    let _counted = Counted::session(edge.stats(), session.connection.carrier());
     let mut main = Main::new(&session, control);
     let mut wave = edge.wave();
     let (mut registered, mut entering) = match entry {

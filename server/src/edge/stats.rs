@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use rove_protocol::registry::ErrorCode;
-use rove_quic::SessionStore;
+use rove_quic::{Carrier, SessionStore};
 
 use crate::limits::Refusals;
 
@@ -16,6 +16,8 @@ pub struct EdgeStats {
     pub connections: AtomicUsize,
     pub handshakes: AtomicUsize,
     pub sessions: AtomicUsize,
+    /// The same sessions, in the order of [`Carrier::ALL`].
+    pub carrier_sessions: [AtomicUsize; Carrier::ALL.len()],
     pub accepted: AtomicU64,
     pub refusals: Arc<Refusals>,
     /// Connections that had to prove their address first (Retry).
@@ -101,6 +103,16 @@ impl Counted {
     pub(crate) fn new(stats: &Arc<EdgeStats>, gauge: Gauge) -> Self {
         gauge(stats).fetch_add(1, Ordering::Relaxed);
         Self { stats: stats.clone(), gauge }
+    }
+
+    /// Counts a session among all sessions, and among those of its carrier.
+    pub(crate) fn session(stats: &Arc<EdgeStats>, carrier: Carrier) -> [Self; 2] {
+        let of_carrier: Gauge = match carrier {
+            Carrier::Quic => |stats| &stats.carrier_sessions[0],
+            Carrier::WebTransport => |stats| &stats.carrier_sessions[1],
+            Carrier::WebSocket => |stats| &stats.carrier_sessions[2],
+        };
+        [Self::new(stats, |stats| &stats.sessions), Self::new(stats, of_carrier)]
     }
 }
 

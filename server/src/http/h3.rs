@@ -3,6 +3,7 @@
 mod bounded;
 #[cfg(test)]
 mod tests;
+mod webtransport;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::edge::ServeHttp;
+use crate::edge::{Carried, ServeHttp};
 use tower::ServiceExt as _;
 
 use self::bounded::Bounded;
@@ -30,7 +31,7 @@ const REQUESTS: usize = 32;
 /// Time limit for the client to read the next part of a response. There is no limit for the whole
 /// response, because a notification stream is long.
 const SEND: Duration = Duration::from_secs(30);
-/// Number of empty reads in a row that mean the end of a body. See [`receive`].
+/// Number of empty reads in a row that mean the end of a body. See [`next_part`].
 const PAUSES: usize = 3;
 
 type Stream = RequestStream<bounded::BidiStream, Bytes>;
@@ -41,13 +42,19 @@ pub fn h3_server(router: Router) -> ServeHttp {
     Arc::new(move |connection, shutdown| Box::pin(serve_patiently(connection, router.clone(), shutdown, SEND)))
 }
 
-async fn serve_patiently(connection: quinn::Connection, router: Router, shutdown: CancellationToken, unread: Duration) {
+async fn serve_patiently(
+    connection: quinn::Connection,
+    router: Router,
+    shutdown: CancellationToken,
+    unread: Duration,
+) -> Option<Carried> {
     let peer = connection.remote_address();
-    if let Err(error) = serve(connection, router, shutdown, unread).await
-        && !error.is_h3_no_error()
-    {
-        tracing::debug!(%peer, %error, "HTTP/3 connection ended");
-    }
+    serve(connection, router, shutdown, unread).await.unwrap_or_else(|error| {
+        if !error.is_h3_no_error() {
+            tracing::debug!(%peer, %error, "HTTP/3 connection ended");
+        }
+        None
+    })
 }
 
 async fn serve(
@@ -55,9 +62,15 @@ async fn serve(
     router: Router,
     shutdown: CancellationToken,
     unread: Duration,
-) -> Result<(), ::h3::error::ConnectionError> {
+) -> Result<Option<Carried>, ::h3::error::ConnectionError> {
     let mut h3 = ::h3::server::builder()
         .max_field_section_size(u64::from(FIELDS_READ))
+        .enable_extended_connect(true)
+        .enable_datagram(true)
+        .enable_webtransport(true)
+        .max_webtransport_sessions(1)
+        // h3 would send a frame of grease after the capsule that closes a session.
+        .send_grease(false)
         .build(Bounded::new(h3_quinn::Connection::new(connection.clone())))
         .await?;
     let room = Arc::new(Semaphore::new(REQUESTS));
@@ -81,13 +94,16 @@ async fn serve(
             () = shutdown.cancelled() => break,
             () = idle => break,
             accepted = h3.accept() => accepted?,
+            Some(done) = requests.join_next() => match done {
+                Ok(Some(connect)) => return Ok(Some(webtransport::begin(connection, connect, (h3, requests)))),
+                _ => continue,
+            },
         };
         let (Some(resolver), Ok(permit)) = (accepted, permit) else { break };
-        while requests.try_join_next().is_some() {}
         let (router, connection) = (router.clone(), connection.clone());
         requests.spawn(async move {
             let _permit = permit;
-            answer(resolver, router, connection, unread).await;
+            answer(resolver, router, connection, unread).await
         });
     }
     h3.shutdown(0).await?;
@@ -108,58 +124,68 @@ async fn serve(
         let _ = tokio::time::timeout(LINGER, connection.closed()).await;
     }
     requests.shutdown().await;
-    Ok(())
+    Ok(None)
 }
 
-/// Answers one request. Errors are the client's: it is gone, or it violated HTTP/3.
+/// Answers one request. Returns its stream instead if it asks for a session over WebTransport.
+/// Errors are the client's: it is gone, or it violated HTTP/3.
 async fn answer(
     resolver: RequestResolver<Bounded, Bytes>,
     router: Router,
     connection: quinn::Connection,
     unread: Duration,
-) {
-    let head = tokio::time::timeout(RECEIVE, resolver.resolve_request()).await;
-    let Ok(Ok((request, mut stream))) = head else { return };
-    let body = match tokio::time::timeout(RECEIVE, receive(&request, &mut stream)).await {
-        Ok(Ok(body)) => body,
-        Ok(Err(_)) => return,
-        Err(_) => return stream.stop_stream(::h3::error::Code::H3_REQUEST_CANCELLED),
+) -> Option<Box<Stream>> {
+    let (request, mut stream) = tokio::time::timeout(RECEIVE, resolver.resolve_request()).await.ok()?.ok()?;
+    let body = if !webtransport::is_requested(&request) {
+        let Ok(body) = tokio::time::timeout(RECEIVE, receive(&request, &mut stream)).await else {
+            stream.stop_stream(::h3::error::Code::H3_REQUEST_CANCELLED);
+            return None;
+        };
+        body.ok()?
+    } else if request.uri().path() == rove_quic::SESSION_PATH {
+        return Some(Box::new(stream));
+    } else {
+        // The body of a CONNECT request has no end. The router refuses the request.
+        Bytes::new()
     };
-    let request = request.map(|()| Body::from(body));
-    if let Some(response) = respond(request, router, &connection).await {
-        tokio::select! {
-            // Ignored: the client is gone or does not read.
-            _ = send(&mut stream, response, unread) => {}
-            _ = connection.closed() => {}
-        }
+    let response = respond(request.map(|()| Body::from(body)), router, &connection).await?;
+    tokio::select! {
+        // Ignored: the client is gone or does not read.
+        _ = send(&mut stream, response, unread) => {}
+        _ = connection.closed() => {}
     }
+    None
 }
 
 /// Reads the body of a request. Reads only as much of a large one as the router needs to reject it,
 /// and nothing if the head already shows that it is too large.
-///
-/// h3 0.0.8 reports an empty DATA frame as the end of the body. So the body has ended only if the
-/// next reads return nothing either.
 async fn receive(head: &Request<()>, stream: &mut Stream) -> Result<Bytes, ::h3::error::StreamError> {
     if request::refusal(head.uri(), head.headers()).is_some() {
         stream.stop_sending(::h3::error::Code::H3_NO_ERROR);
         return Ok(Bytes::new());
     }
     let mut body = Vec::new();
-    let mut pauses = 0;
-    while pauses < PAUSES {
-        let Some(mut chunk) = stream.recv_data().await? else {
-            pauses += 1;
-            continue;
-        };
-        pauses = 0;
-        body.extend_from_slice(&chunk.copy_to_bytes(chunk.remaining()));
+    while let Some(part) = next_part(stream).await? {
+        body.extend_from_slice(&part);
         if body.len() > BODY {
             stream.stop_sending(::h3::error::Code::H3_NO_ERROR);
             break;
         }
     }
     Ok(body.into())
+}
+
+/// Returns the next part of a request's body, or `None` at its end.
+///
+/// h3 0.0.8 reports an empty DATA frame as the end of the body. So the body has ended only if the
+/// next reads return nothing either.
+async fn next_part(stream: &mut Stream) -> Result<Option<Bytes>, ::h3::error::StreamError> {
+    for _ in 0..PAUSES {
+        if let Some(mut part) = stream.recv_data().await? {
+            return Ok(Some(part.copy_to_bytes(part.remaining())));
+        }
+    }
+    Ok(None)
 }
 
 /// Passes the request to the router. Returns `None` and stops the work if the client disconnects.

@@ -329,9 +329,13 @@ impl Collector for EdgeCollector {
         let stats = &self.0;
         let mut f = Figures(encoder);
         f.level("sessions", "Authenticated sessions", &stats.sessions)?;
-        f.level("connections", "QUIC connections, authenticated or not", &stats.connections)?;
+        let carriers = rove_quic::Carrier::ALL.iter().zip(&stats.carrier_sessions);
+        let carriers =
+            carriers.map(|(carrier, count)| ([("carrier", carrier.name())], count.load(Ordering::Relaxed) as u64));
+        f.gauges("carrier_sessions", "Authenticated sessions, by carrier", None, carriers)?;
+        f.level("connections", "QUIC connections and WebSockets, authenticated or not", &stats.connections)?;
         f.level("handshakes", "QUIC handshakes in progress", &stats.handshakes)?;
-        f.counter("connections_accepted", "QUIC connections accepted", &stats.accepted)?;
+        f.counter("connections_accepted", "QUIC connections and WebSockets accepted", &stats.accepted)?;
         f.counter(
             "connections_retried",
             "QUIC connections that had to prove their address first (Retry)",

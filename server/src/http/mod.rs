@@ -1,4 +1,5 @@
 //! The HTTP API: accounts, devices, messages of bots, notifications, discovery, health and metrics.
+//! Other paths are the files of the web chat (`web`).
 //!
 //! One [`router`] serves three transports:
 //!
@@ -9,7 +10,8 @@
 //! TCP is served before the node has joined its cluster. Until then an [`ApiSlot`] answers.
 //!
 //! Handlers keep no state between requests: everything is in the directory, which every node has.
-//! Only `/v1/notifications` keeps its response open.
+//! Only `/v1/notifications` keeps its response open, and `/v1/session` gives its connection to the
+//! edge.
 //!
 //! Secrets are generated and passwords are hashed here, so the directory gets only digests. Rate
 //! limits and validation come before the hash, which is expensive. The proposal to the log comes
@@ -25,7 +27,6 @@ mod export;
 mod extract;
 mod h3;
 mod identities;
-mod join_page;
 mod messages;
 mod metrics;
 mod networks;
@@ -42,6 +43,8 @@ mod secrets;
 mod slot;
 mod starting;
 mod tcp;
+mod web;
+mod websocket;
 
 #[cfg(test)]
 mod tests;
@@ -67,7 +70,8 @@ pub use proxied::TrustedProxies;
 pub use secrets::Lifetimes;
 pub(crate) use secrets::Secret;
 pub use starting::ApiSlot;
-pub use tcp::serve_tcp;
+pub use tcp::{TcpTls, serve_tcp};
+pub use web::{Files, Web, is_origin};
 
 /// How long connections may take to finish their requests when the server stops: a little more than
 /// a full queue of password hashes.
@@ -113,7 +117,8 @@ pub fn router(api: Api) -> Router {
         .route("/v1/notification", get(push::notification))
         .route(notifications::PATH, get(notifications::notifications))
         .route("/v1/conversations/{id}/messages", post(messages::post_message))
-        .route("/j", get(join_page::join_page))
+        .route("/j", get(web::join_page))
+        .route(rove_quic::SESSION_PATH, get(websocket::session))
         .route("/v1/discovery", get(operation::discovery))
         .route("/healthz", get(operation::healthz))
         .route("/readyz", get(operation::readyz))
@@ -122,9 +127,10 @@ pub fn router(api: Api) -> Router {
         .method_not_allowed_fallback(|| async {
             ApiError::new(ErrorCode::Unsupported, "this path does not support the method; see /openapi.json")
         })
-        .fallback(|| async { ApiError::new(ErrorCode::NotFound, "this path does not exist; see /openapi.json") })
+        .fallback(web::file)
         .layer(middleware::from_fn_with_state(api.clone(), admit))
         .layer(middleware::from_fn(request::receive))
+        .layer(web::cors(api.clone()))
         .layer(middleware::from_fn_with_state(api.clone(), count))
         .with_state(api)
 }

@@ -9,13 +9,13 @@ use utoipa::{Modify, OpenApi};
 
 use super::error::{ApiError, ErrorBody, ErrorDetail};
 use super::{
-    accounts, deletion, devices, export, identities, join_page, messages, notifications, operation, passwords, push,
+    accounts, deletion, devices, export, identities, messages, notifications, operation, passwords, push, web,
 };
 
 #[derive(OpenApi)]
 #[openapi(
     info(title = "Rove HTTP API",
-        description = "Accounts, devices, bots, notifications and operation. Chat uses rove/1 over QUIC."),
+        description = "Accounts, devices, bots, notifications and operation. Chat uses rove/1 over QUIC, WebTransport or a WebSocket."),
     paths(
         accounts::sign_up,
         accounts::log_in,
@@ -35,7 +35,8 @@ use super::{
         push::unregister,
         push::notification,
         messages::post_message,
-        join_page::join_page,
+        web::join_page,
+        super::websocket::session,
         operation::discovery,
         operation::healthz,
         operation::readyz,

@@ -18,11 +18,13 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
+use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::proxied::TrustedProxies;
 use super::slot::{ConnectionSlot, SlotPatience, TcpPlaces};
+use super::websocket::Upgrade;
 use super::{FIELDS, FIELDS_READ, LINGER};
 use crate::limits::Refusals;
 
@@ -54,12 +56,24 @@ const STREAMS: u32 = 32;
 const WINDOW: u32 = 64 * 1024;
 /// Pause when the system has no more file descriptors. Some will have been closed by then.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// The first byte that a TLS client sends: the record type "handshake".
+const TLS_HANDSHAKE: u8 = 22;
+
+#[derive(Clone)]
+pub struct TcpTls {
+    pub config: Arc<rustls::ServerConfig>,
+    /// Whether this machine may also connect without TLS. Browsers treat `http://localhost` as
+    /// secure, so a development server needs no trusted certificate.
+    pub optional_on_loopback: bool,
+}
+
+type Stream = Either<TlsStream<TcpStream>, TcpStream>;
 
 /// Accepts connections until `shutdown`, then waits a limited time for requests in progress.
 pub async fn serve_tcp(
     listener: TcpListener,
     proxies: TrustedProxies,
-    tls: Arc<rustls::ServerConfig>,
+    tls: TcpTls,
     router: Router,
     refusals: Arc<Refusals>,
     shutdown: CancellationToken,
@@ -69,13 +83,12 @@ pub async fn serve_tcp(
 
 async fn serve_patiently(
     (listener, proxies): (TcpListener, TrustedProxies),
-    tls: Arc<rustls::ServerConfig>,
+    tls: TcpTls,
     router: Router,
     refusals: Arc<Refusals>,
     shutdown: CancellationToken,
     patience: Patience,
 ) {
-    let acceptor = TlsAcceptor::from(tls);
     let places = TcpPlaces::new(refusals);
     let mut connections = JoinSet::new();
     loop {
@@ -91,7 +104,7 @@ async fn serve_patiently(
                 }
             },
         };
-        let (acceptor, router, shutdown) = (acceptor.clone(), router.clone(), shutdown.clone());
+        let (tls, router, shutdown) = (tls.clone(), router.clone(), shutdown.clone());
         let (places, proxies) = (places.clone(), proxies.clone());
         connections.spawn(async move {
             let peer = match proxies.client(&mut stream, peer).await {
@@ -101,7 +114,7 @@ async fn serve_patiently(
             // Without a free place, the connection is closed at once.
             let Some(place) = places.enter(peer.ip()) else { return };
             let slot = ConnectionSlot::new(places, peer.ip(), place, patience.slot);
-            let Some(stream) = handshake(stream, peer, acceptor, patience, &shutdown).await else { return };
+            let Some(stream) = handshake(stream, peer, tls, patience, &shutdown).await else { return };
             tokio::select! {
                 () = serve(stream, peer, router, patience, slot.clone(), shutdown) => {}
                 () = slot.lost() => tracing::debug!(%peer, "HTTP connection closed: idle, unread or no free place"),
@@ -118,14 +131,23 @@ async fn serve_patiently(
 async fn handshake(
     stream: TcpStream,
     peer: SocketAddr,
-    acceptor: TlsAcceptor,
+    tls: TcpTls,
     patience: Patience,
     shutdown: &CancellationToken,
-) -> Option<TlsStream<TcpStream>> {
+) -> Option<Stream> {
     // Responses are written in one piece, so waiting for more would only delay them. A socket that
     // refuses is about to fail anyway.
     let _ = stream.set_nodelay(true);
-    let handshake = tokio::time::timeout(patience.handshake, acceptor.accept(stream));
+    let handshake = tokio::time::timeout(patience.handshake, async {
+        if tls.optional_on_loopback && peer.ip().to_canonical().is_loopback() {
+            let mut first = [0];
+            stream.peek(&mut first).await?;
+            if first != [TLS_HANDSHAKE] {
+                return Ok(Either::Right(stream));
+            }
+        }
+        TlsAcceptor::from(tls.config).accept(stream).await.map(Either::Left)
+    });
     let done = tokio::select! {
         () = shutdown.cancelled() => return None,
         done = handshake => done,
@@ -139,15 +161,18 @@ async fn handshake(
 }
 
 async fn serve(
-    stream: TlsStream<TcpStream>,
+    stream: Stream,
     peer: SocketAddr,
     router: Router,
     patience: Patience,
     slot: ConnectionSlot,
     shutdown: CancellationToken,
 ) {
+    let upgrade = Upgrade::default();
+    let offered = upgrade.clone();
     let service = hyper::service::service_fn(move |request: http::Request<Incoming>| {
         let mut request = request.map(Body::new);
+        request.extensions_mut().insert(offered.clone());
         request.extensions_mut().insert(ConnectInfo(peer));
         request.extensions_mut().insert(slot.clone());
         let (router, in_progress) = (router.clone(), slot.request());
@@ -158,7 +183,7 @@ async fn serve(
         })
     });
     // The ALPN decides. Guessing from the first bytes would wait for them without a limit.
-    let h2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+    let h2 = matches!(&stream, Either::Left(tls) if tls.get_ref().1.alpn_protocol() == Some(b"h2"));
     let stream = TokioIo::new(stream);
     let result = if h2 {
         let mut connection = pin!(http2(patience).serve_connection(stream, service));
@@ -178,7 +203,10 @@ async fn serve(
                 poll_fn(|context| connection.poll_without_shutdown(context)).await
             }
         };
-        close(connection.into_parts().io.into_inner()).await;
+        // A client sends nothing between its upgrade and the response, so hyper has no unread data.
+        if let Some(stream) = upgrade.start(connection.into_parts().io.into_inner(), peer).await {
+            close(stream).await;
+        }
         result
     };
     if let Err(error) = result {
@@ -187,10 +215,14 @@ async fn serve(
 }
 
 /// Ends the connection, then reads what the client still sends, for at most [`LINGER`].
-async fn close(mut stream: TlsStream<TcpStream>) {
+async fn close(mut stream: Stream) {
     let closed = async {
         stream.shutdown().await?;
-        tokio::io::copy(stream.get_mut().0, &mut tokio::io::sink()).await
+        let tcp = match &mut stream {
+            Either::Left(tls) => tls.get_mut().0,
+            Either::Right(tcp) => tcp,
+        };
+        tokio::io::copy(tcp, &mut tokio::io::sink()).await
     };
     // Ignored: the client is gone, or has sent for too long.
     let _ = tokio::time::timeout(LINGER, closed).await;
@@ -260,7 +292,7 @@ mod tests {
             let address = listener.local_addr().unwrap();
             let shutdown = CancellationToken::new();
             let served = Served::new(identity);
-            let server_tls = served.tcp().unwrap().into();
+            let server_tls = TcpTls { config: served.tcp().unwrap().into(), optional_on_loopback: false };
             let task = tokio::spawn(serve_patiently(
                 (listener, TrustedProxies::default()),
                 server_tls,

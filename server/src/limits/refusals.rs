@@ -22,6 +22,8 @@ macro_rules! limits {
 limits! {
     QuicConnectionsOfNetwork = "quic_connections_per_network",
     QuicConnections = "quic_connections",
+    WebSocketsOfNetwork = "websockets_per_network",
+    WebSockets = "websockets",
     TcpConnectionsOfNetwork = "tcp_connections_per_network",
     TcpConnections = "tcp_connections",
     RequestsOfNetwork = "http_requests_per_network",

@@ -4,8 +4,13 @@ use std::time::Duration;
 
 use super::{Rate, Share};
 
-/// TCP connections without notification streams. Each costs about 50 KiB with TLS. TCP is for curl,
-/// load balancers and clients that cannot use UDP, not for sessions.
+/// WebSockets get one part in this many of the open files. Notification streams get half, and the
+/// stores and other connections need the rest.
+pub(crate) const WEBSOCKET_FILES: usize = 4;
+/// So many networks can take all WebSockets. Half as many prefixes can.
+pub(crate) const WEBSOCKET_NETWORKS: usize = 4;
+/// TCP connections without notification streams and WebSockets. Each costs about 50 KiB with TLS.
+/// They serve single requests, and are short.
 pub(crate) const TCP_CONNECTIONS: Share = Share { total: 1_024, per_network: 128, local: 16 };
 /// HTTP requests in progress. Each may hold a body of 16 KiB and wait for a password hash.
 pub(crate) const REQUESTS: Share = Share { total: 1_024, per_network: 256, local: 16 };
@@ -111,10 +116,12 @@ mod tests {
         let day = format!("{} MiB a day (UTC), or its own quota", POSTED_A_DAY >> 20);
         let changes = format!("{}; each {CHANGED_MEMBERS} members count as one more", rate(CHANGES));
         match limit {
-            Limit::QuicConnectionsOfNetwork => ("QUIC connections", "network", places(&"`max_connections_per_address`"), NO_CONNECTION),
-            Limit::QuicConnections => ("QUIC connections", "node", "`max_connections`".to_owned(), NO_CONNECTION),
-            Limit::TcpConnectionsOfNetwork => ("TCP connections", "network", places(&TCP_CONNECTIONS.per_network), NO_CONNECTION),
-            Limit::TcpConnections => ("TCP connections", "node", TCP_CONNECTIONS.total.to_string(), NO_CONNECTION),
+            Limit::QuicConnectionsOfNetwork => ("QUIC connections and WebSockets", "network", places(&"`max_connections_per_address`"), NO_CONNECTION),
+            Limit::QuicConnections => ("QUIC connections and WebSockets", "node", "`max_connections`".to_owned(), NO_CONNECTION),
+            Limit::WebSocketsOfNetwork => ("WebSockets", "network", places(&format!("1/{WEBSOCKET_NETWORKS} of those of the node")), BUSY),
+            Limit::WebSockets => ("WebSockets", "node", format!("1/{WEBSOCKET_FILES} of the limit of open files"), BUSY),
+            Limit::TcpConnectionsOfNetwork => ("other TCP connections", "network", places(&TCP_CONNECTIONS.per_network), NO_CONNECTION),
+            Limit::TcpConnections => ("other TCP connections", "node", TCP_CONNECTIONS.total.to_string(), NO_CONNECTION),
             Limit::RequestsOfNetwork => ("HTTP requests in progress", "network", places(&REQUESTS.per_network), BUSY),
             Limit::Requests => ("HTTP requests in progress", "node", REQUESTS.total.to_string(), BUSY),
             Limit::PasswordsOfNetwork => ("passwords that wait to be checked", "network", places(&HASHES_PER_NETWORK), BUSY),

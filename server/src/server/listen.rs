@@ -14,6 +14,8 @@ use crate::output::{print, say};
 
 /// Limit of TCP connections that are not accepted yet.
 const BACKLOG: i32 = 1_024;
+/// Free UDP ports to try until one is free for TCP too. Enough even if half of all ports are taken.
+const PORT_ATTEMPTS: u32 = 32;
 
 /// The output of a node when it starts to serve clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,6 +35,8 @@ pub(super) struct Listening {
     /// A file to which the line is written too.
     pub(super) ready_file: Option<PathBuf>,
     pub(super) announce: Announce,
+    /// Whether the node serves the web chat without TLS.
+    pub(super) has_plain_page: bool,
     /// Whether the line was printed already.
     pub(super) announced: AtomicBool,
 }
@@ -43,7 +47,9 @@ impl Listening {
         let Self { quic, https, .. } = self;
         let about = self.nodes.about();
         let (advertised, pin) = (&about.address, about.pins.first().map_or("", String::as_str));
-        let line = format!("listening quic={quic} https={https} pin={pin}");
+        let page = self.has_plain_page.then(|| format!("http://localhost:{}/", https.port()));
+        let web = page.as_ref().map(|page| format!(" web={page}")).unwrap_or_default();
+        let line = format!("listening quic={quic} https={https}{web} pin={pin}");
         self.announced.store(true, Ordering::Relaxed);
         if let Some(path) = &self.ready_file {
             // Rename the complete file, so that a program that waits for it never reads a part.
@@ -56,6 +62,9 @@ impl Listening {
         tracing::info!(%quic, %https, "serving");
         if self.announce == Announce::LineAndAddress {
             say(&format!("\n  clients:  rove://{advertised}?pin={pin}"));
+            if let Some(page) = page {
+                say(&format!("  web chat: {page}"));
+            }
             say(&format!("  API:      https://{https}/openapi.json (curl --insecure)\n  stop:     Ctrl-C\n"));
         }
         Ok(())
@@ -71,18 +80,23 @@ impl Listening {
     }
 }
 
-/// Opens both sockets. If both ports are 0, tries to use the same port number for UDP and TCP.
+/// Opens both sockets. If both ports are 0, they get the same number: clients look for the TCP port
+/// of a node at the number of its UDP port.
 pub(super) fn bind(quic: SocketAddr, https: SocketAddr) -> Result<(UdpSocket, TcpListener), RunError> {
-    let udp = bind_udp(quic).map_err(|source| RunError::Listen { key: "listen_quic", address: quic, source })?;
-    let chosen = udp.local_addr().map_err(system("the UDP socket has no address"))?.port();
-    if quic.port() == 0
-        && https.port() == 0
-        && let Ok(tcp) = bind_tcp(SocketAddr::new(https.ip(), chosen))
-    {
-        return Ok((udp, tcp));
+    let picks = quic.port() == 0 && https.port() == 0;
+    let mut attempts = if picks { PORT_ATTEMPTS } else { 1 };
+    loop {
+        let udp = bind_udp(quic).map_err(|source| RunError::Listen { key: "listen_quic", address: quic, source })?;
+        let picked = udp.local_addr().map_err(system("the UDP socket has no address"))?.port();
+        attempts -= 1;
+        match bind_tcp(if picks { SocketAddr::new(https.ip(), picked) } else { https }) {
+            Ok(tcp) => return Ok((udp, tcp)),
+            Err(source) if attempts == 0 => {
+                return Err(RunError::Listen { key: "listen_https", address: https, source });
+            }
+            Err(_) => {}
+        }
     }
-    let tcp = bind_tcp(https).map_err(|source| RunError::Listen { key: "listen_https", address: https, source })?;
-    Ok((udp, tcp))
 }
 
 /// Binds the address of the admin interface.
@@ -142,7 +156,7 @@ mod tests {
         let any: SocketAddr = "127.0.0.1:0".parse().unwrap();
         let (udp, tcp) = bind(any, any).unwrap();
         assert_ne!(udp.local_addr().unwrap().port(), 0);
-        assert_ne!(tcp.local_addr().unwrap().port(), 0);
+        assert_eq!(tcp.local_addr().unwrap(), udp.local_addr().unwrap());
     }
 
     #[test]

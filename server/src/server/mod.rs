@@ -40,7 +40,7 @@ use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
 use crate::engine::{FatalError, Node, NodeRunner, StartError};
 use crate::erasure;
 use crate::expiry::Expiry;
-use crate::http::{self, Api, ApiConfig, ApiSlot, NotificationLimits, TrustedProxies};
+use crate::http::{self, Api, ApiConfig, ApiSlot, Files, NotificationLimits, TcpTls, TrustedProxies, Web};
 use crate::interconnect::{Interconnect, InterconnectError};
 use crate::oidc::Issuer;
 use crate::push::{News, Push};
@@ -98,6 +98,8 @@ pub(crate) enum RunError {
     System { what: &'static str, source: io::Error },
     #[error("{path}: {source}")]
     EndpointSecret { path: PathBuf, source: io::Error },
+    #[error("web_dir = {path}: {source}; name a directory with the files of a page")]
+    WebDir { path: PathBuf, source: io::Error },
     #[error("--ready-file {path}: {source}")]
     ReadyFile { path: PathBuf, source: io::Error },
 }
@@ -129,6 +131,10 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     tracing::info!(node = config.node_id, version = config.release.version, data_dir = %config.data_dir.display(), "starting");
     open_files::raise(config.notification_streams);
     let served = Served::new(Identity::load(&config.tls_cert, &config.tls_key)?);
+    if config.development {
+        served.shorten_for_browsers();
+    }
+    let web = web(config, &served)?;
     let sessions = Arc::new(SessionStore::new(TLS_SESSIONS));
     let quic = served.quic(sessions.clone())?;
     let quic = rove_quic::server_config(quic).map_err(|error| RunError::Quic(error.to_string()))?;
@@ -145,6 +151,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         let shutdown = CancellationToken::new();
         let remote =
             admin.zip(config.admin.as_ref()).map(|(tcp, admin)| remote(tcp, admin, tcp_tls.clone())).transpose()?;
+        let tcp_tls = TcpTls { config: tcp_tls, optional_on_loopback: web.plain };
         let https = Https::start(tcp, TrustedProxies::new(config.trusted_proxies.clone()), tcp_tls, shutdown.clone())?;
         let joined = tokio::select! {
             joined = join(config, https.refusals.clone()) => joined?,
@@ -159,7 +166,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         let roster = connected.as_ref().map(|(members, ..)| members.roster().clone());
         let push = gateways.zip(news);
         let parts =
-            Parts { hub, push, node, transport, roster, quic, sessions, udp, https, remote, served, hangup, shutdown };
+            Parts { hub, push, node, transport, roster, quic, sessions, udp, https, remote, served, web, hangup, shutdown };
         let running = Running::start(config, start, parts)?;
         if let Some((members, ..)) = &connected {
             members.running(running.nodes.clone());
@@ -189,6 +196,7 @@ struct Parts {
     /// The admin interface for other machines.
     remote: Option<Remote>,
     served: Arc<Served>,
+    web: Web,
     hangup: Option<Signal>,
     shutdown: CancellationToken,
 }
@@ -206,7 +214,7 @@ impl Https {
     fn start(
         tcp: TcpListener,
         proxies: TrustedProxies,
-        tls: Arc<rustls::ServerConfig>,
+        tls: TcpTls,
         shutdown: CancellationToken,
     ) -> Result<Self, RunError> {
         let address = tcp.local_addr().map_err(system("the TCP socket has no address"))?;
@@ -237,6 +245,18 @@ fn about(config: &Config, quic: SocketAddr, pin: &str) -> About {
         full_sessions: config.max_connections,
         version: config.release.version,
     }
+}
+
+fn web(config: &Config, served: &Arc<Served>) -> Result<Web, RunError> {
+    let dir = &config.web_dir;
+    let files = if !config.web_chat {
+        Files::default()
+    } else if dir.as_os_str().is_empty() {
+        Files::embedded()
+    } else {
+        Files::read(dir).map_err(|source| RunError::WebDir { path: dir.clone(), source })?
+    };
+    Ok(Web { files, origins: config.web_origins.clone(), plain: config.development, certificate: Some(served.clone()) })
 }
 
 fn api_config(config: &Config) -> ApiConfig {
@@ -284,7 +304,7 @@ struct Running {
 
 impl Running {
     fn start(config: &Config, start: Start, parts: Parts) -> Result<Self, RunError> {
-        let Parts { hub, push, node, transport, roster, quic, sessions, udp, https, remote, served, hangup, shutdown } =
+        let Parts { hub, push, node, transport, roster, quic, sessions, udp, https, remote, served, web, hangup, shutdown } =
             parts;
         let quic_address = udp.local_addr().map_err(system("the UDP socket has no address"))?;
         let about = about(config, quic_address, &served.current().pin());
@@ -297,13 +317,15 @@ impl Running {
             })
             .unzip();
         let issuer = config.oidc.clone().map(Issuer::new).transpose().map_err(RunError::Oidc)?;
-        let api = Api::new(nodes.clone(), hub.clone(), push.clone(), issuer, api_config(config));
+        let has_plain_page = web.plain && !web.files.is_empty();
+        let api = Api::new(nodes.clone(), hub.clone(), push.clone(), issuer, web, api_config(config));
         let api = api.map_err(|_| RunError::Randomness)?;
         let router = http::router(api.clone());
         let secret = config.data_dir.join(ENDPOINT_SECRET);
         let secret = EndpointSecret::load_or_make(&secret)
             .map_err(|source| RunError::EndpointSecret { path: secret, source })?;
         let edge_config = EdgeConfig {
+            max_websockets: open_files::max_websockets(),
             secret: Some(secret),
             nodes: Some(nodes.clone()),
             sessions: Some(sessions),
@@ -320,7 +342,7 @@ impl Running {
             shutdown.clone(),
         )
         .map_err(system("the UDP socket cannot be used"))?;
-        https.api.fill(router);
+        https.api.fill(router.layer(axum::Extension(edge.entrance())));
         let asking = nodes.clone().watch(shutdown.clone());
         let expiry = Expiry::new(node.clone(), served.clone(), transport.clone());
         let expiring = expiry.clone().watch(shutdown.clone());
@@ -339,6 +361,7 @@ impl Running {
             nodes: nodes.clone(),
             ready_file,
             announce,
+            has_plain_page,
             announced: AtomicBool::new(false),
         });
         let changeable = Changeable {

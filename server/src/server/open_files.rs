@@ -2,6 +2,8 @@
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
+use crate::limits::table::WEBSOCKET_FILES;
+
 /// Raises the limit as far as the system allows. The default on Linux is 1,024, which suits
 /// programs that use `select`. Warns if there is no room for `streams` notification streams.
 pub(super) fn raise(streams: usize) {
@@ -21,9 +23,17 @@ pub(super) fn raise(streams: usize) {
     }
 }
 
-/// Returns how many notification streams there may be: half of the open files. The stores and other
-/// requests need the other half.
+/// Returns how many notification streams there may be: half of the open files. WebSockets, the
+/// stores and other requests need the other half.
 pub(super) fn max_streams() -> usize {
+    limit() / 2
+}
+
+pub(super) fn max_websockets() -> usize {
+    limit() / WEBSOCKET_FILES
+}
+
+fn limit() -> usize {
     let files = getrlimit(Resource::RLIMIT_NOFILE).map_or(1_024, |(files, _)| files);
-    usize::try_from(files / 2).unwrap_or(usize::MAX)
+    usize::try_from(files).unwrap_or(usize::MAX)
 }

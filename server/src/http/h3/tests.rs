@@ -23,7 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 struct Pair {
     connection: quinn::Connection,
     shutdown: CancellationToken,
-    server: JoinHandle<()>,
+    server: JoinHandle<Option<crate::edge::Carried>>,
     _endpoints: (Endpoint, Endpoint),
 }
 
