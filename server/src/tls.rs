@@ -2,6 +2,8 @@
 //!
 //! The certificate can be replaced while the node runs. New connections get the new one.
 
+mod short_lived;
+
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -10,7 +12,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use rove_protocol::registry::ALPN;
 use rove_quic::{SessionStore, accept_early_data, spki_pin};
 use rustls::ServerConfig;
@@ -19,11 +21,15 @@ use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
+use short_lived::ShortLived;
+
 /// The ALPN name of HTTP/3.
 pub const ALPN_H3: &[u8] = b"h3";
 
 /// Names for which every development certificate is valid, in addition to the machine's own name.
 const LOCAL_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
+/// The subject and the issuer of every development certificate.
+const DEVELOPMENT_NAME: &str = "Rove development certificate";
 
 /// The reason why a certificate cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -51,6 +57,7 @@ pub enum TlsError {
 #[derive(Debug)]
 pub struct Identity {
     key: Arc<CertifiedKey>,
+    private_key: PrivateKeyDer<'static>,
     pin: [u8; 32],
     validity: Validity,
 }
@@ -87,9 +94,10 @@ impl Identity {
         let pin = spki_pin(own).map_err(|error| bad_cert(error.to_string()))?;
         let validity = Validity::of(own).ok_or_else(|| bad_cert("the first certificate cannot be read".to_owned()))?;
         let pem = fs::read(key).map_err(|error| bad_key(error.to_string()))?;
-        let key = PrivateKeyDer::from_pem_slice(&pem).map_err(|error| bad_key(error.to_string()))?;
-        let key = CertifiedKey::from_der(chain, key, &rove_quic::provider()).map_err(TlsError::Pair)?;
-        Ok(Self { key: Arc::new(key), pin, validity })
+        let private_key = PrivateKeyDer::from_pem_slice(&pem).map_err(|error| bad_key(error.to_string()))?;
+        let key =
+            CertifiedKey::from_der(chain, private_key.clone_key(), &rove_quic::provider()).map_err(TlsError::Pair)?;
+        Ok(Self { key: Arc::new(key), private_key, pin, validity })
     }
 
     /// Returns the pin that clients check: base64url of the SHA-256 of the SubjectPublicKeyInfo.
@@ -109,26 +117,51 @@ impl Identity {
 
 /// The certificate that both client ports serve. A replacement affects new connections only.
 #[derive(Debug)]
-pub struct Served(RwLock<Arc<Identity>>);
+pub struct Served {
+    identity: RwLock<Arc<Identity>>,
+    /// Replaces the certificate on the QUIC port of a development server.
+    short_lived: Mutex<Option<ShortLived>>,
+}
 
 impl Served {
     pub fn new(identity: Identity) -> Arc<Self> {
-        Arc::new(Self(RwLock::new(Arc::new(identity))))
+        Arc::new(Self { identity: RwLock::new(Arc::new(identity)), short_lived: Mutex::new(None) })
+    }
+
+    /// Lets the QUIC port serve short-lived certificates in place of a development certificate.
+    pub fn shorten_for_browsers(&self) {
+        *self.short_lived.lock() = ShortLived::new(&self.current(), crate::expiry::now());
+    }
+
+    /// Returns the hash by which browsers accept the certificate of the QUIC port, if they do.
+    pub fn hash_for_browsers(&self) -> Option<String> {
+        short_lived::hash(self.quic_key().cert.first()?).map(|hash| URL_SAFE_NO_PAD.encode(hash))
+    }
+
+    fn quic_key(&self) -> Arc<CertifiedKey> {
+        let (identity, mut short) = (self.current(), self.short_lived.lock());
+        if short.as_ref().is_some_and(|short| short.needs_renewal(crate::expiry::now())) {
+            *short = ShortLived::new(&identity, crate::expiry::now());
+        }
+        short.as_ref().map_or(&identity.key, |short| &short.key).clone()
     }
 
     pub fn current(&self) -> Arc<Identity> {
-        self.0.read().clone()
+        self.identity.read().clone()
     }
 
     /// Replaces the certificate for new connections. Clients can still resume older TLS sessions.
     pub fn replace(&self, identity: Identity) {
-        *self.0.write() = Arc::new(identity);
+        *self.identity.write() = Arc::new(identity);
+        if self.short_lived.lock().is_some() {
+            self.shorten_for_browsers();
+        }
     }
 
     /// Returns the configuration of the QUIC port: TLS 1.3 with `rove/1` and HTTP/3. Clients can
     /// resume the TLS sessions in `sessions` and send early data.
     pub fn quic(self: &Arc<Self>, sessions: Arc<SessionStore>) -> Result<ServerConfig, TlsError> {
-        let mut config = self.config(&[&rustls::version::TLS13])?;
+        let mut config = self.config(&[&rustls::version::TLS13], Self::quic_key)?;
         config.alpn_protocols = vec![ALPN.to_vec(), ALPN_H3.to_vec()];
         accept_early_data(&mut config, sessions);
         Ok(config)
@@ -136,7 +169,8 @@ impl Served {
 
     /// Returns the configuration of the TCP port: HTTP/2 and HTTP/1.1.
     pub fn tcp(self: &Arc<Self>) -> Result<ServerConfig, TlsError> {
-        let mut config = self.config(&[&rustls::version::TLS13, &rustls::version::TLS12])?;
+        let versions = [&rustls::version::TLS13, &rustls::version::TLS12];
+        let mut config = self.config(&versions, |served| served.current().key.clone())?;
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         Ok(config)
     }
@@ -144,18 +178,26 @@ impl Served {
     fn config(
         self: &Arc<Self>,
         versions: &[&'static rustls::SupportedProtocolVersion],
+        key: fn(&Self) -> Arc<CertifiedKey>,
     ) -> Result<ServerConfig, TlsError> {
         Ok(ServerConfig::builder_with_provider(rove_quic::provider())
             .with_protocol_versions(versions)
             .map_err(TlsError::Pair)?
             .with_no_client_auth()
-            .with_cert_resolver(self.clone()))
+            .with_cert_resolver(Arc::new(Resolver { served: self.clone(), key })))
     }
 }
 
-impl ResolvesServerCert for Served {
+/// Selects the certificate of one port.
+#[derive(Debug)]
+struct Resolver {
+    served: Arc<Served>,
+    key: fn(&Served) -> Arc<CertifiedKey>,
+}
+
+impl ResolvesServerCert for Resolver {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.0.read().key.clone())
+        Some((self.key)(&self.served))
     }
 }
 
@@ -163,17 +205,22 @@ impl ResolvesServerCert for Served {
 /// name and `host`. Only this user can read the files. Existing files are not overwritten.
 pub fn make_development_certificate(cert: &Path, key: &Path, host: Option<&str>) -> Result<(), TlsError> {
     let failed = |error: &dyn std::fmt::Display| TlsError::Make(error.to_string());
-    let mut names: Vec<String> = LOCAL_NAMES.iter().map(ToString::to_string).collect();
-    names.extend(host_name());
-    names.extend(host.map(str::to_owned));
-    names.dedup();
     let key_pair = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(|error| failed(&error))?;
-    let mut params = rcgen::CertificateParams::new(names).map_err(|error| failed(&error))?;
-    params.distinguished_name.push(rcgen::DnType::CommonName, "Rove development certificate");
+    let params = development_params(host).map_err(|error| failed(&error))?;
     let certificate = params.self_signed(&key_pair).map_err(|error| failed(&error))?;
     // If the process dies between the two files, the next start reports the missing certificate.
     write_new(key, &key_pair.serialize_pem()).map_err(|error| failed(&format!("{}: {error}", key.display())))?;
     write_new(cert, &certificate.pem()).map_err(|error| failed(&format!("{}: {error}", cert.display())))
+}
+
+fn development_params(host: Option<&str>) -> Result<rcgen::CertificateParams, rcgen::Error> {
+    let mut names: Vec<String> = LOCAL_NAMES.iter().map(ToString::to_string).collect();
+    names.extend(host_name());
+    names.extend(host.map(str::to_owned));
+    names.dedup();
+    let mut params = rcgen::CertificateParams::new(names)?;
+    params.distinguished_name.push(rcgen::DnType::CommonName, DEVELOPMENT_NAME);
+    Ok(params)
 }
 
 /// Creates a file that only this user can read. The file must not exist yet.

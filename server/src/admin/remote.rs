@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::server::failure;
 use crate::config::read_token;
-use crate::http::{TrustedProxies, serve_tcp};
+use crate::http::{TcpTls, TrustedProxies, serve_tcp};
 
 /// Where and how other machines reach the admin interface.
 pub struct Remote {
@@ -30,7 +30,8 @@ impl Remote {
         let router = router.layer(middleware::from_fn_with_state(Arc::new(self.token_file), authenticate));
         // The limits for connections are those of clients, but with places of their own. So
         // refusals do not count as those of clients either.
-        tokio::spawn(serve_tcp(self.listener, TrustedProxies::default(), self.tls, router, Arc::default(), stop))
+        let tls = TcpTls { config: self.tls, optional_on_loopback: false };
+        tokio::spawn(serve_tcp(self.listener, TrustedProxies::default(), tls, router, Arc::default(), stop))
     }
 }
 

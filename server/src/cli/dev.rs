@@ -20,6 +20,8 @@ use crate::server::{self, Announce, Start};
   rove-server dev --temporary --listen 127.0.0.1:0    any free port, and no files left behind
   rove-server dev --data-dir /tmp/rove --listen 0.0.0.0:7683
 
+The web chat is at http://localhost:7683/. Only this machine can use the port without TLS.
+
 Not for production: the certificate is self-signed, attempts to sign up or log in are not limited,
 and everybody can talk to everybody without asking first.")]
 pub(super) struct DevArgs {
@@ -35,6 +37,9 @@ pub(super) struct DevArgs {
     /// File to which the node also writes the line with its addresses
     #[arg(long, value_name = "FILE")]
     ready_file: Option<PathBuf>,
+    /// Directory with a web chat to serve in place of the one in this program
+    #[arg(long, value_name = "DIR", env = "ROVE_WEB_DIR")]
+    web_dir: Option<PathBuf>,
     /// Format of log lines: `text` or `json`
     #[arg(long, value_name = "FORMAT", default_value = "text", value_parser = format)]
     log_format: LogFormat,
@@ -85,6 +90,8 @@ pub(super) fn run(args: &DevArgs) -> Result<(), CliError> {
         tls_key: dir.join("key.pem"),
         accounts: Accounts { rate_limits: false, consent: Consents::Open, ..Accounts::default() },
         log_level: args.log_level.clone(),
+        web_dir: args.web_dir.clone().unwrap_or_default(),
+        development: true,
         ..Config::default()
     };
     let same = config.clone();

@@ -146,7 +146,7 @@ impl CliError {
         use reload::ReloadCliError;
         match self {
             Self::Config(_)
-            | Self::Run(RunError::Tls(_) | RunError::Push(_) | RunError::Oidc(_))
+            | Self::Run(RunError::Tls(_) | RunError::Push(_) | RunError::Oidc(_) | RunError::WebDir { .. })
             | Self::Admin(admin::AdminCliError::Config(_))
             | Self::Reload(ReloadCliError::Config(_) | ReloadCliError::Refused(_))
             | Self::Cluster(cluster::ClusterCliError::Config(_)) => 2,

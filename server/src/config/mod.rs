@@ -20,7 +20,7 @@ use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::engine::{DEFAULT_PARTITIONS, EraseWithin, MAX_PARTITIONS};
-use crate::http::NotificationLimits;
+use crate::http::{NotificationLimits, is_origin};
 use crate::interconnect::TrustError;
 use crate::oidc::OidcSection;
 use crate::release::Release;
@@ -129,6 +129,11 @@ pub struct Config {
     pub pull_active: u32,
     pub notification_streams: usize,
     pub notification_previews: bool,
+    pub web_chat: bool,
+    /// A directory with another web chat. If empty, the node serves the one in the program.
+    pub web_dir: PathBuf,
+    /// Other pages that may call the HTTP API.
+    pub web_origins: Vec<String>,
     pub heartbeat_s: u64,
     pub drain_s: u64,
     pub log_format: LogFormat,
@@ -145,6 +150,10 @@ pub struct Config {
     /// The release of the program. It is not a key of the file.
     #[serde(skip)]
     pub release: Release,
+    /// Whether this is `rove-server dev`, which browsers reach without a warning. It is not a key
+    /// of the file.
+    #[serde(skip)]
+    pub development: bool,
 }
 
 impl Default for Config {
@@ -177,6 +186,9 @@ impl Default for Config {
             pull_active: pull.active,
             notification_streams: notifications.streams,
             notification_previews: notifications.previews,
+            web_chat: true,
+            web_dir: PathBuf::new(),
+            web_origins: Vec::new(),
             // 20 s: some NATs forget a connection after 30 s, and shorter intervals use more of a
             // phone's battery.
             heartbeat_s: 20,
@@ -190,6 +202,7 @@ impl Default for Config {
             push: None,
             cluster: None,
             release: Release::THIS,
+            development: false,
         }
     }
 }
@@ -261,6 +274,9 @@ impl Config {
             // An absolute path is not changed by `join`.
             *path = dir.join(&path);
         }
+        if !self.web_dir.as_os_str().is_empty() {
+            self.web_dir = dir.join(&self.web_dir);
+        }
         if let Some(admin) = &mut self.admin {
             admin.token_file = dir.join(&admin.token_file);
         }
@@ -306,6 +322,13 @@ impl Config {
                     "use base64url of the SHA-256 of the key's SubjectPublicKeyInfo (43 characters)",
                 ));
             }
+        }
+        if let Some(origin) = self.web_origins.iter().find(|origin| *origin != "*" && !is_origin(origin)) {
+            return Err(wrong(
+                "web_origins",
+                origin,
+                "give scheme and host without a path, such as https://app.example",
+            ));
         }
         if self.max_connections == 0 || self.max_connections_per_address == 0 {
             return Err(wrong(

@@ -16,6 +16,7 @@ use super::notifications::NotificationLimits;
 use super::password::{HashLimits, Passwords};
 use super::rate_limit::RateLimits;
 use super::secrets::Lifetimes;
+use super::web::Web;
 use crate::cluster::Nodes;
 use crate::edge::Hub;
 use crate::engine::Node;
@@ -79,6 +80,7 @@ pub(super) struct Inner {
     pub(super) nodes: Arc<Nodes>,
     pub(super) push: Option<Arc<Push>>,
     pub(super) requests: Arc<Places>,
+    pub(super) web: Web,
 }
 
 impl Api {
@@ -91,6 +93,7 @@ impl Api {
         hub: Arc<Hub>,
         push: Option<Arc<Push>>,
         issuer: Option<Issuer>,
+        web: Web,
         config: ApiConfig,
     ) -> Result<Self, ApiError> {
         hub.set_rate_limits(config.rate_limits);
@@ -106,6 +109,7 @@ impl Api {
             hub,
             nodes,
             push,
+            web,
         })))
     }
 

@@ -25,6 +25,10 @@ pub(super) struct Discovery {
     nodes: Vec<DiscoveredNode>,
     /// The keys that clients may pin: the SHA-256 of each SubjectPublicKeyInfo, in base64url.
     pins: Vec<String>,
+    /// The SHA-256 of the certificate of this node's UDP port, in base64url. Present only if
+    /// browsers accept the certificate by its hash.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    certificate_sha256: Option<String>,
 }
 
 /// A node of the cluster.
@@ -69,7 +73,8 @@ pub(super) async fn discovery(
         healthy: node.healthy,
         draining: node.draining,
     });
-    Json(Discovery { nodes: nodes.collect(), pins: known.about().pins.clone() })
+    let certificate_sha256 = api.0.web.certificate.as_ref().and_then(|served| served.hash_for_browsers());
+    Json(Discovery { nodes: nodes.collect(), pins: known.about().pins.clone(), certificate_sha256 })
 }
 
 /// Returns 200 while the process is alive.

@@ -2,6 +2,7 @@
 
 mod limits;
 mod notifications;
+mod web;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -40,6 +41,7 @@ struct Server {
 struct Answer {
     status: StatusCode,
     retry_after: Option<String>,
+    fields: http::HeaderMap,
     text: String,
     body: Value,
 }
@@ -108,7 +110,7 @@ impl Server {
         };
         let leaving = Arc::new(Leaving::default());
         let nodes = Nodes::new(node.clone(), about, hub.stats().counts_sessions(), leaving.clone(), None);
-        let api = Api::new(nodes, hub.clone(), None, None, config).unwrap();
+        let api = Api::new(nodes, hub.clone(), None, None, web::small(), config).unwrap();
         Self { router: router(api.clone()), api, node, hub, leaving, _runner: runner, _dir: dir }
     }
 
@@ -118,10 +120,11 @@ impl Server {
         let response = self.router.clone().oneshot(request).await.unwrap();
         let status = response.status();
         let retry_after = response.headers().get(header::RETRY_AFTER).map(|value| value.to_str().unwrap().to_owned());
+        let fields = response.headers().clone();
         let bytes = response.into_body().collect().await.unwrap().to_bytes();
         let text = String::from_utf8(bytes.to_vec()).unwrap();
         let body = serde_json::from_str(&text).unwrap_or(Value::Null);
-        Answer { status, retry_after, text, body }
+        Answer { status, retry_after, fields, text, body }
     }
 
     async fn sign_up(&self, handle: &str) -> Answer {

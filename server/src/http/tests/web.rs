@@ -1,0 +1,62 @@
+//! The web chat and CORS.
+
+use http::{Method, StatusCode};
+
+use super::{Call, Server, call};
+use crate::http::Web;
+
+/// Returns a small web chat, and one other page that may call the API.
+pub(super) fn small() -> Web {
+    let files = [("/index.html", "the page"), ("/index.html.br", "compressed"), ("/assets/a-1.wasm", "wasm")];
+    let files = files.into_iter().map(|(path, text)| (path.to_owned(), text.into())).collect();
+    Web { files, origins: vec!["https://app.example".to_owned()], ..Web::default() }
+}
+
+fn get(path: &str) -> Call {
+    call(&Method::GET, path)
+}
+
+#[tokio::test]
+async fn the_page_may_connect_only_to_its_host_and_the_nodes() {
+    let server = Server::start().await;
+    for path in ["/", "/j"] {
+        let page = server.answer(get(path).with("host", "balancer.example")).await;
+        assert_eq!(page.text, "the page");
+        let policy = page.fields["content-security-policy"].to_str().unwrap();
+        let connect = "connect-src 'self' https://balancer.example wss://balancer.example \
+                       https://chat.example:7683 wss://chat.example:7683;";
+        assert!(policy.starts_with("default-src 'none';") && policy.contains(connect), "{policy}");
+    }
+}
+
+#[tokio::test]
+async fn files_are_compressed_and_revalidated() {
+    let server = Server::start().await;
+    let page = server.answer(get("/").with("accept-encoding", "gzip, br")).await;
+    assert_eq!((page.text.as_str(), page.fields["content-encoding"].as_bytes()), ("compressed", &b"br"[..]));
+    let again = || get("/").with("if-none-match", page.fields["etag"].to_str().unwrap());
+    assert_eq!(server.answer(again().with("accept-encoding", "br")).await.status, StatusCode::NOT_MODIFIED);
+    assert_eq!(server.answer(again()).await.text, "the page", "each coding has its own tag");
+    let wasm = server.answer(get("/assets/a-1.wasm")).await;
+    assert_eq!(wasm.fields["content-type"], "application/wasm");
+    assert!(wasm.fields["cache-control"].to_str().unwrap().contains("immutable"));
+    for missing in [get("/assets/../index.html"), get("/assets"), call(&Method::POST, "/")] {
+        assert_eq!(server.answer(missing).await.error(), (404, "NotFound"));
+    }
+}
+
+#[tokio::test]
+async fn only_known_pages_may_call_the_api() {
+    let server = Server::start().await;
+    for (origin, allowed) in
+        [("https://app.example", true), ("https://chat.example:7683", true), ("https://other.example", false)]
+    {
+        let preflight = call(&Method::OPTIONS, "/v1/log-in").with("access-control-request-method", "POST");
+        // Errors need the header too, or the page could not read them.
+        for call in [preflight, get("/v1/devices")] {
+            let answer = server.answer(call.with("origin", origin)).await;
+            let named = answer.fields.get("access-control-allow-origin").map(|origin| origin.to_str().unwrap());
+            assert_eq!(named, allowed.then_some(origin));
+        }
+    }
+}
