@@ -6,7 +6,7 @@ use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::{Client, Conversation};
 use tokio_util::sync::CancellationToken;
 
-use super::DemoError;
+use super::{DemoError, PASSWORD};
 
 /// How long Bob seems to type. The user must see it, but not wait for it.
 const TYPING: Duration = Duration::from_millis(1_200);
@@ -21,9 +21,19 @@ const ANSWERS: &[&str] = &[
     "That is all I can say. Ctrl-C ends the demo and deletes its data.",
 ];
 
-/// Runs the terminal chat as `alice` until the user quits.
-pub(super) async fn chat(alice: &Client, bob: &Client, id: ConversationId) -> Result<bool, DemoError> {
+/// Runs the terminal chat as `alice` until the user quits. Bob invites the user to `page`, the web
+/// chat.
+pub(super) async fn chat(
+    alice: &Client,
+    bob: &Client,
+    id: ConversationId,
+    page: Option<&str>,
+) -> Result<bool, DemoError> {
     let at_bob = bob.open_conversation(id).await?;
+    if let Some(page) = page {
+        at_bob.post(&format!("We can chat in your browser too: {page}")).await?;
+        at_bob.post(&format!("Log in there as alice, with this password: {PASSWORD}")).await?;
+    }
     let ended = CancellationToken::new();
     let (shown, answered) = tokio::join!(
         async {

@@ -82,9 +82,12 @@ async fn with_server(server: &DemoServer, scripted: bool) -> Result<bool, DemoEr
     let (alice, bob) = tokio::try_join!(sign_up(server, "alice"), sign_up(server, "bob"))?;
     let conversation = alice.create_direct("bob").await?;
     let held = if scripted {
+        if let Some(page) = server.page() {
+            println!("The web chat is at {page} while the demo runs.");
+        }
         script::play(&alice, &bob, conversation).await?
     } else {
-        companion::chat(&alice, &bob, conversation).await?
+        companion::chat(&alice, &bob, conversation, server.page()).await?
     };
     alice.close().await;
     bob.close().await;

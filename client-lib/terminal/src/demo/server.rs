@@ -22,6 +22,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) struct DemoServer {
     child: Child,
     address: ServerAddress,
+    /// The address of the web chat, if the server was built with it.
+    page: Option<String>,
     dir: PathBuf,
     keep: bool,
 }
@@ -53,15 +55,19 @@ impl DemoServer {
             .kill_on_drop(true)
             .spawn()
             .map_err(io("could not start the server"))?;
-        let Ok(Some(address)) = tokio::time::timeout(START_TIMEOUT, listening(&mut child)).await else {
+        let Ok(Some((address, page))) = tokio::time::timeout(START_TIMEOUT, listening(&mut child)).await else {
             let log = std::fs::read_to_string(dir.join("server.log")).unwrap_or_default();
             return Err(DemoError::Server(format!("the server did not start:\n{log}")));
         };
-        Ok(Self { child, address, dir, keep })
+        Ok(Self { child, address, page, dir, keep })
     }
 
     pub(super) fn address(&self) -> &ServerAddress {
         &self.address
+    }
+
+    pub(super) fn page(&self) -> Option<&str> {
+        self.page.as_deref()
     }
 
     pub(super) fn dir(&self) -> &Path {
@@ -88,13 +94,14 @@ impl DemoServer {
     }
 }
 
-/// Reads the address that the server prints when it accepts connections.
-async fn listening(child: &mut Child) -> Option<ServerAddress> {
+/// Reads the addresses that the server prints when it accepts connections.
+async fn listening(child: &mut Child) -> Option<(ServerAddress, Option<String>)> {
     let mut lines = BufReader::new(child.stdout.as_mut()?).lines();
     while let Ok(Some(line)) = lines.next_line().await {
         let Some(fields) = line.strip_prefix("listening ") else { continue };
         let field = |name: &str| fields.split_whitespace().find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
-        return format!("rove://{}?pin={}", field("quic")?, field("pin")?).parse().ok();
+        let address = format!("rove://{}?pin={}", field("quic")?, field("pin")?).parse().ok()?;
+        return Some((address, field("web").map(str::to_owned)));
     }
     None
 }
