@@ -241,6 +241,9 @@ impl Client {
     /// progress continue. [`Client::trace`] shows how long the server took to answer on the new
     /// path.
     ///
+    /// A WebSocket cannot move. Its session continues on a new connection, over QUIC if the new
+    /// network allows it.
+    ///
     /// # Errors
     /// - [`Error::Socket`] if the new socket cannot be used.
     /// - [`Error::InvalidArgument`] if `socket` is given to a client with a shared socket.
@@ -250,6 +253,7 @@ impl Client {
         if self.inner.network.rebind(socket)? {
             self.inner.rebound();
         }
+        self.inner.name_network();
         self.inner.submit(Command::NetworkChanged);
         Ok(())
     }

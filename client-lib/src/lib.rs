@@ -69,8 +69,8 @@ pub use rove_client_core::search::{Found, Part, Wanted};
 pub use rove_client_core::settings::{SettingChange, describe_seconds};
 pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, Replies, TimelineItem};
 pub use rove_client_core::types::{
-    AccountInfo, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DELETED_ACCOUNT, DeviceInfo,
-    ExportPage, NotifyPreference, Person, PresenceInfo, PresenceMap, Profile, StoredEvent, Version,
+    AccountInfo, Carrier, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DELETED_ACCOUNT,
+    DeviceInfo, ExportPage, NotifyPreference, Person, PresenceInfo, PresenceMap, Profile, StoredEvent, Version,
 };
 pub use rove_protocol::ids;
 pub use rove_protocol::message::{Event, JoinLink, Right, SetPrivacy as Privacy, Settings, Status, UnreadMention};

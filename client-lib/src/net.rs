@@ -7,6 +7,10 @@
 //! first messages, and a race would send them several times. The server may reject it; the session
 //! then starts again on the same connection.
 
+mod http;
+mod name;
+mod tcp;
+
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,22 +22,19 @@ use quinn::{ConnectError, Connecting, EndpointConfig, TokioRuntime, TransportErr
 use rove_protocol::registry::{self, ErrorCode};
 use rove_protocol::transport::TransportError;
 use socket2::{Domain, Protocol, Type};
+use tokio_rustls::rustls::AlertDescription;
 
+pub(crate) use self::http::{Body, Http};
+pub(crate) use self::name::network_name;
+use self::tcp::Tcp;
 use crate::socket::Socket;
 use crate::{Error, ServerAddress, SharedEndpoint, Trust};
 
 /// Head start of an address over the next one, as RFC 8305 recommends.
 const STAGGER: Duration = Duration::from_millis(250);
-/// Time-out for an HTTP/3 connection: several retransmissions on a bad mobile network.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Pause before the next attempt if the server refuses connections: a restart takes about a second.
-const REFUSED_PAUSE: Duration = Duration::from_millis(250);
-/// Time-out for one of several nodes. It leaves time for an answer to the first packet and to its
-/// first retransmission, 1 s later.
-const NEXT_NODE_AFTER: Duration = Duration::from_secs(3);
+/// The longest pause between two checks whether a handshake is confirmed: a short round trip.
+const CONFIRMED_POLL: Duration = Duration::from_millis(32);
 const H3: &[u8] = b"h3";
-/// The subject of the error after a time-out.
-const CONNECTING: &str = "connecting to the server";
 
 pub(crate) struct Network {
     /// `None` while the client is paused.
@@ -45,6 +46,7 @@ pub(crate) struct Network {
     /// The address of the last complete handshake for `rove/1`.
     answered: Mutex<Option<SocketAddr>>,
     early: Counts,
+    pub(crate) tcp: Tcp,
 }
 
 #[derive(Debug, Default)]
@@ -54,7 +56,7 @@ struct Counts {
 }
 
 pub(crate) struct Dialled {
-    pub(crate) connection: quinn::Connection,
+    pub(crate) connection: rove_quic::Connection,
     /// Present if the handshake is not complete.
     pub(crate) early: Option<Early>,
 }
@@ -135,6 +137,7 @@ impl Network {
             h3,
             answered: Mutex::default(),
             early: Counts::default(),
+            tcp: Tcp::new(),
         })
     }
 
@@ -149,6 +152,7 @@ impl Network {
             h3,
             answered: Mutex::default(),
             early: Counts::default(),
+            tcp: Tcp::new(),
         })
     }
 
@@ -175,8 +179,8 @@ impl Network {
 
     /// Closes the socket when all connections are drained, or after `patience`.
     pub(crate) async fn pause(&self, patience: Duration) {
+        _ = tokio::time::timeout(patience, self.wait_idle()).await;
         if !self.shared {
-            _ = tokio::time::timeout(patience, self.wait_idle()).await;
             *self.endpoint.lock() = None;
         }
     }
@@ -193,7 +197,8 @@ impl Network {
     /// server's name. No time limit.
     ///
     /// With `resume`, the connection may start with early data. That requires that the address
-    /// answered last time and that the server's TLS session is known.
+    /// answered last time and that the server's TLS session is known. Without it, the
+    /// connection is returned only when its path has worked after the handshake.
     pub(crate) async fn connect(&self, server: &ServerAddress, at: &str, resume: bool) -> Result<Dialled, Error> {
         let mut addresses = resolve(at).await?;
         let answered = (*self.answered.lock()).and_then(|last| addresses.iter().position(|address| *address == last));
@@ -204,14 +209,17 @@ impl Network {
                 Ok((connection, accepted)) => {
                     let has_other_addresses = addresses.len() > 1;
                     let early = Early { accepted: Some(accepted), connection: connection.clone(), has_other_addresses };
-                    return Ok(Dialled { connection, early: Some(early) });
+                    return Ok(Dialled { connection: connection.into(), early: Some(early) });
                 }
                 Err(connecting) => begun = Some(connecting),
             }
         }
         let (connection, address) = self.race(server, addresses, begun, &self.rove).await?;
+        if !resume {
+            confirmed(&connection, server).await?;
+        }
         *self.answered.lock() = Some(address);
-        Ok(Dialled { connection, early: None })
+        Ok(Dialled { connection: connection.into(), early: None })
     }
 
     pub(crate) fn decided(&self, early: EarlyData) {
@@ -228,51 +236,12 @@ impl Network {
         (self.early.accepted.load(Ordering::Relaxed), self.early.rejected.load(Ordering::Relaxed))
     }
 
-    /// Connects for HTTP/3 to the first node that answers. Each node has a head start over the next
-    /// one.
-    pub(crate) async fn connect_h3(&self, server: &ServerAddress) -> Result<quinn::Connection, Error> {
-        let connect = async {
-            let mut addresses = Vec::new();
-            let mut failed = None;
-            for node in server.nodes() {
-                match resolve(&node).await {
-                    Ok(found) => addresses.extend(found),
-                    Err(error) => failed = Some(error),
-                }
-            }
-            if let (true, Some(error)) = (addresses.is_empty(), failed) {
-                return Err(error);
-            }
-            loop {
-                match self.race(server, addresses.clone(), None, &self.h3).await {
-                    Ok((connection, _)) => return Ok(connection),
-                    // The server is stopping or full. It may accept connections again before the
-                    // time-out.
-                    Err(Error::Transport(TransportError::Closed { code: ErrorCode::Unavailable, .. })) => {
-                        tokio::time::sleep(REFUSED_PAUSE).await;
-                    }
-                    Err(error) => return Err(error),
-                }
-            }
-        };
-        tokio::time::timeout(CONNECT_TIMEOUT, connect).await.map_err(|_| Error::Timeout(CONNECTING))?
-    }
-
-    /// Connects for HTTP/3 to the node `at` (`host:port`). Its certificate must be valid for the
-    /// server's name.
-    pub(crate) async fn connect_h3_at(&self, server: &ServerAddress, at: &str) -> Result<quinn::Connection, Error> {
-        let connect = async {
-            let addresses = resolve(at).await?;
-            self.race(server, addresses, None, &self.h3).await.map(|(connection, _)| connection)
-        };
-        tokio::time::timeout(NEXT_NODE_AFTER, connect).await.map_err(|_| Error::Timeout(CONNECTING))?
-    }
-
     /// Waits until the close messages of all connections are sent.
     pub(crate) async fn wait_idle(&self) {
         if let (false, Ok(endpoint)) = (self.shared, self.endpoint()) {
             endpoint.wait_idle().await;
         }
+        self.tcp.wait_idle().await;
     }
 
     /// Starts to connect. Opens a new socket if the system has broken the old one: iOS does so
@@ -302,50 +271,80 @@ impl Network {
         mut begun: Option<Connecting>,
         config: &quinn::ClientConfig,
     ) -> Result<(quinn::Connection, SocketAddr), Error> {
-        let mut attempts: FuturesUnordered<_> = addresses
-            .into_iter()
-            .enumerate()
-            .map(|(index, address)| {
-                let begun = begun.take();
-                async move {
-                    tokio::time::sleep(STAGGER * u32::try_from(index).unwrap_or(u32::MAX)).await;
-                    let connecting = begun.map_or_else(|| self.dial(server, address, config), Ok)?;
-                    connecting
-                        .await
-                        .map(|connection| (connection, address))
-                        .map_err(|error| connection_error(error, server))
-                }
-            })
-            .collect();
-        let mut last = Error::Transport(TransportError::Lost("the name has no address".to_owned()));
-        while let Some(result) = attempts.next().await {
-            match result {
-                Ok(connected) => return Ok(connected),
-                Err(error) => last = error,
+        first_of(addresses, |address| {
+            let begun = begun.take();
+            async move {
+                let connecting = begun.map_or_else(|| self.dial(server, address, config), Ok)?;
+                connecting.await.map_err(|error| connection_error(error, server))
             }
-        }
-        Err(last)
+        })
+        .await
     }
+}
+
+/// Connects to all addresses, each with a head start over the next one. Returns the first
+/// connection, and its address.
+async fn first_of<T, F: Future<Output = Result<T, Error>>>(
+    addresses: Vec<SocketAddr>,
+    mut connect: impl FnMut(SocketAddr) -> F,
+) -> Result<(T, SocketAddr), Error> {
+    let mut attempts = FuturesUnordered::new();
+    for (index, address) in (0..).zip(addresses) {
+        let attempt = connect(address);
+        attempts.push(async move {
+            tokio::time::sleep(STAGGER * index).await;
+            attempt.await.map(|connection| (connection, address))
+        });
+    }
+    let mut last = lost("the name has no address");
+    while let Some(result) = attempts.next().await {
+        match result {
+            Ok(connected) => return Ok(connected),
+            Err(error) => last = error,
+        }
+    }
+    Err(last)
+}
+
+/// Waits for the server's first packet after the handshake, which takes one round trip. Some
+/// networks let a handshake pass and drop the rest. quinn has no signal for this, only a counter.
+async fn confirmed(connection: &quinn::Connection, server: &ServerAddress) -> Result<(), Error> {
+    let mut pause = Duration::from_millis(1);
+    while connection.stats().frame_rx.handshake_done == 0 {
+        if let Ok(error) = tokio::time::timeout(pause, connection.closed()).await {
+            return Err(connection_error(error, server));
+        }
+        pause = CONFIRMED_POLL.min(pause * 2);
+    }
+    Ok(())
+}
+
+fn lost(error: impl std::fmt::Display) -> Error {
+    Error::Transport(TransportError::Lost(error.to_string()))
+}
+
+/// Returns the error for a server that is full, or not ready.
+fn refusal() -> Error {
+    let reason = "it accepts no new connections at present; try again later".to_owned();
+    Error::Transport(TransportError::Closed { code: ErrorCode::Unavailable, reason })
 }
 
 async fn resolve(at: &str) -> Result<Vec<SocketAddr>, Error> {
     let found = tokio::net::lookup_host(at).await.map(Iterator::collect);
     let failed = |error| format!("cannot resolve {at}; check the name and the network ({error})");
-    found.map_err(|error| Error::Transport(TransportError::Lost(failed(error))))
+    found.map_err(|error| lost(failed(error)))
 }
 
 /// Explains why the server's certificate is not trusted, and what the user can do.
-fn distrust(alert: TransportErrorCode, reason: String, trust: &Trust) -> String {
-    // The TLS alerts `unknown_ca` and `access_denied`. Other alerts have a clear reason, such as an
-    // expired certificate.
-    let (unknown_ca, access_denied) = (TransportErrorCode::crypto(48), TransportErrorCode::crypto(49));
+fn distrust(alert: AlertDescription, reason: String, trust: &Trust) -> String {
+    // Other alerts have a clear reason, such as an expired certificate.
     match trust {
-        Trust::System if alert == unknown_ca => {
+        Trust::System if alert == AlertDescription::UnknownCA => {
             "this system does not know the issuer of its certificate; if the server made its own \
              certificate, use its whole address, which ends with ?pin=…"
                 .to_owned()
         }
-        Trust::Pins(_) if alert == access_denied => {
+        Trust::Pins(_) if alert == AlertDescription::AccessDenied => {
             "its key does not match the pin in the address; copy the address that `rove-server` \
              prints when it starts"
                 .to_owned()
@@ -359,19 +358,17 @@ fn connection_error(error: quinn::ConnectionError, server: &ServerAddress) -> Er
         quinn::ConnectionError::ConnectionClosed(close)
             if close.error_code == TransportErrorCode::CONNECTION_REFUSED =>
         {
-            Error::Transport(TransportError::Closed {
-                code: ErrorCode::Unavailable,
-                reason: "it accepts no new connections at present; try again later".to_owned(),
-            })
+            refusal()
         }
         // TLS alerts: the certificate is not trusted, or the server uses another protocol.
         quinn::ConnectionError::TransportError(error) if (0x100..0x200).contains(&u64::from(error.code)) => {
-            Error::Tls(distrust(error.code, error.reason, &server.trust))
+            let [.., alert] = u64::from(error.code).to_be_bytes();
+            Error::Tls(distrust(alert.into(), error.reason, &server.trust))
         }
         quinn::ConnectionError::ApplicationClosed(close) => Error::Transport(TransportError::Closed {
             code: u32::try_from(close.error_code.into_inner()).map_or(ErrorCode::Internal, ErrorCode),
             reason: String::from_utf8_lossy(&close.reason).into_owned(),
         }),
-        error => Error::Transport(TransportError::Lost(error.to_string())),
+        error => lost(error),
     }
 }

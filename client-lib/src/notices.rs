@@ -266,8 +266,8 @@ impl Notifications {
 
     async fn open_with(&self, access: &str) -> Result<(Stream, Vec<String>), Error> {
         let inner = &self.client.inner;
-        let connection = inner.network.connect_h3_at(&inner.server, &self.at).await?;
-        Stream::open(connection, &inner.server, access, self.last_id.as_deref()).await
+        let http = inner.network.connect_http_at(&inner.server, &self.at).await?;
+        Stream::open(http, access, self.last_id.as_deref()).await
     }
 
     /// Ends the stream and closes the store.

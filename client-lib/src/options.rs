@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rove_client_core::carriers::QUIC_RETRY_MS;
 use rove_client_core::reconnect::CAP_MS;
 
 use crate::SecretStore;
@@ -66,6 +67,9 @@ pub struct Options {
     pub outbox_posts: usize,
     /// The longest pause between two attempts to connect.
     pub max_backoff: Duration,
+    /// The first interval between tries of QUIC on a network that blocks UDP. It doubles with each
+    /// try.
+    pub quic_retry: Duration,
     /// The number of events to load when a conversation is new on this device.
     /// [`Feed::older`](crate::Feed::older) loads older ones.
     pub initial_events: u64,
@@ -84,6 +88,7 @@ impl Options {
             foreground: true,
             outbox_posts: OUTBOX_POSTS,
             max_backoff: Duration::from_millis(CAP_MS),
+            quic_retry: Duration::from_millis(QUIC_RETRY_MS),
             initial_events: INITIAL_EVENTS,
         }
     }

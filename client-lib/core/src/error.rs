@@ -62,7 +62,7 @@ pub enum Error {
     /// The server did not answer in time. The field is what the client tried to do.
     #[error(
         "{0} timed out: the server does not answer; try again later, or check its address and its \
-         UDP port"
+         port"
     )]
     Timeout(&'static str),
     #[error("the server violated the protocol: {0}; please report it")]

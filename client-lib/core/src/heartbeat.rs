@@ -99,10 +99,15 @@ impl Heartbeats {
         if now_ms < due_ms {
             return Some(due_ms);
         }
+        self.probe_if_idle(now_ms);
+        None
+    }
+
+    /// Makes a heartbeat due at once, unless one is unanswered.
+    pub fn probe_if_idle(&mut self, now_ms: u64) {
         if self.unanswered == 0 {
             self.probe(now_ms);
         }
-        None
     }
 
     /// Returns whether to try another node, if there is one. `silent_since_ms` is when the server

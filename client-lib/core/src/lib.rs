@@ -13,6 +13,7 @@
 //! | [`inbox`] | the inbox cursors (D10) |
 //! | [`streams`] | which conversations have a stream |
 //! | [`places`], [`reconnect`] | the next node to connect to, and the backoff |
+//! | [`carriers`] | the networks that block UDP, and when to try QUIC again |
 //! | [`heartbeat`], [`failover`] | when a connection is dead, and when to try another node early |
 //! | [`timeline`], [`unread`] | the messages that a user sees, and the number of unread ones |
 //! | [`consent`] | requests, invitations, blocks and reports |
@@ -25,6 +26,7 @@
 //! | [`store`] | the rows on disk |
 //! | [`types`], [`error`] | types that an app receives |
 
+pub mod carriers;
 pub mod client;
 pub mod consent;
 pub mod error;

@@ -128,6 +128,8 @@ pub struct Loaded {
     pub names: Vec<AccountInfo>,
     /// The nodes of the cluster, best first.
     pub nodes: Vec<String>,
+    /// The networks on which UDP did not work last time, newest first.
+    pub networks_without_udp: Vec<String>,
     /// The highest local id that was ever assigned.
     pub last_local: u64,
     pub expiring: Expiring,
@@ -180,6 +182,8 @@ pub enum Change {
     Name(AccountInfo),
     /// The nodes of the cluster, best first.
     Nodes(Vec<String>),
+    /// Replaces [`Loaded::networks_without_udp`].
+    NetworksWithoutUdp(Vec<String>),
 }
 
 impl Change {

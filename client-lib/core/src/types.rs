@@ -1,6 +1,7 @@
 //! The types that an app receives.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,6 +14,24 @@ use crate::timeline::TimelineItem;
 
 /// Counts the changes of a value. If it is higher than before, the value has changed.
 pub type Version = u64;
+
+/// The transport of a session.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Carrier {
+    /// QUIC over UDP. In a browser, this is WebTransport.
+    Quic,
+    /// A WebSocket over TCP, for networks that block UDP.
+    WebSocket,
+}
+
+impl fmt::Display for Carrier {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Quic => "QUIC",
+            Self::WebSocket => "WebSocket",
+        })
+    }
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConnectionState {
@@ -29,6 +48,7 @@ pub enum ConnectionState {
         node: NodeId,
         /// The round trip at the beginning of this state.
         rtt: Duration,
+        carrier: Carrier,
     },
     Paused,
     /// Permanently closed: by the app, or because the device was revoked or is unknown to the

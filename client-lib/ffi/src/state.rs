@@ -23,6 +23,15 @@ pub enum ConnectionStatus {
     Closed,
 }
 
+/// The transport of a session.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, uniffi::Enum)]
+pub enum Carrier {
+    /// QUIC over UDP.
+    Quic,
+    /// A WebSocket over TCP, because UDP does not work. The client returns to QUIC by itself.
+    WebSocket,
+}
+
 /// The state of the connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, uniffi::Record)]
 pub struct ConnectionState {
@@ -31,6 +40,9 @@ pub struct ConnectionState {
     pub code: ErrorCode,
     /// The time from the start of this state to the next attempt, in milliseconds.
     pub retry_in_ms: i64,
+    /// The transport of the session, if the client is connected.
+    #[uniffi(default = None)]
+    pub carrier: Option<Carrier>,
 }
 
 impl From<&RustState> for ConnectionState {
@@ -44,6 +56,11 @@ impl From<&RustState> for ConnectionState {
             RustState::Paused => (ConnectionStatus::Paused, ErrorCode::None, 0),
             RustState::Closed { code } => (ConnectionStatus::Closed, (*code).into(), 0),
         };
-        Self { status, code, retry_in_ms }
+        let carrier = match state {
+            RustState::Connected { carrier: rove_client::Carrier::Quic, .. } => Some(Carrier::Quic),
+            RustState::Connected { carrier: rove_client::Carrier::WebSocket, .. } => Some(Carrier::WebSocket),
+            _ => None,
+        };
+        Self { status, code, retry_in_ms, carrier }
     }
 }

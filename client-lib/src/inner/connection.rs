@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rove_client_core::client::{ConnectionId, Early as EarlyStart, Event, StreamId};
+use rove_client_core::types::Carrier;
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::transport::{Connection as _, RecvStream as _, SendStream as _, TransportError};
 use rove_quic::{Connection, RecvStream, SendStream};
@@ -47,10 +48,10 @@ struct Opening {
 }
 
 impl ConnectionHandle {
-    pub(crate) fn connect(inner: &Arc<Inner>, id: ConnectionId, place: String, resume: bool) -> Self {
+    pub(crate) fn connect(inner: &Arc<Inner>, id: ConnectionId, place: String, carrier: Carrier, resume: bool) -> Self {
         let (opening, openings) = mpsc::channel(MAX_OPENING);
         let stop = CancellationToken::new();
-        let (task, stopped) = (run(inner.clone(), id, place, resume, openings), stop.clone());
+        let (task, stopped) = (run(inner.clone(), id, place, carrier, resume, openings), stop.clone());
         inner.spawn(async move {
             tokio::select! {
                 () = task => {}
@@ -83,15 +84,32 @@ fn lost(inner: &Arc<Inner>, connection: ConnectionId, error: &Error) {
     inner.lost(connection, Event::ConnectionLost { connection, code: error.code(), by_peer });
 }
 
-async fn run(inner: Arc<Inner>, id: ConnectionId, place: String, resume: bool, openings: mpsc::Receiver<Opening>) {
-    let Dialled { connection, mut early } = match inner.network.connect(&inner.server, &place, resume).await {
+async fn dial(inner: &Inner, place: &str, carrier: Carrier, resume: bool) -> Result<Dialled, Error> {
+    match carrier {
+        Carrier::Quic => inner.network.connect(&inner.server, place, resume).await,
+        Carrier::WebSocket => {
+            let (connection, driver) = Box::pin(inner.network.tcp.websocket(&inner.server, place)).await?;
+            inner.spawn(driver);
+            Ok(Dialled { connection, early: None })
+        }
+    }
+}
+
+async fn run(
+    inner: Arc<Inner>,
+    id: ConnectionId,
+    place: String,
+    carrier: Carrier,
+    resume: bool,
+    openings: mpsc::Receiver<Opening>,
+) {
+    let Dialled { connection, mut early } = match dial(&inner, &place, carrier, resume).await {
         Ok(dialled) => dialled,
         Err(error) => {
-            tracing::debug!(%error, place, "no connection");
+            tracing::debug!(%error, place, %carrier, "no connection");
             return lost(&inner, id, &error);
         }
     };
-    let connection = Connection::from(connection);
     let start = early.as_ref().map(|early| EarlyStart { has_other_addresses: early.has_other_addresses });
     if !inner.connected(id, &connection, Event::Connected { connection: id, early: start }) {
         return connection.close(ErrorCode::None, "");

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use futures::FutureExt as _;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
+use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{
     Action, Answer, CallId, Client as Core, Command, ConnectionId, Event, Note, Now, Options as CoreOptions, StreamId,
 };
@@ -33,7 +34,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::api;
-use crate::net::Network;
+use crate::net::{Network, network_name};
 use crate::store::Store;
 use crate::system::{instant, wall_ms};
 use crate::{Error, Options, ServerAddress};
@@ -108,6 +109,8 @@ impl Inner {
             outbox_posts: options.outbox_posts.max(1),
             initial_events: options.initial_events,
             max_backoff_ms: u64::try_from(options.max_backoff.as_millis()).unwrap_or(u64::MAX),
+            carriers: Carriers::Both,
+            quic_retry_ms: u64::try_from(options.quic_retry.as_millis()).unwrap_or(u64::MAX),
         };
         let state = State {
             core: Core::new(core, loaded),
@@ -140,6 +143,7 @@ impl Inner {
             turns: Mutex::default(),
             started: instant(),
         });
+        inner.name_network();
         inner.spawn(keep_time(inner.clone()));
         inner
     }
@@ -228,6 +232,7 @@ impl Inner {
         let opened = tokio::task::spawn_blocking(move || store.resume()).await;
         opened.map_err(|error| Error::Store(error.to_string()))??;
         self.network.resume()?;
+        self.name_network();
         self.call(Command::Resume).await.map(|_| ())
     }
 
@@ -338,13 +343,18 @@ impl Inner {
         self.state.lock().updates.entry(id).or_insert_with(|| watch::Sender::new(0)).subscribe()
     }
 
+    /// Tells the core which network the device uses now.
+    pub(crate) fn name_network(self: &Arc<Self>) {
+        self.submit(Command::SetNetwork(network_name(&self.server)));
+    }
+
     pub(crate) fn rebound(&self) {
         self.state.lock().rebinds += 1;
     }
 
     pub(crate) fn stats(&self) -> ClientStats {
         let state = self.state.lock();
-        let rtt = state.session.as_ref().map_or(Duration::ZERO, |session| session.quinn().rtt());
+        let rtt = state.session.as_ref().map_or(Duration::ZERO, Connection::rtt);
         ClientStats { rtt, rebinds: state.rebinds, ..state.core.stats() }
     }
 
@@ -367,8 +377,8 @@ impl Inner {
     /// Carries out an action. Returns the resulting event if it is known at once.
     fn carry_out(self: &Arc<Self>, state: &mut State, action: Action) -> Option<Event> {
         match action {
-            Action::Connect { connection, place, resume } => {
-                let handle = ConnectionHandle::connect(self, connection, place, resume);
+            Action::Connect { connection, place, carrier, resume } => {
+                let handle = ConnectionHandle::connect(self, connection, place, carrier, resume);
                 state.connections.insert(connection, handle);
             }
             Action::Disconnect { connection, code } => {
@@ -408,10 +418,10 @@ impl Inner {
                 return self.on_disk(move |store| Event::Read { call, rows: store.read(conversation, query) });
             }
             Action::Http { call, request } => {
-                let inner = self.clone();
+                let (inner, first) = (self.clone(), state.core.likely_carrier());
                 self.spawn(async move {
                     let answer = tokio::select! {
-                        answer = api::once(&inner.network, &inner.server, &request) => answer,
+                        answer = api::once(&inner.network, &inner.server, &request, first) => answer,
                         () = inner.stop.cancelled() => {
                             Err(HttpFailure { error: Error::Closed(ErrorCode::None), was_reached: false })
                         }
@@ -474,7 +484,7 @@ impl Inner {
 fn show_connection(state: &mut State, mut connection: ConnectionState) {
     if let ConnectionState::Connected { rtt, .. } = &mut connection {
         state.session = state.core.session_id().and_then(|id| connection_of(state, id)).cloned();
-        *rtt = state.session.as_ref().map_or(Duration::ZERO, |session| session.quinn().rtt());
+        *rtt = state.session.as_ref().map_or(Duration::ZERO, Connection::rtt);
     }
     state.news.push_back(News::Connection(connection));
 }

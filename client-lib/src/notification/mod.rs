@@ -5,7 +5,7 @@
 //! session, which would replace the app's. Instead, [`read_notification`]
 //!
 //! 1. reads the ids of the conversation and the message from the push,
-//! 2. asks the server for the unread messages, in one HTTP/3 request with a token that permits
+//! 2. asks the server for the unread messages, in one HTTP request with a token that permits
 //!    nothing else,
 //! 3. removes the messages that were shown before.
 

@@ -70,7 +70,8 @@ impl MemoryStore {
                 | Change::Outbox { .. }
                 | Change::Inbox(..)
                 | Change::Name(_)
-                | Change::Nodes(_) => {}
+                | Change::Nodes(_)
+                | Change::NetworksWithoutUdp(_) => {}
             }
         }
     }

@@ -23,7 +23,7 @@ pub fn error(error: &Error) -> String {
                 .to_owned();
         }
         Error::StoreVersion { .. } => return "this profile is from a newer version of rove: update rove".to_owned(),
-        Error::Transport(_) => "is the server running, and is its UDP port open?",
+        Error::Transport(_) => "is the server running, and is its port open?",
         Error::Address(_) => "an address looks like rove://chat.example:7683?pin=…",
         Error::Server { code: ErrorCode::NameTaken, .. } => {
             "choose another handle, or use `rove log-in` if the account is yours"

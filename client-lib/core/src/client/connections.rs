@@ -1,48 +1,45 @@
 //! Decides when to connect, and to which node.
 //!
-//! The client has one session. If its node drains or is silent, the client also connects to another
-//! node, the *candidate*, and sends only `Hello` there. The session moves when the candidate's
-//! `Welcome` arrives (make before break).
+//! The client has one session. [`candidates`](super::candidates) moves it to another connection, and
+//! [`fallback`](super::fallback) chooses the carrier of each attempt.
 //!
 //! All streams of a session are opened in the same flight as `Hello` (D4), which may be early data
 //! (D5). If the server rejects the early data, none of it has taken effect. The session then begins
 //! again on the same connection.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
-use rove_protocol::message::{GoAway, Hello, Welcome};
+use rove_protocol::message::{Hello, Welcome};
 use rove_protocol::registry::{ClientState, ErrorCode, MINOR};
 use rove_protocol::session::client as machines;
 
+use super::candidates::Candidate;
+use super::fallback::Fallback;
 use super::streams::Kind;
 use super::{Action, Answer, CallId, Client, ConnectionId, Early, StreamId, TraceEvent};
+use crate::carriers::Udp;
 use crate::error::Error;
 use crate::places::{Attempt, Places};
 use crate::store::{AccountRow, Change};
-use crate::types::ConnectionState;
+use crate::types::{Carrier, ConnectionState};
 
 /// Time-out of a connection attempt: several retransmissions on a bad mobile network.
-const CONNECT_MS: u64 = 10_000;
+pub(super) const CONNECT_MS: u64 = 10_000;
 /// Time-out of an attempt if there are other nodes to try. It is enough for an answer to the first
 /// packet or to its first retransmission, 1 s later. It is the same in every pass through the
 /// nodes.
 ///
 /// A candidate must send its `Welcome` within this time. The session still works until then, but
 /// perhaps not for long.
-const CONNECT_NEXT_MS: u64 = 3_000;
+pub(super) const CONNECT_NEXT_MS: u64 = 3_000;
 /// How long the address that answered last may take for a handshake, before the node's other
 /// addresses are tried. One packet in each direction may be lost and sent again.
 const EARLY_MS: u64 = 1_000;
 /// How long the server may take from the handshake to `Welcome`. It closes silent connections after
 /// 5 s itself; the rest is for its disk.
 const WELCOME_MS: u64 = 10_000;
-/// How long a node that has sent `GoAway` is avoided. Other nodes learn within a second that it is
-/// leaving, and may name it until then.
-const AVOIDED_MS: u64 = 3_000;
-/// How many nodes are tried, one after the other, when the session's node drains.
-const CANDIDATES: usize = 4;
 /// The wait after another session of the same device has replaced this one. Two programs with one
 /// device must not replace each other in a tight loop.
 const REPLACED_MS: u64 = 5_000;
@@ -51,11 +48,14 @@ const REPLACED_MS: u64 = 5_000;
 pub(super) struct Connection {
     pub(super) id: ConnectionId,
     pub(super) place: String,
+    pub(super) carrier: Carrier,
+    /// The WebSocket that races this connection until its `Welcome`.
+    pub(super) fallback: Fallback,
     phase: Phase,
     pub(super) began_ms: u64,
     pub(super) is_early: bool,
     /// The deadline of the handshake, then of `Welcome`.
-    deadline_ms: u64,
+    pub(super) deadline_ms: u64,
     pub(super) control: Option<StreamId>,
     /// The foreground state that was last sent to the server.
     pub(super) sent_foreground: bool,
@@ -65,6 +65,14 @@ pub(super) struct Connection {
     pub(super) welcomed_at_ms: u64,
 }
 
+impl Connection {
+    /// Returns whether its `Hello` may replace another session of the device. Early data does not
+    /// (ROVE-3.7-4).
+    fn may_replace(&self) -> bool {
+        self.phase == Phase::Complete && self.welcome.is_none()
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Connecting,
@@ -72,23 +80,16 @@ enum Phase {
     Complete,
 }
 
-/// A connection to another node, which may get the session.
-#[derive(Debug)]
-struct Candidate {
-    connection: Connection,
-    /// Nodes to try after this one.
-    rest: VecDeque<String>,
-    /// When the session's node was found to be silent, if that is the reason.
-    silent_since_ms: Option<u64>,
-}
-
 #[derive(Debug)]
 pub(super) struct Connections {
     pub(super) places: Places,
     pub(super) current: Option<Connection>,
-    candidate: Option<Candidate>,
+    pub(super) candidate: Option<Candidate>,
+    pub(super) udp: Udp,
+    /// When the client last gave up a connection whose `Hello` may still reach the server.
+    stray_hello_ms: Option<u64>,
     /// Nodes that have sent `GoAway`, and when.
-    left: BTreeMap<String, u64>,
+    pub(super) left: BTreeMap<String, u64>,
     /// When to connect next, and where.
     retry: Option<(u64, String)>,
     /// The command that closes the client, and the deadline of the goodbye.
@@ -99,11 +100,13 @@ pub(super) struct Connections {
 }
 
 impl Connections {
-    pub(super) fn new(places: Places) -> Self {
+    pub(super) fn new(places: Places, udp: Udp) -> Self {
         Self {
             places,
             current: None,
             candidate: None,
+            udp,
+            stray_hello_ms: None,
             left: BTreeMap::new(),
             retry: None,
             closing: None,
@@ -111,6 +114,16 @@ impl Connections {
             is_logging_out: false,
             has_had_session: false,
         }
+    }
+
+    /// Returns the current connection and the candidate, without their fallbacks.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Connection> {
+        self.current.iter().chain(self.candidate.as_ref().map(|candidate| &candidate.connection))
+    }
+
+    fn next_deadline(&self) -> Option<(u64, ConnectionId)> {
+        let waiting = self.all().filter(|connection| connection.welcome.is_none());
+        waiting.map(|connection| (connection.deadline_ms, connection.id)).min()
     }
 
     pub(super) fn is_ending(&self) -> bool {
@@ -146,21 +159,8 @@ impl Client {
 
     pub(super) fn advance_connections(&mut self) {
         let now_ms = self.now.clock_ms;
-        if let Some(current) = self.connections.current.as_ref().filter(|current| current.welcome.is_none()) {
-            let (id, deadline_ms) = (current.id, current.deadline_ms);
-            if deadline_ms <= now_ms {
-                self.give_up(id, ErrorCode::Timeout);
-            } else {
-                self.wake_at(deadline_ms);
-            }
-        }
-        if let Some(candidate) = &self.connections.candidate {
-            let (id, deadline_ms) = (candidate.connection.id, candidate.connection.deadline_ms);
-            if deadline_ms <= now_ms {
-                self.give_up(id, ErrorCode::Timeout);
-            } else {
-                self.wake_at(deadline_ms);
-            }
+        while let Some((_, id)) = self.connections.next_deadline().filter(|(deadline_ms, _)| *deadline_ms <= now_ms) {
+            self.give_up(id, ErrorCode::Timeout);
         }
         if let Some((at_ms, place)) = self.connections.retry.take() {
             if at_ms <= now_ms {
@@ -170,16 +170,23 @@ impl Client {
                 self.wake_at(at_ms);
             }
         }
+        self.advance_candidates();
+        self.advance_fallbacks();
+        if let Some((deadline_ms, _)) = self.connections.next_deadline() {
+            self.wake_at(deadline_ms);
+        }
         self.advance_goodbye();
     }
 
-    fn new_connection(&mut self, place: String, resume: bool, wait_ms: u64) -> Connection {
+    pub(super) fn new_connection(&mut self, place: String, carrier: Carrier, resume: bool, wait_ms: u64) -> Connection {
         let id = ConnectionId(self.next_id());
-        self.traced(TraceEvent::Connecting { node: place.clone() });
-        self.actions.push_back(Action::Connect { connection: id, place: place.clone(), resume });
+        self.traced(TraceEvent::Connecting { node: place.clone(), carrier });
+        self.actions.push_back(Action::Connect { connection: id, place: place.clone(), carrier, resume });
         Connection {
             id,
             place,
+            carrier,
+            fallback: Fallback::None,
             phase: Phase::Connecting,
             began_ms: self.now.clock_ms,
             is_early: false,
@@ -192,25 +199,37 @@ impl Client {
         }
     }
 
-    fn connect(&mut self, place: String, resume: bool) {
-        let wait_ms = if self.connections.places.count() > 1 { CONNECT_NEXT_MS } else { CONNECT_MS };
-        let connection = self.new_connection(place, resume, wait_ms);
-        self.wake_at(connection.deadline_ms);
-        self.connections.current = Some(connection);
+    /// Begins an attempt with all carriers that the shell has.
+    pub(super) fn new_attempt(&mut self, place: String, resume: bool, wait_ms: u64) -> Connection {
+        let fallback = self.new_fallback();
+        Connection { fallback, ..self.new_connection(place, self.options.carriers.first(), resume, wait_ms) }
+    }
+
+    /// Returns the time-out of an attempt.
+    pub(super) fn connect_ms(&self, is_candidate: bool) -> u64 {
+        if is_candidate || self.connections.places.count() > 1 { CONNECT_NEXT_MS } else { CONNECT_MS }
+    }
+
+    pub(super) fn connect(&mut self, place: String, resume: bool) {
+        self.connections.current = Some(self.new_attempt(place, resume, self.connect_ms(false)));
         self.actions.push_back(Action::Connection(ConnectionState::Connecting));
     }
 
-    fn connection(&mut self, id: ConnectionId) -> Option<&mut Connection> {
+    pub(super) fn connection(&mut self, id: ConnectionId) -> Option<&mut Connection> {
         let candidate = self.connections.candidate.as_mut().map(|candidate| &mut candidate.connection);
         self.connections.current.iter_mut().chain(candidate).find(|connection| connection.id == id)
     }
 
-    fn is_current(&self, id: ConnectionId) -> bool {
+    pub(super) fn is_current(&self, id: ConnectionId) -> bool {
         self.connections.current.as_ref().is_some_and(|current| current.id == id)
     }
 
     pub(super) fn connected(&mut self, id: ConnectionId, early: Option<Early>) {
         let now_ms = self.now.clock_ms;
+        self.fallback_connected(id);
+        if early.is_none() {
+            self.delay_fallback(id);
+        }
         let Some(connection) = self.connection(id) else { return };
         connection.is_early = early.is_some();
         match early {
@@ -228,6 +247,7 @@ impl Client {
     pub(super) fn handshake_done(&mut self, id: ConnectionId, early_accepted: bool) {
         let deadline_ms = self.now.clock_ms + WELCOME_MS;
         let is_current = self.is_current(id);
+        self.delay_fallback(id);
         let Some(connection) = self.connection(id) else { return };
         connection.phase = Phase::Complete;
         connection.is_early &= early_accepted;
@@ -283,6 +303,8 @@ impl Client {
         let Some(connection) = self.connection(id) else { return };
         connection.welcome = Some(welcome);
         connection.welcomed_at_ms = now_ms;
+        let (carrier, fallback) = (connection.carrier, std::mem::take(&mut connection.fallback));
+        self.cancel_fallback(&fallback);
         let from = self.connections.current.as_ref().filter(|current| current.id != id).map(|old| old.place.clone());
         if !self.is_current(id) && !self.take_over() {
             return;
@@ -294,6 +316,11 @@ impl Client {
         if let Some(nodes) = self.connections.places.welcomed(&current.place, others) {
             self.writes.push(Change::Nodes(nodes));
         }
+        match carrier {
+            Carrier::Quic => self.remember_udp(false),
+            Carrier::WebSocket if self.connections.udp.has_tried() => self.remember_udp(true),
+            Carrier::WebSocket => {}
+        }
         self.trace_connected(from);
         self.stats.reconnects += u64::from(std::mem::replace(&mut self.connections.has_had_session, true));
         self.presence.new_session();
@@ -302,31 +329,21 @@ impl Client {
         // `Opened` may have overtaken `Welcome`, and may need no confirmation.
         self.touched.extend(self.subscriptions.ids());
         let rtt = std::time::Duration::ZERO;
-        self.actions.push_back(Action::Connection(ConnectionState::Connected { node, rtt }));
+        self.actions.push_back(Action::Connection(ConnectionState::Connected { node, rtt, carrier }));
     }
 
-    /// Moves the session to the candidate. Returns false if the session's node was silent and has
-    /// answered in the meantime.
-    fn take_over(&mut self) -> bool {
-        let Some(candidate) = self.connections.candidate.take() else { return false };
-        if candidate.silent_since_ms.is_some_and(|since_ms| self.liveness.heard_ms > since_ms) {
-            self.tried_unnecessarily();
-            self.disconnect(candidate.connection.id, ErrorCode::None);
-            return false;
-        }
-        if let Some(old) = self.connections.current.take() {
-            self.disconnect(old.id, ErrorCode::None);
-        }
-        self.session_over();
-        let id = candidate.connection.id;
-        self.connections.current = Some(candidate.connection);
-        self.begin_session(id);
-        true
-    }
-
-    fn disconnect(&mut self, id: ConnectionId, code: ErrorCode) {
+    pub(super) fn disconnect(&mut self, id: ConnectionId, code: ErrorCode) {
         self.drop_streams(id);
         self.actions.push_back(Action::Disconnect { connection: id, code });
+    }
+
+    /// Closes a connection that is no longer needed, and its fallback.
+    pub(super) fn abandon(&mut self, connection: &Connection) {
+        if connection.may_replace() {
+            self.connections.stray_hello_ms = Some(self.now.clock_ms);
+        }
+        self.cancel_fallback(&connection.fallback);
+        self.disconnect(connection.id, ErrorCode::None);
     }
 
     pub(super) fn give_up(&mut self, id: ConnectionId, code: ErrorCode) {
@@ -342,13 +359,42 @@ impl Client {
 
     pub(super) fn connection_lost(&mut self, id: ConnectionId, code: ErrorCode, by_peer: bool) {
         self.drop_streams(id);
-        if !self.is_current(id) {
-            self.candidate_lost(id, code);
-            return;
+        let is_current = self.is_current(id);
+        let Some(lost) = self.connections.all().find(|connection| connection.id == id) else {
+            return self.fallback_lost(id, code);
+        };
+        let has_other_addresses = lost.phase == Phase::Early(Early { has_other_addresses: true });
+        let tries_addresses = is_current && has_other_addresses && !by_peer;
+        // A server that has answered over QUIC would give the same answer over a WebSocket.
+        if !by_peer {
+            if lost.may_replace() {
+                self.connections.stray_hello_ms = Some(self.now.clock_ms);
+            }
+            if !tries_addresses && self.fall_back(id, code).is_some() {
+                return;
+            }
         }
+        if is_current {
+            self.current_lost(code, by_peer, tries_addresses)
+        } else {
+            self.candidate_lost(id, code, by_peer)
+        }
+    }
+
+    /// With `tries_addresses`, the next attempt is at the other addresses of the same node.
+    fn current_lost(&mut self, code: ErrorCode, by_peer: bool, tries_addresses: bool) {
         let Some(lost) = self.connections.current.take() else { return };
         self.session_over();
         self.trace_lost(&lost, code);
+        if tries_addresses && self.connections.closing.is_none() && self.sleep.is_awake() {
+            self.connect(lost.place, false);
+            // The race goes on.
+            if let (Some(current), Fallback::Connecting(_)) = (&mut self.connections.current, &lost.fallback) {
+                current.fallback = lost.fallback;
+            }
+            return;
+        }
+        self.cancel_fallback(&lost.fallback);
         // The server will never accept this device again.
         if by_peer && [ErrorCode::Unauthenticated, ErrorCode::Revoked].contains(&code) {
             return self.close(code);
@@ -359,13 +405,8 @@ impl Client {
         if !self.sleep.is_awake() {
             return;
         }
-        if let Phase::Early(Early { has_other_addresses: true }) = lost.phase
-            && !by_peer
-        {
-            return self.connect(lost.place, false);
-        }
-        if let Some(candidate) = self.connections.candidate.take() {
-            return self.continue_with(candidate.connection);
+        if self.continue_with_candidate() {
+            return;
         }
         let next = self.next_after(&lost, code);
         if next.wait_ms == 0 {
@@ -377,83 +418,20 @@ impl Client {
         self.actions.push_back(Action::Connection(state));
     }
 
-    /// Continues with the candidate's connection before its `Welcome`, because the session has
-    /// ended. If the new connection was the reason for that, its `Welcome` arrives soon.
-    fn continue_with(&mut self, mut connection: Connection) {
-        let id = connection.id;
-        let has_begun = connection.control.is_some();
-        connection.deadline_ms = self.now.clock_ms + CONNECT_NEXT_MS;
-        self.connections.current = Some(connection);
-        self.actions.push_back(Action::Connection(ConnectionState::Connecting));
-        if has_begun {
-            self.begin_session(id);
-        }
-    }
-
     fn next_after(&mut self, lost: &Connection, code: ErrorCode) -> Attempt {
         let random = self.random();
         let lived_ms = lost.welcome.as_ref().map(|_| self.now.clock_ms.saturating_sub(lost.welcomed_at_ms));
         let places = &mut self.connections.places;
         if code == ErrorCode::Replaced {
-            return places.stay(lived_ms.unwrap_or(0), REPLACED_MS, random);
+            let stray_ms = self.connections.stray_hello_ms.take();
+            let was_own = stray_ms.is_some_and(|stray_ms| self.now.clock_ms < stray_ms + WELCOME_MS);
+            return places.stay(lived_ms.unwrap_or(0), if was_own { 0 } else { REPLACED_MS }, random);
         }
         match lived_ms {
             Some(lived_ms) => places.lost(lived_ms),
             None => places.failed(&lost.place),
         }
         places.next(random)
-    }
-
-    /// Handles `GoAway`: connects to one of the nodes that it names. If it names none, the session
-    /// stays until its node ends, and then the client tries the same address again.
-    pub(super) fn going_away(&mut self, id: ConnectionId, going: &GoAway) {
-        if !self.is_current(id) {
-            return self.give_up(id, ErrorCode::GoingAway);
-        }
-        let now_ms = self.now.clock_ms;
-        self.connections.left.retain(|_, left_ms| now_ms < *left_ms + AVOIDED_MS);
-        if let Some(current) = &self.connections.current {
-            self.connections.left.insert(current.place.clone(), now_ms);
-        }
-        let others = going.alternatives.iter().take(CANDIDATES).map(|alternative| alternative.address.clone());
-        let mut others: Vec<String> = others.collect();
-        // A node that was left a moment ago is the last choice.
-        others.sort_by_key(|place| self.connections.left.contains_key(place));
-        self.traced(TraceEvent::Leaving { code: going.code, others: others.clone() });
-        match &mut self.connections.candidate {
-            Some(candidate) => {
-                candidate.silent_since_ms = None;
-                candidate.rest = others.into();
-            }
-            None => self.next_candidate(others.into(), None),
-        }
-    }
-
-    /// Connects to another node too, because the session's node is silent.
-    pub(super) fn try_others(&mut self) {
-        if self.connections.candidate.is_none() {
-            let others = self.connections.places.elsewhere();
-            self.traced(TraceEvent::Silent { others: others.clone() });
-            self.liveness.timed_ms.get_or_insert(self.now.clock_ms);
-            self.next_candidate(others.into(), Some(self.now.clock_ms));
-        }
-    }
-
-    fn next_candidate(&mut self, mut rest: VecDeque<String>, silent_since_ms: Option<u64>) {
-        if let Some(place) = rest.pop_front() {
-            let connection = self.new_connection(place, true, CONNECT_NEXT_MS);
-            self.wake_at(connection.deadline_ms);
-            self.connections.candidate = Some(Candidate { connection, rest, silent_since_ms });
-        } else if silent_since_ms.is_some() {
-            self.tried_unnecessarily();
-        }
-    }
-
-    fn candidate_lost(&mut self, id: ConnectionId, code: ErrorCode) {
-        if let Some(candidate) = self.connections.candidate.take_if(|candidate| candidate.connection.id == id) {
-            self.trace_lost(&candidate.connection, code);
-            self.next_candidate(candidate.rest, candidate.silent_since_ms);
-        }
     }
 
     pub(super) fn end(&mut self, call: CallId) {
@@ -473,10 +451,10 @@ impl Client {
     }
 
     pub(super) fn disconnect_all(&mut self) {
-        let candidate = self.connections.candidate.take().map(|candidate| candidate.connection);
-        for connection in self.connections.current.take().into_iter().chain(candidate) {
-            self.disconnect(connection.id, ErrorCode::None);
+        if let Some(current) = self.connections.current.take() {
+            self.abandon(&current);
         }
+        self.drop_candidate();
         self.session_over();
         self.connections.retry = None;
     }

@@ -19,7 +19,7 @@ use crate::outbox::{Cancel, Draft, Outcome};
 use crate::preference::Flag;
 use crate::store::Change;
 use crate::timeline::{ItemId, TimelineItem};
-use crate::types::{ConnectionState, DeviceInfo, ExportPage, StoredEvent};
+use crate::types::{Carrier, ConnectionState, DeviceInfo, ExportPage, StoredEvent};
 
 /// The id of a connection. The client uses each number once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -124,6 +124,10 @@ pub enum Command {
     Resume,
     /// The app came to the foreground, or left it.
     Foreground(bool),
+    /// Name the network that the device uses, before [`Command::Start`], [`Command::Resume`] and
+    /// [`Command::NetworkChanged`]. The client only compares names, to remember where UDP is
+    /// blocked. A shell that cannot tell networks apart never sends this.
+    SetNetwork(String),
     NetworkChanged,
     /// Keep a conversation up to date until [`Command::Release`].
     Open(ConversationId),
@@ -223,7 +227,9 @@ pub enum Action {
         connection: ConnectionId,
         /// `host:port`.
         place: String,
-        /// Whether early data may be sent.
+        carrier: Carrier,
+        /// Whether early data may be sent over QUIC. If not, [`Event::Connected`] means that a packet
+        /// has arrived after the handshake.
         resume: bool,
     },
     /// End a connection, or an attempt to connect.

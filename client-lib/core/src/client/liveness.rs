@@ -79,6 +79,14 @@ impl Client {
         }
     }
 
+    /// Makes a heartbeat due at once, unless one is unanswered.
+    pub(super) fn send_heartbeat_soon(&mut self) {
+        if let Some(beats) = &mut self.liveness.beats {
+            beats.probe_if_idle(self.now.clock_ms);
+            self.wake_at(self.now.clock_ms);
+        }
+    }
+
     /// Sends a heartbeat that is due. Tries other nodes if this one has been silent for too long.
     pub(super) fn advance_liveness(&mut self) {
         let now_ms = self.now.clock_ms;

@@ -17,6 +17,8 @@
 //! |---|---|
 //! | `event` | events, commands and actions |
 //! | `connections` | when to connect, and to which node |
+//! | `fallback` | the race of QUIC and WebSocket |
+//! | `candidates` | moves of the session to another node or carrier |
 //! | `liveness` | whether the node still answers; presence and typing |
 //! | `sleep` | pauses while the app is suspended |
 //! | `streams` | frames of all streams |
@@ -40,11 +42,13 @@
 //! | `trace` | the history of the connection, for app developers |
 
 mod accounts;
+mod candidates;
 mod connections;
 mod consent;
 mod conversation;
 mod event;
 mod expiry;
+mod fallback;
 mod feeds;
 mod flags;
 mod history;
@@ -70,6 +74,7 @@ use rand_chacha::rand_core::{RngCore, SeedableRng};
 use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use rove_protocol::message::Message;
 
+use crate::carriers::{Carriers, Udp};
 use crate::consent::Standing;
 use crate::error::Error;
 use crate::inbox::InboxCursors;
@@ -116,6 +121,10 @@ pub struct Options {
     pub initial_events: u64,
     /// The longest wait between two attempts to connect, in milliseconds.
     pub max_backoff_ms: u64,
+    pub carriers: Carriers,
+    /// The first interval between tries of QUIC while the session is on a WebSocket, in
+    /// milliseconds. Usually [`QUIC_RETRY_MS`](crate::carriers::QUIC_RETRY_MS).
+    pub quic_retry_ms: u64,
 }
 
 /// One device of one account. See the [module](self).
@@ -180,6 +189,7 @@ impl Client {
     /// The client connects after [`Command::Start`].
     pub fn new(options: Options, loaded: Loaded) -> Self {
         let places = Places::new(options.nodes.clone(), loaded.nodes, options.max_backoff_ms);
+        let udp = Udp::new(loaded.networks_without_udp, options.quic_retry_ms);
         let mut client = Self {
             now: Now { clock_ms: 0, wall_ms: 0, random: [0; 32] },
             random: ChaCha12Rng::from_seed([0; 32]),
@@ -205,7 +215,7 @@ impl Client {
             writes: Writes::default(),
             reads: Reads::default(),
             feeds: Feeds::default(),
-            connections: Connections::new(places),
+            connections: Connections::new(places, udp),
             sleep: Sleep::default(),
             liveness: Liveness::default(),
             trace: Trace::default(),
@@ -373,8 +383,10 @@ impl Client {
                     self.hurry();
                 }
             }
+            Command::SetNetwork(name) => self.connections.udp.set_network(name),
             Command::NetworkChanged => {
                 self.traced(TraceEvent::NetworkChanged);
+                self.leave_network();
                 self.probe();
                 self.time_answer();
                 self.hurry();

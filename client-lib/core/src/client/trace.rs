@@ -11,7 +11,7 @@ use rove_protocol::registry::ErrorCode;
 use super::connections::Connection;
 use super::{Action, Client, Note};
 use crate::error::describe;
-use crate::types::Version;
+use crate::types::{Carrier, Version};
 
 /// The maximum number of entries: some hours of a busy day, in about 40 kB. Half of them are for
 /// events that repeat.
@@ -33,10 +33,12 @@ pub struct TraceEntry {
 pub enum TraceEvent {
     Connecting {
         node: String,
+        carrier: Carrier,
     },
     /// The session has begun.
     Connected {
         node: String,
+        carrier: Carrier,
         took_ms: u64,
         /// Whether the session began with early data (0-RTT), which saves a round trip.
         early: bool,
@@ -45,12 +47,14 @@ pub enum TraceEvent {
     },
     Failed {
         node: String,
+        carrier: Carrier,
         code: ErrorCode,
         /// Time since the attempt began.
         took_ms: u64,
     },
     Lost {
         node: String,
+        carrier: Carrier,
         code: ErrorCode,
         /// How long the session lasted.
         lived_ms: u64,
@@ -59,8 +63,7 @@ pub enum TraceEvent {
         /// The wait ends earlier if the network changes or the app comes to the foreground.
         wait_ms: u64,
     },
-    /// The app reports that the device has another network. The connection and its session move
-    /// there.
+    /// The app reports that the device has another network. The session moves there.
     NetworkChanged,
     /// The node has not answered for a second or more. The client tries other nodes too.
     Silent {
@@ -108,17 +111,27 @@ impl TraceEvent {
 impl fmt::Display for TraceEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Connecting { node } => write!(f, "connecting to {node}"),
-            Self::Connected { node, took_ms, early, from } => {
+            Self::Connecting { node, carrier } => write!(f, "connecting to {node} over {carrier}"),
+            Self::Connected { node, carrier, took_ms, early, from } => {
                 let early = if *early { ", resumed with early data" } else { "" };
-                write!(f, "connected to {node} in {}{early}", duration(*took_ms))?;
+                write!(f, "connected to {node} over {carrier} in {}{early}", duration(*took_ms))?;
                 from.iter().try_for_each(|from| write!(f, ", session moved from {from}"))
             }
-            Self::Failed { node, code, took_ms } => {
-                write!(f, "failed to connect to {node} after {}: {}", duration(*took_ms), describe(*code))
+            Self::Failed { node, carrier, code, took_ms } => {
+                write!(
+                    f,
+                    "failed to connect to {node} over {carrier} after {}: {}",
+                    duration(*took_ms),
+                    describe(*code)
+                )
             }
-            Self::Lost { node, code, lived_ms } => {
-                write!(f, "lost the connection to {node} after {}: {}", duration(*lived_ms), describe(*code))
+            Self::Lost { node, carrier, code, lived_ms } => {
+                write!(
+                    f,
+                    "lost the connection to {node} over {carrier} after {}: {}",
+                    duration(*lived_ms),
+                    describe(*code)
+                )
             }
             Self::Waiting { wait_ms } => write!(f, "retrying in {}", duration(*wait_ms)),
             Self::NetworkChanged => f.write_str("the network has changed"),
@@ -175,14 +188,15 @@ impl Client {
     pub(super) fn trace_connected(&mut self, from: Option<String>) {
         let Some(session) = self.session() else { return };
         let took_ms = self.now.clock_ms.saturating_sub(session.began_ms);
-        self.traced(TraceEvent::Connected { node: session.place.clone(), took_ms, early: session.is_early, from });
+        let (node, carrier) = (session.place.clone(), session.carrier);
+        self.traced(TraceEvent::Connected { node, carrier, took_ms, early: session.is_early, from });
     }
 
     pub(super) fn trace_lost(&mut self, lost: &Connection, code: ErrorCode) {
-        let (node, now_ms) = (lost.place.clone(), self.now.clock_ms);
+        let (node, carrier, now_ms) = (lost.place.clone(), lost.carrier, self.now.clock_ms);
         self.traced(match lost.welcome {
-            Some(_) => TraceEvent::Lost { node, code, lived_ms: now_ms.saturating_sub(lost.welcomed_at_ms) },
-            None => TraceEvent::Failed { node, code, took_ms: now_ms.saturating_sub(lost.began_ms) },
+            Some(_) => TraceEvent::Lost { node, carrier, code, lived_ms: now_ms.saturating_sub(lost.welcomed_at_ms) },
+            None => TraceEvent::Failed { node, carrier, code, took_ms: now_ms.saturating_sub(lost.began_ms) },
         });
     }
 

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test may panic")]
 
 mod accounts;
+mod carriers;
 mod consent;
 mod expiry;
 mod feeds;

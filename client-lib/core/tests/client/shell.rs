@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::{Action, Answer, CallId, Client, Command, ConnectionId, Event, Now, Options, StreamId};
 use rove_client_core::error::Error;
 use rove_client_core::http::{HttpFailure, HttpRequest};
 use rove_client_core::store::{AccountRow, Change, Loaded};
+use rove_client_core::types::Carrier;
 use rove_protocol::extension::Extensions;
 use rove_protocol::frame::FrameDecoder;
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, NodeId, PostNo, RequestId, Seq, SessionId, WriterId};
@@ -25,7 +27,7 @@ pub(crate) struct Shell {
     pub(crate) now_ms: u64,
     /// Actions that no test has checked yet.
     pub(crate) actions: Vec<Action>,
-    pub(crate) connections: Vec<(ConnectionId, String, bool)>,
+    pub(crate) connections: Vec<(ConnectionId, String, bool, Carrier)>,
     pub(crate) streams: BTreeMap<StreamId, (ConnectionId, FrameDecoder, Option<StreamType>)>,
     pub(crate) up: Vec<(StreamId, Up)>,
     pub(crate) fetches: Vec<FetchUp>,
@@ -47,6 +49,10 @@ impl Shell {
 
     /// Creates a client with this content of its store.
     pub(crate) fn with(nodes: &[&str], loaded: Loaded) -> Self {
+        Self::with_carriers(nodes, loaded, Carriers::Only(Carrier::Quic))
+    }
+
+    pub(crate) fn with_carriers(nodes: &[&str], loaded: Loaded, carriers: Carriers) -> Self {
         let options = Options {
             name: "test".to_owned(),
             nodes: nodes.iter().map(|node| (*node).to_owned()).collect(),
@@ -54,6 +60,8 @@ impl Shell {
             outbox_posts: 10,
             initial_events: 100,
             max_backoff_ms: 1_000,
+            carriers,
+            quic_retry_ms: QUIC_RETRY_MS,
         };
         let account = AccountRow {
             server: String::new(),
@@ -83,7 +91,9 @@ impl Shell {
         self.client.handle(event, Now { clock_ms: self.now_ms, wall_ms: self.now_ms, random });
         while let Some(action) = self.client.poll_action() {
             match action {
-                Action::Connect { connection, place, resume } => self.connections.push((connection, place, resume)),
+                Action::Connect { connection, place, carrier, resume } => {
+                    self.connections.push((connection, place, resume, carrier))
+                }
                 Action::Open { connection, stream, .. } => {
                     self.streams.insert(stream, (connection, FrameDecoder::new(limits::FRAME), None));
                 }

@@ -1,6 +1,7 @@
 //! Tests of the trace, which is the history of a connection.
 
 use rove_client_core::client::{Command, Early, Event, TRACE_ENTRIES, TraceEvent};
+use rove_client_core::types::Carrier;
 use rove_protocol::frame::datagram_frames;
 use rove_protocol::message::{DatagramUp, GoAway, HeartbeatAck, Message};
 use rove_protocol::registry::{ErrorCode, StreamType};
@@ -27,11 +28,17 @@ impl Seen {
 }
 
 fn connecting(node: &str) -> TraceEvent {
-    TraceEvent::Connecting { node: node.to_owned() }
+    TraceEvent::Connecting { node: node.to_owned(), carrier: Carrier::Quic }
 }
 
 fn connected(node: &str, took_ms: u64, early: bool, from: Option<&str>) -> TraceEvent {
-    TraceEvent::Connected { node: node.to_owned(), took_ms, early, from: from.map(str::to_owned) }
+    TraceEvent::Connected {
+        node: node.to_owned(),
+        carrier: Carrier::Quic,
+        took_ms,
+        early,
+        from: from.map(str::to_owned),
+    }
 }
 
 fn lost(shell: &mut Shell, code: ErrorCode) {
@@ -86,7 +93,12 @@ fn a_lost_session_is_followed_by_a_wait_and_an_attempt() {
     assert_eq!(
         seen.events(&shell),
         [
-            TraceEvent::Lost { node: node.clone(), code: ErrorCode::Unavailable, lived_ms: 60_000 },
+            TraceEvent::Lost {
+                node: node.clone(),
+                carrier: Carrier::Quic,
+                code: ErrorCode::Unavailable,
+                lived_ms: 60_000
+            },
             TraceEvent::Waiting { wait_ms }
         ]
     );
@@ -94,7 +106,7 @@ fn a_lost_session_is_followed_by_a_wait_and_an_attempt() {
     shell.handle(Event::Woke);
     shell.now_ms += 200;
     lost(&mut shell, ErrorCode::Timeout);
-    let failed = TraceEvent::Failed { node, code: ErrorCode::Timeout, took_ms: 200 };
+    let failed = TraceEvent::Failed { node, carrier: Carrier::Quic, code: ErrorCode::Timeout, took_ms: 200 };
     assert_eq!(seen.events(&shell)[..2], [connecting("a"), failed]);
 }
 

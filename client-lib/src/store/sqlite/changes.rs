@@ -21,8 +21,23 @@ pub(super) fn change_conversation(change: &Change) -> Option<ConversationId> {
         | Change::Expired { conversation, .. }
         | Change::Forget(conversation)
         | Change::Outbox { conversation, .. } => Some(*conversation),
-        Change::Account(_) | Change::Writer(_) | Change::Inbox(..) | Change::Name(_) | Change::Nodes(_) => None,
+        Change::Account(_)
+        | Change::Writer(_)
+        | Change::Inbox(..)
+        | Change::Name(_)
+        | Change::Nodes(_)
+        | Change::NetworksWithoutUdp(_) => None,
     }
+}
+
+/// Replaces the rows of a table that has a rank and a text.
+fn replace_list(transaction: &Transaction<'_>, table: &str, texts: &[String]) -> rusqlite::Result<()> {
+    transaction.execute(&format!("DELETE FROM {table}"), [])?;
+    let mut insert = transaction.prepare_cached(&format!("INSERT INTO {table} VALUES (?1, ?2)"))?;
+    for (rank, text) in (0_i64..).zip(texts) {
+        insert.execute(params![rank, text])?;
+    }
+    Ok(())
 }
 
 /// Returns the integer key of a conversation. Assigns one if it has none.
@@ -106,13 +121,8 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
                 .prepare_cached("INSERT OR REPLACE INTO inbox VALUES (?1, ?2)")?
                 .execute(params![partition.0, int(message_id.0)])?;
         }
-        Change::Nodes(nodes) => {
-            transaction.execute("DELETE FROM nodes", [])?;
-            let mut insert = transaction.prepare_cached("INSERT INTO nodes VALUES (?1, ?2)")?;
-            for (rank, address) in (0_i64..).zip(nodes) {
-                insert.execute(params![rank, address])?;
-            }
-        }
+        Change::Nodes(nodes) => replace_list(transaction, "nodes", nodes)?,
+        Change::NetworksWithoutUdp(networks) => replace_list(transaction, "networks_without_udp", networks)?,
         Change::Name(info) => {
             transaction.prepare_cached("INSERT OR REPLACE INTO names VALUES (?1, ?2, ?3)")?.execute(params![
                 int(info.account.0),

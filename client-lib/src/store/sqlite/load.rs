@@ -73,6 +73,7 @@ pub(super) fn load(connection: &Connection) -> rusqlite::Result<Loaded> {
             Ok((PartitionId(row.get(0)?), MessageId(uint(row, 1)?)))
         })?,
         nodes: all(connection, "SELECT address FROM nodes ORDER BY rank", |row| row.get(0))?,
+        networks_without_udp: all(connection, "SELECT name FROM networks_without_udp ORDER BY rank", |row| row.get(0))?,
         names: all(connection, "SELECT account, handle, name FROM names", load_name)?,
         last_local: last_local.unwrap_or(0),
         expiring: expiring.into_iter().collect(),

@@ -10,7 +10,7 @@ use crate::Error;
 
 /// The version of the tables, stored in `user_version`. A newer database is rejected, and an older
 /// one is migrated step by step.
-const SCHEMA_VERSION: i64 = 11;
+const SCHEMA_VERSION: i64 = 12;
 
 /// The large tables refer to a conversation by a small integer. That saves 16 bytes for each event,
 /// and again in its index.
@@ -119,34 +119,58 @@ CREATE TABLE expiring (
 DELETE FROM inbox;
 ";
 
+/// Migrates version 11 to 12.
+const NETWORKS: &str = "CREATE TABLE networks_without_udp (rank INTEGER PRIMARY KEY, name TEXT NOT NULL) STRICT;";
+
+/// The steps from each version to the next, beginning with version 1.
+const MIGRATIONS: &[&[&str]] = &[
+    &[TAGS],
+    &[NODES],
+    &[COUNTS],
+    &[DRAFTS, TEXTS],
+    &[READ_SENT],
+    &[KNOWN],
+    &[STANDING],
+    &[FORWARDED],
+    &[SETTINGS],
+    &[THREADS],
+    &[NETWORKS],
+];
+
 /// Removes the words of a deleted entry at once. Otherwise they stay in the file until the index is
 /// merged.
 const ERASES: &str = "INSERT INTO texts (texts, rank) VALUES ('secure-delete', 1)";
 
 /// All tables with data, except the index of texts and the writer.
-const TABLES: &[&str] =
-    &["account", "conversations", "events", "unavailable", "outbox", "numbers", "inbox", "names", "nodes", "expiring"];
+const TABLES: &[&str] = &[
+    "account",
+    "conversations",
+    "events",
+    "unavailable",
+    "outbox",
+    "numbers",
+    "inbox",
+    "names",
+    "nodes",
+    "expiring",
+    "networks_without_udp",
+];
 
 /// Creates the tables, or migrates them to the current version.
 pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     let found: i64 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(failed)?;
-    let steps: &[&str] = match found {
-        0 => &[SCHEMA, TEXTS, THREADS],
-        1 => &[TAGS, NODES, COUNTS, DRAFTS, TEXTS, READ_SENT, KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
-        2 => &[NODES, COUNTS, DRAFTS, TEXTS, READ_SENT, KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
-        3 => &[COUNTS, DRAFTS, TEXTS, READ_SENT, KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
-        4 => &[DRAFTS, TEXTS, READ_SENT, KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
-        5 => &[READ_SENT, KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
-        6 => &[KNOWN, STANDING, FORWARDED, SETTINGS, THREADS],
-        7 => &[STANDING, FORWARDED, SETTINGS, THREADS],
-        8 => &[FORWARDED, SETTINGS, THREADS],
-        9 => &[SETTINGS, THREADS],
-        10 => &[THREADS],
+    let steps = match found {
+        0 => vec![SCHEMA, TEXTS, THREADS, NETWORKS],
+        1..SCHEMA_VERSION => (1..)
+            .zip(MIGRATIONS)
+            .filter(|(from, _)| *from >= found)
+            .flat_map(|(_, steps)| steps.iter().copied())
+            .collect(),
         SCHEMA_VERSION => return Ok(()),
         _ => return Err(Error::StoreVersion { found, known: SCHEMA_VERSION }),
     };
     let transaction = connection.transaction().map_err(failed)?;
-    for step in steps {
+    for step in &steps {
         transaction.execute_batch(step).map_err(failed)?;
     }
     if steps.contains(&TEXTS) {

@@ -325,7 +325,8 @@ mod tests {
                  ALTER TABLE outbox DROP COLUMN forwarded;
                  ALTER TABLE outbox DROP COLUMN extensions;
                  ALTER TABLE conversations DROP COLUMN threads; DROP TABLE expiring;
-                 ALTER TABLE conversations DROP COLUMN known_id; PRAGMA user_version = 4",
+                 ALTER TABLE conversations DROP COLUMN known_id; DROP TABLE networks_without_udp;
+                 PRAGMA user_version = 4",
             )
             .unwrap();
         drop(store);
@@ -343,7 +344,7 @@ mod tests {
         }
         store.write(&[reply]).unwrap();
         let downgrade = "ALTER TABLE outbox DROP COLUMN extensions; ALTER TABLE conversations DROP COLUMN threads;
-                         DROP TABLE expiring; PRAGMA user_version = 10";
+                         DROP TABLE expiring; DROP TABLE networks_without_udp; PRAGMA user_version = 10";
         store.inner().unwrap().connection.execute_batch(downgrade).unwrap();
         drop(store);
         let (store, loaded) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();

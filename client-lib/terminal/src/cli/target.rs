@@ -188,7 +188,7 @@ pub async fn synced(client: &Client, patience: Duration) -> Result<(), Failure> 
 pub fn connection_problem(client: &Client) -> String {
     match &*client.state().borrow() {
         ConnectionState::Disconnected { code, .. } => format!("not connected: {}", rove_client::describe(*code)),
-        ConnectionState::Connecting => "the server does not answer: is it running, and is its UDP port open?".into(),
+        ConnectionState::Connecting => "the server does not answer: is it running, and is its port open?".into(),
         ConnectionState::Connected { .. } => "the server is slow to answer".into(),
         ConnectionState::Paused => "the client is paused".to_owned(),
         ConnectionState::Closed { code } => rove_client::describe(*code),

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use jiff::tz::TimeZone;
-use rove_client::{Client, TraceEntry, TraceEvent};
+use rove_client::{Carrier, Client, TraceEntry, TraceEvent};
 use serde_json::{Value, json};
 
 use super::args::TraceArgs;
@@ -46,16 +46,18 @@ async fn follow(client: &Client, json: bool) -> Result<(), Failure> {
 /// An entry as JSON. Error codes have their names in the registry.
 fn to_json(entry: &TraceEntry) -> Value {
     let mut value = match &entry.event {
-        TraceEvent::Connecting { node } => json!({ "type": "connecting", "node": node }),
-        TraceEvent::Connected { node, took_ms, early, from } => {
-            json!({ "type": "connected", "node": node, "took_ms": took_ms, "early": early, "from": from })
+        TraceEvent::Connecting { node, carrier } => {
+            json!({ "type": "connecting", "node": node, "carrier": name(*carrier) })
         }
-        TraceEvent::Failed { node, code, took_ms } => {
-            json!({ "type": "failed", "node": node, "code": code.to_string(), "took_ms": took_ms })
-        }
-        TraceEvent::Lost { node, code, lived_ms } => {
-            json!({ "type": "lost", "node": node, "code": code.to_string(), "lived_ms": lived_ms })
-        }
+        TraceEvent::Connected { node, carrier, took_ms, early, from } => json!({
+            "type": "connected", "node": node, "carrier": name(*carrier), "took_ms": took_ms, "early": early, "from": from
+        }),
+        TraceEvent::Failed { node, carrier, code, took_ms } => json!({
+            "type": "failed", "node": node, "carrier": name(*carrier), "code": code.to_string(), "took_ms": took_ms
+        }),
+        TraceEvent::Lost { node, carrier, code, lived_ms } => json!({
+            "type": "lost", "node": node, "carrier": name(*carrier), "code": code.to_string(), "lived_ms": lived_ms
+        }),
         TraceEvent::Waiting { wait_ms } => json!({ "type": "waiting", "wait_ms": wait_ms }),
         TraceEvent::NetworkChanged => json!({ "type": "network_changed" }),
         TraceEvent::Silent { others } => json!({ "type": "silent", "others": others }),
@@ -73,6 +75,13 @@ fn to_json(entry: &TraceEntry) -> Value {
     value["time_ms"] = json!(entry.time_ms);
     value["time"] = json!(rfc_3339(entry.time_ms));
     value
+}
+
+fn name(carrier: Carrier) -> &'static str {
+    match carrier {
+        Carrier::Quic => "quic",
+        Carrier::WebSocket => "websocket",
+    }
 }
 
 fn to_text(entry: &TraceEntry, zone: &TimeZone) -> String {
@@ -97,15 +106,29 @@ mod tests {
         };
         let node = || "a:7683".to_owned();
         check(
-            TraceEvent::Connected { node: node(), took_ms: 48, early: true, from: Some("b:7683".to_owned()) },
-            "connected to a:7683 in 48ms, resumed with early data, session moved from b:7683",
+            TraceEvent::Connected {
+                node: node(),
+                carrier: Carrier::Quic,
+                took_ms: 48,
+                early: true,
+                from: Some("b:7683".to_owned()),
+            },
+            "connected to a:7683 over QUIC in 48ms, resumed with early data, session moved from b:7683",
         );
         check(
-            TraceEvent::Lost { node: node(), code: ErrorCode::Timeout, lived_ms: 3_725_123 },
-            "lost the connection to a:7683 after 1h 2m 5s: no answer in time",
+            TraceEvent::Lost {
+                node: node(),
+                carrier: Carrier::WebSocket,
+                code: ErrorCode::Timeout,
+                lived_ms: 3_725_123,
+            },
+            "lost the connection to a:7683 over WebSocket after 1h 2m 5s: no answer in time",
         );
         check(TraceEvent::Answered { after_ms: 1_400 }, "the server answered after 1s 400ms");
-        check(TraceEvent::Connecting { node: "a\u{1b}[2J\nb".to_owned() }, "connecting to a\u{fffd}[2J b");
+        check(
+            TraceEvent::Connecting { node: "a\u{1b}[2J\nb".to_owned(), carrier: Carrier::Quic },
+            "connecting to a\u{fffd}[2J b over QUIC",
+        );
     }
 
     #[test]

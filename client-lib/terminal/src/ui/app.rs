@@ -452,7 +452,7 @@ impl App {
         if self.typing.is_some_and(|(_, key)| key.elapsed() > TYPING_IDLE) {
             self.stop_typing();
         }
-        if let Connection::Connected { rtt_ms } = &mut self.state.connection {
+        if let Connection::Connected { rtt_ms, .. } = &mut self.state.connection {
             let rtt = self.client.stats().rtt;
             if !rtt.is_zero() {
                 *rtt_ms = u64::try_from(rtt.as_millis()).unwrap_or(u64::MAX);

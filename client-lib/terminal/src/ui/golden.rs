@@ -138,7 +138,7 @@ fn pane(items: Vec<Item>) -> Pane {
 fn state() -> State {
     let mut state = State::new("alice", AccountId(1), TimeZone::UTC);
     state.now_ms = MORNING + 60 * MINUTE;
-    state.connection = Connection::Connected { rtt_ms: 12 };
+    state.connection = Connection::Connected { rtt_ms: 12, carrier: rove_client::Carrier::Quic };
     state.set_rows(vec![
         row(1, "bob", false, 0),
         Row { mentions: 2, ..row(2, "Lunch at the station", true, 12) },

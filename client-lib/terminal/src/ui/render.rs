@@ -72,7 +72,8 @@ fn status_line(state: &State, columns: u16) -> Line<'static> {
     let dots = if unicode { "…" } else { "..." };
     let right = match &state.connection {
         Connection::Connecting => format!("connecting{dots} "),
-        Connection::Connected { rtt_ms } => format!("connected ({rtt_ms} ms) "),
+        Connection::Connected { rtt_ms, carrier: rove_client::Carrier::Quic } => format!("connected ({rtt_ms} ms) "),
+        Connection::Connected { rtt_ms, carrier } => format!("connected ({carrier}, {rtt_ms} ms) "),
         Connection::Waiting { why, until_ms } => {
             let seconds = until_ms.saturating_sub(state.now_ms).div_ceil(1_000);
             format!("offline ({why}), reconnecting in {seconds} s ")

@@ -43,6 +43,7 @@ pub enum Connection {
     Connecting,
     Connected {
         rtt_ms: u64,
+        carrier: rove_client::Carrier,
     },
     /// Waits before the next attempt.
     Waiting {

@@ -61,8 +61,8 @@ impl Names {
 pub fn connection(state: &ConnectionState, now_ms: u64) -> Connection {
     match state {
         ConnectionState::Connecting | ConnectionState::Paused => Connection::Connecting,
-        ConnectionState::Connected { rtt, .. } => {
-            Connection::Connected { rtt_ms: u64::try_from(rtt.as_millis()).unwrap_or(u64::MAX) }
+        ConnectionState::Connected { rtt, carrier, .. } => {
+            Connection::Connected { rtt_ms: u64::try_from(rtt.as_millis()).unwrap_or(u64::MAX), carrier: *carrier }
         }
         ConnectionState::Disconnected { code, retry_in_ms } => {
             Connection::Waiting { why: rove_client::describe(*code), until_ms: now_ms.saturating_add(*retry_in_ms) }

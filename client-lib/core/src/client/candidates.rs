@@ -1,0 +1,243 @@
+//! Moves the session to another connection without an interruption (make before break).
+//!
+//! The client opens a second connection, the *candidate*, and sends only `Hello` there. The session
+//! moves when the candidate's `Welcome` arrives. [`Reason`] lists when this happens.
+//!
+//! A `Hello` makes the node close the device's older session. So a candidate on the session's own
+//! node sends it only if the session is meant to move.
+
+use std::collections::VecDeque;
+
+use rove_protocol::message::GoAway;
+use rove_protocol::registry::ErrorCode;
+
+use super::connections::{CONNECT_MS, CONNECT_NEXT_MS, Connection};
+use super::{Action, Client, ConnectionId, TraceEvent};
+use crate::carriers::Carriers;
+use crate::reconnect::STABLE_MS;
+use crate::types::{Carrier, ConnectionState};
+
+/// How long a node that has sent `GoAway` is avoided. Other nodes learn within a second that it is
+/// leaving, and may name it until then.
+const AVOIDED_MS: u64 = 3_000;
+/// How many nodes are tried, one after the other, when the session's node drains.
+const CANDIDATES: usize = 4;
+
+#[derive(Debug)]
+pub(super) struct Candidate {
+    pub(super) connection: Connection,
+    /// Nodes to try after this one.
+    rest: VecDeque<String>,
+    reason: Reason,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Reason {
+    /// The session's node drains, or its WebSocket belongs to the previous network.
+    Leaving,
+    /// The session's node was found to be silent at this time. The other nodes are tried, and then
+    /// a WebSocket to this one: the network may have begun to drop UDP.
+    Silent(u64),
+    /// The session is on a WebSocket, and QUIC may work again.
+    Quic,
+}
+
+impl Client {
+    /// Handles `GoAway`: connects to one of the nodes that it names. If it names none, the session
+    /// stays until its node ends, and then the client tries the same address again.
+    pub(super) fn going_away(&mut self, id: ConnectionId, going: &GoAway) {
+        if !self.is_current(id) {
+            return self.refused(id, ErrorCode::GoingAway);
+        }
+        let now_ms = self.now.clock_ms;
+        self.connections.left.retain(|_, left_ms| now_ms < *left_ms + AVOIDED_MS);
+        if let Some(current) = &self.connections.current {
+            self.connections.left.insert(current.place.clone(), now_ms);
+        }
+        let others = going.alternatives.iter().take(CANDIDATES).map(|alternative| alternative.address.clone());
+        let mut others: Vec<String> = others.collect();
+        // A node that was left a moment ago is the last choice.
+        others.sort_by_key(|place| self.connections.left.contains_key(place));
+        self.traced(TraceEvent::Leaving { code: going.code, others: others.clone() });
+        if !others.is_empty() && self.is_candidate_at_home() {
+            self.drop_candidate();
+        }
+        match &mut self.connections.candidate {
+            Some(Candidate { reason: Reason::Quic, .. }) => {}
+            Some(candidate) => (candidate.reason, candidate.rest) = (Reason::Leaving, others.into()),
+            None => self.next_candidate(others.into(), Reason::Leaving),
+        }
+    }
+
+    /// Connects to another node too, because the session's node is silent.
+    pub(super) fn try_others(&mut self) {
+        let mut others = self.connections.places.elsewhere();
+        if !others.is_empty() && self.is_waiting_for_quic() {
+            self.drop_candidate();
+        }
+        if self.connections.candidate.is_some() {
+            return;
+        }
+        self.traced(TraceEvent::Silent { others: others.clone() });
+        self.liveness.timed_ms.get_or_insert(self.now.clock_ms);
+        let may_fall_back = self.options.carriers == Carriers::Both;
+        let on_quic = self.session().filter(|session| may_fall_back && session.carrier == Carrier::Quic);
+        others.extend(on_quic.map(|session| session.place.clone()));
+        self.next_candidate(others.into(), Reason::Silent(self.now.clock_ms));
+    }
+
+    /// Replaces the WebSockets after a change of the network. Only QUIC can move to a new address.
+    pub(super) fn leave_network(&mut self) {
+        self.connections.udp.reset_tries();
+        let Some(current) = &self.connections.current else { return };
+        let place = current.place.clone();
+        if current.carrier == Carrier::Quic && current.fallback.connection().is_none() {
+            return;
+        }
+        if current.welcome.is_some() {
+            let leaving = self.connections.candidate.as_ref().filter(|candidate| candidate.reason == Reason::Leaving);
+            let place = leaving.map_or(place, |candidate| candidate.connection.place.clone());
+            self.drop_candidate();
+            self.next_candidate([place].into(), Reason::Leaving);
+        } else {
+            self.disconnect_all();
+            self.connect(place, true);
+        }
+    }
+
+    /// Tries QUIC when that is due, and ends a candidate that is no longer needed.
+    pub(super) fn advance_candidates(&mut self) {
+        if self.is_candidate_at_home() && self.has_answered_since_silence() && !self.has_candidate_begun() {
+            self.drop_candidate();
+            self.tried_unnecessarily();
+        }
+        let Some(session) = self.session().filter(|_| self.options.carriers == Carriers::Both) else { return };
+        if session.carrier == Carrier::Quic {
+            if self.liveness.heard_ms >= session.welcomed_at_ms + STABLE_MS {
+                self.connections.udp.reset_tries();
+            }
+            return;
+        }
+        if self.connections.candidate.is_some() || self.connections.is_ending() || !self.sleep.is_awake() {
+            return;
+        }
+        let (place, at_ms) = (session.place.clone(), self.connections.udp.next_try_ms());
+        if at_ms <= self.now.clock_ms {
+            self.next_candidate([place].into(), Reason::Quic);
+        } else {
+            self.wake_at(at_ms);
+        }
+    }
+
+    fn next_candidate(&mut self, mut rest: VecDeque<String>, reason: Reason) {
+        let Some(place) = rest.pop_front() else {
+            if matches!(reason, Reason::Silent(_)) {
+                self.tried_unnecessarily();
+            }
+            return;
+        };
+        let is_home = self.session().is_some_and(|session| session.place == place);
+        let connection = match reason {
+            // Without early data, `Hello` is sent only on a path that still works after the
+            // handshake.
+            Reason::Quic => self.new_connection(place, Carrier::Quic, false, CONNECT_MS),
+            Reason::Silent(_) if is_home => {
+                // If the node is only slow, its answer arrives before the WebSocket is connected.
+                self.send_heartbeat_soon();
+                self.new_connection(place, Carrier::WebSocket, false, CONNECT_NEXT_MS)
+            }
+            Reason::Silent(_) | Reason::Leaving => self.new_attempt(place, true, CONNECT_NEXT_MS),
+        };
+        self.connections.candidate = Some(Candidate { connection, rest, reason });
+    }
+
+    /// Moves the session to the candidate. Returns false if the session's node was silent and has
+    /// answered in the meantime.
+    pub(super) fn take_over(&mut self) -> bool {
+        if self.has_answered_since_silence() && !self.is_candidate_at_home() {
+            self.tried_unnecessarily();
+            self.drop_candidate();
+            return false;
+        }
+        let Some(connection) = self.take_candidate() else { return false };
+        if let Some(old) = self.connections.current.take() {
+            self.abandon(&old);
+        }
+        self.session_over();
+        let id = connection.id;
+        self.connections.current = Some(connection);
+        self.begin_session(id);
+        true
+    }
+
+    /// Continues with the candidate's connection before its `Welcome`, because the session has
+    /// ended. If the candidate was the reason for that, its `Welcome` arrives soon. Returns false
+    /// if there is no candidate to continue with.
+    pub(super) fn continue_with_candidate(&mut self) -> bool {
+        if self.is_waiting_for_quic() {
+            self.drop_candidate();
+        }
+        let is_try = self.connections.candidate.as_ref().is_some_and(|candidate| candidate.reason == Reason::Quic);
+        let Some(mut connection) = self.take_candidate() else { return false };
+        let (id, has_begun) = (connection.id, connection.control.is_some());
+        connection.deadline_ms = self.now.clock_ms + CONNECT_NEXT_MS;
+        if is_try {
+            connection.fallback = self.new_fallback();
+        }
+        self.connections.current = Some(connection);
+        self.actions.push_back(Action::Connection(ConnectionState::Connecting));
+        if has_begun {
+            self.begin_session(id);
+        }
+        true
+    }
+
+    pub(super) fn candidate_lost(&mut self, id: ConnectionId, code: ErrorCode, by_peer: bool) {
+        let Some(lost) = self.connections.candidate.take_if(|candidate| candidate.connection.id == id) else { return };
+        self.cancel_fallback(&lost.connection.fallback);
+        self.trace_lost(&lost.connection, code);
+        if lost.reason == Reason::Quic {
+            self.connections.udp.tried(self.now.clock_ms);
+            // A refusal has arrived over UDP.
+            self.remember_udp(!by_peer);
+        }
+        self.next_candidate(lost.rest, lost.reason);
+    }
+
+    /// Takes the candidate's connection, which gets the session.
+    fn take_candidate(&mut self) -> Option<Connection> {
+        let candidate = self.connections.candidate.take()?;
+        if candidate.reason == Reason::Quic {
+            // If UDP ends soon after this, the session must not move back and forth.
+            self.connections.udp.tried(self.now.clock_ms);
+        }
+        Some(candidate.connection)
+    }
+
+    pub(super) fn drop_candidate(&mut self) {
+        if let Some(candidate) = self.connections.candidate.take() {
+            self.abandon(&candidate.connection);
+        }
+    }
+
+    /// Returns whether the candidate is on the session's own node.
+    fn is_candidate_at_home(&self) -> bool {
+        let both = self.connections.candidate.as_ref().zip(self.connections.current.as_ref());
+        both.is_some_and(|(candidate, current)| candidate.connection.place == current.place)
+    }
+
+    fn has_candidate_begun(&self) -> bool {
+        self.connections.candidate.as_ref().is_some_and(|candidate| candidate.connection.control.is_some())
+    }
+
+    /// Returns whether the candidate is a try of QUIC that has no connection yet.
+    fn is_waiting_for_quic(&self) -> bool {
+        matches!(self.connections.candidate, Some(Candidate { reason: Reason::Quic, .. }))
+            && !self.has_candidate_begun()
+    }
+
+    fn has_answered_since_silence(&self) -> bool {
+        let reason = self.connections.candidate.as_ref().map(|candidate| candidate.reason);
+        matches!(reason, Some(Reason::Silent(since_ms)) if self.liveness.heard_ms >= since_ms)
+    }
+}
