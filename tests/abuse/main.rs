@@ -1,6 +1,6 @@
 //! Attacks on a server from one network, while ten people use it from another.
 //!
-//! - [`network`] gives the attacker a network of its own. [`attacks`] has the attacks.
+//! - [`Network`] gives the attacker a network of its own. [`attacks`] has the attacks.
 //! - [`people`] log in and chat, and measure how long that takes.
 //! - [`run`] connects these parts, and prints the table of results.
 //!
@@ -14,7 +14,6 @@
 )]
 
 mod attacks;
-mod network;
 mod people;
 mod run;
 mod tls;
@@ -22,7 +21,7 @@ mod tls;
 use std::time::Duration;
 
 use attacks::Attack;
-use network::Network;
+use rove_tests::network::Network;
 use run::{Arena, table};
 
 /// Runs these attacks in turn. Each must fail to harm the people.

@@ -10,6 +10,7 @@ use rove_protocol::registry::{ALPN, Method, Role};
 use rove_tests::Server;
 use rove_tests::cluster::edit;
 use rove_tests::http3::metric;
+use rove_tests::network::Network;
 use rove_tests::people::{logged_in, signed_up};
 use rove_tests::server::run;
 use rove_tests::session::Session;
@@ -18,7 +19,6 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::attacks::{Attack, Target};
-use crate::network::Network;
 use crate::people::{Calls, People};
 use crate::tls;
 
@@ -69,7 +69,7 @@ impl Arena {
         edit(server.dir(), |text| format!("pull_members = {members}\n{text}"));
         let config = server.dir().join("rove.toml");
         tokio::task::block_in_place(|| run(&["reload", "--config", config.to_str().expect("the path is UTF-8")]));
-        Self { server, people, target, attacker: network.attacker.clone(), _dir: dir }
+        Self { server, people, target, attacker: network.inside.clone(), _dir: dir }
     }
 
     pub(crate) async fn quiet(&self, time: Duration) -> Row {
