@@ -1,6 +1,7 @@
 //! Sessions with as few bytes and tasks as possible.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use quinn::{ClientConfig, Endpoint};
@@ -13,6 +14,9 @@ use rove_protocol::registry::{ALPN, ClientState, ErrorCode, Method, Role, Stream
 use rove_protocol::transport::{Connection as _, FrameReader, SendStream as _};
 use rove_protocol::wire::{List, put_varint};
 use rove_quic::{Connection, RecvStream, SendStream, Trust};
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+use tokio_rustls::TlsConnector;
 
 use super::accounts::Credentials;
 use super::error::{LoadError, io};
@@ -95,6 +99,19 @@ impl Dialer {
     pub async fn session(&self, credentials: &Credentials) -> Result<Session, LoadError> {
         let connection = self.connecting(&self.config)?.await.map_err(connect_error)?;
         hello(connection.into(), credentials).await
+    }
+
+    /// Opens a session in a WebSocket, and adds the task that does its I/O to `drivers`.
+    pub async fn websocket(&self, credentials: &Credentials, drivers: &mut JoinSet<()>) -> Result<Session, LoadError> {
+        let stream = TcpStream::connect(self.server).await.map_err(connect_error)?;
+        stream.set_nodelay(true).map_err(connect_error)?;
+        let tls = rove_quic::rustls_config(&self.trust, b"http/1.1").map_err(connect_error)?;
+        let name = "localhost".try_into().map_err(connect_error)?;
+        let stream = TlsConnector::from(Arc::new(tls)).connect(name, stream).await.map_err(connect_error)?;
+        let upgraded = rove_quic::websocket::connect(stream, "localhost", self.server).await;
+        let (connection, driver) = upgraded.map_err(connect_error)?;
+        drivers.spawn(driver);
+        hello(connection, credentials).await
     }
 
     /// Returns the TLS state of a device that has never connected.
@@ -316,7 +333,7 @@ impl Session {
     }
 
     pub fn is_alive(&self) -> bool {
-        self.connection.quinn().close_reason().is_none()
+        !self.connection.is_closed()
     }
 
     pub fn heartbeat(&mut self) {

@@ -14,6 +14,7 @@ use crate::run::{self, Place};
 #[command(after_help = "Examples:
   rove-bench idle                        500 sessions
   rove-bench idle --sessions 5000 --seconds 60
+  rove-bench idle --websocket
   rove-bench --nodes 3 idle")]
 pub(crate) struct Args {
     /// Sessions, each with its own account; signing one up costs the server a slow hash
@@ -23,6 +24,10 @@ pub(crate) struct Args {
     /// Seconds for which CPU time is measured
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
+
+    /// Use WebSockets instead of QUIC; each needs an open file (`ulimit -n`)
+    #[arg(long)]
+    websocket: bool,
 }
 
 /// Sessions that are opened before the first measurement of memory. What the server allocates once,
@@ -44,13 +49,18 @@ pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError>
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
     let dialers = run::dialers(service)?;
+    let mut drivers = tokio::task::JoinSet::new();
     let (mut sessions, mut inboxes): (Vec<Session>, Vec<Stream>) = (Vec::new(), Vec::new());
     let (mut before, mut last_beat, mut progress) = (0, Instant::now(), Progress::new("opening sessions"));
     for ((number, credentials), dialer) in (0..).zip(accounts).zip(dialers.iter().cycle()) {
         if number == BEFORE {
             before = at_rest(service).await?;
         }
-        let session = dialer.session(credentials).await?;
+        let session = if args.websocket {
+            dialer.websocket(credentials, &mut drivers).await?
+        } else {
+            dialer.session(credentials).await?
+        };
         inboxes.push(session.open_inbox().await?);
         sessions.push(session);
         progress.at(sessions.len(), accounts.len());
@@ -64,7 +74,7 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     let usage = idle_for(service, &mut sessions, Duration::from_secs(args.seconds)).await?;
     // The sessions were open until here.
     let alive = sessions.iter().filter(|session| session.is_alive()).count();
-    drop((sessions, inboxes));
+    drop((sessions, inboxes, drivers));
     if alive < accounts.len() {
         return Err(LoadError::Server(format!(
             "{} of {} sessions were closed",
@@ -77,7 +87,10 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     let (before, after) = (before as f64 / 1e6, after as f64 / 1e6);
     // This includes the CPU time of the nodes themselves, which `rest` measures.
     let cpu = usage.cpu.as_secs_f64() / usage.elapsed.as_secs_f64() / alive as f64 * 1e6;
-    Ok(Report::new("idle", format!("{}, {} sessions, control and inbox streams open", service.words(), args.sessions))
+    let carrier = if args.websocket { "WebSocket" } else { "QUIC" };
+    let what =
+        format!("{}, {} sessions over {carrier}, control and inbox streams open", service.words(), args.sessions);
+    Ok(Report::new("idle", what)
         .figure("server memory each", format!("{:.1} kB", each / 1_000.0), "bytes_per_session", rounded(each))
         .figure("server memory before / after", format!("{before:.1} / {after:.1} MB"), "resident_before_mb", before)
         .detail("resident_after_mb", after)
@@ -88,6 +101,7 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
              `rest` measures nodes without sessions.",
         )
         .config("sessions", args.sessions)
+        .config("carrier", carrier)
         .config("seconds", args.seconds)
         .others(usage.others))
 }
