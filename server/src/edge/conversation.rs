@@ -29,6 +29,7 @@ use rove_protocol::message::{Closed, Confirmed, ConversationUp, Fence, Mark, Mes
 use rove_protocol::registry::{ErrorCode, StreamMode};
 use rove_protocol::session::server::Conversation as Machine;
 use rove_protocol::transport::ReadError;
+use rove_quic::Carrier;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
@@ -66,7 +67,12 @@ pub(super) async fn serve(session: Arc<Session>, duplex: Box<Duplex>) -> Result<
             machine.opened();
             // Queued as an answer, so that it is written before any event.
             outgoing.answer(opened.to_frame());
-            Box::pin(stream.run(&mut machine, &mut incoming, &mut outgoing)).await
+            Box::pin(stream.run(&mut machine, &mut incoming, &mut outgoing)).await?;
+            if stream.end == End::Closed && session.connection.carrier() == Carrier::WebTransport {
+                drop(stream);
+                Box::pin(incoming.linger()).await;
+            }
+            Ok(())
         }
         Err(code) => {
             outgoing.event(Closed { code, last_seq: open.after }.to_frame());

@@ -25,6 +25,8 @@ use super::stats::Counted;
 const BATCH_CHUNKS: usize = 16;
 /// Size in bytes at which a batch is full. A new answer waits for at most one batch.
 const BATCH_BYTES: usize = 8 * 1024;
+/// How long a client has to read the end of a stream: several round trips on a bad network.
+const LINGER: Duration = Duration::from_secs(5);
 
 pub(super) struct Incoming {
     stream: RecvStream,
@@ -83,6 +85,13 @@ impl Incoming {
 
     pub(super) fn stop(&mut self, code: rove_protocol::registry::ErrorCode) {
         self.stream.stop(code);
+    }
+
+    /// Discards data until the client ends its direction, for at most [`LINGER`]. A stop makes
+    /// Firefox discard what its page has not read yet, such as the last events before `Closed`.
+    pub(super) async fn linger(&mut self) {
+        let discard = async { while let Ok(Some(_)) = self.stream.read().await {} };
+        let _ = tokio::time::timeout(LINGER, discard).await;
     }
 
     async fn more(&mut self) -> Result<bool, ReadError> {
