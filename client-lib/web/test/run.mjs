@@ -12,12 +12,12 @@ process.chdir(fileURLToPath(new URL("..", import.meta.url)));
 const [kind, ...words] = process.argv.slice(2);
 const directories = { node: ["test/node"], browser: ["test/browser", "app/test"] }[kind] ?? [];
 const files = directories
-    .filter(existsSync)
-    .flatMap((directory) => readdirSync(directory).map((name) => join(directory, name)))
-    .filter((file) => file.endsWith(".test.ts") && (words.length === 0 || words.some((word) => file.includes(word))));
+  .filter(existsSync)
+  .flatMap((directory) => readdirSync(directory).map((name) => join(directory, name)))
+  .filter((file) => file.endsWith(".test.ts") && (words.length === 0 || words.some((word) => file.includes(word))));
 if (files.length === 0) {
-    console.error("no test matches; use: node test/run.mjs node|browser [WORD...]");
-    process.exit(2);
+  console.error("no test matches; use: node test/run.mjs node|browser [WORD...]");
+  process.exit(2);
 }
 
 mkdirSync(".cache", { recursive: true });

@@ -8,50 +8,43 @@ export type BrowserName = "chromium" | "firefox";
 const PROGRAMS = { chromium: ["chromium", "chromium-browser", "google-chrome"], firefox: ["firefox-esr", "firefox"] };
 
 function find(name: BrowserName): string | undefined {
-    const directories = (process.env.PATH ?? "").split(delimiter);
-    return PROGRAMS[name].flatMap((file) => directories.map((directory) => join(directory, file))).find(existsSync);
+  const directories = (process.env.PATH ?? "").split(delimiter);
+  return PROGRAMS[name].flatMap((file) => directories.map((directory) => join(directory, file))).find(existsSync);
 }
 
 function isInstalled(name: BrowserName): boolean {
-    if (find(name)) return true;
-    const line = `skipped  the web tests in ${name}: it is not installed\n`;
-    process.stderr.write(line);
-    if (process.env.ROVE_SKIPPED) appendFileSync(process.env.ROVE_SKIPPED, line);
-    return false;
+  if (find(name)) return true;
+  const line = `skipped  the web tests in ${name}: it is not installed\n`;
+  process.stderr.write(line);
+  if (process.env.ROVE_SKIPPED) appendFileSync(process.env.ROVE_SKIPPED, line);
+  return false;
 }
 
 const wanted = process.env.ROVE_BROWSER;
 
 /** The installed browsers, or only the one in `ROVE_BROWSER`. */
 export const BROWSERS = (["chromium", "firefox"] as const).filter(
-    (name) => (wanted ?? name) === name && isInstalled(name),
+  (name) => (wanted ?? name) === name && isInstalled(name),
 );
 
 export interface LaunchOptions {
-    /** More arguments for Chromium. */
-    args?: string[];
-    /** More preferences for Firefox. */
-    prefs?: Record<string, unknown>;
+  /** More arguments for Chromium. */
+  args?: string[];
+  /** More preferences for Firefox. */
+  prefs?: Record<string, unknown>;
 }
 
 /** Starts a headless browser with an empty profile. It accepts every certificate over TCP. */
 export async function launch(scope: Scope, name: BrowserName, options: LaunchOptions = {}): Promise<Browser> {
-    const args = [
-        "--disable-gpu",
-        "--disable-component-update",
-        "--ignore-certificate-errors",
-        ...(options.args ?? []),
-    ];
-    // Chromium does not start as root with its sandbox.
-    if (process.getuid?.() === 0) args.push("--no-sandbox");
-    const browser = await puppeteer.launch({
-        executablePath: find(name),
-        timeout: PATIENCE_MS,
-        acceptInsecureCerts: true,
-        ...(name === "chromium"
-            ? { browser: "chrome", args }
-            : { browser: "firefox", extraPrefsFirefox: options.prefs }),
-    });
-    scope.after(() => browser.close());
-    return browser;
+  const args = ["--disable-gpu", "--disable-component-update", "--ignore-certificate-errors", ...(options.args ?? [])];
+  // Chromium does not start as root with its sandbox.
+  if (process.getuid?.() === 0) args.push("--no-sandbox");
+  const browser = await puppeteer.launch({
+    executablePath: find(name),
+    timeout: PATIENCE_MS,
+    acceptInsecureCerts: true,
+    ...(name === "chromium" ? { browser: "chrome", args } : { browser: "firefox", extraPrefsFirefox: options.prefs }),
+  });
+  scope.after(() => browser.close());
+  return browser;
 }

@@ -1,0 +1,77 @@
+// The library in a page: loads the worker and the wasm, and opens ports.
+
+import { RoveError } from "../error.ts";
+import type { Files, Options } from "../open.ts";
+import type { Port } from "../port.ts";
+import { type Announcement, namesOf } from "./messages.ts";
+import { Tab } from "./tab.ts";
+
+const LOG_INS = ["signUp", "logIn", "logInWithIdToken"];
+
+/** Tells this page's own announcements from those of other pages. */
+const page = `${Math.random()}`;
+
+let compiled: Promise<WebAssembly.Module> | undefined;
+let trustedUrl: string | undefined;
+
+export async function openPort(options: Options, files: Files): Promise<Port> {
+  if (!navigator.locks) {
+    throw new RoveError({
+      kind: "storeFailed",
+      message: "Web Locks are missing; serve the page by HTTPS or from localhost",
+    });
+  }
+  const tab = await Tab.open({ compile: () => compile(files), startWorker: () => startWorker(files) }, options);
+  return {
+    async call(name, args) {
+      const result = await tab.call(name, args);
+      if (LOG_INS.includes(name)) loggedIn(options);
+      return result;
+    },
+    close: () => tab.close(),
+  };
+}
+
+export function onLogIn(listener: () => void, options: Options): () => void {
+  const channel = new BroadcastChannel(namesOf(options).lead);
+  channel.onmessage = ({ data }: MessageEvent<Announcement>) => {
+    if (data.type === "loggedIn" && data.page !== page) listener();
+  };
+  return () => channel.close();
+}
+
+function loggedIn(options: Options): void {
+  const channel = new BroadcastChannel(namesOf(options).lead);
+  channel.postMessage({ type: "loggedIn", page } satisfies Announcement);
+  channel.close();
+  // Otherwise the browser may delete the store, with unsent messages, when its disk is full.
+  navigator.storage?.persist?.().catch(() => {});
+}
+
+/** Compiles the wasm once for this page, while the worker loads. */
+function compile({ wasm = new URL("./rove.wasm", import.meta.url) }: Files): Promise<WebAssembly.Module> {
+  const load = async () => {
+    const response = await fetch(wasm).catch(() => undefined);
+    if (response?.ok) return WebAssembly.compile(await response.arrayBuffer());
+    const kind = response ? "internal" : "offline";
+    throw new RoveError({ kind, message: `${wasm} cannot be loaded; check the network, or see \`configure\`` });
+  };
+  if (!compiled) {
+    compiled = load();
+    compiled.catch(() => (compiled = undefined));
+  }
+  return compiled;
+}
+
+function startWorker({ worker = new URL("./worker.js", import.meta.url) }: Files): Worker {
+  if (typeof worker === "function") return worker();
+  // The policy is not kept, so it allows no other script.
+  const { trustedTypes } = globalThis as { trustedTypes?: TrustedTypes };
+  const rules = { createScriptURL: (url: string) => url };
+  trustedUrl ??= (trustedTypes?.createPolicy("rove", rules) ?? rules).createScriptURL(`${worker}`);
+  return new Worker(trustedUrl, { type: "module" });
+}
+
+interface TrustedTypes {
+  createPolicy<Rules>(name: string, rules: Rules): Rules;
+}

@@ -1,0 +1,57 @@
+// The worker. While its tab leads, it runs the engine for all tabs.
+
+import { toFailure } from "../error.ts";
+import { type Shell, startShell } from "../shell.ts";
+import { io } from "./io.ts";
+import { type Answer, type Call, type FromWorker, type ToWorker, namesOf } from "./messages.ts";
+import { IndexedStore } from "./store.ts";
+
+const tell = (message: FromWorker) => postMessage(message);
+
+let shell: Shell | undefined;
+
+onmessage = async ({ data }: MessageEvent<ToWorker>) => {
+  switch (data.type) {
+    case "start":
+      return start(data).catch((error) => tell({ type: "failed", failure: toFailure(error) }));
+    case "call":
+      return tell(await answer(data));
+    case "networkChanged":
+      return shell?.engine.handle(data);
+    case "close":
+      await shell?.close();
+      return tell({ type: "closed" });
+  }
+};
+
+async function start({ module, options }: Extract<ToWorker, { type: "start" }>): Promise<void> {
+  const names = namesOf(options);
+  const store = await IndexedStore.open(names.database);
+  const { engine } = (shell = await startShell(module, store, io, options));
+
+  const followers = new Map<string, BroadcastChannel>();
+  const admit = (tab: string) => {
+    const channel = new BroadcastChannel(names.tab(tab));
+    followers.set(tab, channel);
+    // The lock is free when the tab has closed its client, or has gone in any other way.
+    void navigator.locks.request(names.tab(tab), () => {
+      followers.delete(tab);
+      channel.close();
+      engine.release(tab);
+    });
+  };
+  new BroadcastChannel(names.engine(store.epoch)).onmessage = async ({ data: call }: MessageEvent<Call>) => {
+    if (!followers.has(call.tab)) admit(call.tab);
+    const message = await answer(call);
+    followers.get(call.tab)?.postMessage(message);
+  };
+  tell({ type: "started", epoch: store.epoch });
+}
+
+async function answer({ tab, id, name, args }: Call): Promise<Answer> {
+  try {
+    return { type: "answer", id, value: await shell!.engine.call(tab, name, args) };
+  } catch (error) {
+    return { type: "answer", id, failure: toFailure(error) };
+  }
+}

@@ -1,0 +1,51 @@
+// The way to an engine. `#platform` is `browser/platform.ts` or `node/platform.ts`.
+
+import * as platform from "#platform";
+import type { Port } from "./port.ts";
+import type { Carrier } from "./types.ts";
+
+/** The options of a client. If several tabs share a store, those of the leading tab count. */
+export interface Options {
+  /**
+   * Where the device keeps its account and its conversations. Use one store for each account.
+   *
+   * - In a browser, the name of an IndexedDB database. The default is `rove`.
+   * - In Node, a directory, which is created if needed. Without one, everything stays in memory.
+   */
+  readonly store?: string;
+  /** The name and version of the app, for the server's logs. At most 64 bytes. */
+  readonly app?: string;
+  /** The carriers to use, if the platform has them. By default, it uses all that it has. */
+  readonly carriers?: readonly Carrier[];
+}
+
+/** The two files that the library loads. By default, it looks for them beside its own script. */
+export interface Files {
+  /**
+   * The URL of `rove-client/worker.js`, or a function that starts it as a module. For a URL, the
+   * library creates the Trusted Types policy `rove`. Node has no worker.
+   */
+  readonly worker?: string | URL | (() => Worker);
+  /** The URL of `rove-client/rove.wasm`. In Node, its path. */
+  readonly wasm?: string | URL;
+}
+
+let files: Files = {};
+
+/** Tells the library where a bundler has put its files. Call it before the first client opens. */
+export function configure(where: Files): void {
+  files = where;
+}
+
+/**
+ * Calls `listener` when another tab has logged in with this store, so that a log-in screen can call
+ * `Client.open`. Returns a function that stops this. In Node, the listener is never called.
+ */
+export function onLogIn(listener: () => void, options: Options = {}): () => void {
+  return platform.onLogIn(listener, options);
+}
+
+/** @internal */
+export function openPort(options: Options): Promise<Port> {
+  return platform.openPort(options, files);
+}

@@ -1,0 +1,77 @@
+// Joins an engine with the I/O of a platform.
+
+import { Engine, type Host, type Store } from "./engine.ts";
+import { RoveError } from "./error.ts";
+import { type Dial, HTTP_TIMEOUT_MS, Network } from "./network.ts";
+import type { Options } from "./open.ts";
+import type { Carrier } from "./types.ts";
+
+/** A store that one engine uses alone, until it is closed. */
+export interface OpenStore extends Store {
+  close(): Promise<void>;
+}
+
+/** What a platform can do on the network. */
+export interface Io {
+  readonly carriers: readonly Carrier[];
+  readonly dial: Dial;
+  /** Makes one request without cookies, and follows no redirect. */
+  http(request: Parameters<Host["http"]>[0], signal: AbortSignal): ReturnType<Host["http"]>;
+}
+
+export interface Shell {
+  readonly engine: Engine;
+  /** Closes the engine, then its connections and its store. */
+  close(): Promise<void>;
+}
+
+/** Starts an engine, which then owns the store. */
+export async function startShell(
+  module: WebAssembly.Module,
+  store: OpenStore,
+  io: Io,
+  options: Options,
+): Promise<Shell> {
+  const network = new Network(io.dial, (event) => engine.handle(event));
+  const requests = new Set<AbortController>();
+  const host: Host = {
+    store,
+    network: (action) => network.act(action),
+    http(request) {
+      const controller = new AbortController();
+      const timer = setTimeout(() => controller.abort(), HTTP_TIMEOUT_MS);
+      requests.add(controller);
+      return io.http(request, controller.signal).finally(() => {
+        clearTimeout(timer);
+        requests.delete(controller);
+      });
+    },
+  };
+
+  let engine: Engine;
+  try {
+    const carriers = io.carriers.filter((carrier) => options.carriers?.includes(carrier) ?? true);
+    if (carriers.length === 0) {
+      const message = `this platform has none of these carriers; allow ${io.carriers.join(" or ")}`;
+      throw new RoveError({ kind: "invalidInput", message });
+    }
+    engine = await Engine.start(module, host, { app: options.app, carriers });
+  } catch (error) {
+    await store.close();
+    throw error;
+  }
+
+  const close = async () => {
+    await engine.close();
+    network.close();
+    for (const request of requests) request.abort();
+    await store.close();
+  };
+  return { engine, close };
+}
+
+/** Returns the error for a store that cannot be opened. */
+export function storeFailed(name: string, cause: unknown): RoveError {
+  if (cause instanceof RoveError) return cause;
+  return new RoveError({ kind: "storeFailed", message: `the store ${name} cannot be opened: ${cause}` });
+}
