@@ -1,0 +1,82 @@
+// Builds the page into app/dist, and prints the sizes. The package must be built first.
+
+import { createHash } from "node:crypto";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { brotliCompressSync, gzipSync } from "node:zlib";
+import { build } from "esbuild";
+import * as icon from "./icon.mjs";
+
+/** 42 kB with Brotli: the page, Preact, and the part of the package that runs in the tab. */
+const PAGE_BUDGET = 42_000;
+
+process.chdir(fileURLToPath(new URL(".", import.meta.url)));
+
+/** The content of each file, by its address. */
+const files = new Map();
+/** The address of each file that has a hash in its name. */
+const assets = {};
+
+const hash = (content, encoding) => createHash("sha256").update(content).digest(encoding);
+
+function addAsset(name, content) {
+  assets[name] = `/assets/${name.replace(".", `-${hash(content, "hex").slice(0, 10)}.`)}`;
+  files.set(assets[name], content);
+}
+
+async function bundle(entry, constants = {}, format = "esm") {
+  const define = Object.fromEntries(Object.entries(constants).map(([name, value]) => [name, JSON.stringify(value)]));
+  const target = ["chrome123", "firefox128", "safari17.5"];
+  const options = { bundle: true, minify: true, write: false, charset: "utf8", legalComments: "none" };
+  return (await build({ ...options, absWorkingDir: process.cwd(), entryPoints: [entry], format, target, define }))
+    .outputFiles[0].contents;
+}
+
+addAsset("worker.js", readFileSync("../dist/worker.js"));
+addAsset("rove.wasm", readFileSync("../dist/rove.wasm"));
+addAsset("icon.svg", icon.svg);
+for (const size of [192, 512]) addAsset(`icon-${size}.png`, icon.png(size));
+addAsset("app.js", await bundle("src/main.tsx", { ASSETS: assets }));
+addAsset("app.css", await bundle("src/styles/index.css"));
+
+const page = readFileSync("src/index.html", "utf8");
+files.set("/", page.replace(/\{([\w.-]+)\}/g, (_, name) => assets[name]).replace(/\n\s+/g, "\n"));
+
+const offline = [...files].filter(([address]) => address !== assets["icon-512.png"]);
+const shell = Object.fromEntries(offline.map(([address, content]) => [address, `sha256-${hash(content, "base64")}`]));
+files.set("/sw.js", await bundle("src/platform/service-worker.ts", { ASSETS: assets, SHELL: shell }, "iife"));
+
+const manifest = {
+  id: "/",
+  name: "Rove",
+  start_url: "/",
+  display: "standalone",
+  background_color: icon.COLOR,
+  icons: [
+    { src: assets["icon.svg"], sizes: "any", type: "image/svg+xml" },
+    { src: assets["icon-192.png"], sizes: "192x192", type: "image/png" },
+    { src: assets["icon-512.png"], sizes: "512x512", type: "image/png", purpose: "any maskable" },
+  ],
+};
+files.set("/manifest.webmanifest", JSON.stringify(manifest));
+
+rmSync("dist", { recursive: true, force: true });
+mkdirSync("dist/assets", { recursive: true });
+const sizes = { page: 0, all: 0 };
+const print = (name, ...columns) => console.log(name.padEnd(36), ...columns.map((it) => `${it}`.padStart(8)));
+print("bytes", "plain", "gzip", "brotli");
+for (const [address, content] of files) {
+  const name = address.slice(1) || "index.html";
+  const forms = {
+    "": Buffer.from(content),
+    ".gz": gzipSync(content, { level: 9 }),
+    ".br": brotliCompressSync(content),
+  };
+  for (const [ending, bytes] of Object.entries(forms)) writeFileSync(`dist/${name}${ending}`, bytes);
+  print(name, ...Object.values(forms).map(({ length }) => length));
+  sizes.all += forms[".br"].length;
+  if (name.startsWith("assets/app-")) sizes.page += forms[".br"].length;
+}
+print("script and style of the page", "", "", sizes.page);
+print("everything", "", "", sizes.all);
+if (sizes.page > PAGE_BUDGET) throw new Error(`script and style of the page exceed ${PAGE_BUDGET} bytes`);

@@ -1,0 +1,73 @@
+import { useEffect, useErrorBoundary, useLayoutEffect } from "preact/hooks";
+import { ChatPage } from "./chat/page.tsx";
+import { Entry } from "./entry/entry.tsx";
+import { JoinDialog } from "./list/join.tsx";
+import { NewChat } from "./list/new-chat.tsx";
+import { Sidebar } from "./list/sidebar.tsx";
+import { renewPush } from "./platform/push.ts";
+import { Settings } from "./settings/settings.tsx";
+import { followConversations } from "./state/conversations.ts";
+import { describe } from "./state/errors.ts";
+import { pendingLink, route } from "./state/route.ts";
+import { connection, failure, phase } from "./state/session.ts";
+import { Empty, Logo } from "./ui/basics.tsx";
+import { Overlays, show } from "./ui/dialog.tsx";
+import { Notices } from "./ui/notices.tsx";
+
+export function App() {
+  const [crash] = useErrorBoundary(console.error);
+  const error = crash ?? failure.value;
+  if (error) {
+    return (
+      <main class="empty">
+        <Logo />
+        <h1>Rove cannot continue</h1>
+        <p role="alert">{describe(error)}</p>
+        <a class="button primary" href="/">
+          Start again
+        </a>
+      </main>
+    );
+  }
+  return (
+    <>
+      {phase.value === "opening" && (
+        <main class="empty" aria-busy="true">
+          <Logo />
+        </main>
+      )}
+      {phase.value === "loggedOut" && <Entry />}
+      {phase.value === "loggedIn" && <Workspace />}
+      <Overlays />
+      <Notices />
+    </>
+  );
+}
+
+/** The list and the open page. A phone shows one of them. */
+function Workspace() {
+  const { conversation, isSettings } = route.value;
+  const link = pendingLink.value;
+  useLayoutEffect(followConversations, []);
+  useEffect(() => void renewPush(), []);
+  useEffect(() => void (link && show(<JoinDialog link={link} />)), [link]);
+
+  return (
+    <div class="workspace" data-open={!!conversation || isSettings} data-connection={connection.value.status}>
+      <Sidebar />
+      {conversation ? <ChatPage key={conversation} id={conversation} /> : isSettings ? <Settings /> : <Welcome />}
+    </div>
+  );
+}
+
+function Welcome() {
+  return (
+    <main class="welcome">
+      <Empty icon="chat" title="Welcome to Rove" text="Choose a conversation, or start a new one.">
+        <button class="button primary" onClick={() => show(<NewChat />)}>
+          Start a conversation
+        </button>
+      </Empty>
+    </main>
+  );
+}

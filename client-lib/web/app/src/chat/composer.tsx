@@ -1,0 +1,169 @@
+import type { RefObject } from "preact";
+import { useId, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { Account } from "rove-client";
+import { IconButton } from "../ui/basics.tsx";
+import { Icon } from "../ui/icon.tsx";
+import { showMenu, showPopup } from "../ui/menu.tsx";
+import { Completions, complete } from "./completion.tsx";
+import { Editor } from "./editor.ts";
+import { type Pane, useChat } from "./model.ts";
+import { EmojiGrid } from "./reactions.tsx";
+import { summarize } from "./text.tsx";
+
+const STYLES = [
+  { icon: "bold", label: "Bold", mark: "**", key: "b" },
+  { icon: "italic", label: "Italic", mark: "__", key: "i" },
+  { icon: "strike", label: "Strikethrough", mark: "~~", key: undefined },
+  { icon: "code", label: "Code", mark: "`", key: undefined },
+] as const;
+
+const MARKS = /\*\*|__|~~|`|^> /m;
+
+/** With a touch screen, Enter starts a new line, and the keyboard opens only on request. */
+const touch = matchMedia("(pointer: coarse)");
+
+export function Composer({ pane }: { pane: Pane }) {
+  const chat = useChat();
+  const editor = useMemo(() => new Editor(chat, pane), []);
+  const field = useRef<HTMLTextAreaElement>(null!);
+  const text = editor.text.value;
+  useField(field, editor);
+
+  /** Replaces a range, by default the selection. */
+  function insert(piece: string, from = field.current.selectionStart, to = field.current.selectionEnd) {
+    field.current.setRangeText(piece, from, to, "end");
+    field.current.focus();
+    editor.type(field.current.value);
+  }
+  function surround(mark: string) {
+    const { selectionStart: from, selectionEnd: to } = field.current;
+    insert(mark + text.slice(from, to) + mark);
+    field.current.setSelectionRange(from + mark.length, to + mark.length);
+  }
+
+  const listId = useId();
+  const [list, setList] = useState({ caret: 0, selected: 0 });
+  const { start, accounts } = complete(chat, text.slice(0, list.caret));
+  const closeList = () => setList({ caret: 0, selected: 0 });
+  const mention = ({ handle }: Account) => (insert(`@${handle} `, start, list.caret), closeList());
+
+  /** Returns what a key does, if it is not the usual. */
+  function actionOf({ key, shiftKey, ctrlKey, metaKey }: KeyboardEvent): (() => unknown) | undefined {
+    const style = (ctrlKey || metaKey) && STYLES.find((it) => it.key === key);
+    if (style) return () => surround(style.mark);
+    if (accounts.length > 0) {
+      const move = (by: number) => () => setList({ ...list, selected: (list.selected + by) % accounts.length });
+      const pick = () => mention(accounts[list.selected] ?? accounts[0]!);
+      return {
+        ArrowDown: move(1),
+        ArrowUp: move(accounts.length - 1),
+        Enter: pick,
+        Tab: pick,
+        Escape: closeList,
+      }[key];
+    }
+    if (key === "Enter" && !shiftKey && !touch.matches) return () => editor.submit();
+    if (key === "Escape" && pane.subject.value) return () => (pane.subject.value = undefined);
+    const item =
+      key === "ArrowUp" && !text && pane.items.findLast((it) => it.isMine && it.position && it.kind === "message");
+    return item ? () => (pane.subject.value = { item, isEdit: true }) : undefined;
+  }
+  function onKeyDown(event: KeyboardEvent) {
+    const action = event.isComposing ? undefined : actionOf(event);
+    if (action) (event.preventDefault(), action());
+  }
+
+  const styles = STYLES.map((style) => ({ ...style, run: () => surround(style.mark) }));
+  const label = pane.root ? "Reply in thread" : "Message";
+  return (
+    <div class="composer">
+      {accounts.length > 0 && <Completions id={listId} accounts={accounts} selected={list.selected} onPick={mention} />}
+      <Context editor={editor} />
+      <div class="input">
+        <IconButton
+          icon="smile"
+          label="Emoji"
+          onClick={(event) => showPopup(event, "Emoji", <EmojiGrid onPick={insert} />)}
+        />
+        <textarea
+          ref={field}
+          rows={1}
+          dir="auto"
+          aria-label={label}
+          placeholder={label}
+          aria-autocomplete="list"
+          aria-controls={accounts.length > 0 ? listId : undefined}
+          aria-activedescendant={accounts.length > 0 ? `${listId}-${list.selected}` : undefined}
+          value={text}
+          onInput={({ currentTarget }) => {
+            editor.type(currentTarget.value);
+            setList({ caret: currentTarget.selectionStart, selected: 0 });
+          }}
+          onPaste={({ clipboardData }) =>
+            (editor.isVerbatim.value ||= MARKS.test(clipboardData?.getData("text") ?? ""))
+          }
+          onKeyDown={onKeyDown}
+          onBlur={closeList}
+        />
+        <IconButton icon="format" label="Formatting" onClick={(event) => showMenu(event, "Formatting", styles)} />
+        <IconButton
+          icon={pane.subject.value?.isEdit ? "check" : "send"}
+          label="Send"
+          class={text.trim() ? "primary" : ""}
+          onClick={() => (field.current.focus(), editor.submit())}
+        />
+      </div>
+    </div>
+  );
+}
+
+/** Handles the focus and the height of the field, and saves the draft when the composer goes. */
+function useField(field: RefObject<HTMLTextAreaElement>, editor: Editor): void {
+  const subject = editor.pane.subject.value;
+  useLayoutEffect(() => {
+    editor.edit(subject?.isEdit ? subject.item : undefined);
+    if (subject || !touch.matches) field.current.focus();
+  }, [subject]);
+
+  useLayoutEffect(() => {
+    const { style } = field.current;
+    style.height = "";
+    if (editor.text.value) style.height = `${field.current.scrollHeight}px`;
+  }, [editor.text.value]);
+
+  useLayoutEffect(() => {
+    document.addEventListener("visibilitychange", editor.save);
+    return () => {
+      document.removeEventListener("visibilitychange", editor.save);
+      editor.save();
+      editor.chat.conversation.setTyping(false);
+    };
+  }, []);
+}
+
+/** The lines above the field: what it answers or edits, and whether marks count. */
+function Context({ editor: { pane, isVerbatim } }: { editor: Editor }) {
+  const { item, isEdit } = pane.subject.value ?? {};
+  return (
+    <>
+      {item && (
+        <div class="subject">
+          <Icon name={isEdit ? "edit" : "reply"} />
+          <span class="grow stack">
+            <bdi>{isEdit ? "Edit message" : `Reply to ${item.isMine ? "yourself" : item.authorName}`}</bdi>
+            <small>{summarize(item)}</small>
+          </span>
+          <IconButton icon="close" label="Cancel" onClick={() => (pane.subject.value = undefined)} />
+        </div>
+      )}
+      {isVerbatim.value && !isEdit && (
+        <div class="subject">
+          <small class="grow">Pasted text is sent as it is, without formatting.</small>
+          <button class="link" onClick={() => (isVerbatim.value = false)}>
+            Format it
+          </button>
+        </div>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,81 @@
+// The text of a composer: its draft, its edits, and sending it.
+
+import { signal } from "@preact/signals";
+import type { TimelineItem } from "rove-client";
+import { attempt, ignore } from "../state/errors.ts";
+import type { Chat, Pane } from "./model.ts";
+
+/** 400 ms: a pause in typing, so that not every key writes to the store. */
+const SAVE_MS = 400;
+
+/** The client stores one draft for a conversation. Those of threads last as long as the page. */
+const threadDrafts = new Map<string, string>();
+
+export class Editor {
+  readonly text = signal("");
+  /** True after a paste that contains marks. They would damage a password or a program. */
+  readonly isVerbatim = signal(false);
+  /** The text of the next new message. It waits here during an edit. */
+  #draft: string;
+  #isEditing = false;
+  #timer?: ReturnType<typeof setTimeout>;
+
+  constructor(
+    readonly chat: Chat,
+    readonly pane: Pane,
+  ) {
+    this.#draft = pane.root ? (threadDrafts.get(this.#key) ?? "") : chat.summary.peek().draft;
+    this.text.value = this.#draft;
+  }
+
+  get #key(): string {
+    return `${this.chat.conversation.id}/${this.pane.root}`;
+  }
+
+  type(text: string): void {
+    this.text.value = text;
+    if (!text) this.isVerbatim.value = false;
+    if (this.#isEditing) return;
+    this.#draft = text;
+    this.chat.conversation.setTyping(!!text);
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(this.save, SAVE_MS);
+  }
+
+  /** Shows the text of a message to edit, or the draft again. */
+  edit(item?: TimelineItem): void {
+    this.#isEditing = !!item;
+    this.text.value = item?.text ?? this.#draft;
+  }
+
+  /** Saves the draft, if it has changed. */
+  readonly save = (): void => {
+    if (!this.#timer) return;
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    if (this.pane.root) threadDrafts.set(this.#key, this.#draft);
+    else this.chat.conversation.saveDraft(this.#draft).catch(ignore);
+  };
+
+  async submit(): Promise<void> {
+    const { conversation } = this.chat;
+    const { subject, sent, root } = this.pane;
+    const about = subject.value;
+    const text = this.text.value.trimEnd();
+    if (!text) return;
+    subject.value = undefined;
+    if (about?.isEdit) {
+      if (text !== about.item.text) await attempt(conversation.edit(about.item.id, text));
+      return;
+    }
+    const options = { replyTo: about?.item.id, thread: root, formatted: !this.isVerbatim.value };
+    const sending = attempt(conversation.send(text, options));
+    this.type("");
+    this.save();
+    sent.value++;
+    if (await sending) return;
+    // The device has not stored the message, so its text must not be lost.
+    this.type(`${text}${this.#draft && "\n"}${this.#draft}`);
+    subject.value ??= about;
+  }
+}

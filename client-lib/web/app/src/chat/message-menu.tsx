@@ -1,0 +1,113 @@
+// What a user can do with one message.
+
+import { useState } from "preact/hooks";
+import type { Conversation, TimelineItem } from "rove-client";
+import { report, use } from "../list/actions.tsx";
+import { copy } from "../platform/files.ts";
+import { accountOf } from "../state/accounts.ts";
+import { conversations, titleOf } from "../state/conversations.ts";
+import { attempt } from "../state/errors.ts";
+import { useLoad } from "../state/hooks.ts";
+import { addressOf } from "../state/route.ts";
+import { client } from "../state/session.ts";
+import { ConversationAvatar, LineButton, Person } from "../ui/basics.tsx";
+import { Dialog, confirm, dismiss, show } from "../ui/dialog.tsx";
+import { Field } from "../ui/form.tsx";
+import { showMenu } from "../ui/menu.tsx";
+import type { Chat, Pane } from "./model.ts";
+import { EmojiGrid, toggleReaction } from "./reactions.tsx";
+
+export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: TimelineItem): void {
+  const { conversation, summary } = chat;
+  const { id, isMine, position, thread } = item;
+  const copyText = { icon: "copy", label: "Copy text", run: () => copy(item.text) } as const;
+  if (!position) {
+    const cancel = () => attempt(conversation.cancel(id));
+    return showMenu(event, "Message", [
+      copyText,
+      { icon: "trash", label: "Do not send", run: cancel, isDangerous: true },
+    ]);
+  }
+
+  const canPost = chat.canPost.value;
+  const { can, settings, isNotes } = summary.value;
+  const isPinned = settings.pins.includes(position);
+  const address = `${location.origin}/${addressOf(conversation.id, { at: position, thread })}`;
+  const remove = () =>
+    confirm({
+      title: "Delete this message?",
+      text: "It is deleted for everybody. This cannot be undone.",
+      submit: "Delete",
+      action: () => conversation.delete(id),
+    });
+  const reportIt = () =>
+    attempt(client.accountInfo(item.author).then((author) => report(conversation, author, position)));
+  showMenu(
+    event,
+    "Message",
+    [
+      canPost && { icon: "reply", label: "Reply", run: () => (pane.subject.value = { item }) },
+      canPost && !pane.root && { icon: "thread", label: "Reply in thread", run: () => chat.go({ thread: position }) },
+      canPost && isMine && { icon: "edit", label: "Edit", run: () => (pane.subject.value = { item, isEdit: true }) },
+      { icon: "forward", label: "Forward", run: () => show(<ForwardDialog item={item} />) },
+      copyText,
+      { icon: "link", label: "Copy link", run: () => copy(address) },
+      can.edit && {
+        icon: "pin",
+        label: isPinned ? "Unpin" : "Pin",
+        run: () => attempt(isPinned ? conversation.unpin(id) : conversation.pin(id)),
+      },
+      isMine &&
+        !isNotes && {
+          icon: "checks",
+          label: "Seen by",
+          run: () => show(<SeenDialog chat={chat} item={item} />),
+        },
+      !isMine && { icon: "flag", label: "Report", run: reportIt, isDangerous: true },
+      (isMine || chat.isAdmin.value) && { icon: "trash", label: "Delete", run: remove, isDangerous: true },
+    ],
+    canPost && <EmojiGrid limit={6} onPick={(emoji) => toggleReaction(chat, item, emoji)} />,
+  );
+}
+
+function ForwardDialog({ item }: { item: TimelineItem }) {
+  const [text, setText] = useState("");
+  const targets = conversations.value.filter(
+    (summary) => summary.can.post && !summary.isNotes && titleOf(summary).toLowerCase().includes(text.toLowerCase()),
+  );
+  function forward(opening: Promise<Conversation>, title: string) {
+    dismiss();
+    const sending = use(opening, (target) => target.forward(item));
+    void attempt(sending, `Forwarded to ${title}`);
+  }
+  return (
+    <Dialog title="Forward to">
+      <Field label="Find a chat" value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
+      <div class="choices">
+        <LineButton icon="notes" label="Save in Notes" onClick={() => forward(client.notes(), "Notes")} />
+        {targets.map((summary) => (
+          <button key={summary.id} class="line" onClick={() => forward(client.conversation(summary.id), summary.title)}>
+            <ConversationAvatar summary={summary} />
+            <bdi class="grow">{titleOf(summary)}</bdi>
+          </button>
+        ))}
+      </div>
+    </Dialog>
+  );
+}
+
+function SeenDialog({ chat, item }: { chat: Chat; item: TimelineItem }) {
+  const { value: readers } = useLoad(() => chat.conversation.readBy(item.id), [chat.people.value]);
+  return (
+    <Dialog title="Seen by">
+      <ul class="choices">
+        {readers?.map((id) => (
+          <li key={id} class="line">
+            <Person account={accountOf(id)} />
+          </li>
+        ))}
+      </ul>
+      {readers?.length === 0 && <p>Nobody yet. People can hide their receipts, and very large groups have none.</p>}
+    </Dialog>
+  );
+}

@@ -1,0 +1,178 @@
+import { useComputed } from "@preact/signals";
+import { useMemo } from "preact/hooks";
+import type { Replies, TimelineItem } from "rove-client";
+import { attempt, describe } from "../state/errors.ts";
+import { useLoad } from "../state/hooks.ts";
+import { Avatar, IconButton, hueOf } from "../ui/basics.tsx";
+import { count, formatFull, formatMoment, formatTime } from "../ui/format.ts";
+import { Icon } from "../ui/icon.tsx";
+import { showMessageMenu } from "./message-menu.tsx";
+import { type Pane, useChat } from "./model.ts";
+import { Reactions, pickReaction } from "./reactions.tsx";
+import { RichText, summarize } from "./text.tsx";
+
+interface MessageProps {
+  item: TimelineItem;
+  pane: Pane;
+  /** The message that this one answers, if the timeline has it. */
+  answered?: TimelineItem;
+  /** True if the message directly follows one of the same author. */
+  continues: boolean;
+  /** True if the address of the page names this message. */
+  isTarget: boolean;
+}
+
+const ONLY_EMOJI = /^(\p{Extended_Pictographic}[\ufe0f\p{Emoji_Modifier}]?\u200d?){1,3}$/u;
+
+/** One item of a timeline. It is only drawn again if one of its own properties changes. */
+export function Message(props: MessageProps) {
+  return useMemo(() => <Item {...props} />, Object.values(props));
+}
+
+function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
+  const chat = useChat();
+  const { id, kind, isMine, author, authorName, position } = item;
+  if (!["message", "deleted", "blocked"].includes(kind)) {
+    return (
+      <p class="event" data-item={id} tabIndex={-1}>
+        {summarize(item)}
+      </p>
+    );
+  }
+
+  const isText = kind === "message";
+  const showsAuthor = chat.isGroup && !isMine && !continues;
+  const openMenu = (event: Event) => isText && showMessageMenu(event, chat, pane, item);
+  function onContextMenu(event: MouseEvent) {
+    // Links and selected text keep the menu of the browser.
+    if (!(event.target as Element).closest("a") && getSelection()?.isCollapsed) openMenu(event);
+  }
+  const flags = { mine: isMine, continues, target: isTarget, mentioned: item.mentionsMe };
+  return (
+    <article
+      class={["message", ...Object.entries(flags).flatMap(([name, isSet]) => (isSet ? name : []))].join(" ")}
+      data-item={id}
+      data-delivery={item.delivery}
+      tabIndex={-1}
+      onKeyDown={(event) => event.key === "Enter" && event.target === event.currentTarget && openMenu(event)}
+    >
+      {chat.isGroup && !isMine && <div class="gutter">{showsAuthor && <Avatar id={author} name={authorName} />}</div>}
+      <div class="content">
+        <div class="bubble" onContextMenu={onContextMenu}>
+          <bdi class={showsAuthor ? "author" : "unseen"} data-hue={hueOf(author)}>
+            {isMine ? "You" : authorName}
+          </bdi>
+          {item.isForwarded && (
+            <small class="forwarded">
+              <Icon name="forward" /> Forwarded
+            </small>
+          )}
+          {isText && !!item.replyTo && item.replyTo !== pane.root && <Quote position={item.replyTo} near={answered} />}
+          <div class="body">
+            <div class="text" dir="auto" data-emoji={ONLY_EMOJI.test(item.text)}>
+              {isText ? <RichText spans={item.spans} /> : <i>{summarize(item)}</i>}
+            </div>
+            <Facts item={item} key={position} />
+          </div>
+          {isText && <Tools item={item} pane={pane} openMenu={openMenu} />}
+        </div>
+        {item.reactions.length > 0 && <Reactions item={item} />}
+        {item.replies && !pane.root && <ThreadLink root={position!} replies={item.replies} />}
+        {item.delivery === "refused" && <Refusal item={item} />}
+      </div>
+    </article>
+  );
+}
+
+/** Shortcuts for the pointer. The keyboard reaches the same actions with Enter on the message. */
+function Tools({ item, pane, openMenu }: { item: TimelineItem; pane: Pane; openMenu(event: Event): void }) {
+  const chat = useChat();
+  const { position } = item;
+  return (
+    <div class="tools">
+      {chat.canPost.value && !!position && (
+        <>
+          <IconButton icon="smile" label="React" tabIndex={-1} onClick={(event) => pickReaction(event, chat, item)} />
+          <IconButton icon="reply" label="Reply" tabIndex={-1} onClick={() => (pane.subject.value = { item })} />
+          {!pane.root && (
+            <IconButton
+              icon="thread"
+              label="Reply in thread"
+              tabIndex={-1}
+              onClick={() => chat.go({ thread: position })}
+            />
+          )}
+        </>
+      )}
+      <IconButton icon="more" label="Message options" tabIndex={-1} onClick={openMenu} />
+    </div>
+  );
+}
+
+const RECEIPTS = { Sending: "clock", Sent: "check", Delivered: "checks", Read: "checks" } as const;
+
+/** The time and the small signs of a message. */
+function Facts({ item }: { item: TimelineItem }) {
+  const chat = useChat();
+  const { position = 0, timeMs, expiresMs } = item;
+  const isPinned = useComputed(() => chat.summary.value.settings.pins.includes(position)).value;
+  const receipt = useComputed(() => {
+    if (!position) return "Sending";
+    if (chat.readByAll.value >= position) return "Read";
+    return chat.deliveredToAll.value >= position ? "Delivered" : "Sent";
+  });
+  const showsReceipt = item.isMine && item.kind === "message" && item.delivery !== "refused";
+  return (
+    <span class="facts" data-receipt={showsReceipt ? receipt.value : undefined}>
+      {isPinned && <Icon name="pin" label="Pinned" />}
+      {!!expiresMs && <Icon name="clock" label={`Disappears ${formatFull(expiresMs)}`} />}
+      {item.isAutomatic && <span>automatic</span>}
+      {item.isEdited && item.kind === "message" && <span>edited</span>}
+      <time title={formatFull(timeMs)}>{formatTime(timeMs)}</time>
+      {showsReceipt && <Icon name={RECEIPTS[receipt.value]} label={receipt.value} />}
+    </span>
+  );
+}
+
+function Quote({ position, near }: { position: number; near?: TimelineItem }) {
+  const chat = useChat();
+  const { value: far } = useLoad(() => (near ? undefined : chat.conversation.message(position)), [!near]);
+  const quoted = near ?? far;
+  return (
+    <button class="quote stack" onClick={() => chat.go({ at: position, thread: quoted?.thread })}>
+      <bdi>{quoted?.isMine ? "You" : (quoted?.authorName ?? "Reply to")}</bdi>
+      <span>{quoted ? summarize(quoted) : "An earlier message"}</span>
+    </button>
+  );
+}
+
+function ThreadLink({ root, replies }: { root: number; replies: Replies }) {
+  const chat = useChat();
+  return (
+    <button class="thread-link" onClick={() => chat.go({ thread: root })}>
+      <Icon name="thread" />
+      <b>{count(replies.count, "reply", "replies")}</b>
+      <small>{formatMoment(replies.lastMs)}</small>
+      {replies.isUnread && <span class="badge">new</span>}
+    </button>
+  );
+}
+
+function Refusal({ item }: { item: TimelineItem }) {
+  const { conversation } = useChat();
+  const reason = describe(
+    { code: item.refused, message: "the server has refused it" },
+    { forbidden: "You may not write here now." },
+  );
+  return (
+    <p class="refusal" role="alert">
+      <Icon name="alert" /> Not sent. {reason}
+      <button class="link" onClick={() => attempt(conversation.retry(item.id))}>
+        Try again
+      </button>
+      <button class="link" onClick={() => attempt(conversation.cancel(item.id))}>
+        Discard
+      </button>
+    </p>
+  );
+}

@@ -1,0 +1,91 @@
+// The state of the open conversation, for all its components.
+
+import { type Signal, computed, signal } from "@preact/signals";
+import { createContext } from "preact";
+import { useContext } from "preact/hooks";
+import type { Conversation, ConversationSummary, Member, Person, TimelineItem } from "rove-client";
+import { ignore } from "../state/errors.ts";
+import { follow } from "../state/hooks.ts";
+import { type Place, addressOf, go } from "../state/route.ts";
+import { connection } from "../state/session.ts";
+
+/** Messages read the computed signals, so that a saved draft or a key of a member draws none. */
+export class Chat {
+  readonly summary: Signal<ConversationSummary>;
+  readonly people = signal<readonly Person[]>([]);
+  /** The pages of members that are loaded. */
+  readonly members = signal<readonly Member[]>([]);
+  readonly memberCount = signal(0);
+  readonly isGroup: boolean;
+
+  readonly canPost = computed(() => {
+    const { can, standing, peer } = this.summary.value;
+    return can.post && !peer?.isDeleted && (standing === "normal" || (standing === "request" && !this.isGroup));
+  });
+  readonly isAdmin = computed(() => this.isGroup && ["admin", "owner"].includes(this.summary.value.role));
+  /** The positions up to which all other members have received and read. */
+  readonly deliveredToAll = computed(() => this.#lowest("delivered"));
+  readonly readByAll = computed(() => this.#lowest("read"));
+
+  readonly #stop: () => void;
+
+  constructor(
+    readonly conversation: Conversation,
+    summary: ConversationSummary,
+  ) {
+    this.summary = signal(summary);
+    this.isGroup = summary.kind !== "direct";
+    this.memberCount.value = summary.memberCount;
+    follow(conversation.summaries(), (value) => (this.summary.value = value));
+    follow(conversation.people(), (value) => (this.people.value = value));
+
+    const version = computed(
+      () => `${connection.value.status} ${this.summary.value.standing} ${this.summary.value.role}`,
+    );
+    this.#stop = version.subscribe(() => this.reloadMembers());
+  }
+
+  #lowest(mark: "delivered" | "read"): number {
+    const people = this.people.value;
+    const others = this.isGroup ? this.memberCount.value - 1 : 1;
+    return others > 0 && people.length >= others ? Math.min(...people.map((person) => person[mark])) : 0;
+  }
+
+  reloadMembers(): void {
+    if (this.isGroup && connection.peek().status === "connected") this.loadMembers([]).catch(ignore);
+  }
+
+  /** Loads the page of members that follows `known`. */
+  async loadMembers(known: readonly Member[]): Promise<void> {
+    const { count, members } = await this.conversation.members(known.at(-1)?.account);
+    this.members.value = [...known, ...members];
+    this.memberCount.value = count;
+  }
+
+  go(place: Place): void {
+    go(addressOf(this.conversation.id, place));
+  }
+
+  close(): void {
+    this.#stop();
+    this.conversation.close();
+  }
+}
+
+/** What a timeline and its composer share. A conversation has one pane, and each thread another. */
+export class Pane {
+  /** The message that the composer answers or edits. */
+  readonly subject = signal<{ item: TimelineItem; isEdit?: boolean }>();
+  /** Counts the messages that the composer has sent. The timeline then shows its end. */
+  readonly sent = signal(0);
+  items: readonly TimelineItem[] = [];
+
+  /** `root` is the position of the thread's first message. */
+  constructor(readonly root?: number) {}
+}
+
+export const ChatContext = createContext<Chat>(null!);
+
+export function useChat(): Chat {
+  return useContext(ChatContext);
+}

@@ -1,0 +1,80 @@
+// An open conversation: header, timeline, composer, and a side panel.
+
+import { useLayoutEffect, useMemo } from "preact/hooks";
+import { ConnectionBanner } from "../list/connection.tsx";
+import { Panel } from "../panel/panel.tsx";
+import { describe } from "../state/errors.ts";
+import { titleOf } from "../state/conversations.ts";
+import { useLoad } from "../state/hooks.ts";
+import { HOME, route } from "../state/route.ts";
+import { client } from "../state/session.ts";
+import { Empty } from "../ui/basics.tsx";
+import { count } from "../ui/format.ts";
+import { Composer } from "./composer.tsx";
+import { Header } from "./header.tsx";
+import { Chat, ChatContext, Pane, useChat } from "./model.ts";
+import { Standing } from "./standing.tsx";
+import { Timeline } from "./timeline.tsx";
+
+export function ChatPage({ id }: { id: string }) {
+  const page = useMemo(() => ({ isGone: false, chat: undefined as Chat | undefined }), []);
+  const { value: chat, error } = useLoad(async () => {
+    const conversation = await client.conversation(id);
+    page.chat = new Chat(conversation, await conversation.summary());
+    if (page.isGone) page.chat.close();
+    return page.chat;
+  }, []);
+  useLayoutEffect(
+    () => () => {
+      page.isGone = true;
+      // The composer saves its draft first.
+      setTimeout(() => page.chat?.close());
+    },
+    [],
+  );
+
+  if (chat) {
+    return (
+      <ChatContext.Provider value={chat}>
+        <Conversation />
+        <Panel />
+      </ChatContext.Provider>
+    );
+  }
+  return (
+    <main class="chat">
+      {!!error && (
+        <Empty icon="alert" title="This conversation cannot be opened" text={describe(error)}>
+          <a class="button" href={HOME}>
+            Back to chats
+          </a>
+        </Empty>
+      )}
+    </main>
+  );
+}
+
+function Conversation() {
+  const chat = useChat();
+  const pane = useMemo(() => new Pane(), []);
+  const summary = chat.summary.value;
+  const { standing, asking } = summary;
+  const hasMessages = standing !== "asked" && !(chat.isGroup && standing !== "normal");
+  return (
+    <main class="chat" aria-label={titleOf(summary)}>
+      <Header />
+      <ConnectionBanner />
+      {asking.length > 0 && route.value.panel !== "details" && (
+        <p class="banner">
+          <span class="grow">{count(asking.length, "person asks", "people ask")} to join.</span>
+          <button class="link" onClick={() => chat.go({ panel: "details" })}>
+            Review
+          </button>
+        </p>
+      )}
+      {hasMessages ? <Timeline pane={pane} /> : <Empty icon="group" title={titleOf(summary)} />}
+      <Standing />
+      {chat.canPost.value && <Composer pane={pane} />}
+    </main>
+  );
+}

@@ -1,0 +1,54 @@
+// What stands above the composer, or in its place, if the user does not take part as usual.
+
+import { block, report } from "../list/actions.tsx";
+import { attempt } from "../state/errors.ts";
+import { HOME, goUp } from "../state/route.ts";
+import { client } from "../state/session.ts";
+import type { Parent } from "../ui/basics.tsx";
+import { useChat } from "./model.ts";
+
+export function Standing() {
+  const { summary, conversation, canPost, isGroup } = useChat();
+  const { id, standing, role, peer, askedBy = peer } = summary.value;
+  const button = (label: string, onClick: () => unknown, kind = "") => (
+    <button class={`button ${kind}`} onClick={onClick}>
+      {label}
+    </button>
+  );
+
+  if (standing === "request" || standing === "declined") {
+    const who = askedBy ? `${askedBy.name} (@${askedBy.handle})` : "Somebody";
+    const text = isGroup
+      ? `${who} invites you to this group.`
+      : `${who} wants to chat with you, and does not see that you have read this.`;
+    const decline = () => attempt(client.decline(id).then(() => goUp(HOME)));
+    return (
+      <Notice text={text}>
+        {askedBy && button("Report", () => report(conversation, askedBy), "danger")}
+        {askedBy && button("Block", () => block(askedBy), "danger")}
+        {standing === "request" && button("Decline", decline)}
+        {button("Accept", () => attempt(client.accept(id)), "primary")}
+      </Notice>
+    );
+  }
+  if (standing === "blocked") {
+    return (
+      <Notice text="You have blocked this account.">
+        {button("Unblock", () => attempt(client.unblock(peer!.id)))}
+      </Notice>
+    );
+  }
+  if (standing === "asked") return <Notice text="You have asked to join. An admin must approve it." />;
+  if (canPost.value) return null;
+  if (peer?.isDeleted) return <Notice text="This account was deleted." />;
+  return <Notice text={role === "none" ? "You are no longer a member." : "You can read here, but not write."} />;
+}
+
+function Notice({ text, children }: Parent & { text: string }) {
+  return (
+    <div class="standing">
+      <p>{text}</p>
+      {children && <div class="buttons">{children}</div>}
+    </div>
+  );
+}

@@ -1,0 +1,119 @@
+// The screen without an account: log in, sign up, or set a new password.
+
+import { useLayoutEffect, useState } from "preact/hooks";
+import { Client, type RoveError } from "rove-client";
+import { attempt } from "../state/errors.ts";
+import { pendingLink } from "../state/route.ts";
+import { begin, farewell } from "../state/session.ts";
+import { Logo } from "../ui/basics.tsx";
+import { Field, Form, PasswordField } from "../ui/form.tsx";
+
+const SCREENS = {
+  logIn: { title: "Log in to Rove", Fields: LogIn },
+  signUp: { title: "Create your account", Fields: SignUp },
+  reset: { title: "Set a new password", Fields: Reset },
+};
+
+const VERBATIM = { autocapitalize: "none", spellcheck: false, required: true } as const;
+
+export function Entry() {
+  const [screen, setScreen] = useState<keyof typeof SCREENS>(pendingLink.value ? "signUp" : "logIn");
+  const { title, Fields } = SCREENS[screen];
+  useLayoutEffect(() => document.querySelector("input")?.focus(), [screen]);
+  const notice = farewell || (pendingLink.value && "You are invited to a group. You need an account to join it.");
+  const link = (to: typeof screen, text: string) => (
+    <button class="link" onClick={() => setScreen(to)}>
+      {text}
+    </button>
+  );
+  return (
+    <main class="entry">
+      <div class="card">
+        <Logo />
+        <h1>{title}</h1>
+        {notice && (
+          <p class="note" role="status">
+            {notice}
+          </p>
+        )}
+        <Fields />
+        {screen === "logIn" && link("reset", "Forgot your password?")}
+      </div>
+      {screen === "logIn" ? (
+        <p>New here? {link("signUp", "Create an account")}</p>
+      ) : (
+        <p>Have an account? {link("logIn", "Log in")}</p>
+      )}
+    </main>
+  );
+}
+
+/** Returns a name such as "Firefox on Linux" for the account's list of devices. */
+function deviceName(): string {
+  const find = (...names: string[]) => names.find((name) => navigator.userAgent.includes(name));
+  const browser = find("Edg") ? "Edge" : (find("Firefox", "Chrome", "Safari") ?? "Browser");
+  const system = find("Android", "iPhone", "iPad", "Windows", "Mac", "Linux");
+  return system ? `${browser} on ${system}` : browser;
+}
+
+function plain(handle: string): string {
+  return handle.trim().replace(/^@/, "");
+}
+
+async function logIn({ handle = "", password = "" }): Promise<void> {
+  begin(await Client.logIn(location.origin, plain(handle), password, { deviceName: deviceName() }));
+}
+
+function LogIn() {
+  const errors = { unauthenticated: "The username or the password is wrong.", revoked: "This account is suspended." };
+  return (
+    <Form submit="Log in" action={logIn} errors={errors}>
+      <Field label="Username" name="handle" autocomplete="username" {...VERBATIM} />
+      <PasswordField label="Password" name="password" />
+    </Form>
+  );
+}
+
+function SignUp() {
+  const [needsInvitation, setNeedsInvitation] = useState(false);
+  async function signUp({ handle = "", password = "", name = "", invitation = "" }) {
+    try {
+      const options = { deviceName: deviceName(), invitation: invitation.trim() || undefined };
+      const client = await Client.signUp(location.origin, plain(handle), password, options);
+      if (name.trim()) await attempt(client.setName(name.trim()));
+      begin(client);
+    } catch (error) {
+      if ((error as RoveError).code === "forbidden") setNeedsInvitation(true);
+      throw error;
+    }
+  }
+  const errors = {
+    nameTaken: "This username is taken, or too similar to another one.",
+    forbidden: "This server needs a valid invitation code, or accepts no new accounts.",
+  };
+  return (
+    <Form submit="Create account" action={signUp} errors={errors}>
+      <Field label="Your name (optional)" name="name" autocomplete="name" />
+      <Field label="Username" name="handle" autocomplete="username" hint="Others find you by it." {...VERBATIM} />
+      <PasswordField label="Password" name="password" isNew />
+      <details open={needsInvitation}>
+        <summary>I have an invitation code</summary>
+        <Field label="Invitation code" name="invitation" {...VERBATIM} required={false} />
+      </details>
+    </Form>
+  );
+}
+
+function Reset() {
+  async function reset({ code = "", password = "" }) {
+    await logIn({ handle: await Client.resetPassword(location.origin, code, password), password });
+  }
+  const wrong = "This code is wrong, or was already used.";
+  const hint = "One of your recovery codes, or a code from the operator. Your other devices are logged out.";
+  return (
+    <Form submit="Set password" action={reset} errors={{ unauthenticated: wrong, forbidden: wrong }}>
+      <Field label="Recovery code" name="code" hint={hint} {...VERBATIM} />
+      <PasswordField label="New password" name="password" isNew />
+    </Form>
+  );
+}

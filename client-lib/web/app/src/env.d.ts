@@ -1,0 +1,2 @@
+/** The addresses of files with a hash in their names. `build.mjs` inserts them. */
+declare const ASSETS: Record<"worker.js" | "rove.wasm" | "icon.svg" | "icon-192.png", string>;

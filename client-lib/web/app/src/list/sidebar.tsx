@@ -1,0 +1,160 @@
+// The left pane: search, filters and the list of conversations.
+
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { Filter } from "rove-client";
+import { applyUpdate, hasUpdate } from "../platform/install.ts";
+import { accountOf, usePresence } from "../state/accounts.ts";
+import { attempt } from "../state/errors.ts";
+import { useFeed } from "../state/hooks.ts";
+import { SETTINGS, go } from "../state/route.ts";
+import { client } from "../state/session.ts";
+import { Empty, IconButton, LineButton, Person } from "../ui/basics.tsx";
+import { show } from "../ui/dialog.tsx";
+import { Icon } from "../ui/icon.tsx";
+import { moveFocus } from "../ui/menu.tsx";
+import { enter } from "./actions.tsx";
+import { ConnectionBanner } from "./connection.tsx";
+import { NewChat } from "./new-chat.tsx";
+import { Row } from "./row.tsx";
+import { Results, query, scope, searchField } from "./search.tsx";
+
+type View = Exclude<Filter, "anyStanding" | "direct"> | "mentions";
+
+/** The name of each view, and its text while it is empty. */
+const VIEWS: Record<View, [string, string]> = {
+  all: ["All", "No conversations yet"],
+  unread: ["Unread", "You have read everything"],
+  mentions: ["Mentions", "No unread mentions"],
+  groups: ["Groups", "No groups yet"],
+  favourites: ["Favourites", "No favourites yet"],
+  requests: ["Requests", "No requests"],
+  declined: ["Declined", "Nothing declined"],
+  archived: ["Archived", "Nothing archived"],
+};
+const CHIPS: View[] = ["all", "unread", "mentions", "groups", "favourites"];
+
+/** The number of conversations with which a feed starts. */
+const PAGE = 100;
+
+export function Sidebar() {
+  const [view, setView] = useState<View>("all");
+  const isChip = CHIPS.includes(view);
+  return (
+    <nav class="sidebar" aria-label="Conversations">
+      <div class="bar">
+        {!isChip && <IconButton icon="back" label="Back to all chats" onClick={() => setView("all")} />}
+        <h1 class="grow">{isChip ? "Chats" : VIEWS[view][0]}</h1>
+        <IconButton icon="notes" label="Notes" onClick={() => attempt(enter(client.notes()))} />
+        <IconButton icon="plus" label="New chat" class="primary" onClick={() => show(<NewChat />)} />
+      </div>
+      <ConnectionBanner />
+      <SearchField />
+      {query.value.trim() ? (
+        <Results />
+      ) : (
+        <>
+          {isChip && (
+            <div class="chips" role="group" aria-label="Filter">
+              {CHIPS.map((chip) => (
+                <button class="chip" aria-pressed={chip === view} onClick={() => setView(chip)}>
+                  {chip === "favourites" ? <Icon name="star" label="Favourites" /> : VIEWS[chip][0]}
+                </button>
+              ))}
+            </div>
+          )}
+          <List view={view} setView={setView} />
+        </>
+      )}
+      {hasUpdate.value && <LineButton icon="download" label="Update Rove" class="note" onClick={applyUpdate} />}
+      <button class="line me" onClick={() => go(SETTINGS)}>
+        <Person account={accountOf(client.account)} />
+        <Icon name="settings" label="Settings" />
+      </button>
+    </nav>
+  );
+}
+
+function SearchField() {
+  useEffect(() => {
+    const onKey = (event: KeyboardEvent) => {
+      if (event.key !== "k" || !(event.ctrlKey || event.metaKey)) return;
+      event.preventDefault();
+      searchField.current?.select();
+    };
+    addEventListener("keydown", onKey);
+    return () => removeEventListener("keydown", onKey);
+  }, []);
+  return (
+    <div class="search" role="search">
+      <Icon name="search" />
+      {scope.value && (
+        <button class="chip" aria-pressed="true" title="Search everywhere" onClick={() => (scope.value = undefined)}>
+          <bdi>{scope.value.title}</bdi>
+          <Icon name="close" label="Search everywhere" />
+        </button>
+      )}
+      <input
+        ref={searchField}
+        type="search"
+        aria-label="Search"
+        placeholder="Search"
+        value={query.value}
+        onInput={({ currentTarget }) => (query.value = currentTarget.value)}
+      />
+    </div>
+  );
+}
+
+function List({ view, setView }: { view: View; setView(view: View): void }) {
+  const filter = view === "mentions" ? "all" : view;
+  const { items, feed } = useFeed(() => client.conversations(filter), [filter]);
+  const requests = useFeed(() => client.conversations("requests"), []).items?.length;
+  const declined = useFeed(() => client.conversations("declined"), []).items?.length;
+  const archived = useFeed(() => client.conversations("archived"), []).items?.length;
+  const presence = usePresence(items?.flatMap(({ peer }) => peer?.id ?? []) ?? []);
+  const shown = view === "mentions" ? items?.filter(({ unreadMentions }) => unreadMentions.length) : items;
+
+  const askedAt = useRef(0);
+  function loadMore({ currentTarget }: Event) {
+    const { scrollTop, clientHeight, scrollHeight } = currentTarget as Element;
+    const length = items?.length ?? 0;
+    if (length < PAGE || length === askedAt.current || scrollTop + 2 * clientHeight < scrollHeight) return;
+    askedAt.current = length;
+    void attempt(feed!.older(PAGE));
+  }
+
+  return (
+    <div class="list" onScroll={loadMore} onKeyDown={(event) => moveFocus(event, "a, .line")}>
+      {view === "all" && !!requests && (
+        <LineButton icon="inbox" label="Requests" class="folder" onClick={() => setView("requests")}>
+          <span class="badge">{requests}</span>
+        </LineButton>
+      )}
+      <ul>
+        {shown?.map((summary) => (
+          <Row
+            key={summary.id}
+            summary={summary}
+            isOnline={presence.get(summary.peer?.id ?? "")?.isOnline}
+            opensMention={view === "mentions"}
+          />
+        ))}
+      </ul>
+      {shown?.length === 0 && (
+        <Empty icon="chat" title={VIEWS[view][1]}>
+          {view === "all" && (
+            <button class="button" onClick={() => show(<NewChat />)}>
+              Find people
+            </button>
+          )}
+        </Empty>
+      )}
+      {view === "all" && !!archived && (
+        <LineButton icon="archive" label="Archived" class="folder" onClick={() => setView("archived")} />
+      )}
+      {view === "all" && !!declined && (
+        <LineButton icon="block" label="Declined" class="folder" onClick={() => setView("declined")} />
+      )}
+    </div>
+  );
+}

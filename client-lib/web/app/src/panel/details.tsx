@@ -1,0 +1,147 @@
+// The facts and the settings of a conversation.
+
+import type { Account, NotifyLevel, Right, Role } from "rove-client";
+import { type Chat, useChat } from "../chat/model.ts";
+import { block, report } from "../list/actions.tsx";
+import { titleOf } from "../state/conversations.ts";
+import { attempt } from "../state/errors.ts";
+import { useLoad } from "../state/hooks.ts";
+import { HOME, goUp } from "../state/route.ts";
+import { client } from "../state/session.ts";
+import { ConversationAvatar, LineButton, Section } from "../ui/basics.tsx";
+import { FormDialog, confirm, show } from "../ui/dialog.tsx";
+import { type Choices, Field, Select, Switch } from "../ui/form.tsx";
+import { formatDuration, formatFull } from "../ui/format.ts";
+import { JoinLink } from "./link.tsx";
+import { Members } from "./members.tsx";
+
+const LEVELS: Choices<NotifyLevel> = [
+  ["default", "Default"],
+  ["all", "All messages"],
+  ["mentions", "Only mentions"],
+  ["muted", "Nothing"],
+];
+
+const KEEP_SECONDS = [0, 3_600, 86_400, 7 * 86_400, 30 * 86_400];
+
+const RIGHTS: Choices<Right> = [
+  ["post", "Send messages"],
+  ["add", "Add members"],
+  ["edit", "Edit details and pins"],
+  ["mentionAll", "Mention @everyone"],
+];
+
+const HOLDERS: Choices<Role> = [
+  ["member", "Members"],
+  ["admin", "Admins"],
+  ["owner", "Owners"],
+];
+
+export function Details() {
+  const chat = useChat();
+  const { conversation } = chat;
+  const summary = chat.summary.value;
+  const { peer, settings, can, isNotes } = summary;
+  const isMember = chat.isGroup && !isNotes && summary.role !== "none" && summary.standing === "normal";
+  return (
+    <div class="details">
+      <div class="profile">
+        <ConversationAvatar summary={summary} />
+        <h3 dir="auto">{titleOf(summary)}</h3>
+        {peer ? <About account={peer} /> : settings.topic && <p dir="auto">{settings.topic}</p>}
+        {isMember && can.edit && (
+          <button class="button" onClick={() => show(<EditDialog chat={chat} />)}>
+            Edit name and topic
+          </button>
+        )}
+      </div>
+      <Preferences />
+      {isMember && <Members />}
+      {isMember && can.add && <JoinLink />}
+      {isMember && (
+        <Section title="Who may">
+          {RIGHTS.map(([right, label]) => (
+            <Select
+              label={label}
+              choices={HOLDERS}
+              value={settings.rights[right]}
+              disabled={!chat.isAdmin.value}
+              save={(role) => conversation.setRight(right, role)}
+            />
+          ))}
+        </Section>
+      )}
+      <div class="section">
+        {isMember && <LineButton icon="leave" label="Leave group" class="danger" onClick={() => leave(chat)} />}
+        {peer &&
+          (summary.standing === "blocked" ? (
+            <LineButton icon="block" label="Unblock" onClick={() => attempt(client.unblock(peer.id))} />
+          ) : (
+            <LineButton icon="block" label="Block" class="danger" onClick={() => block(peer)} />
+          ))}
+        {peer && <LineButton icon="flag" label="Report" class="danger" onClick={() => report(conversation, peer)} />}
+      </div>
+    </div>
+  );
+}
+
+function About({ account }: { account: Account }) {
+  const { value: profile } = useLoad(() => client.profile(account.id), []);
+  return (
+    <>
+      <p>
+        @{account.handle} {profile?.isBot && <span class="tag">Bot</span>}
+      </p>
+      {profile?.status && <p dir="auto">{profile.status.text}</p>}
+    </>
+  );
+}
+
+function Preferences() {
+  const { conversation, summary } = useChat();
+  const { id, notify, notifyUntilMs, isFavourite, settings, can } = summary.value;
+  const keep = settings.keepSeconds ?? 0;
+  const keeps = [...new Set([...KEEP_SECONDS, keep])].map((it) => [it, it ? formatDuration(it) : "Off"] as const);
+  return (
+    <Section title="Settings">
+      <Select
+        label={notifyUntilMs ? `Notify me (until ${formatFull(notifyUntilMs)})` : "Notify me"}
+        choices={LEVELS}
+        value={notify}
+        save={(level) => client.setNotify(id, level)}
+      />
+      <Select
+        label="Disappearing messages"
+        choices={keeps}
+        value={keep}
+        disabled={!can.edit}
+        save={(seconds) => conversation.setKeep(seconds || undefined)}
+      />
+      <Switch label="Favourite" checked={isFavourite} save={(isSet) => client.setFlag(id, "favourite", isSet)} />
+    </Section>
+  );
+}
+
+function EditDialog({ chat: { conversation, summary } }: { chat: Chat }) {
+  const before = summary.peek();
+  async function save({ title = "", topic = "" }) {
+    if (title !== before.title) await conversation.setTitle(title);
+    if (topic !== before.settings.topic) await conversation.setTopic(topic);
+  }
+  return (
+    <FormDialog title="Edit group" submit="Save" action={save}>
+      <Field label="Group name" name="title" defaultValue={before.title} required />
+      <Field label="Topic" name="topic" defaultValue={before.settings.topic} />
+    </FormDialog>
+  );
+}
+
+function leave({ conversation }: Chat): void {
+  confirm({
+    title: "Leave this group?",
+    text: "You receive no more messages from it. To return, you need a new invitation.",
+    submit: "Leave",
+    errors: { forbidden: "The group needs an owner. Make another member an owner first." },
+    action: () => conversation.changeMembers([{ account: client.account, role: "none" }]).then(() => goUp(HOME)),
+  });
+}

@@ -1,0 +1,117 @@
+// Starts the page without a network, and shows push notifications.
+//
+// One version of this file belongs to one version of the page. A new version waits until all tabs
+// are closed or the user accepts it, so files of two versions never meet.
+
+import { PUSH_CACHE, READER_TOKEN } from "./shared.ts";
+
+/** The files of this version, with their hashes for `integrity`. `build.mjs` inserts them. */
+declare const SHELL: Record<string, string>;
+
+// TypeScript cannot have the types of a window and of a service worker in one project.
+interface WorkerEvent {
+  request: Request;
+  notification: Notification;
+  data: { json(): Push };
+  waitUntil(work: Promise<unknown>): void;
+  respondWith(response: Promise<Response>): void;
+}
+interface Tab {
+  focus(): Promise<unknown>;
+  postMessage(address: string): void;
+}
+declare const self: {
+  addEventListener(type: string, listener: (event: WorkerEvent) => void): void;
+  skipWaiting(): Promise<void>;
+  registration: ServiceWorkerRegistration;
+  clients: { claim(): Promise<void>; matchAll(): Promise<Tab[]>; openWindow(url: string): Promise<unknown> };
+};
+
+/** The payload of a push; see docs/push.md. */
+interface Push {
+  content: { conversation: string; push: string };
+  sound: boolean;
+  badge?: number;
+  title?: string;
+  body?: string;
+}
+
+/** The answer of `GET /v1/notification`. */
+interface Details {
+  kind: string;
+  title: string;
+  messages: { from: string; text: string }[];
+}
+
+/** 5 s: a notification without a text is better than a late one. */
+const DETAILS_MS = 5_000;
+
+/** The page names all other files by their hashes, so its own hash identifies the version. */
+const CACHE = `shell-${SHELL["/"]}`;
+
+/** Fails if the server has another version of the file, as during an upgrade of a cluster. */
+async function download(path: string, cache: RequestCache): Promise<void> {
+  await (await caches.open(CACHE)).add(new Request(path, { integrity: SHELL[path], cache }));
+}
+
+self.addEventListener("install", (event) => {
+  event.waitUntil(Promise.all(Object.keys(SHELL).map((path) => download(path, "default"))));
+});
+
+self.addEventListener("message", () => void self.skipWaiting());
+
+self.addEventListener("activate", (event) => {
+  const isOld = (name: string) => name.startsWith("shell-") && name !== CACHE;
+  const cleaned = caches.keys().then((names) => Promise.all(names.filter(isOld).map((name) => caches.delete(name))));
+  event.waitUntil(cleaned.then(() => self.clients.claim()));
+});
+
+self.addEventListener("fetch", (event) => {
+  const { origin, pathname } = new URL(event.request.url);
+  const path = pathname === "/j" ? "/" : pathname;
+  if (origin !== location.origin || event.request.method !== "GET" || !SHELL[path]) return;
+  const cached = caches.match(path, { cacheName: CACHE, ignoreVary: true });
+  event.respondWith(cached.then((response) => response ?? fetch(event.request)));
+  // The security policy in the headers of these two names the nodes of the cluster, which change.
+  if (path === "/" || path === ASSETS["worker.js"]) {
+    event.waitUntil(cached.then(() => download(path, "reload")).catch(() => {}));
+  }
+});
+
+self.addEventListener("push", (event) => event.waitUntil(notify(event.data.json())));
+
+/** Always shows a notification: browsers end a subscription whose pushes show nothing. */
+async function notify(push: Push): Promise<void> {
+  const details = await loadDetails(push).catch(() => undefined);
+  const isDirect = details?.kind === "Direct";
+  const lines = details?.messages.map(({ from, text }) => (isDirect ? text : `${from}: ${text}`));
+  const title = (isDirect ? details.messages[0]?.from : details?.title) || push.title || "Rove";
+  if (push.badge !== undefined) navigator.setAppBadge?.(push.badge).catch(() => {});
+  await self.registration.showNotification(title, {
+    body: lines?.join("\n") || push.body || "New message",
+    tag: push.content.conversation,
+    icon: ASSETS["icon-192.png"],
+    silent: !push.sound,
+    ...{ renotify: push.sound },
+  });
+}
+
+async function loadDetails({ content: { conversation, push } }: Push): Promise<Details | undefined> {
+  const token = await (await caches.match(READER_TOKEN, { cacheName: PUSH_CACHE }))?.text();
+  const response = await fetch(`/v1/notification?${new URLSearchParams({ conversation, push })}`, {
+    headers: { authorization: `Bearer ${token}` },
+    signal: AbortSignal.timeout(DETAILS_MS),
+  });
+  return response.ok ? response.json() : undefined;
+}
+
+self.addEventListener("notificationclick", (event) => {
+  event.notification.close();
+  event.waitUntil(open(`#/c/${event.notification.tag}`));
+});
+
+async function open(address: string): Promise<unknown> {
+  const [tab] = await self.clients.matchAll();
+  tab?.postMessage(address);
+  return tab ? tab.focus() : self.clients.openWindow(`/${address}`);
+}

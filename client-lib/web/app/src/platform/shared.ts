@@ -1,0 +1,5 @@
+/** The cache in which the page leaves the reader token for the service worker. */
+export const PUSH_CACHE = "push";
+
+/** The key of the token in that cache. The token can only read the contents of notifications. */
+export const READER_TOKEN = "/reader-token";

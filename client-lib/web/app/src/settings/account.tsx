@@ -1,0 +1,147 @@
+// Devices, password, recovery codes, and the end of a session or of the account.
+
+import type { Device } from "rove-client";
+import { copy, download } from "../platform/files.ts";
+import { conversations } from "../state/conversations.ts";
+import { attempt, describe } from "../state/errors.ts";
+import { useLoad } from "../state/hooks.ts";
+import { client, deleteAccount, logOut } from "../state/session.ts";
+import { LineButton, Section } from "../ui/basics.tsx";
+import { Dialog, FormDialog, confirm, show } from "../ui/dialog.tsx";
+import { PasswordField, Switch } from "../ui/form.tsx";
+import { count } from "../ui/format.ts";
+import { Icon } from "../ui/icon.tsx";
+import { toast } from "../ui/notices.tsx";
+
+const WRONG_PASSWORD = { forbidden: "The password is wrong." };
+
+export function AccountSections() {
+  const { value: devices, error, reload } = useLoad(() => client.devices(), []);
+  const revoke = ({ id, name }: Device) =>
+    confirm({
+      title: `Log out ${name || "this device"}?`,
+      text: "It loses access to your account at once.",
+      submit: "Log out device",
+      action: () => client.revokeDevice(id).then(reload),
+    });
+  return (
+    <>
+      <Section title="Devices">
+        {devices?.map((device) => (
+          <div key={device.id} class="line">
+            <Icon name="device" />
+            <bdi class="grow">{device.name || "Unnamed device"}</bdi>
+            {device.isThis ? (
+              <span class="tag">This device</span>
+            ) : (
+              <button class="button" aria-label={`Remove ${device.name}`} onClick={() => revoke(device)}>
+                Remove
+              </button>
+            )}
+          </div>
+        ))}
+        {!!error && <small class="hint">{describe(error)}</small>}
+      </Section>
+      <Section title="Account">
+        <LineButton icon="key" label="Change password" onClick={() => show(<PasswordDialog onDone={reload} />)} />
+        <LineButton icon="notes" label="Recovery codes" onClick={() => show(<RecoveryDialog />)} />
+        <LineButton
+          icon="download"
+          label="Export my data"
+          onClick={() => attempt(exportAccount(), "The export is complete")}
+        />
+        <LineButton icon="leave" label="Log out" onClick={askToLogOut} />
+        <LineButton icon="trash" label="Delete account" class="danger" onClick={() => show(<DeleteDialog />)} />
+      </Section>
+    </>
+  );
+}
+
+function PasswordDialog({ onDone }: { onDone(): void }) {
+  async function change({ password = "", next = "", others = "" }) {
+    await client.changePassword(password, next, { logOutOthers: !!others });
+    toast("The password is changed. Your old recovery codes no longer work.");
+    onDone();
+  }
+  return (
+    <FormDialog title="Change password" submit="Change password" action={change} errors={WRONG_PASSWORD}>
+      <PasswordField label="Current password" name="password" />
+      <PasswordField label="New password" name="next" isNew />
+      <Switch label="Log out my other devices" name="others" />
+    </FormDialog>
+  );
+}
+
+function RecoveryDialog() {
+  const create = async ({ password = "" }) => show(<Codes codes={await client.recoveryCodes(password)} />);
+  return (
+    <FormDialog title="Recovery codes" submit="Create codes" action={create} errors={WRONG_PASSWORD}>
+      <p>If you forget your password, a recovery code lets you set a new one. New codes replace the old ones.</p>
+      <PasswordField label="Password" name="password" />
+    </FormDialog>
+  );
+}
+
+function Codes({ codes }: { codes: string[] }) {
+  const text = `${codes.join("\n")}\n`;
+  return (
+    <Dialog title="Your recovery codes">
+      <p>Keep them in a safe place. Each works once, and they are not shown again.</p>
+      <ul class="codes">
+        {codes.map((code) => (
+          <li>{code}</li>
+        ))}
+      </ul>
+      <div class="buttons">
+        <button class="button" onClick={() => copy(text)}>
+          Copy
+        </button>
+        <button class="button primary" onClick={() => download("rove-recovery-codes.txt", [text])}>
+          Save as a file
+        </button>
+      </div>
+    </Dialog>
+  );
+}
+
+async function exportAccount(): Promise<void> {
+  toast("Preparing the export…");
+  const parts = [];
+  let after: string | undefined;
+  do {
+    const { lines, next } = await client.exportAccount(after);
+    parts.push(lines);
+    after = next;
+  } while (after);
+  download(`rove-${client.handle}.jsonl`, parts);
+}
+
+function askToLogOut(): void {
+  const unsent = conversations.value.reduce((sum, { queued }) => sum + queued, 0);
+  const loss = unsent ? ` ${count(unsent, "unsent message")} will be lost.` : "";
+  confirm({
+    title: "Log out?",
+    text: `Your messages are removed from this browser, and stay in your account.${loss}`,
+    submit: "Log out",
+    action: logOut,
+  });
+}
+
+function DeleteDialog() {
+  const action = ({ password = "" }) => deleteAccount(password);
+  return (
+    <FormDialog
+      title="Delete your account?"
+      submit="Delete account"
+      action={action}
+      errors={WRONG_PASSWORD}
+      isDangerous
+    >
+      <p>
+        All your devices are logged out. After a waiting time, the server erases your account and your messages for
+        good. If you log in before then, you keep them.
+      </p>
+      <PasswordField label="Password" name="password" />
+    </FormDialog>
+  );
+}

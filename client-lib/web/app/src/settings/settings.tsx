@@ -1,0 +1,156 @@
+// The settings of the account and of this browser.
+
+import type { Privacy } from "rove-client";
+import { DURATIONS } from "../list/actions.tsx";
+import { disablePush, enablePush, isPushOn, pushKey } from "../platform/push.ts";
+import { theme } from "../platform/theme.ts";
+import { accountOf } from "../state/accounts.ts";
+import { attempt, describe } from "../state/errors.ts";
+import { useLoad } from "../state/hooks.ts";
+import { HOME, goUp } from "../state/route.ts";
+import { client } from "../state/session.ts";
+import { Avatar, IconButton, PageTitle, Person, Section } from "../ui/basics.tsx";
+import { FormDialog, show } from "../ui/dialog.tsx";
+import { type Choices, Field, Select, Switch, endAfter } from "../ui/form.tsx";
+import { formatFull } from "../ui/format.ts";
+import { AccountSections } from "./account.tsx";
+
+const THEMES: Choices<string> = [
+  ["system", "Like the system"],
+  ["light", "Light"],
+  ["dark", "Dark"],
+];
+
+const AUDIENCES: Choices<Privacy["presence"]> = [
+  ["conversations", "People in my chats"],
+  ["contacts", "Only direct chats"],
+  ["nobody", "Nobody"],
+];
+
+export function Settings() {
+  return (
+    <main class="settings">
+      <header class="bar">
+        <IconButton icon="back" label="Back to chats" class="narrow" onClick={() => goUp(HOME)} />
+        <PageTitle>Settings</PageTitle>
+        <IconButton icon="close" label="Close settings" class="wide" onClick={() => goUp(HOME)} />
+      </header>
+      <div class="details">
+        <Profile />
+        <Browser />
+        <PrivacySection />
+        <AccountSections />
+      </div>
+    </main>
+  );
+}
+
+function Profile() {
+  const { id, name, handle } = accountOf(client.account);
+  const { value: profile, reload } = useLoad(() => client.profile(id), []);
+  const status = profile?.status;
+
+  async function saveName({ text = "" }) {
+    await client.setName(text.trim());
+    accountOf(id, 0);
+  }
+  const editName = () =>
+    show(
+      <FormDialog title="Your name" submit="Save" action={saveName}>
+        <Field label="Name" name="text" defaultValue={name} hint="Everybody on this server can see it." />
+      </FormDialog>,
+    );
+  const saveStatus = ({ text = "", duration = "" }) => client.setStatus(text.trim(), endAfter(duration)).then(reload);
+  const editStatus = () =>
+    show(
+      <FormDialog title="Your status" submit="Save" action={saveStatus}>
+        <Field
+          label="Status"
+          name="text"
+          defaultValue={status?.text}
+          placeholder="On holiday"
+          hint="Leave it empty for none."
+        />
+        <Select label="Clear after" name="duration" choices={[[0, "Never"], ...DURATIONS]} />
+      </FormDialog>,
+    );
+
+  return (
+    <div class="profile">
+      <Avatar id={id} name={name} />
+      <h3 dir="auto">{name || client.handle}</h3>
+      <p>@{handle || client.handle}</p>
+      {status && (
+        <p>
+          <bdi>{status.text}</bdi> {status.untilMs && <small>until {formatFull(status.untilMs)}</small>}
+        </p>
+      )}
+      <div class="buttons">
+        <button class="button" onClick={editName}>
+          Change name
+        </button>
+        <button class="button" onClick={editStatus}>
+          Set status
+        </button>
+      </div>
+    </div>
+  );
+}
+
+function Browser() {
+  const { value: key } = useLoad(async () => (await pushKey()) ?? "", []);
+  const why =
+    "PushManager" in window
+      ? "This server sends no notifications."
+      : "This browser has no notifications here. On an iPhone, add Rove to the Home Screen first.";
+  return (
+    <Section title="This device">
+      <Switch
+        label="Notify me of new messages"
+        checked={isPushOn.value}
+        disabled={!key}
+        save={(isOn) => (isOn ? enablePush() : disablePush())}
+      />
+      {key === "" && <small class="hint">{why}</small>}
+      <Select label="Appearance" choices={THEMES} value={theme.value} save={async (name) => (theme.value = name)} />
+    </Section>
+  );
+}
+
+function PrivacySection() {
+  const { value: privacy, error, reload } = useLoad(() => client.privacy(), []);
+  const blocked = useLoad(() => client.blocked(), []);
+  const save = (change: Partial<Privacy>) => client.setPrivacy({ ...privacy!, ...change }).then(reload);
+  return (
+    <>
+      <Section title="Privacy">
+        <Select
+          label="Who sees me online"
+          choices={AUDIENCES}
+          value={privacy?.presence}
+          disabled={!privacy}
+          save={(presence) => save({ presence })}
+        />
+        <Switch
+          label="Show when I type and what I have read"
+          checked={privacy?.activity}
+          disabled={!privacy}
+          save={(activity) => save({ activity })}
+        />
+        {!!error && <small class="hint">{describe(error)}</small>}
+      </Section>
+      {!!blocked.value?.length && (
+        <Section title="Blocked accounts">
+          {blocked.value.map((account) => (
+            <div key={account.id} class="line">
+              <Person account={account} />
+              <button class="button" onClick={() => attempt(client.unblock(account.id).then(blocked.reload))}>
+                Unblock
+              </button>
+            </div>
+          ))}
+        </Section>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,41 @@
+// The names and the presence of accounts.
+
+import { type Signal, signal } from "@preact/signals";
+import type { Account, Presence } from "rove-client";
+import { formatMoment } from "../ui/format.ts";
+import { ignore } from "./errors.ts";
+import { useFeed } from "./hooks.ts";
+import { client } from "./session.ts";
+
+/** 10 s: the client has its own cache, so this only saves a call for each drawing. */
+const FRESH_MS = 10_000;
+
+const known = new Map<string, { account: Signal<Account>; loadedMs: number }>();
+
+/** Returns an account, at first without names. A component that calls it is drawn again. */
+export function accountOf(id: string, maxAgeMs = FRESH_MS): Account {
+  const entry = known.get(id) ?? { account: signal({ id, handle: "", name: "", isDeleted: false }), loadedMs: 0 };
+  known.set(id, entry);
+  if (Date.now() - entry.loadedMs >= maxAgeMs) {
+    entry.loadedMs = Date.now();
+    client.accountInfo(id).then((account) => (entry.account.value = account), ignore);
+  }
+  return entry.account.value;
+}
+
+/** Returns the name of an account for a sentence. */
+export function nameOf(id: string, self = "you"): string {
+  return id === client.account ? self : accountOf(id).name || "Somebody";
+}
+
+/** Watches up to 100 accounts: two such lists stay below the limit of the client. */
+export function usePresence(accounts: readonly string[]): Map<string, Presence> {
+  const watched = accounts.slice(0, 100).sort();
+  const { items = [] } = useFeed(() => client.presence(watched), [watched.join()]);
+  return new Map(items.map((presence) => [presence.account, presence]));
+}
+
+export function describePresence(presence?: Presence): string {
+  const seen = presence?.lastSeenMs && `last seen ${formatMoment(presence.lastSeenMs)}`;
+  return [presence?.isOnline ? "online" : seen, presence?.status?.text].filter(Boolean).join(" · ");
+}

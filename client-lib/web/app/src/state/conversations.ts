@@ -1,0 +1,39 @@
+// The main list of conversations, which the title of the tab and several dialogs use.
+
+import { signal } from "@preact/signals";
+import type { ConversationSummary } from "rove-client";
+import { announce } from "../ui/notices.tsx";
+import { ignore } from "./errors.ts";
+import { follow } from "./hooks.ts";
+import { route } from "./route.ts";
+import { client } from "./session.ts";
+
+export const conversations = signal<readonly ConversationSummary[]>([]);
+
+export function titleOf(summary: ConversationSummary): string {
+  return summary.isNotes ? "Notes" : summary.title || (summary.kind === "direct" ? "…" : "Unnamed group");
+}
+
+export function isMuted({ notify, notifyUntilMs = Infinity }: ConversationSummary): boolean {
+  return (notify === "muted" || notify === "mentions") && notifyUntilMs > Date.now();
+}
+
+function wantsAttention(summary: ConversationSummary): boolean {
+  if (!isMuted(summary) && summary.unread > 0) return true;
+  return summary.notify !== "muted" && summary.unreadMentions.length > 0;
+}
+
+/** Keeps `conversations`, the title and the badge up to date. Returns a function that stops. */
+export function followConversations(): () => void {
+  const feed = client.conversations();
+  follow(feed, (list) => {
+    const waiting = list.filter(wantsAttention);
+    const before = new Map(conversations.value.map(({ id, unread }) => [id, unread]));
+    const news = waiting.find(({ id, unread }) => unread > (before.get(id) ?? unread));
+    if (news && news.id !== route.value.conversation) announce(`New message in ${titleOf(news)}`);
+    conversations.value = list;
+    document.title = waiting.length ? `(${waiting.length}) Rove` : "Rove";
+    navigator.setAppBadge?.(waiting.length).catch(ignore);
+  });
+  return () => feed.close();
+}

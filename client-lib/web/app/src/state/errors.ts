@@ -1,0 +1,36 @@
+import type { ErrorCode, ErrorKind, RoveError } from "rove-client";
+import { formatDuration } from "../ui/format.ts";
+import { toast } from "../ui/notices.tsx";
+
+/** Texts for the user, by the code or the kind of an error. */
+export type Explanations = Partial<Record<ErrorCode | ErrorKind, string>>;
+
+const GENERAL: Explanations = {
+  offline: "There is no connection. Try again when you are online.",
+  forbidden: "You do not have permission to do this.",
+  bodyTooLarge: "The message is too long.",
+  storeFailed: "The browser's storage is full or not available.",
+};
+
+/** Returns a sentence about an error. `special` has the meanings of codes for one call. */
+export function describe(error: unknown, special: Explanations = {}): string {
+  const { code, kind, message, retryAfterMs } = error as RoveError;
+  if (retryAfterMs) return `Too many attempts. Try again in ${formatDuration(Math.ceil(retryAfterMs / 1000))}.`;
+  const known = special[code] ?? special[kind] ?? GENERAL[code] ?? GENERAL[kind];
+  return known ?? String(message).replace(/^(.)(.*?)\.?$/s, (_, first, rest) => `${first.toUpperCase()}${rest}.`);
+}
+
+/** Waits for an action of the user, and shows its error. Returns whether it has succeeded. */
+export async function attempt(action: Promise<unknown>, success?: string, special?: Explanations): Promise<boolean> {
+  try {
+    await action;
+    if (success) toast(success);
+    return true;
+  } catch (error) {
+    if (!["closed", "loggedOut"].includes((error as RoveError).kind)) toast(describe(error, special));
+    return false;
+  }
+}
+
+/** Drops the error of a call that the user has not asked for, and that a later one replaces. */
+export function ignore(): undefined {}

@@ -1,0 +1,98 @@
+// The client of this tab, from the log-in to the log-out.
+
+import { signal } from "@preact/signals";
+import { Client, type ConnectionState, type RoveError, onLogIn } from "rove-client";
+import { forgetPush, isPushOn } from "../platform/push.ts";
+import { formatDate } from "../ui/format.ts";
+
+/** A key of `localStorage`. It chooses the first screen before the store is open. */
+const LOGGED_IN = "loggedIn";
+/** A key of `sessionStorage`: why the last session of this tab has ended. */
+const FAREWELL = "farewell";
+
+/** Only set in the phase `loggedIn`. */
+export let client: Client;
+export const phase = signal<"opening" | "loggedOut" | "loggedIn">(localStorage[LOGGED_IN] ? "opening" : "loggedOut");
+export const connection = signal<ConnectionState>({ status: "connecting" });
+/** An error that makes the whole page unusable. */
+export const failure = signal<unknown>();
+export const isVisible = signal(!document.hidden);
+
+export const farewell = sessionStorage.getItem(FAREWELL);
+sessionStorage.removeItem(FAREWELL);
+
+/** True while this tab ends the session itself. The state `closed` is then no news. */
+let isLeaving = false;
+
+document.addEventListener("visibilitychange", () => (isVisible.value = !document.hidden));
+
+// Another tab has logged in.
+onLogIn(() => phase.value === "loggedOut" && void resumeSession());
+
+/** Opens the store, if it has an account. */
+export async function resumeSession(): Promise<void> {
+  try {
+    begin(await Client.open());
+  } catch (error) {
+    if ((error as RoveError).kind !== "loggedOut") failure.value = error;
+    else if (phase.value !== "loggedIn") {
+      localStorage.removeItem(LOGGED_IN);
+      phase.value = "loggedOut";
+    }
+  }
+}
+
+/** Shows the conversations of a client that has logged in. */
+export function begin(opened: Client): void {
+  if (phase.value === "loggedIn") return void opened.close();
+  client = opened;
+  localStorage[LOGGED_IN] = "yes";
+  phase.value = "loggedIn";
+  isVisible.subscribe((value) => client.setForeground(value));
+  void followConnection();
+}
+
+async function followConnection(): Promise<void> {
+  for await (const state of client.states()) connection.value = state;
+  if (isLeaving) return;
+  const { code = "none" } = client.state;
+  if (code === "none") return restart("");
+  // Only a verdict of the server may empty the store, which can hold unsent messages.
+  if (code === "internal") return void (failure.value = new Error("the client has stopped"));
+  await client.logOut().catch(console.error);
+  await restart("This device was logged out. Log in again to continue.");
+}
+
+export function logOut(): Promise<void> {
+  return leave(async () =>
+    (await client.logOut())
+      ? ""
+      : "The server could not be reached. Remove this device in the settings of another one.",
+  );
+}
+
+export function deleteAccount(password: string): Promise<void> {
+  return leave(async () => {
+    const time = formatDate(await client.deleteAccount({ password }));
+    return `Your account will be erased on ${time}. Log in before then to keep it.`;
+  });
+}
+
+async function leave(end: () => Promise<string>): Promise<void> {
+  isLeaving = true;
+  try {
+    await restart(await end());
+  } finally {
+    isLeaving = false;
+  }
+}
+
+/** Loads the page again, so that nothing of the account stays in memory. */
+async function restart(reason: string): Promise<void> {
+  if (isPushOn.value) await forgetPush().catch(console.error);
+  localStorage.removeItem(LOGGED_IN);
+  sessionStorage[FAREWELL] = reason;
+  void navigator.clearAppBadge?.().catch(() => {});
+  history.replaceState(null, "", "/");
+  location.reload();
+}

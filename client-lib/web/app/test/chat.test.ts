@@ -1,0 +1,127 @@
+// A person in the browser chats with one in the terminal, through everything that can interrupt it.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Client } from "rove-client";
+import { BROWSERS, PASSWORD, Terminal, launch, startCluster, startServer, until } from "../../test/support/index.ts";
+import { steps } from "./steps.ts";
+import { Tab, env } from "./tab.ts";
+
+/** Runs in the page: notes when the first message is on the screen. */
+function watchFirstMessage(): void {
+  const observer = new MutationObserver(() => {
+    if (!document.querySelector(".message")) return;
+    performance.mark("first-message");
+    observer.disconnect();
+  });
+  observer.observe(document, { childList: true, subtree: true });
+}
+
+function timeOf(tab: Tab, name: string): Promise<number> {
+  return tab.until(name, () =>
+    tab.page.evaluate((it) => Math.ceil(performance.getEntriesByName(it)[0]!.startTime), name),
+  );
+}
+
+for (const name of BROWSERS) {
+  test(`${name}: the browser chats with the terminal`, async (t) => {
+    const step = steps(t);
+    const server = await startServer(t, { env });
+    const browser = await launch(t, name);
+    const bob = await Terminal.signUp(server, "bob");
+    const first = await Tab.open(browser, server.url);
+    let alice = first;
+    const texts: string[] = [];
+    const bothHave = async (...more: string[]) => {
+      texts.push(...more);
+      await alice.shows(texts);
+      assert.deepEqual(await bob.texts("alice"), texts);
+    };
+
+    await step("she signs up, and they exchange messages", async () => {
+      t.diagnostic(`first visit: first paint after ${await timeOf(alice, "first-contentful-paint")} ms`);
+      await alice.signUp("alice");
+      await alice.click("New chat");
+      await alice.fill({ "Find people": "bob" });
+      await alice.click("@bob");
+      await (await alice.element("textarea")).type("hello bob\n");
+      await alice.shows(["hello bob"]);
+      await bob.send("alice", "hello alice");
+      await bothHave("hello bob", "hello alice");
+      await alice.sees("hello alice", "[aria-live] p");
+      await alice.screenshot(`${name}-chat`);
+    });
+
+    await step("a reload keeps the conversation and the draft", async () => {
+      await alice.fill({ Message: "half a thought" });
+      await alice.click("Settings");
+      await alice.sees("Draft: half a thought", ".preview");
+      await alice.enter("bob");
+      await alice.page.evaluateOnNewDocument(watchFirstMessage);
+      await alice.page.reload();
+      await alice.shows(texts);
+      const [paint, message] = [await timeOf(alice, "first-contentful-paint"), await timeOf(alice, "first-message")];
+      t.diagnostic(`reload: first paint after ${paint} ms, first message after ${message} ms`);
+      await alice.element("textarea");
+      await alice.click("Send");
+      await bothHave("half a thought");
+    });
+
+    await step("two tabs show the same, and the second continues without the first", async () => {
+      alice = await Tab.open(browser, first.page.url());
+      await alice.send("from the second tab");
+      await bothHave("from the second tab");
+      await first.shows(texts);
+      await first.page.close();
+      await alice.send("alone now");
+      await bothHave("alone now");
+    });
+
+    await step("the page starts without the server, and sends when it is back", async () => {
+      await alice.until("the service worker", () => alice.page.evaluate(() => !!navigator.serviceWorker.controller));
+      await server.kill();
+      await alice.page.reload();
+      await alice.shows(texts);
+      await alice.send("written offline");
+      await alice.sees("written offline", "[data-delivery=queued]");
+      await alice.sees("No connection", ".banner");
+      await alice.screenshot(`${name}-offline`);
+      await server.start();
+      await bothHave("written offline");
+      await alice.misses("No connection", ".banner");
+    });
+
+    await step("a log-out elsewhere ends the session and empties the store", async () => {
+      const other = await Client.logIn(server.address, "alice", PASSWORD);
+      t.after(() => other.close());
+      await other.revokeDevice((await other.devices()).find(({ isThis }) => !isThis)!.id);
+      await alice.sees("This device was logged out", ".note");
+      await alice.page.reload();
+      await alice.logIn("alice", `not ${PASSWORD}`);
+      await alice.sees("password is wrong", "[role=alert]");
+      await alice.logIn("alice");
+      await alice.enter("bob");
+      await alice.shows(texts);
+    });
+    assert.deepEqual([...first.problems, ...alice.problems], []);
+  });
+
+  test(`${name}: the chat continues when the node that served the page is killed`, async (t) => {
+    const nodes = await startCluster(t, { env });
+    const browser = await launch(t, name);
+    const bob = await Terminal.signUp(nodes[1]!, "bob");
+    const alice = await Tab.open(browser, nodes[0]!.url);
+    await alice.signUp("alice");
+    await bob.send("alice", "before");
+    await alice.enter("bob");
+    await alice.shows(["before"]);
+
+    await nodes[0]!.kill();
+    await alice.send("during");
+    await until("bob has the message", async () => (await bob.texts("alice").catch(() => [])).length === 2);
+    await bob.send("alice", "after");
+    await alice.shows(["before", "during", "after"]);
+    assert.deepEqual(await bob.texts("alice"), ["before", "during", "after"]);
+    assert.deepEqual(alice.problems, []);
+  });
+}
