@@ -1,6 +1,7 @@
 //! Opens the stores of a node's state. If one is damaged, the node copies it from the others.
 
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use rove_core::conversation::ApplyError;
 use rove_core::directory::DirectoryError;
@@ -14,7 +15,15 @@ use super::machine::{Applier, SqlDirectory};
 use crate::storage::damaged::{Store, StoreFiles};
 use crate::storage::directory::{DirectoryDb, DirectoryFiles, DirectoryReader};
 use crate::storage::raft_log::RaftLog;
+use crate::storage::space::space_of;
 use crate::storage::state::{StateDb, StateOptions};
+
+/// How long a start copies partitions from damaged files. The node does not vote in this time, so
+/// the rest comes from the other nodes. 10 s are enough for about a gigabyte.
+const SALVAGE_FOR: Duration = Duration::from_secs(10);
+
+/// The free bytes that this copy leaves: room for all memtables and for the log.
+const SALVAGE_LEAVES: u64 = 512 << 20;
 
 /// The reason why a store cannot be used.
 pub(super) enum StoreFault {
@@ -24,7 +33,7 @@ pub(super) enum StoreFault {
 }
 
 /// Opens a store with `load`. If it is damaged and other nodes have copies of it, sets its files
-/// aside and creates an empty one.
+/// aside and creates a new one.
 pub(super) fn open_store<T>(
     config: &NodeConfig,
     log: &RaftLog,
@@ -40,6 +49,9 @@ pub(super) fn open_store<T>(
                 "the {store} is damaged: this node copies it from the other nodes, and serves no \
                  clients until then. It still votes. Check the disk (`dmesg`, `smartctl`)"
             );
+            if store == Store::Conversations {
+                salvage(config, &files).map_err(|error| StartError::State(error.to_string()))?;
+            }
         }
         Ok::<_, StartError>(())
     };
@@ -57,6 +69,21 @@ pub(super) fn open_store<T>(
         (StoreFault::Damaged(reason), Store::Directory) => StartError::Directory(reason),
         (StoreFault::Other(error), _) => error,
     })
+}
+
+/// Fills the new state with the partitions that the damage has spared.
+fn salvage(config: &NodeConfig, files: &StoreFiles) -> Result<(), StoreError> {
+    let deadline = Instant::now() + SALVAGE_FOR;
+    let has_space = || space_of(&config.data_dir).is_ok_and(|space| space.free > SALVAGE_LEAVES);
+    let goes_on = || Instant::now() < deadline && has_space();
+    let Ok(damaged) = StateDb::open_damaged(&files.aside()) else { return Ok(()) };
+    let state = StateDb::open(&files.path(), &StateOptions::default())?;
+    for partition in (1..=config.partitions).map(PartitionId) {
+        if state.salvage(&damaged, partition, goes_on)? {
+            tracing::info!(%partition, "the state of the partition is not damaged, and is kept");
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn load_state(

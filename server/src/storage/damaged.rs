@@ -1,12 +1,13 @@
 //! Replaces damaged parts of a node's state.
 //!
 //! The conversations of all partitions are in one RocksDB, which stops all writes when it meets a
-//! damaged block. The directory is in SQLite. Each of the two is replaced as a whole:
+//! damaged block. The directory is in SQLite. Each of the two gets new files:
 //!
 //! 1. The node marks the store as damaged, and its process starts again.
 //! 2. The start moves the damaged files aside and creates an empty store. The Raft log shares no
 //!    file with them, so the replicas continue to vote.
-//! 3. The node gets copies of the state from the leaders, and continues with its own log.
+//!    Partitions of conversations that can still be read are copied into the new store.
+//! 3. The node gets copies of the other partitions from the leaders, and continues with its log.
 //! 4. When all partitions have caught up, the damaged files are deleted. Until then they are the
 //!    best copy that is left if the other nodes fail too.
 
@@ -18,7 +19,7 @@ use std::sync::{Arc, OnceLock};
 
 use super::quarantine::Quarantine;
 
-/// A part of a node's state that is replaced as a whole.
+/// A part of a node's state with files of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Store {
     Conversations,

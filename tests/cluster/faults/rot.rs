@@ -28,8 +28,8 @@ const RESTORED_WITHIN: Duration = Duration::from_secs(60);
 /// The time before the damage, in which the nodes write files of their state and truncate their
 /// logs.
 const FILLED_AFTER: Duration = Duration::from_secs(4);
-/// The log message of a partition that waits for a copy.
-const WAITS: &str = "the state of the partition is lost";
+/// The log message of a node that has set damaged files aside.
+const NOTICED: &str = "is damaged: this node copies it";
 /// Files below this size have hardly any data.
 const SMALL: u64 = 4 * 1024;
 
@@ -92,7 +92,7 @@ fn stop_another(arena: &mut Arena, node: u64) -> u64 {
 /// Damages files of a running node until it notices.
 async fn damage_until_noticed(arena: &mut Arena, node: u64, since: usize, damage: Damage) -> Result<(), String> {
     let deadline = Instant::now() + NOTICES_WITHIN;
-    let is_noticed = |arena: &mut Arena| arena.nodes.log(node).get(since..).is_some_and(|news| news.contains(WAITS));
+    let is_noticed = |arena: &mut Arena| arena.nodes.log(node).get(since..).is_some_and(|news| news.contains(NOTICED));
     loop {
         damage(&arena.nodes.data(node))?;
         let noticed = arena.until("the node notices the damage", DAMAGED_AGAIN_AFTER, is_noticed).await;
@@ -105,7 +105,7 @@ async fn damage_until_noticed(arena: &mut Arena, node: u64, since: usize, damage
 /// Waits until the node has replaced its state, and posts are accepted.
 async fn restores(arena: &mut Arena, node: u64, since: usize) -> Result<(), String> {
     let news = |arena: &Arena| arena.nodes.log(node).get(since..).unwrap_or_default().to_owned();
-    arena.until("the node notices the damage", NOTICES_WITHIN, |arena| news(arena).contains(WAITS)).await?;
+    arena.until("the node notices the damage", NOTICES_WITHIN, |arena| news(arena).contains(NOTICED)).await?;
     let deadline = Instant::now() + RESTORED_WITHIN;
     while !is_ready(arena, node).await {
         if Instant::now() > deadline || arena.nodes.ended(node).is_some() {

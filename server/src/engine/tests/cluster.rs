@@ -23,7 +23,9 @@ use rove_core::raft::{ConfState, Install, PeerMessage, ReplicaError, member_of};
 
 use super::*;
 use crate::edge::{Hub, HubConfig};
+use crate::engine::stats::PartitionStats;
 use crate::interconnect::{SnapshotError, SnapshotHeader, SnapshotSource};
+use crate::storage::damaged::{Store, StoreFiles};
 use crate::storage::state::{StateDb, StateOptions};
 
 /// The time limit of each step, for a slow machine.
@@ -527,6 +529,68 @@ async fn a_damaged_state_is_replaced_by_copies_while_the_node_votes() {
     let (copied, original) = (read_on(3).await.unwrap().unwrap(), read_on(1).await.unwrap().unwrap());
     assert!(copied == original && copied >= 200, "{copied} of {original} events");
     assert!(NodeStats::get(&world.node(3).stats().snapshots_installed) >= 1);
+}
+
+/// Flips a bit of `text` in the files of a node's state.
+fn damage_text(data: &Path, text: &[u8]) {
+    let mut found = false;
+    let files = std::fs::read_dir(data.join("state")).unwrap().map(|entry| entry.unwrap().path());
+    for path in files.filter(|path| path.extension().is_some_and(|extension| extension == "sst")) {
+        let mut bytes = std::fs::read(&path).unwrap();
+        if let Some(at) = bytes.windows(text.len()).position(|window| window == text) {
+            bytes[at] ^= 4;
+            std::fs::write(&path, bytes).unwrap();
+            found = true;
+        }
+    }
+    assert!(found, "no file has the text");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_flipped_bit_costs_only_the_state_of_its_partition() {
+    let mut world = World::new().await;
+    let partition_of = |peer| world.node(1).partition_of(ConversationId::direct(ALICE.account, peer));
+    let peer_in = |number| (2..).map(AccountId).find(|peer| partition_of(*peer) == PartitionId(number)).unwrap();
+    let (hit, spared) =
+        (create(world.node(1), ALICE, peer_in(1)).await, create(world.node(1), ALICE, peer_in(2)).await);
+    // Random bytes cannot be compressed, so the files contain them.
+    let bodies: Vec<Bytes> = (0..100).map(|_| (0..4_000).map(|_| rand::random::<u8>()).collect()).collect();
+    for (number, body) in (1..).zip(&bodies) {
+        seq(post_of(world.node(1), hit, ALICE, 1, number, body.clone())).await;
+        seq(post_of(world.node(1), spared, ALICE, 1, number, body.iter().rev().copied().collect())).await;
+    }
+    world.agree().await;
+    let truncated = |stats: &PartitionStats| stats.last - stats.log_entries > 60;
+    let both_truncated = async {
+        while !world.node(3).partition_stats()[1..].iter().all(truncated) {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, both_truncated).await.expect("the logs could replace the state");
+    // One file, so that no block of the other partition is next to the damaged one.
+    assert!(world.node(3).state().scrub(|| true).unwrap());
+    world.kill(NodeId(3)).await;
+    damage_text(&world.path(NodeId(3)), &bodies[30][2_000..2_016]);
+    StoreFiles::of(&world.path(NodeId(3)), Store::Conversations).mark("a read has failed").unwrap();
+
+    // No copy arrives, and nodes 1 and 3 are the majority.
+    world.net.snapshots.lock().clear();
+    world.net.held.send_replace(true);
+    world.kill(NodeId(2)).await;
+    world.start(NodeId(3));
+    posted(world.node(3), spared, ALICE, 1, 101).await;
+    let events_on = |node: u64, partition, id| {
+        read::events(world.node(node).state(), PartitionId(partition), id, Seq(1), Seq(1_000), usize::MAX).unwrap()
+    };
+    assert!(events_on(3, 2, spared).len() > 100);
+    assert!(world.node(3).is_restoring() && events_on(3, 1, hit).is_empty());
+    world.net.held.send_replace(false);
+    assert!(world.node(3).ready().await);
+    assert_eq!(events_on(3, 1, hit), events_on(1, 1, hit));
+    let to_three = |(to, partition, _): &(NodeId, PartitionId, u64)| (*to == NodeId(3)).then_some(partition.0);
+    assert_eq!(world.net.snapshots.lock().iter().filter_map(to_three).collect::<BTreeSet<_>>(), [1].into());
+    world.start(NodeId(2));
+    world.agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

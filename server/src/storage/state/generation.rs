@@ -135,22 +135,26 @@ impl Generations {
         rows.seek_to_first();
         let empty = !rows.valid();
         rows.status().map_err(error)?;
-        match db.get_pinned(LAYOUT_KEY).map_err(error)?.as_deref() {
-            Some([LAYOUT]) => {}
+        if empty {
             // This row is the first write, so it is on disk before any other.
-            None if empty => {
-                let mut batch = rocksdb::WriteBatch::default();
-                batch.put(LAYOUT_KEY, [LAYOUT]);
-                db.write_opt(batch, unlogged).map_err(error)?;
-            }
-            found => {
-                let found = found.and_then(|layout| layout.first()).copied().unwrap_or(1);
-                return Err(StoreError::Failed(format!(
-                    "the state has layout {found}, but this program only knows {LAYOUT}; use the \
-                     program that wrote it, or start with an empty data directory"
-                )));
-            }
+            db.put_opt(LAYOUT_KEY, [LAYOUT], unlogged).map_err(error)?;
         }
+        let generations = Self::read(db)?;
+        generations.with(|table| delete_leftovers(db, unlogged, table))?;
+        Ok(generations)
+    }
+
+    /// Reads the current generations, and no row of a partition.
+    pub(super) fn read(db: &DB) -> Result<Self, StoreError> {
+        let layout = db.get_pinned(LAYOUT_KEY).map_err(error)?;
+        if layout.as_deref() != Some(&[LAYOUT]) {
+            let found = layout.and_then(|layout| layout.first().copied()).unwrap_or(1);
+            return Err(StoreError::Failed(format!(
+                "the state has layout {found}, but this program only knows {LAYOUT}; use the \
+                 program that wrote it, or start with an empty data directory"
+            )));
+        }
+        let mut rows = db.raw_iterator();
         let mut current = Vec::new();
         rows.seek([META[0], META[1], GENERATION_TABLE]);
         while let Some((&[_, _, GENERATION_TABLE, a, b], row)) = rows.item() {
@@ -162,9 +166,7 @@ impl Generations {
             rows.next();
         }
         rows.status().map_err(error)?;
-        let table = Table(Arc::new(current));
-        delete_leftovers(db, unlogged, &table)?;
-        Ok(Self { current: RwLock::new(table), used: Mutex::default() })
+        Ok(Self { current: RwLock::new(Table(Arc::new(current))), used: Mutex::default() })
     }
 
     /// Calls `f` with the current generations. None of them is deleted before `f` returns. `f` must

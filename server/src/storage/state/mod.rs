@@ -17,6 +17,7 @@
 
 mod database;
 mod generation;
+mod salvage;
 mod snapshot;
 #[cfg(test)]
 mod tests;
@@ -126,13 +127,14 @@ impl StateDb {
     /// The directory is in use, cannot be read, is corrupt, or has an unknown layout.
     pub fn open(path: &Path, options: &StateOptions) -> Result<Self, StoreError> {
         let db = DB::open(&options.database(), path).map_err(error)?;
-        let mut unlogged = WriteOptions::default();
-        unlogged.disable_wal(true);
-        let mut staged = WriteOptions::default();
-        staged.disable_wal(true);
+        let generations = Generations::open(&db, &unlogged())?;
+        Ok(Self::new(db, generations))
+    }
+
+    fn new(db: DB, generations: Generations) -> Self {
+        let mut staged = unlogged();
         staged.set_low_pri(true);
-        let generations = Generations::open(&db, &unlogged)?;
-        Ok(Self { db: Database::new(db), unlogged, staged, generations })
+        Self { db: Database::new(db), unlogged: unlogged(), staged, generations }
     }
 
     /// Returns whether files of the state were found to be damaged. The node must then replace its
@@ -296,6 +298,12 @@ impl StateRead for StateSnapshot<'_> {
         }
         scan(self.db, rows(self.db, self.options(), self.table.range(from, to)?)?, descending, visit)
     }
+}
+
+fn unlogged() -> WriteOptions {
+    let mut options = WriteOptions::default();
+    options.disable_wal(true);
+    options
 }
 
 fn get(db: &Database, key: &[u8], options: &ReadOptions) -> Result<Option<Bytes>, StoreError> {

@@ -173,7 +173,9 @@ impl StateDb {
     /// Returns the snapshot that the state of `partition` came from, or `None` if there was none.
     pub fn installed(&self, partition: PartitionId) -> Result<Option<Install>, StoreError> {
         let row = self.db.get_pinned(row_key(partition)).map_err(|source| self.db.error(source))?;
-        row.map(|row| decode_row(&row).map(|(_, install)| install)).transpose()
+        let install = row.map(|row| decode_row(&row).map(|(_, install)| install)).transpose()?;
+        // A salvaged state has a generation even if it did not come from a snapshot.
+        Ok(install.filter(|install| install.index > 0))
     }
 
     /// Frees the disk space of deleted generations. Takes long, but does not block other work.

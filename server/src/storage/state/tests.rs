@@ -311,6 +311,25 @@ fn a_crash_after_the_flip_leaves_only_the_new_state() {
 }
 
 #[test]
+fn a_partition_is_salvaged_completely_or_not_at_all() {
+    let [one, other, new] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let ((from, _), old) = (filled(one.path(), 200), open(other.path()));
+    let (staging, applied) = ship(&from, &old, 1_000);
+    old.install(&staging, &install(applied)).unwrap();
+    drop(old);
+    let (old, to) = (StateDb::open_damaged(other.path()).unwrap(), open(new.path()));
+    let steps = RefCell::new(0..1);
+    assert_eq!(to.salvage(&old, PARTITION, || steps.borrow_mut().next().is_some()), Ok(false));
+    assert_eq!(physical(&to), 0);
+    assert_eq!(to.salvage(&old, PARTITION, || true), Ok(true));
+    assert_eq!(to.salvage(&old, PartitionId(1), || true), Ok(true));
+    let survivor = killed_now(new.path());
+    let survivor = open(survivor.path());
+    assert_eq!((all(&survivor), survivor.installed(PARTITION)), (all(&from), Ok(Some(install(200)))));
+    assert_eq!(survivor.installed(PartitionId(1)), Ok(None));
+}
+
+#[test]
 fn a_malformed_chunk_is_refused_and_not_written() {
     let directory = tempfile::tempdir().unwrap();
     let db = open(directory.path());
