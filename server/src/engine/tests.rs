@@ -10,14 +10,18 @@ use parking_lot::Mutex;
 use rove_core::command::{Actor, ConversationCommand, ConversationOutcome, Effect};
 use rove_core::conversation::{PartitionRow, read};
 use rove_core::directory::{Credentials, Digest, DirectoryCommand, DirectoryOutcome, Handle, NewDevice, NewToken};
+use rove_core::node::LogRound;
+use rove_core::raft::{HardState, LogEntry, Persist};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{Body as _, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::stats::NodeStats;
 use super::*;
+use crate::storage::raft_log::RaftLog;
+use crate::storage::watermark::{Synced, SyncedLogs, Watermark};
 
 const ALICE: Actor = Actor { account: AccountId(1), device: DeviceId(1) };
 const BOB: AccountId = AccountId(2);
@@ -134,6 +138,33 @@ fn image(from: &Path, to: &Path) {
             std::fs::copy(entry.path(), target).unwrap();
         }
     }
+}
+
+#[tokio::test]
+async fn a_log_whose_end_was_replaced_by_a_lower_term_counts_as_sound() {
+    let dir = tempfile::tempdir().unwrap();
+    // The writer needs a node only for its statistics.
+    let (node, _runner) = start(&dir.path().join("node")).await;
+    let (partition, file) = (PartitionId(0), dir.path().join("synced"));
+    let log = Arc::new(RaftLog::open(&dir.path().join("raft")).unwrap());
+    let synced = SyncedLogs::new(Watermark::open(&file).unwrap(), vec![Synced::default()]);
+    let write = |leader_term, term, last| {
+        let hard_state = Some(HardState { term: leader_term, ..HardState::default() });
+        let entries = (1..=last).map(|index| LogEntry { index, term, ..LogEntry::default() }).collect();
+        let persist = Persist { hard_state, entries, must_sync: true, ..Persist::default() };
+        let ((send, mut rounds), (reports, _reported)) = (mpsc::channel(1), mpsc::channel(1));
+        send.try_send(LogRound { persists: vec![(partition, persist)], ..LogRound::default() }).unwrap();
+        drop(send);
+        let run = || log_writer::run(&node.0.shared, &log, &synced, &mut rounds, &reports).unwrap();
+        std::thread::scope(|scope| scope.spawn(run).join().unwrap());
+    };
+    write(7, 7, 80);
+    synced.record(false).unwrap();
+    write(8, 6, 55);
+    // The node crashes before it records the watermark again.
+    let found = log.load(partition, 0).unwrap();
+    assert_eq!(found.last(), 55);
+    Watermark::open(&file).unwrap().check(partition, &found).unwrap();
 }
 
 #[tokio::test]
