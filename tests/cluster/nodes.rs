@@ -83,7 +83,7 @@ impl Nodes {
             let node = u16::try_from(node).expect("a small number");
             SocketAddr::from((address, FIRST_PORT + 10 * node + offset))
         };
-        let mesh = Mesh::start(&NODES.map(|node| (node, port(node, 1))).into(), seed).await;
+        let mesh = Mesh::start(&NODES.map(|node| (node, (port(node, 0), port(node, 1)))).into(), seed).await;
         let ca = text(&dir.join("ca"));
         run(&["pki", "ca", "--cluster", "faults", "--out", &ca]);
         let mut homes = BTreeMap::new();

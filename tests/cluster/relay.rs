@@ -4,7 +4,7 @@
 //! There is a relay for each ordered pair of nodes. In the configuration of node `a`, the address
 //! of node `b` is the front of the relay `a → b`. The relay carries the connection that `a` opens
 //! to `b`, in both directions. So there are two relays between two nodes. A [`Rule`] applies to one
-//! direction, in both of them.
+//! direction, in both of them. A client can use a relay too, under the number [`CLIENT`].
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -17,6 +17,8 @@ use tokio::net::UdpSocket;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+/// The number of a client in rules and addresses. Only one client at a time may use its relays.
+pub(crate) const CLIENT: u64 = 0;
 /// The largest possible UDP datagram.
 const LARGEST: usize = 65_536;
 /// The longest queue of a slow link. Further datagrams are dropped, as in a router.
@@ -126,19 +128,20 @@ pub(crate) struct Mesh {
 }
 
 impl Mesh {
-    /// Starts relays between nodes that listen at `nodes`.
-    pub(crate) async fn start(nodes: &BTreeMap<u64, SocketAddr>, seed: u64) -> Self {
+    /// Starts relays to the nodes. `nodes` has their addresses for clients and for other nodes.
+    pub(crate) async fn start(nodes: &BTreeMap<u64, (SocketAddr, SocketAddr)>, seed: u64) -> Self {
         let links = Links::default();
         let mut fronts = BTreeMap::new();
         let mut tasks = JoinSet::new();
-        for (from, to) in nodes.keys().flat_map(|from| nodes.keys().map(move |to| (*from, *to))) {
+        for (from, to) in nodes.keys().chain([&CLIENT]).flat_map(|from| nodes.keys().map(move |to| (*from, *to))) {
             if from == to {
                 continue;
             }
+            let (for_clients, for_nodes) = nodes[&to];
             let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
             let front = UdpSocket::bind(any).await.expect("a port of the system's choice");
             let back = UdpSocket::bind(any).await.expect("a port of the system's choice");
-            back.connect(nodes[&to]).await.expect("loopback");
+            back.connect(if from == CLIENT { for_clients } else { for_nodes }).await.expect("loopback");
             fronts.insert((from, to), front.local_addr().expect("it is bound"));
             let rng = Rng::new(seed ^ (from << 8) ^ to);
             tasks.spawn(Relay { from, to, front, back, links: links.clone(), rng, peer: None }.run());

@@ -21,7 +21,7 @@ const CUT: Rule = Rule { cut: true, loss: 0, twice: 0, jitter_ms: 0, rate: 0, la
 
 /// The smallest path that QUIC supports. Datagrams have up to 1452 bytes until a node notices that
 /// larger ones are lost.
-const NARROW: Rule = Rule { cut: false, loss: 0, twice: 0, jitter_ms: 0, rate: 0, largest: 1_200 };
+pub(super) const NARROW: Rule = Rule { cut: false, loss: 0, twice: 0, jitter_ms: 0, rate: 0, largest: 1_200 };
 
 /// Applies the variants of a fault in turn until the time is over. Each round ends with a check
 /// that all partitions accept posts.

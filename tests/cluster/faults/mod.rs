@@ -10,6 +10,7 @@ mod devices;
 mod full;
 mod kills;
 mod links;
+mod narrow;
 mod old;
 mod panics;
 mod power;
@@ -149,6 +150,7 @@ pub(crate) const ALL: &[Fault] = &[
     fault!("F26", "a link of 256 kbit/s to a follower", 1, links::slow),
     fault!("F26s", "a snapshot on a link of 256 kbit/s", 1, snapshots::slow, Some(snapshots::keep_little)),
     fault!("F27", "paths drop datagrams of more than 1,200 bytes", 2, links::black_hole),
+    fault!("F27c", "the path of a client drops datagrams of more than 1,200 bytes", 1, narrow::client_paths),
     fault!("F29", "a link flaps every second", 1, links::flap),
     fault!("F30", "SIGKILL of a leader at each step of a node's rebuild", 2, rebuild::under_kills),
     fault!("F31", "continuous transfers of leadership", 1, transfers::continuous),
