@@ -184,11 +184,14 @@ fn open_small(dir: &Path) -> RaftLog {
     RaftLog::open_with(dir, 16 * 1024, 64 * 1024).unwrap()
 }
 
-/// Writes 256 KiB of entries of `partition` after `last`, and truncates and purges as a node does.
+/// Writes 240 KiB of entries of `partition` after `last`, and truncates and purges as a node does.
 /// Returns the new last index.
 fn keep_busy(log: &RaftLog, partition: PartitionId, last: u64) -> u64 {
     for index in last + 1..=last + 64 {
-        let entry = LogEntry { index, term: 1, data: vec![1; 4_096].into(), ..LogEntry::default() };
+        // A purge may copy the entry that a truncation keeps. Large ones would fill the engine's
+        // file for old entries, and the engine would replace it by one without deleted entries.
+        let bytes = if index % 16 == 0 { 1 } else { 4_096 };
+        let entry = LogEntry { index, term: 1, data: vec![1; bytes].into(), ..LogEntry::default() };
         write(log, partition, &persist(vec![entry], 1, index - 1));
         if index % 16 == 0 {
             let mut changes = LogWrite::default();
@@ -236,6 +239,31 @@ fn a_quiet_partition_survives_full_truncation_purges_and_a_restart() {
 #[test]
 fn a_log_that_an_earlier_version_truncated_to_nothing_accepts_entries() {
     truncate_completely(true);
+}
+
+/// Returns the last index of a log after a new leader has replaced its end by a shorter one, and
+/// the log was fully truncated, purged and reopened.
+fn last_after_a_replaced_end(without_any_entry: bool) -> u64 {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_small(dir.path());
+    write(&log, ONE, &persist(entries(1..=12, 1), 1, 3));
+    let busy = keep_busy(&log, TWO, 0);
+    write(&log, ONE, &persist(entries(4..=9, 2), 2, 9));
+    let mut changes = LogWrite::default();
+    changes.truncate(ONE, Truncation { begins: Truncated { index: 9, term: 2 }, delete_to: 9 }).unwrap();
+    if without_any_entry {
+        changes.batch.add_command(region(ONE), Command::Compact { index: 10 });
+    }
+    log.write(changes).unwrap();
+    keep_busy(&log, TWO, busy);
+    drop(log);
+    open_small(dir.path()).load(ONE, 9).unwrap().last()
+}
+
+#[test]
+fn replaced_entries_do_not_return_after_a_full_truncation() {
+    assert_eq!(last_after_a_replaced_end(false), 9);
+    assert_eq!(last_after_a_replaced_end(true), 12, "only the entry that is kept prevents this");
 }
 
 #[test]
