@@ -6,15 +6,12 @@ use std::str::FromStr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use rove_client_core::address::Address;
+pub use rove_client_core::address::DEFAULT_PORT;
+pub(crate) use rove_client_core::address::authority;
 pub use rove_quic::Trust;
 
 use crate::Error;
-
-/// The default UDP port of a server. It is unassigned at IANA and needs no privileges.
-pub const DEFAULT_PORT: u16 = 7683;
-
-/// Limit of nodes in an address: a cluster has three to nine.
-const MAX_NODES: usize = 9;
 
 /// Limit of pins in an address: the current key and the next one, each for two operators.
 const MAX_PINS: usize = 4;
@@ -34,7 +31,7 @@ const MAX_PINS: usize = 4;
 pub struct ServerAddress {
     /// A DNS name or an IP address. An IPv6 address has no brackets here.
     pub host: String,
-    /// The UDP port.
+    /// The port, for UDP and for TCP.
     pub port: u16,
     /// Other nodes of the same cluster, as `host:port`. The client tries them if the first one does
     /// not answer.
@@ -60,10 +57,6 @@ impl ServerAddress {
     }
 }
 
-pub(crate) fn authority(host: &str, port: u16) -> String {
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
-}
-
 fn invalid(what: &str) -> Error {
     Error::Address(what.to_owned())
 }
@@ -72,16 +65,7 @@ impl FromStr for ServerAddress {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self, Error> {
-        let rest = text.strip_prefix("rove://").ok_or_else(|| invalid("it does not begin with rove://"))?;
-        let (authority, query) = rest.split_once('?').unwrap_or((rest, ""));
-        let authority = authority.strip_suffix('/').unwrap_or(authority);
-        let mut nodes = authority.split(',').map(node);
-        let (host, port) = nodes.next().unwrap_or_else(|| Err(invalid("it names no host")))?;
-        let others = nodes.map(|other| other.map(|(host, port)| self::authority(host, port)));
-        let others: Vec<String> = others.collect::<Result<_, _>>()?;
-        if others.len() >= MAX_NODES {
-            return Err(invalid("it names more than nine nodes"));
-        }
+        let Address { host, port, others, query } = Address::parse(text)?;
         let mut pins = Vec::new();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
@@ -98,40 +82,6 @@ impl FromStr for ServerAddress {
         }
         let trust = if pins.is_empty() { Trust::System } else { Trust::Pins(pins) };
         Ok(Self { host: host.to_owned(), port, others, trust })
-    }
-}
-
-fn node(authority: &str) -> Result<(&str, u16), Error> {
-    let (host, port) = split_authority(authority)?;
-    if host.is_empty() || host.contains(['/', '@', '#', ' ']) {
-        return Err(invalid("its host is not a name or an address"));
-    }
-    Ok((host, port))
-}
-
-/// Splits `host`, `host:port`, `[v6]` or `[v6]:port`.
-fn split_authority(authority: &str) -> Result<(&str, u16), Error> {
-    let (host, port) = if let Some(rest) = authority.strip_prefix('[') {
-        let (host, after) = rest.split_once(']').ok_or_else(|| invalid("a bracket is not closed"))?;
-        (
-            host,
-            if after.is_empty() {
-                None
-            } else {
-                Some(after.strip_prefix(':').ok_or_else(|| invalid("only `:PORT` may follow the bracket"))?)
-            },
-        )
-    } else {
-        match authority.rsplit_once(':') {
-            Some((host, _)) if host.contains(':') => return Err(invalid("an IPv6 address needs brackets")),
-            Some((host, port)) => (host, Some(port)),
-            None => (authority, None),
-        }
-    };
-    match port.map(str::parse::<u16>) {
-        None => Ok((host, DEFAULT_PORT)),
-        Some(Ok(port)) if port > 0 => Ok((host, port)),
-        Some(_) => Err(invalid("its port is not a number from 1 to 65535")),
     }
 }
 

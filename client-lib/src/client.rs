@@ -24,7 +24,6 @@ use crate::net::Network;
 use crate::store::Store;
 use crate::system::{random_bytes, wall_ms};
 use crate::{Conversation, Error, Feed, Options, ServerAddress, SharedEndpoint, net};
-pub use push::{PushRegistration, PushTarget};
 use rove_client_core::client::{Answer, Command, Filter, Shows, TraceEntry};
 use rove_client_core::store::Loaded;
 use rove_client_core::types::{ClientStats, ConnectionState, ConversationSummary, DeviceInfo, PresenceMap, Version};

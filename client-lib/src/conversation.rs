@@ -7,15 +7,14 @@ use std::fmt;
 use std::sync::Arc;
 
 use rove_client_core::client::{self as core, Answer, Command, ItemChange, Shows};
-use rove_client_core::outbox::{Cancel, Draft, Outcome};
+use rove_client_core::compose::{PostOptions, forwarded};
+use rove_client_core::outbox::{Cancel, Outcome};
 use rove_client_core::timeline::{ItemId, TimelineItem};
-use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::registry::{ErrorCode, EventKind};
+use rove_protocol::registry::ErrorCode;
 use tokio::sync::{oneshot, watch};
 
 use crate::{Client, Error, Feed};
-pub use compose::PostOptions;
 use rove_client_core::types::{ConnectionState, Person, StoredEvent, Version};
 
 /// A conversation that the app has open. Clones share the same conversation. The client keeps it up
@@ -96,8 +95,7 @@ impl Conversation {
     /// # Errors
     /// The errors of [`Conversation::post`].
     pub async fn forward(&self, text: &str, formatted: bool) -> Result<PostHandle, Error> {
-        let extensions = Extensions::default().with_format(formatted);
-        let draft = Draft { forwarded: true, extensions, ..Draft::text(EventKind::Message, Seq(0), not_empty(text)?) };
+        let draft = forwarded(text, formatted)?;
         let turn = self.client.inner.turn(self.id).await;
         let queued = queue(&self.client, Command::Post(self.id, draft));
         drop(turn);
@@ -114,11 +112,8 @@ impl Conversation {
     /// - [`Error::InvalidArgument`] if the message was sent but is not posted yet.
     pub async fn edit(&self, item: impl Into<ItemId>, text: &str) -> Result<PostHandle, Error> {
         let (id, item) = (self.id, item.into());
-        let formatted = self.is_queued_with_format(item);
-        self.compose(text, PostOptions { formatted, ..PostOptions::default() }, move |draft| {
-            Command::Change(id, item, ItemChange::Edit(draft))
-        })
-        .await
+        let options = self.client.inner.client().edit_options(id, item);
+        self.compose(text, options, move |draft| Command::Change(id, item, ItemChange::Edit(draft))).await
     }
 
     /// Deletes an own message for all members. If it is not posted yet, it is
@@ -346,8 +341,4 @@ fn queue(client: &Client, command: Command) -> impl Future<Output = Result<PostH
             _ => Err(Error::Closed(ErrorCode::None)),
         }
     }
-}
-
-fn not_empty(text: &str) -> Result<&str, Error> {
-    if text.is_empty() { Err(Error::InvalidArgument("the text is empty".to_owned())) } else { Ok(text) }
 }

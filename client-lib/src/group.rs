@@ -1,10 +1,9 @@
 //! Settings, rights, pins and join links of a conversation, and the notes of an account.
 
-use rove_client_core::{receipts, settings};
+use rove_client_core::{receipts, requests, settings};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::message::{self, ConversationInfo, CreateGroup, Join};
-use rove_protocol::registry::{ErrorCode, Method, Role};
-use rove_protocol::wire::List;
+use rove_protocol::message::{self, ConversationInfo, Join};
+use rove_protocol::registry::{Method, Role};
 
 use crate::address::authority;
 use crate::system::random_bytes;
@@ -25,17 +24,9 @@ impl Client {
     /// with `Forbidden` if it has ended or is used up.
     pub async fn join(&self, link: &GroupLink) -> Result<Joined, Error> {
         let GroupLink { conversation, secret, .. } = *link;
-        let mut answer = self.inner.request(Method::Join, &Join { conversation, secret }).await;
-        if let Err(Error::Server { code: ErrorCode::NotFound, message, .. }) = &mut answer
-            && !self.inner.server.nodes().iter().any(|node| link.names(node))
-        {
-            let (own, other) = (authority(&self.inner.server.host, self.inner.server.port), link.server.escape_debug());
-            *message = format!(
-                "this link is for {other}, but your account is on {own}: use an account on {other}, \
-                 or ask for a new link if both are the same server"
-            );
-        }
-        let message::Joined { title, asked } = answer?;
+        let answer = self.inner.request(Method::Join, &Join { conversation, secret }).await;
+        let message::Joined { title, asked } =
+            answer.map_err(|error| link.explain(error, &self.inner.server.nodes()))?;
         Ok(Joined { conversation, title, asked })
     }
 
@@ -44,19 +35,9 @@ impl Client {
     pub async fn notes(&self) -> Result<ConversationId, Error> {
         let id = settings::notes_id(self.account());
         if self.summary(id).is_none() {
-            let create =
-                CreateGroup { nonce: settings::NOTES_NONCE, title: "Notes".to_owned(), members: List::default() };
-            self.inner.request::<ConversationInfo>(Method::CreateGroup, &create).await?;
+            self.inner.request::<ConversationInfo>(Method::CreateGroup, &requests::create_notes()).await?;
         }
         Ok(id)
-    }
-
-    /// Returns an error for the notes. An account that left them could never return.
-    pub(crate) fn refuse_notes(&self, id: ConversationId) -> Result<(), Error> {
-        if id == settings::notes_id(self.account()) {
-            return Err(Error::InvalidArgument("your notes cannot be left or shared; you can archive them".to_owned()));
-        }
-        Ok(())
     }
 }
 
@@ -79,10 +60,8 @@ impl Conversation {
     ///   admin.
     /// - [`Error::TooLong`] and [`Error::InvalidArgument`] for a value that is never valid.
     pub async fn change_settings(&self, changes: &[SettingChange]) -> Result<(), Error> {
-        if changes.iter().any(|change| matches!(change, SettingChange::Link(Some(_)))) {
-            self.client.refuse_notes(self.id())?;
-        }
-        self.client.change(Method::ChangeSettings, &settings::request(self.id(), changes)?).await
+        let request = self.client.inner.client().change_settings(self.id(), changes)?;
+        self.client.change(Method::ChangeSettings, &request).await
     }
 
     /// Pins a posted message for all members. A conversation has at most 50 pins.
@@ -143,11 +122,8 @@ impl Conversation {
     }
 
     async fn answer(&self, account: AccountId, role: Role) -> Result<(), Error> {
-        // The same request would demote or remove a member.
-        if !self.summary().is_some_and(|summary| summary.asking.iter().any(|info| info.account == account)) {
-            return Err(Error::NotFound("a request of this account to join; only admins see requests".to_owned()));
-        }
-        self.client.change_members(self.id(), &[(account, role)]).await
+        let request = self.client.inner.client().answer_asking(self.id(), account, role)?;
+        self.client.change(Method::ChangeMembers, &request).await
     }
 
     /// Returns the members who have read a message, without its author and this account.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rove_client_core::carriers::QUIC_RETRY_MS;
+use rove_client_core::client::{INITIAL_EVENTS, OUTBOX_POSTS};
 use rove_client_core::reconnect::CAP_MS;
 
 use crate::SecretStore;
@@ -93,9 +94,3 @@ impl Options {
         }
     }
 }
-
-/// More than a user writes offline in one conversation, for example on a flight. With the longest
-/// messages, 16 KiB each, this is 16 MiB of store.
-const OUTBOX_POSTS: usize = 1_000;
-/// About 20 screens: the user can scroll for a while, and a phone on a slow link can load them.
-const INITIAL_EVENTS: u64 = 1_000;

@@ -76,7 +76,49 @@ pub enum Error {
     Socket(String),
 }
 
+/// The errors, grouped by what an app does next.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ErrorKind {
+    /// There is no connection, or no answer in time.
+    Offline,
+    /// The store has no account, or the server no longer accepts the device.
+    LoggedOut,
+    Refused,
+    InvalidInput,
+    NotFound,
+    StoreBusy,
+    StoreFailed,
+    /// The app has closed the client.
+    Closed,
+    /// A bug of the library or the server.
+    Internal,
+}
+
 impl Error {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            _ if self.is_signed_out() => ErrorKind::LoggedOut,
+            Self::Server { code: ErrorCode::NotFound, .. } | Self::NotFound(_) => ErrorKind::NotFound,
+            Self::Server { code: ErrorCode::InvalidArgument | ErrorCode::BodyTooLarge, .. }
+            | Self::TooLong { .. }
+            | Self::InvalidArgument(_)
+            | Self::Address(_)
+            | Self::AlreadyLoggedIn => ErrorKind::InvalidInput,
+            Self::Server { .. } | Self::OutboxFull { .. } => ErrorKind::Refused,
+            Self::Closed(ErrorCode::None) => ErrorKind::Closed,
+            Self::NotLoggedIn | Self::Closed(_) => ErrorKind::LoggedOut,
+            Self::StoreLocked => ErrorKind::StoreBusy,
+            Self::StoreVersion { .. } | Self::Store(_) => ErrorKind::StoreFailed,
+            Self::Tls(_) | Self::Transport(_) | Self::Timeout(_) | Self::Socket(_) => ErrorKind::Offline,
+            Self::Violation(_) => ErrorKind::Internal,
+        }
+    }
+
+    /// Returns the server's advice on when to try again, in milliseconds; 0 if there is none.
+    pub fn retry_after_ms(&self) -> u32 {
+        if let Self::Server { retry_after_ms, .. } = self { *retry_after_ms } else { 0 }
+    }
+
     /// Returns whether the server no longer accepts the device or its access token.
     pub fn is_signed_out(&self) -> bool {
         matches!(self, Self::Server { code: ErrorCode::Unauthenticated | ErrorCode::Revoked, .. })

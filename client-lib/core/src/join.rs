@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use rove_protocol::ids::ConversationId;
 use rove_protocol::message::JoinLink;
+use rove_protocol::registry::ErrorCode;
 
 use crate::error::Error;
 
@@ -22,6 +23,20 @@ impl GroupLink {
     /// Returns whether the link names this `HOST:PORT`.
     pub fn names(&self, node: &str) -> bool {
         [node, node.trim_end_matches(":443")].iter().any(|name| name.eq_ignore_ascii_case(&self.server))
+    }
+
+    /// Explains an error of joining, if the link names none of the account's `nodes`.
+    pub fn explain(&self, mut error: Error, nodes: &[String]) -> Error {
+        if let (Error::Server { code: ErrorCode::NotFound, message, .. }, Some(own)) = (&mut error, nodes.first())
+            && !nodes.iter().any(|node| self.names(node))
+        {
+            let other = self.server.escape_default();
+            *message = format!(
+                "this link is for {other}, but your account is on {own}: use an account on {other}, \
+                 or ask for a new link if both are the same server"
+            );
+        }
+        error
     }
 }
 

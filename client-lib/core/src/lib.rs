@@ -12,10 +12,12 @@
 //! | [`sync`] | the part of a conversation's log that the device has (D3) |
 //! | [`inbox`] | the inbox cursors (D10) |
 //! | [`streams`] | which conversations have a stream |
+//! | [`address`] | the nodes that an app names |
 //! | [`places`], [`reconnect`] | the next node to connect to, and the backoff |
 //! | [`carriers`] | the networks that block UDP, and when to try QUIC again |
 //! | [`heartbeat`], [`failover`] | when a connection is dead, and when to try another node early |
 //! | [`timeline`], [`unread`] | the messages that a user sees, and the number of unread ones |
+//! | [`compose`], [`requests`], [`push`] | the calls of an app, as posts and requests |
 //! | [`consent`] | requests, invitations, blocks and reports |
 //! | [`settings`], [`join`] | changes of settings, and join links |
 //! | [`feed`] | lists that an app receives as changes |
@@ -26,8 +28,10 @@
 //! | [`store`] | the rows on disk |
 //! | [`types`], [`error`] | types that an app receives |
 
+pub mod address;
 pub mod carriers;
 pub mod client;
+pub mod compose;
 pub mod consent;
 pub mod error;
 pub mod event_stream;
@@ -44,8 +48,10 @@ pub mod outbox;
 pub mod places;
 pub mod preference;
 pub mod presence;
+pub mod push;
 pub mod receipts;
 pub mod reconnect;
+pub mod requests;
 pub mod search;
 pub mod settings;
 pub mod store;

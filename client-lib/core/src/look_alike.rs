@@ -6,28 +6,40 @@
 use std::collections::BTreeSet;
 
 use rove_protocol::ids::AccountId;
-use unicode_security::confusable_detection::skeleton;
 
 use crate::types::{AccountInfo, DELETED_ACCOUNT};
 
-/// The looks of names and handles, each with its account.
-#[derive(Debug, Default)]
-pub(crate) struct LookAlikes(BTreeSet<(String, AccountId)>);
+/// A function that returns the skeleton of a text (UTS 39).
+pub(crate) type Skeleton = fn(&str) -> String;
+
+pub(crate) fn skeleton(text: &str) -> String {
+    unicode_security::confusable_detection::skeleton(text).collect()
+}
+
+#[derive(Debug)]
+pub(crate) struct LookAlikes {
+    /// The looks of names and handles, each with its account.
+    looks: BTreeSet<(String, AccountId)>,
+    skeleton: Skeleton,
+}
 
 impl LookAlikes {
-    pub(crate) fn new<'a>(accounts: impl IntoIterator<Item = &'a AccountInfo>) -> Self {
-        Self(accounts.into_iter().flat_map(looks).chain([(look(DELETED_ACCOUNT), AccountId(0))]).collect())
+    pub(crate) fn new<'a>(accounts: impl IntoIterator<Item = &'a AccountInfo>, skeleton: Skeleton) -> Self {
+        let mut all = BTreeSet::new();
+        all.insert((look(DELETED_ACCOUNT, skeleton), AccountId(0)));
+        all.extend(accounts.into_iter().flat_map(|info| looks(info, skeleton)));
+        Self { looks: all, skeleton }
     }
 
     /// Replaces the names of an account. Returns the accounts whose label may have changed.
     pub(crate) fn replace(&mut self, old: Option<&AccountInfo>, new: &AccountInfo) -> Vec<AccountId> {
-        let old: Vec<_> = old.into_iter().flat_map(looks).collect();
+        let (old, new) = (old.map(|old| looks(old, self.skeleton)).unwrap_or_default(), looks(new, self.skeleton));
         for entry in &old {
-            self.0.remove(entry);
+            self.looks.remove(entry);
         }
-        self.0.extend(looks(new));
+        self.looks.extend(new.clone());
         // Among more than two accounts with one look, the others keep their labels.
-        old.into_iter().chain(looks(new)).flat_map(|(look, _)| self.with(look).take(2)).collect()
+        old.into_iter().chain(new).flat_map(|(look, _)| self.with(look).take(2)).collect()
     }
 
     /// Returns the name to show: "Alice", or "@alice2 (Alice)" if the name could mislead. The
@@ -36,14 +48,14 @@ impl LookAlikes {
         if info.name.is_empty() || info.is_deleted() {
             return info.shown_name().to_owned();
         }
-        let look = look(&info.name);
+        let look = look(&info.name, self.skeleton);
         // A name with an @ could imitate a label.
         let misleads = look.is_empty() || look.contains(AT) || self.with(look).any(|other| other != info.account);
         if misleads { format!("@{} ({})", info.handle, info.name) } else { info.name.clone() }
     }
 
     fn with(&self, look: String) -> impl Iterator<Item = AccountId> {
-        self.0.range((look.clone(), AccountId(0))..=(look, AccountId(u64::MAX))).map(|(_, account)| *account)
+        self.looks.range((look.clone(), AccountId(0))..=(look, AccountId(u64::MAX))).map(|(_, account)| *account)
     }
 }
 
@@ -51,14 +63,16 @@ const AT: [char; 3] = ['@', '\u{fe6b}', '\u{ff20}'];
 /// The fillers of Hangul: letters that are invisible.
 const FILLERS: [char; 4] = ['\u{115f}', '\u{1160}', '\u{3164}', '\u{ffa0}'];
 
-fn looks(info: &AccountInfo) -> impl Iterator<Item = (String, AccountId)> {
-    [&info.handle, &info.name].into_iter().filter(|text| !text.is_empty()).map(|text| (look(text), info.account))
+fn looks(info: &AccountInfo, skeleton: Skeleton) -> Vec<(String, AccountId)> {
+    let names = [&info.handle, &info.name].into_iter().filter(|text| !text.is_empty());
+    names.map(|text| (look(text, skeleton), info.account)).collect()
 }
 
 /// Returns the skeleton (UTS 39) of a name, without case, accents, spaces and punctuation.
-fn look(name: &str) -> String {
-    let lower: String = skeleton(name).flat_map(char::to_lowercase).collect();
-    let letters = skeleton(&lower).filter(|c| AT.contains(c) || (c.is_alphanumeric() && !FILLERS.contains(c)));
+fn look(name: &str, skeleton: Skeleton) -> String {
+    let lower: String = skeleton(name).chars().flat_map(char::to_lowercase).collect();
+    let lower = skeleton(&lower);
+    let letters = lower.chars().filter(|c| AT.contains(c) || (c.is_alphanumeric() && !FILLERS.contains(c)));
     // The skeleton of a capital I is an l.
     letters.map(|c| if c == 'i' { 'l' } else { c }).collect()
 }
@@ -76,14 +90,14 @@ mod tests {
         let alike = ["Alice M", "ALICE m.", "AIice M", "\u{410}lice M", "Ali\u{200b}ce M\u{3164}", "Álice  M"];
         for name in alike.into_iter().chain(["Ally", "@ally (A)", " ", DELETED_ACCOUNT]) {
             let accounts = [info(1, "ally", "Alice M"), info(2, "eve", name)];
-            assert_eq!(LookAlikes::new(&accounts).label(&accounts[1]), format!("@eve ({name})"));
+            assert_eq!(LookAlikes::new(&accounts, skeleton).label(&accounts[1]), format!("@eve ({name})"));
         }
     }
 
     #[test]
     fn the_handle_disappears_when_the_other_account_is_renamed() {
         let (alice, eve) = (info(1, "alice", "Alice"), info(2, "eve", "Alice"));
-        let mut alikes = LookAlikes::new([&alice, &eve]);
+        let mut alikes = LookAlikes::new([&alice, &eve], skeleton);
         assert_eq!(alikes.label(&alice), "@alice (Alice)");
         assert!(alikes.replace(Some(&eve), &info(2, "eve", "Eve")).contains(&alice.account));
         assert_eq!(alikes.label(&alice), "Alice");

@@ -14,7 +14,7 @@ use crate::timeline::UnavailableRange;
 use crate::unread::{ServerCount, Unread};
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
-use rove_protocol::message::{Event, Settings};
+use rove_protocol::message::{Body as _, Event, Settings};
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Role};
 
 use crate::types::AccountInfo;
@@ -195,6 +195,12 @@ impl Change {
             Self::EraseAuthor { author, .. } => event.author == *author,
             _ => false,
         }
+    }
+
+    /// Returns a stored event without its text, or `None` if this change leaves the event as it is.
+    pub fn erased(&self, event: &Bytes) -> Option<Bytes> {
+        let event = Event::decode_body(event.clone()).ok().filter(|event| self.erases(event))?;
+        Some(event.erased()?.encode_body().into())
     }
 
     pub fn is_durable(&self) -> bool {

@@ -1,7 +1,6 @@
 //! Errors, grouped by what an app does next.
 
-use rove_client::Error;
-use rove_client::registry::ErrorCode as Registered;
+use rove_client::{Error, ErrorKind};
 
 use crate::code::ErrorCode;
 
@@ -81,28 +80,16 @@ impl RoveError {
 impl From<Error> for RoveError {
     fn from(error: Error) -> Self {
         let (code, reason) = (ErrorCode::from(error.code()), error.to_string());
-        if error.is_signed_out() {
-            return Self::LoggedOut { code, reason };
-        }
-        match error {
-            Error::Server { code: Registered::NotFound, .. } | Error::NotFound(_) => Self::NotFound { code, reason },
-            Error::Server { code: Registered::InvalidArgument | Registered::BodyTooLarge, .. }
-            | Error::TooLong { .. }
-            | Error::InvalidArgument(_)
-            | Error::Address(_)
-            | Error::AlreadyLoggedIn => Self::InvalidInput { code, reason },
-            Error::Server { retry_after_ms, .. } => {
-                Self::Refused { code, reason, retry_after_ms: i64::from(retry_after_ms) }
-            }
-            Error::OutboxFull { .. } => Self::Refused { code, reason, retry_after_ms: 0 },
-            Error::Closed(Registered::None) => Self::closed("the client"),
-            Error::NotLoggedIn | Error::Closed(_) => Self::LoggedOut { code, reason },
-            Error::StoreLocked => Self::StoreBusy { code, reason },
-            Error::StoreVersion { .. } | Error::Store(_) => Self::StoreFailed { code, reason },
-            Error::Tls(_) | Error::Transport(_) | Error::Timeout(_) | Error::Socket(_) => {
-                Self::Offline { code, reason }
-            }
-            Error::Violation(_) => Self::Internal { code, reason },
+        match error.kind() {
+            ErrorKind::Offline => Self::Offline { code, reason },
+            ErrorKind::LoggedOut => Self::LoggedOut { code, reason },
+            ErrorKind::Refused => Self::Refused { code, reason, retry_after_ms: error.retry_after_ms().into() },
+            ErrorKind::InvalidInput => Self::InvalidInput { code, reason },
+            ErrorKind::NotFound => Self::NotFound { code, reason },
+            ErrorKind::StoreBusy => Self::StoreBusy { code, reason },
+            ErrorKind::StoreFailed => Self::StoreFailed { code, reason },
+            ErrorKind::Closed => Self::Closed { code, reason },
+            ErrorKind::Internal => Self::Internal { code, reason },
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The name and the status of accounts.
 
+use rove_client_core::requests;
 use rove_protocol::ids::AccountId;
-use rove_protocol::limits;
-use rove_protocol::message::{AccountRef, Body as _, GetProfiles, Profiles, SetProfile};
+use rove_protocol::message::{AccountRef, GetProfiles, Profiles, SetProfile};
 use rove_protocol::registry::Method;
 
 use super::Client;
@@ -28,7 +28,7 @@ impl Client {
     /// - [`Error::Server`] with `InvalidArgument` for control characters, and with `RateLimited`
     ///   after too many changes.
     pub async fn set_name(&self, name: &str) -> Result<(), Error> {
-        self.set_profile("the name", SetProfile { name: Some(name.to_owned()), status: None }).await?;
+        self.set_profile(SetProfile { name: Some(name.to_owned()), status: None }).await?;
         // This brings the name into the store and the feeds.
         self.profile(self.account()).await.map(|_| ())
     }
@@ -40,11 +40,10 @@ impl Client {
     /// The errors of [`Client::set_name`].
     pub async fn set_status(&self, text: &str, until_ms: Option<u64>) -> Result<(), Error> {
         let status = Status { text: text.to_owned(), until_ms: until_ms.unwrap_or(0) };
-        self.set_profile("the status", SetProfile { name: None, status: Some(status) }).await
+        self.set_profile(SetProfile { name: None, status: Some(status) }).await
     }
 
-    async fn set_profile(&self, what: &'static str, set: SetProfile) -> Result<(), Error> {
-        set.check().map_err(|_| Error::TooLong { what, limit: limits::TITLE })?;
-        self.change(Method::SetProfile, &set).await
+    async fn set_profile(&self, set: SetProfile) -> Result<(), Error> {
+        self.change(Method::SetProfile, &requests::set_profile(set)?).await
     }
 }

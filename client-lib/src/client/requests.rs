@@ -1,12 +1,10 @@
 //! Requests to the server about conversations and accounts.
 
+use rove_client_core::requests;
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::limits;
-use rove_protocol::message::{
-    AccountRef, Accounts, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup, FindAccounts, GetAccounts,
-    GetConversation, HandleRef, MemberChange,
-};
-use rove_protocol::registry::{ConversationKind, Method, Role};
+use rove_protocol::message::{AccountRef, Accounts, ConversationInfo, CreateDirect, GetAccounts, GetConversation};
+use rove_protocol::registry::{Method, Role};
 use rove_protocol::wire::List;
 
 use super::Client;
@@ -21,19 +19,13 @@ impl Client {
     /// # Errors
     /// [`Error::NotFound`] if there is no such account.
     pub async fn create_direct(&self, handle: &str) -> Result<ConversationId, Error> {
-        if let Some(id) = self.known_direct(handle) {
+        let known = self.inner.client().known_direct(handle);
+        if let Some(id) = known {
             return Ok(id);
         }
         let found = self.find_accounts(&[handle]).await?;
         let peer = found.first().ok_or_else(|| Error::NotFound(format!("an account with the handle \"{handle}\"")))?;
         self.create_direct_with(peer.account).await
-    }
-
-    fn known_direct(&self, handle: &str) -> Option<ConversationId> {
-        let peers = self.known(&[handle.to_lowercase()]);
-        let client = self.inner.client();
-        let mut direct = client.conversations().filter(|conv| conv.row.kind == ConversationKind::Direct);
-        direct.find(|conv| peers.contains(&conv.row.peer) && !conv.is_placeholder()).map(|conv| conv.row.id)
     }
 
     /// Returns the direct conversation with an account. Creates it if there is none.
@@ -52,11 +44,7 @@ impl Client {
     /// [`Error::TooLong`] if the title is too long, [`Error::InvalidArgument`] for more than 500
     /// members.
     pub async fn create_group(&self, title: &str, members: &[AccountId]) -> Result<ConversationId, Error> {
-        if title.len() > limits::TITLE {
-            return Err(Error::TooLong { what: "the title", limit: limits::TITLE });
-        }
-        let members: Vec<_> = members.iter().map(|account| (*account, Role::Member)).collect();
-        let create = CreateGroup { nonce: random_bytes(), title: title.to_owned(), members: member_changes(&members)? };
+        let create = requests::create_group(random_bytes(), title, members)?;
         let info: ConversationInfo = self.inner.request(Method::CreateGroup, &create).await?;
         Ok(info.conversation)
     }
@@ -67,8 +55,7 @@ impl Client {
     /// [`Error::Server`] with `Forbidden` if this account may not do so, [`Error::InvalidArgument`]
     /// for more than 500 changes, and for the [notes](Client::notes).
     pub async fn change_members(&self, id: ConversationId, changes: &[(AccountId, Role)]) -> Result<(), Error> {
-        self.refuse_notes(id)?;
-        let change = ChangeMembers { conversation: id, changes: member_changes(changes)? };
+        let change = self.inner.client().change_members(id, changes)?;
         self.inner.request::<ConversationInfo>(Method::ChangeMembers, &change).await.map(|_| ())
     }
 
@@ -109,34 +96,10 @@ impl Client {
     /// Finds accounts by handle. The result omits handles that no account has.
     pub async fn find_accounts(&self, handles: &[&str]) -> Result<Vec<AccountInfo>, Error> {
         let mut found = Vec::new();
-        // The server rejects requests with a longer handle, and no account has one.
-        let handles: Vec<&str> = handles.iter().copied().filter(|handle| handle.len() <= limits::HANDLE).collect();
-        for chunk in handles.chunks(limits::ACCOUNTS_PER_REQUEST) {
-            let handles: List<HandleRef> =
-                chunk.iter().map(|handle| HandleRef { handle: (*handle).to_owned() }).collect();
-            found.extend(accounts(self.inner.request(Method::FindAccounts, &FindAccounts { handles }).await?));
+        for find in requests::find_accounts(handles) {
+            found.extend(accounts(self.inner.request(Method::FindAccounts, &find).await?));
         }
         Ok(found)
-    }
-
-    /// Returns the accounts on this device with these handles, given in lower case.
-    pub(crate) fn known(&self, handles: &[String]) -> Vec<AccountId> {
-        if handles.is_empty() {
-            return Vec::new();
-        }
-        let client = self.inner.client();
-        let known = client.names().values().filter(|info| handles.contains(&info.handle.to_lowercase()));
-        known.map(|info| info.account).collect()
-    }
-
-    /// Returns the handles for which this device knows no account.
-    pub(crate) fn unknown(&self, handles: &[String]) -> Vec<String> {
-        if handles.is_empty() {
-            return Vec::new();
-        }
-        let client = self.inner.client();
-        let known: Vec<String> = client.names().values().map(|info| info.handle.to_lowercase()).collect();
-        handles.iter().filter(|handle| !known.contains(handle)).cloned().collect()
     }
 
     /// Returns the handle and the name of an account. Works offline if the account is in the store.
@@ -180,14 +143,4 @@ fn details(info: ConversationInfo) -> ConversationDetails {
         member_count: info.member_count,
         members: info.members.iter().map(|member| (member.account, member.role)).collect(),
     }
-}
-
-fn member_changes(changes: &[(AccountId, Role)]) -> Result<List<MemberChange>, Error> {
-    if changes.len() > limits::MEMBERS_PER_REQUEST {
-        return Err(Error::InvalidArgument(format!(
-            "at most {} members can be added or changed at once",
-            limits::MEMBERS_PER_REQUEST
-        )));
-    }
-    Ok(changes.iter().map(|(account, role)| MemberChange { account: *account, role: *role }).collect())
 }

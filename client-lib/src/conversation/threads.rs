@@ -62,9 +62,8 @@ impl Conversation {
         let feed = Feed::timeline(self, Shows::TimelineAt(self.id, seq));
         let half = items.min(LINES) / 2;
         feed.newer(half).await?;
-        // The first stored message must open without a connection too.
-        let is_offline = self.client.inner.client().session_id().is_none();
-        if !is_offline || self.look(|conv| conv.row.held.floor.next() < seq) {
+        let has_older = self.client.inner.client().can_load_before(self.id, seq);
+        if has_older {
             feed.older(half).await?;
         }
         Ok(feed)

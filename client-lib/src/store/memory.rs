@@ -11,8 +11,6 @@ use rove_protocol::ids::{ConversationId, Seq};
 
 use rove_client_core::store::Change;
 
-use super::erased;
-
 #[derive(Debug, Default)]
 struct Log {
     events: BTreeMap<Seq, Bytes>,
@@ -45,7 +43,7 @@ impl MemoryStore {
                     for seq in edits.chain([*seq]) {
                         let event = log.events.get_mut(&seq);
                         if let Some((event, stub)) =
-                            event.and_then(|event| erased(event, change).map(|stub| (event, stub)))
+                            event.and_then(|event| change.erased(event).map(|stub| (event, stub)))
                         {
                             *event = stub;
                         }
@@ -53,7 +51,7 @@ impl MemoryStore {
                 }
                 Change::EraseAuthor { conversation, .. } => {
                     for event in logs.entry(*conversation).or_default().events.values_mut() {
-                        if let Some(stub) = erased(event, change) {
+                        if let Some(stub) = change.erased(event) {
                             *event = stub;
                         }
                     }

@@ -13,12 +13,10 @@ mod sqlite;
 use std::path::Path;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use rove_client_core::client::{Query, Rows};
 use rove_client_core::search::{Entry, Wanted};
 use rove_client_core::store::{Change, Loaded};
 use rove_protocol::ids::{ConversationId, WriterId};
-use rove_protocol::message::{Body as _, Event};
 
 use crate::{Error, StoreLocation};
 pub use secrets::SecretStore;
@@ -30,12 +28,6 @@ pub(crate) use sidecar::open_private;
 pub(crate) enum Store {
     Sqlite(Arc<sqlite::SqliteStore>),
     Memory(Arc<memory::MemoryStore>),
-}
-
-/// Returns a stored event without its text, or `None` if `change` leaves the event as it is.
-fn erased(event: &Bytes, change: &Change) -> Option<Bytes> {
-    let event = Event::decode_body(event.clone()).ok().filter(|event| change.erases(event))?;
-    Some(event.erased()?.encode_body().into())
 }
 
 /// Adds the path of the database to an error of the disk, unless the text names it already.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostTag, Seq, WriterId};
 use rove_protocol::message::Notify;
 use rove_protocol::registry::{ErrorCode, Method};
 
@@ -139,6 +139,9 @@ pub enum Command {
     Cancel(ConversationId, ItemId),
     /// Change a message. If this queues a post, [`Action::Ended`] reports its outcome.
     Change(ConversationId, ItemId, ItemChange),
+    /// Give this tag to the post that the command queues. With a random tag that it has chosen, an
+    /// app can find out after a crash whether the post was stored.
+    Tagged(PostTag, Box<Command>),
     MarkRead(ConversationId, ItemId),
     /// Store text that the user has not sent yet.
     SaveDraft(ConversationId, String),
@@ -228,8 +231,8 @@ pub enum Action {
         /// `host:port`.
         place: String,
         carrier: Carrier,
-        /// Whether early data may be sent over QUIC. If not, [`Event::Connected`] means that a packet
-        /// has arrived after the handshake.
+        /// Whether early data may be sent over QUIC. If not, [`Event::Connected`] means that a
+        /// packet has arrived after the handshake.
         resume: bool,
     },
     /// End a connection, or an attempt to connect.

@@ -9,7 +9,7 @@ use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ErrorCode, EventKind};
 
-use super::{Action, Answer, CallId, Client};
+use super::{Action, Answer, CallId, Client, Command};
 use crate::error::{Error, describe_wait};
 use crate::outbox::{Cancel, Delivery, Draft, Effects, Outcome, Pending};
 use crate::preference::Flag;
@@ -78,7 +78,7 @@ impl Client {
         if let Err(error) = self.check_consent(id) {
             return self.done(call, Err(error));
         }
-        let (local, tag) = (LocalId(self.last_local + 1), PostTag(self.random_bytes()));
+        let (local, tag) = (LocalId(self.last_local + 1), self.tag.unwrap_or_else(|| PostTag(self.random_bytes())));
         let wall_ms = self.now.wall_ms;
         let mut effects = Effects::default();
         let conv = self.conv(id);
@@ -93,6 +93,12 @@ impl Client {
         self.wake(id);
         self.updated.insert(id);
         self.queued_when_stored(call, id, local, ItemId::Post(tag));
+    }
+
+    pub(super) fn tagged(&mut self, call: CallId, tag: PostTag, command: Command) {
+        self.tag = Some(tag);
+        self.command(call, command);
+        self.tag = None;
     }
 
     pub(super) fn save_draft(&mut self, call: CallId, id: ConversationId, text: String) {

@@ -95,6 +95,12 @@ fn is_last(page: &message::Page) -> bool {
 }
 
 impl Client {
+    /// Returns whether a timeline around `seq` can load older items. Without a session, only the
+    /// store has them, and the first stored message must open all the same.
+    pub fn can_load_before(&self, id: ConversationId, seq: Seq) -> bool {
+        self.session().is_some() || self.conversations.get(&id).is_some_and(|conv| conv.row.held.floor.next() < seq)
+    }
+
     /// Returns whether the server can send related events. `None` without a session.
     fn has_related(&self) -> Option<bool> {
         Some(self.session()?.welcome.as_ref()?.minor >= WITH_RELATED)

@@ -71,14 +71,14 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
-use rove_protocol::ids::{AccountId, ConversationId, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, PostTag, WriterId};
 use rove_protocol::message::Message;
 
 use crate::carriers::{Carriers, Udp};
 use crate::consent::Standing;
 use crate::error::Error;
 use crate::inbox::InboxCursors;
-use crate::look_alike::LookAlikes;
+use crate::look_alike::{self, LookAlikes};
 use crate::outbox::Outbox;
 use crate::places::Places;
 use crate::presence::PresenceTable;
@@ -107,6 +107,12 @@ use subscriptions::Subscriptions;
 use trace::Trace;
 pub use trace::{TRACE_ENTRIES, TraceEntry, TraceEvent};
 use writes::Writes;
+
+/// More than a user writes offline in one conversation, for example on a flight. With the longest
+/// messages, 16 KiB each, this is 16 MiB of store.
+pub const OUTBOX_POSTS: usize = 1_000;
+/// About 20 screens: the user can scroll for a while, and a phone on a slow link can load them.
+pub const INITIAL_EVENTS: u64 = 1_000;
 
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -142,6 +148,8 @@ pub struct Client {
     accounts: Accounts,
     writer: WriterId,
     last_local: u64,
+    /// The tag of [`Command::Tagged`], while its command runs.
+    tag: Option<PostTag>,
     conversations: BTreeMap<ConversationId, Conversation>,
     inbox: Inbox,
     names: BTreeMap<AccountId, AccountInfo>,
@@ -188,6 +196,12 @@ pub struct Client {
 impl Client {
     /// The client connects after [`Command::Start`].
     pub fn new(options: Options, loaded: Loaded) -> Self {
+        Self::with_skeleton(options, loaded, look_alike::skeleton)
+    }
+
+    /// Creates a client with another function for the skeleton of a name (UTS 39). The tables of
+    /// the usual one are too large for a web page.
+    pub fn with_skeleton(options: Options, loaded: Loaded, skeleton: fn(&str) -> String) -> Self {
         let places = Places::new(options.nodes.clone(), loaded.nodes, options.max_backoff_ms);
         let udp = Udp::new(loaded.networks_without_udp, options.quic_retry_ms);
         let mut client = Self {
@@ -200,11 +214,12 @@ impl Client {
             accounts: Accounts::default(),
             writer: loaded.writer,
             last_local: loaded.last_local,
+            tag: None,
             conversations: BTreeMap::new(),
             inbox: Inbox { cursors: InboxCursors::new(loaded.inbox), ..Inbox::default() },
-            look_alikes: LookAlikes::new(&loaded.names),
+            look_alikes: LookAlikes::new(&loaded.names, skeleton),
             profiles: profiles::Profiles::default(),
-            names: loaded.names.into_iter().map(|info| (info.account, info)).collect(),
+            names: BTreeMap::new(),
             nameless: BTreeSet::new(),
             left_out: BTreeMap::new(),
             consent: consent::Consent::default(),
@@ -236,6 +251,7 @@ impl Client {
             list_updated: false,
             options,
         };
+        client.names.extend(loaded.names.into_iter().map(|info| (info.account, info)));
         for row in loaded.conversations {
             if row.notify.is_unsent() || row.flags.is_unsent() {
                 client.preference_loaded(row.id);
@@ -339,6 +355,7 @@ impl Client {
             Command::Post(id, draft) => return self.post(call, id, draft),
             Command::Cancel(id, item) => return self.cancel(call, id, item),
             Command::Change(id, item, change) => return self.change_item(call, id, item, change),
+            Command::Tagged(tag, command) => return self.tagged(call, tag, *command),
             Command::MarkRead(id, item) => return self.mark_read(call, id, item),
             Command::Timeline(id, before, limit) => return self.read_timeline(call, id, before, limit),
             Command::Message(id, seq) => return self.load_message(call, id, seq),

@@ -8,8 +8,6 @@ use super::values::{blob, int, numbers_blob, uint};
 use super::{outbox, search};
 use rove_client_core::store::{Change, ConversationRow};
 
-use crate::store::erased;
-
 pub(super) fn change_conversation(change: &Change) -> Option<ConversationId> {
     match change {
         Change::Conversation(row) => Some(row.id),
@@ -138,7 +136,7 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
 fn erase(transaction: &Transaction<'_>, key: i64, mut events: Rows<'_>, change: &Change) -> rusqlite::Result<()> {
     let mut stubs = Vec::new();
     while let Some(row) = events.next()? {
-        if let Some(stub) = erased(&blob(row, 1)?, change) {
+        if let Some(stub) = change.erased(&blob(row, 1)?) {
             stubs.push((Seq(uint(row, 0)?), stub));
         }
     }

@@ -1,0 +1,135 @@
+//! Turns a text into a post, with the accounts that it mentions and the message that it answers.
+//!
+//! A shell composes a message in these steps, and later messages of the conversation wait:
+//!
+//! 1. [`Message::new`] checks the text.
+//! 2. The shell looks up [`Client::unknown_handles`] at the server, and the message that a reply
+//!    answers. It waits at most [`LOOK_UP_MS`] for each.
+//! 3. [`Client::composed`] returns the draft, and [`PostOptions::command`] its command.
+
+use rove_protocol::extension::Extensions;
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::limits;
+use rove_protocol::registry::{ConversationKind, EventKind, PostExtension};
+
+use crate::client::{Client, Command, ItemChange};
+use crate::error::Error;
+use crate::format::{SpanKind, spans};
+use crate::mention;
+use crate::outbox::{Draft, Pending};
+use crate::timeline::ItemId;
+
+/// Time-out of a look-up, because the message waits. 1 s is several round trips. Accounts that are
+/// not found in time are not mentioned: a delayed message would be worse.
+pub const LOOK_UP_MS: u64 = 1_000;
+
+/// The options of a new message.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct PostOptions {
+    /// The message to answer. In a group, the reply mentions its author. If that message is a reply
+    /// in a thread, the new one goes into the same thread.
+    pub reply_to: Option<ItemId>,
+    /// If true, a reply does not mention the author that it answers.
+    pub quiet_reply: bool,
+    /// The root of the thread that gets the message.
+    pub thread: Option<Seq>,
+    /// If true, marks such as `**bold**` count. Set it for typed text, and not for pasted text.
+    pub formatted: bool,
+    /// Marks the message as written by a program, so that bots do not answer it.
+    pub automatic: bool,
+    /// The message disappears after this many seconds, or earlier by a setting of the conversation.
+    pub expires_s: Option<u32>,
+}
+
+impl PostOptions {
+    /// Returns the command that queues a message with these options.
+    pub fn command(self, id: ConversationId, draft: Draft) -> Command {
+        match self.reply_to {
+            None => Command::Post(id, draft),
+            Some(to) => Command::Change(id, to, ItemChange::Reply(draft)),
+        }
+    }
+}
+
+/// A message whose mentions are still handles.
+#[derive(Debug)]
+pub struct Message {
+    draft: Draft,
+    /// In lower case.
+    handles: Vec<String>,
+    options: PostOptions,
+}
+
+impl Message {
+    pub fn new(text: &str, options: PostOptions) -> Result<Self, Error> {
+        if options.expires_s == Some(0) {
+            return Err(Error::InvalidArgument("a disappearing message must stay for at least 1 s".to_owned()));
+        }
+        let spans = spans(text, options.formatted);
+        let extensions = Extensions::default()
+            .with_thread(options.thread)
+            .with_format(options.formatted)
+            .with_flag(PostExtension::Everyone, spans.iter().any(|span| span.kind == SpanKind::Everyone))
+            .with_flag(PostExtension::Automatic, options.automatic)
+            .with_expiry(options.expires_s.map(u64::from));
+        // Clients that do not know threads show a reply to the root.
+        let refers_to = options.thread.unwrap_or_default();
+        let draft = Draft { extensions, ..Draft::text(EventKind::Message, refers_to, not_empty(text)?) };
+        Ok(Self { draft, handles: mention::handles(&spans), options })
+    }
+}
+
+/// Returns the draft of a forwarded text. It mentions nobody.
+pub fn forwarded(text: &str, formatted: bool) -> Result<Draft, Error> {
+    let extensions = Extensions::default().with_format(formatted);
+    Ok(Draft { forwarded: true, extensions, ..Draft::text(EventKind::Message, Seq(0), not_empty(text)?) })
+}
+
+fn not_empty(text: &str) -> Result<&str, Error> {
+    if text.is_empty() { Err(Error::InvalidArgument("the text is empty".to_owned())) } else { Ok(text) }
+}
+
+impl Client {
+    /// Returns the options for the new text of a message. A formatted message stays formatted.
+    pub fn edit_options(&self, id: ConversationId, item: ItemId) -> PostOptions {
+        let is_it =
+            |post: &Pending<'_>| post.tag.map(ItemId::Post) == Some(item) && post.draft.extensions.is_formatted();
+        let formatted = self.conversation(id).is_some_and(|conv| conv.outbox.pending().iter().any(is_it));
+        PostOptions { formatted, ..PostOptions::default() }
+    }
+
+    /// Returns the mentioned handles that this device does not know. Without a session, there is no
+    /// server to ask, and the list is empty.
+    pub fn unknown_handles(&self, message: &Message) -> Vec<String> {
+        if message.handles.is_empty() || self.session_id().is_none() {
+            return Vec::new();
+        }
+        let known: Vec<String> = self.names().values().map(|info| info.handle.to_lowercase()).collect();
+        message.handles.iter().filter(|handle| !known.contains(handle)).cloned().collect()
+    }
+
+    /// Returns the draft of a message. `answered` is the author and the thread of the message that
+    /// a reply answers.
+    pub fn composed(&self, id: ConversationId, message: Message, answered: Option<(AccountId, Option<Seq>)>) -> Draft {
+        let Message { mut draft, handles, options } = message;
+        draft.mentions = self.accounts_with(&handles);
+        if let Some((author, thread)) = answered {
+            draft.extensions = draft.extensions.with_thread(options.thread.or(thread));
+            let is_group = self.conversation(id).is_some_and(|conv| conv.row.kind != ConversationKind::Direct);
+            let fits = draft.mentions.len() < limits::MENTIONS && !draft.mentions.contains(&author);
+            if is_group && fits && !options.quiet_reply && author != self.account().account {
+                draft.mentions.push(author);
+            }
+        }
+        draft
+    }
+
+    /// Returns the accounts on this device with these handles, given in lower case.
+    pub(crate) fn accounts_with(&self, handles: &[String]) -> Vec<AccountId> {
+        if handles.is_empty() {
+            return Vec::new();
+        }
+        let known = self.names().values().filter(|info| handles.contains(&info.handle.to_lowercase()));
+        known.map(|info| info.account).collect()
+    }
+}
