@@ -1,0 +1,82 @@
+// Calls of the engine that survive a change of the leading tab.
+//
+// A new engine knows nothing of this tab. So after an interruption:
+//
+// 1. The tab attaches to the new engine, and tells it again what it holds open.
+// 2. Calls that are safe to repeat are repeated, in their order, with `again: true`.
+
+import { RoveError, closed, toFailure } from "./error.ts";
+import type { Args, Port } from "./port.ts";
+
+/** Makes the calls of one client and of its conversations and feeds. */
+export class Caller {
+  readonly #port: Port;
+  readonly #device: string;
+  /** The calls that a new engine needs, by the handle that they describe. */
+  readonly #held = new Map<number, readonly [string, Args]>();
+  #lastHandle = 0;
+  /** Counts the engines to which this tab has attached. */
+  #engine = 0;
+  #closing: Promise<void> | undefined;
+
+  constructor(port: Port, device: string) {
+    this.#port = port;
+    this.#device = device;
+  }
+
+  /** Makes a call that is safe to repeat. */
+  async call<T = void>(name: string, args: Args = {}): Promise<T> {
+    for (let again = false; ; again = true) {
+      try {
+        return await this.once<T>(name, { ...args, again });
+      } catch (error) {
+        if ((error as RoveError).kind !== "interrupted") throw error;
+      }
+    }
+  }
+
+  /** Makes a call that must not be repeated. It may fail with the kind `interrupted`. */
+  async once<T = void>(name: string, args: Args = {}): Promise<T> {
+    if (this.#closing) throw closed("the client");
+    const engine = this.#engine;
+    try {
+      return (await this.#port.call(name, args)) as T;
+    } catch (thrown) {
+      if (this.#closing) throw closed("the client");
+      const error = new RoveError(toFailure(thrown));
+      if (error.kind === "interrupted" && engine === this.#engine) this.#attach();
+      throw error;
+    }
+  }
+
+  /** Makes a call whose result and failure do not matter. */
+  tell(name: string, args: Args): void {
+    this.once(name, args).catch(() => {});
+  }
+
+  /** Returns a number for something that the engine holds for this tab. */
+  newHandle(): number {
+    return ++this.#lastHandle;
+  }
+
+  /** Makes a call now, and again for each new engine until `release`. */
+  hold(handle: number, name: string, args: Args): void {
+    this.#held.set(handle, [name, { ...args, handle }]);
+    this.tell(name, { ...args, handle });
+  }
+
+  release(handle: number): void {
+    this.#held.delete(handle);
+    this.tell("release", { handle });
+  }
+
+  close(): Promise<void> {
+    return (this.#closing ??= this.#port.close());
+  }
+
+  #attach(): void {
+    this.#engine += 1;
+    this.tell("attach", { device: this.#device });
+    for (const [name, args] of this.#held.values()) this.tell(name, args);
+  }
+}

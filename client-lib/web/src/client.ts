@@ -1,0 +1,388 @@
+import { Caller } from "./caller.ts";
+import { Conversation } from "./conversation.ts";
+import { RoveError, toFailure } from "./error.ts";
+import { Feed } from "./feed.ts";
+import { type Options, openPort } from "./open.ts";
+import type { Args } from "./port.ts";
+import type * as T from "./types.ts";
+
+/** The options of a device that signs up or logs in. */
+export interface LogInOptions extends Options {
+  /** The name of this device in the account's list of devices. */
+  readonly deviceName?: string;
+  /** An invitation for `signUp`, if the server requires one. */
+  readonly invitation?: string;
+}
+
+/** What the engine knows when a tab attaches. */
+interface Attached {
+  readonly server: string;
+  readonly account: string;
+  readonly handle: string;
+  readonly device: string;
+  readonly state: T.ConnectionState;
+}
+
+/**
+ * One device of one account, with its store and its connection.
+ *
+ * The client connects by itself, and reconnects after an interruption. All tabs that open the same
+ * store share one connection. Every call fails with a `RoveError`.
+ *
+ * A `server` is a URL such as `https://chat.example:7683`, or an address such as
+ * `rove://chat.example`. Only Node uses the pins of such an address.
+ */
+export class Client {
+  /** The address of the server. */
+  readonly server: string;
+  /** The id of the account. */
+  readonly account: string;
+  /** The unique name with which the account logs in and others find it. */
+  readonly handle: string;
+  readonly #caller: Caller;
+  readonly #foreground: number;
+  #state: T.ConnectionState;
+  /** Resolves when `#state` changes. */
+  #changed!: Promise<unknown>;
+
+  private constructor(caller: Caller, attached: Attached) {
+    this.server = attached.server;
+    this.account = attached.account;
+    this.handle = attached.handle;
+    this.#caller = caller;
+    this.#state = attached.state;
+    this.#foreground = caller.newHandle();
+    this.setForeground(true);
+    void this.#followState();
+  }
+
+  /**
+   * Creates an account and logs in. The handle has 1 to 64 bytes: letters and digits of any script,
+   * and ASCII punctuation except `@` and `:`. The password has 8 to 256 bytes.
+   */
+  static signUp(server: string, handle: string, password: string, options: LogInOptions = {}): Promise<Client> {
+    return Client.#enter("signUp", { server, handle, password }, options);
+  }
+
+  /**
+   * Adds this device to an account. The store must not have an account. It fails with the kind
+   * `refused` and the code `unauthenticated` if the handle or the password is wrong.
+   */
+  static logIn(server: string, handle: string, password: string, options: LogInOptions = {}): Promise<Client> {
+    return Client.#enter("logIn", { server, handle, password }, options);
+  }
+
+  /**
+   * Logs in with an ID token of the server's OIDC issuer. The first log-in creates the account, and
+   * only then `handle` is used. After the code `nameTaken`, ask the user for another handle.
+   */
+  static logInWithIdToken(
+    server: string,
+    idToken: string,
+    options: LogInOptions & { readonly handle?: string } = {},
+  ): Promise<Client> {
+    return Client.#enter("logInWithIdToken", { server, idToken, handle: options.handle }, options);
+  }
+
+  /**
+   * Opens the store of a device that is logged in, with or without a network. It fails with the
+   * kind `loggedOut` if the store has no account.
+   */
+  static async open(options: Options = {}): Promise<Client> {
+    for (;;) {
+      try {
+        return await Client.#enter("attach", {}, options);
+      } catch (error) {
+        if ((error as RoveError).kind !== "interrupted") throw error;
+      }
+    }
+  }
+
+  /**
+   * Sets a new password with a recovery code, or a code from the operator. All devices of the
+   * account are logged out. Returns the handle, for `logIn`.
+   */
+  static async resetPassword(
+    server: string,
+    code: string,
+    newPassword: string,
+    options: Options = {},
+  ): Promise<string> {
+    const caller = new Caller(await openPort(options).catch(fail), "");
+    return caller.once<string>("resetPassword", { server, code, newPassword }).finally(() => caller.close());
+  }
+
+  static async #enter(name: string, args: Args, options: LogInOptions): Promise<Client> {
+    const port = await openPort(options).catch(fail);
+    try {
+      const { deviceName, invitation } = options;
+      const attached = (await port.call(name, { ...args, deviceName, invitation })) as Attached;
+      return new Client(new Caller(port, attached.device), attached);
+    } catch (thrown) {
+      await port.close();
+      return fail(thrown);
+    }
+  }
+
+  /** The current state of the connection. */
+  get state(): T.ConnectionState {
+    return this.#state;
+  }
+
+  /** Yields the state of the connection now, and whenever it changes. The last one is `closed`. */
+  async *states(): AsyncGenerator<T.ConnectionState, void> {
+    for (;;) {
+      const state = this.#state;
+      yield state;
+      if (state.status === "closed") return;
+      while (state === this.#state) await this.#changed;
+    }
+  }
+
+  /** Waits until the client is connected. There is no time limit. */
+  async connected(): Promise<void> {
+    for await (const { status } of this.states()) if (status === "connected") return;
+    // This call fails with the reason.
+    await this.synced();
+  }
+
+  /** Waits until the list of conversations matches the server. There is no time limit. */
+  synced(): Promise<void> {
+    return this.#caller.call("synced");
+  }
+
+  /**
+   * Sets whether this tab is on screen, which it is at first. The account appears online while any
+   * tab is on screen.
+   */
+  setForeground(isForeground: boolean): void {
+    if (isForeground) this.#caller.hold(this.#foreground, "foreground", {});
+    else this.#caller.release(this.#foreground);
+  }
+
+  /** Checks the connection, or connects at once. Call it when the network has changed. */
+  networkChanged(): void {
+    this.#caller.tell("networkChanged", {});
+  }
+
+  /** Returns the latest events of the connection with numbers above `after`, oldest first. */
+  trace(after = 0): Promise<T.TraceEntry[]> {
+    return this.#caller.call("trace", { after });
+  }
+
+  /**
+   * Returns the conversations: favourites first, then by the newest message. It starts with 100.
+   */
+  conversations(filter: T.Filter = "all"): Feed<T.ConversationSummary> {
+    return new Feed(this.#caller, { shows: "conversations", filter, items: 100 });
+  }
+
+  /** Opens a conversation. If it is on this device, no connection is needed. */
+  conversation(id: string): Promise<Conversation> {
+    return this.#open("conversation", { conversation: id });
+  }
+
+  /** Opens the direct conversation with the account of this handle. Creates it if there is none. */
+  createDirect(handle: string): Promise<Conversation> {
+    return this.#open("createDirect", { handle });
+  }
+
+  /** Creates a group with these accounts, at most 500. This account becomes its owner. */
+  createGroup(title: string, members: readonly string[] = []): Promise<Conversation> {
+    return this.#open("createGroup", { title, members, nonce: crypto.getRandomValues(new Uint8Array(16)) });
+  }
+
+  /** Opens the account's notes: a group without other members. The first call creates it. */
+  notes(): Promise<Conversation> {
+    return this.#open("notes", {});
+  }
+
+  /**
+   * Joins a group with its link, or asks its admins for approval. The code is `notFound` if the
+   * link is wrong or revoked, and `forbidden` if it has ended or is used up.
+   */
+  join(link: string): Promise<T.Joined> {
+    return this.#caller.call("join", { link });
+  }
+
+  /** Sets which messages of a conversation notify the account. Works without a connection. */
+  setNotify(conversation: string, level: T.NotifyLevel, untilMs?: number): Promise<void> {
+    return this.#caller.call("setNotify", { conversation, level, untilMs });
+  }
+
+  /** Sets or removes a flag of a conversation, on all devices. Works without a connection. */
+  setFlag(conversation: string, flag: T.Flag, isSet: boolean): Promise<void> {
+    return this.#caller.call("setFlag", { conversation, flag, isSet });
+  }
+
+  /**
+   * Returns the messages on this device that contain all given words, newest first. The beginning
+   * of a word is enough.
+   */
+  search(text: string, options: T.SearchOptions = {}): Promise<T.FoundMessage[]> {
+    return this.#caller.call("search", { limit: 50, ...options, text });
+  }
+
+  /** Splits a text into spans, for the preview of a composer. Marks count only with `formatted`. */
+  spans(text: string, formatted = true): Promise<T.TextSpan[]> {
+    return this.#caller.call("spans", { text, formatted });
+  }
+
+  /** Finds accounts by their handles. The result omits handles that no account has. */
+  findAccounts(handles: readonly string[]): Promise<T.Account[]> {
+    return this.#caller.call("findAccounts", { handles });
+  }
+
+  /** Returns the names of an account. Needs no connection for accounts that this device knows. */
+  accountInfo(account: string): Promise<T.Account> {
+    return this.#caller.call("accountInfo", { account });
+  }
+
+  /** Loads the names and the status of an account from the server. */
+  profile(account: string): Promise<T.Profile> {
+    return this.#caller.call("profile", { account });
+  }
+
+  /** Sets the display name, which every account can see. An empty name removes it. */
+  setName(text: string): Promise<void> {
+    return this.#caller.call("setName", { text });
+  }
+
+  /** Sets the status, for the accounts that see this one's presence. An empty text removes it. */
+  setStatus(text: string, untilMs?: number): Promise<void> {
+    return this.#caller.call("setStatus", { text, untilMs });
+  }
+
+  /**
+   * Returns the presence of these accounts, as far as it is known. All feeds of all tabs together
+   * watch at most 256 accounts; those of newer feeds come first.
+   */
+  presence(accounts: readonly string[]): Feed<T.Presence> {
+    return new Feed(this.#caller, { shows: "presence", accounts });
+  }
+
+  /** Accepts a request or an invitation, also one that was declined. */
+  accept(conversation: string): Promise<void> {
+    return this.#caller.call("accept", { conversation });
+  }
+
+  /** Declines a request or an invitation. The other account is not told. */
+  decline(conversation: string): Promise<void> {
+    return this.#caller.call("decline", { conversation });
+  }
+
+  /** Blocks an account, which is not told. Its direct messages and invitations no longer arrive. */
+  block(account: string): Promise<void> {
+    return this.#caller.call("block", { account });
+  }
+
+  /** Ends a block. Messages in groups show again, but direct messages from that time do not. */
+  unblock(account: string): Promise<void> {
+    return this.#caller.call("unblock", { account });
+  }
+
+  /** Returns the blocked accounts. Works without a connection. */
+  blocked(): Promise<T.Account[]> {
+    return this.#caller.call("blocked");
+  }
+
+  /** Reports an account to the operators of the server. The account is neither told nor blocked. */
+  report(report: T.Report): Promise<void> {
+    return this.#caller.call("report", { ...report });
+  }
+
+  /** Returns what the account shows of itself. */
+  privacy(): Promise<T.Privacy> {
+    return this.#caller.call("privacy");
+  }
+
+  /** Sets what the account shows of itself, on all its devices. */
+  setPrivacy(privacy: T.Privacy): Promise<void> {
+    return this.#caller.call("setPrivacy", { ...privacy });
+  }
+
+  /** Returns the devices of the account. */
+  devices(): Promise<T.Device[]> {
+    return this.#caller.call("devices");
+  }
+
+  /** Logs another device of the account out. */
+  revokeDevice(device: string): Promise<void> {
+    return this.#caller.once("revokeDevice", { device });
+  }
+
+  /**
+   * Registers this device for Web Push, and replaces its registration. Call it at each start.
+   * Returns the bearer token for `GET /v1/notification`, which a service worker can call.
+   */
+  registerPush(registration: T.PushRegistration): Promise<string> {
+    return this.#caller.call("registerPush", { ...registration });
+  }
+
+  /** Ends the push notifications of this device. */
+  unregisterPush(): Promise<void> {
+    return this.#caller.call("unregisterPush");
+  }
+
+  /**
+   * Changes the password. It fails with the code `forbidden` if the present one is wrong. Earlier
+   * recovery codes no longer work afterwards.
+   */
+  changePassword(password: string, newPassword: string, options: { logOutOthers?: boolean } = {}): Promise<void> {
+    return this.#caller.once("changePassword", { ...options, password, newPassword });
+  }
+
+  /** Replaces the recovery codes, and returns the new ones. Show them: they are not stored. */
+  recoveryCodes(password: string): Promise<string[]> {
+    return this.#caller.call("recoveryCodes", { password });
+  }
+
+  /** Returns a part of everything that the server has about the account. Continue with `next`. */
+  exportAccount(after?: string): Promise<T.ExportPage> {
+    return this.#caller.call("exportAccount", { after });
+  }
+
+  /**
+   * Deletes the account: logs out all its devices, empties the store and closes the client. A wrong
+   * proof fails with the code `forbidden`.
+   *
+   * Returns the time when the server erases the account. An earlier log-in cancels the deletion.
+   */
+  async deleteAccount(proof: { password: string } | { idToken: string }): Promise<number> {
+    const eraseAtMs = await this.#caller.once<number>("deleteAccount", proof);
+    await this.close();
+    return eraseAtMs;
+  }
+
+  /**
+   * Logs this device out in all tabs, empties the store and closes the client. Returns whether the
+   * server has logged the device out. Without a connection, it returns false after at most 5 s.
+   */
+  logOut(): Promise<boolean> {
+    return this.#caller.call<boolean>("logOut").finally(() => this.close());
+  }
+
+  /** Closes the client in this tab. Unsent messages stay in the store. */
+  close(): Promise<void> {
+    return this.#caller.close();
+  }
+
+  async #open(name: string, args: Args): Promise<Conversation> {
+    return new Conversation(this.#caller, await this.#caller.call<string>(name, args));
+  }
+
+  /** One call always waits here, so the tab notices at once when it needs a new engine. */
+  async #followState(): Promise<void> {
+    const states = new Feed<T.ConnectionState>(this.#caller, { shows: "state" })[Symbol.asyncIterator]();
+    while (this.#state.status !== "closed") {
+      await (this.#changed = states.next().then(
+        ({ value }) => (this.#state = value?.[0] ?? { status: "closed" }),
+        () => (this.#state = { status: "closed", code: "internal" }),
+      ));
+    }
+  }
+}
+
+function fail(thrown: unknown): never {
+  throw new RoveError(toFailure(thrown));
+}

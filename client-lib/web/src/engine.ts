@@ -1,0 +1,265 @@
+// The boundary to the wasm. The wasm decides, and a `Host` does the I/O.
+//
+// Each input is one call of the wasm, which returns a list of actions. The engine answers calls and
+// keeps the timer itself, and gives all other actions to the host.
+
+import { type Failure, RoveError, closed, toFailure } from "./error.ts";
+import type { Args } from "./port.ts";
+import type { Carrier } from "./types.ts";
+import { decode, encode } from "./values.ts";
+
+/**
+ * An action on a connection or a stream. The engine chooses their numbers, and uses each once. A
+ * `code` is a number of the protocol's error registry.
+ */
+export type NetworkAction =
+  /**
+   * `origin` is the URL of a node; for `server` see `HttpRequest`. `connected` or `lost` follows.
+   */
+  | { type: "connect"; connection: number; origin: string; server: string; carrier: Carrier }
+  /** Ends a connection with its streams, or an attempt to connect. No event has to follow. */
+  | { type: "disconnect"; connection: number; code: number }
+  /** Opens a bidirectional stream. Streams must be opened in this order. Higher priority first. */
+  | { type: "open"; connection: number; stream: number; priority: number }
+  /** `sent` follows. The next `transmit` of the stream comes only after that. */
+  | { type: "transmit"; stream: number; bytes: Uint8Array }
+  /** Ends a stream after everything was sent, and stops reading it. */
+  | { type: "finish"; stream: number }
+  /** Abandons both directions of a stream. */
+  | { type: "reset"; stream: number }
+  /** Starts or stops reading a stream. A new stream is read. */
+  | { type: "listen"; stream: number; on: boolean }
+  | { type: "datagram"; connection: number; bytes: Uint8Array };
+
+/**
+ * An event of the network. The engine ignores those of connections and streams that it has ended.
+ */
+export type NetworkEvent =
+  | { type: "connected"; connection: number }
+  /**
+   * A connection has ended, or could not be made. `code` is present if the server has closed it.
+   */
+  | { type: "lost"; connection: number; code?: number }
+  /** Bytes of a stream, in pieces of any size. */
+  | { type: "received"; stream: number; bytes: Uint8Array }
+  | { type: "sent"; stream: number }
+  /** The server has ended a stream. `code` is present if it has reset it or stopped reading it. */
+  | { type: "ended"; stream: number; code?: number }
+  | { type: "datagram"; connection: number; bytes: Uint8Array }
+  /** The system has reported another network, or that it is online again. */
+  | { type: "networkChanged" };
+
+export interface HttpRequest {
+  readonly method: string;
+  readonly url: string;
+  /** The address that the app has given. One with `rove://` may have pins. */
+  readonly server: string;
+  readonly headers: Record<string, string>;
+  readonly body?: Uint8Array;
+}
+
+export interface HttpAnswer {
+  readonly status: number;
+  readonly body: Uint8Array;
+}
+
+/** A change of the store. Keys are ordered byte by byte, as IndexedDB orders binary keys. */
+export type StoreChange =
+  /** `secret` marks the row with the device's tokens. A scan must return it as it was given. */
+  | { type: "put"; key: Uint8Array; value: Uint8Array; secret: boolean }
+  /** Deletes the keys from `from` up to, but not including, `to`. `from` is less than `to`. */
+  | { type: "delete"; from: Uint8Array; to: Uint8Array };
+
+/** The keys from `from` up to, but not including, `to`. `from` is less than `to`. */
+export interface Scan {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  /** The greatest number of rows, at least 1. */
+  readonly limit: number;
+  /** If true, the scan begins with the last key, and returns the rows in descending order. */
+  readonly reverse: boolean;
+}
+
+export type Row = readonly [key: Uint8Array, value: Uint8Array];
+
+/** An ordered map of bytes. A scan may run while a write is under way, but writes never overlap. */
+export interface Store {
+  /** Applies the changes in their order, in one transaction. `durable` asks for a flush to disk. */
+  write(changes: readonly StoreChange[], durable: boolean): Promise<void>;
+  scan(scan: Scan): Promise<Row[]>;
+}
+
+/** The I/O of an engine. It repeats nothing, because the engine does. */
+export interface Host {
+  readonly store: Store;
+  /** Carries out an action. Its results go to `Engine.handle`, at once or later. */
+  network(action: NetworkAction): void;
+  /** Makes one request, and limits its time. It rejects if there is no answer. */
+  http(request: HttpRequest): Promise<HttpAnswer>;
+}
+
+export interface EngineOptions {
+  /** The name and version of the app, for the server's logs. At most 64 bytes. */
+  readonly app?: string;
+  /** The carriers that this platform has. */
+  readonly carriers: readonly Carrier[];
+}
+
+type Action =
+  | NetworkAction
+  | { type: "answer"; id: number; value?: unknown; failure?: Failure }
+  | { type: "write"; id: number; changes: StoreChange[]; durable: boolean }
+  | ({ type: "scan"; id: number } & Scan)
+  | ({ type: "http"; id: number } & HttpRequest)
+  | { type: "wake"; atMs: number };
+
+interface Exports {
+  readonly memory: WebAssembly.Memory;
+  /** Makes room for the next input, and returns its address. */
+  rove_input(length: number): number;
+  /** Handles the input, and returns the length of the output. */
+  rove_step(): number;
+  /** Returns the address of the output. */
+  rove_output(): number;
+}
+
+/** The longest delay of `setTimeout`. */
+const MAX_DELAY_MS = 2 ** 31 - 1;
+
+/** The client of one store, for all tabs. */
+export class Engine {
+  readonly #wasm: Exports;
+  readonly #host: Host;
+  readonly #calls = new Map<number, { resolve(value: unknown): void; reject(error: RoveError): void }>();
+  readonly #actions: Action[] = [];
+  #isActing = false;
+  #lastCall = 0;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  /** Why the engine has stopped. */
+  #end: RoveError | undefined;
+
+  private constructor(wasm: Exports, host: Host) {
+    this.#wasm = wasm;
+    this.#host = host;
+  }
+
+  /** Starts an engine. It loads the store, and connects when the first tab attaches. */
+  static async start(module: WebAssembly.Module, host: Host, options: EngineOptions): Promise<Engine> {
+    const { exports } = await WebAssembly.instantiate(module);
+    const engine = new Engine(exports as unknown as Exports, host);
+    engine.#step({ type: "start", app: options.app, carriers: options.carriers });
+    return engine;
+  }
+
+  /** Makes a call of `Port` for a tab. It rejects with a `RoveError`. */
+  call(tab: string, name: string, args: Args): Promise<unknown> {
+    return this.#ask({ type: "call", tab, name, args });
+  }
+
+  /** Closes the feeds and conversations of a tab that has gone. Its waiting calls reject. */
+  release(tab: string): void {
+    this.#step({ type: "release", tab });
+  }
+
+  handle(event: NetworkEvent): void {
+    this.#step(event);
+  }
+
+  /**
+   * Gives queued posts a second to be sent, ends the session, and waits for the store. Unanswered
+   * calls then reject with the kind `interrupted`, so that other tabs repeat them.
+   */
+  async close(): Promise<void> {
+    await this.#ask({ type: "close" }).catch(() => {});
+    this.#stop(new RoveError({ ...toFailure(closed("the engine")), kind: "interrupted" }));
+  }
+
+  #ask(input: object): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      if (this.#end) throw this.#end;
+      const id = ++this.#lastCall;
+      this.#calls.set(id, { resolve, reject });
+      try {
+        this.#step({ ...input, id });
+      } catch (error) {
+        this.#calls.delete(id);
+        throw error;
+      }
+    });
+  }
+
+  /** Gives an input to the wasm. It throws only if the input cannot be encoded. */
+  #step(input: object): void {
+    if (this.#end) return;
+    const random = crypto.getRandomValues(new Uint8Array(32));
+    const pieces = encode({ ...input, clockMs: Math.floor(performance.now()), wallMs: Date.now(), random });
+    try {
+      for (const action of this.#exchange(pieces)) this.#actions.push(action);
+      // The host may report an event at once. Its actions then follow those that wait here.
+      if (this.#isActing) return;
+      this.#isActing = true;
+      for (const action of this.#actions) this.#act(action);
+      this.#actions.length = 0;
+      this.#isActing = false;
+    } catch (thrown) {
+      // After a panic, the state of the wasm is unknown.
+      this.#stop(new RoveError({ kind: "internal", code: "internal", message: `the client has failed: ${thrown}` }));
+    }
+  }
+
+  #exchange(pieces: ArrayLike<number>[]): Action[] {
+    const wasm = this.#wasm;
+    let at = wasm.rove_input(pieces.reduce((sum, piece) => sum + piece.length, 0)) >>> 0;
+    // Each call may grow the memory, which replaces its buffer.
+    const memory = new Uint8Array(wasm.memory.buffer);
+    for (const piece of pieces) {
+      memory.set(piece, at);
+      at += piece.length;
+    }
+    const length = wasm.rove_step();
+    return decode(new Uint8Array(wasm.memory.buffer, wasm.rove_output() >>> 0, length)) as Action[];
+  }
+
+  #act(action: Action): void {
+    switch (action.type) {
+      case "answer": {
+        const call = this.#calls.get(action.id);
+        this.#calls.delete(action.id);
+        return action.failure ? call?.reject(new RoveError(action.failure)) : call?.resolve(action.value);
+      }
+      case "write":
+        return void this.#report(action.id, () => this.#host.store.write(action.changes, action.durable));
+      case "scan":
+        return void this.#report(action.id, () => this.#host.store.scan(action));
+      case "http":
+        return void this.#report(action.id, async () => {
+          const { status, body } = await this.#host.http(action);
+          return { status, body };
+        });
+      case "wake":
+        clearTimeout(this.#timer);
+        this.#timer = setTimeout(
+          () => this.#step({ type: "woke" }),
+          Math.min(Math.ceil(action.atMs - performance.now()), MAX_DELAY_MS),
+        );
+        return;
+      default:
+        return this.#host.network(action);
+    }
+  }
+
+  async #report(id: number, work: () => Promise<unknown>): Promise<void> {
+    try {
+      this.#step({ type: "done", id, value: await work() });
+    } catch (thrown) {
+      this.#step({ type: "done", id, error: toFailure(thrown).message });
+    }
+  }
+
+  #stop(reason: RoveError): void {
+    this.#end ??= reason;
+    clearTimeout(this.#timer);
+    for (const call of this.#calls.values()) call.reject(this.#end);
+    this.#calls.clear();
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * The errors, grouped by what an app does next.
+ *
+ * - `offline`: there is no connection, or no answer in time. Try again later.
+ * - `loggedOut`: the store has no account, or the device was logged out. Show the log-in screen.
+ * - `refused`: the server refuses the request. The code is the reason.
+ * - `invalidInput`: an argument is invalid, such as an empty message.
+ * - `notFound`: there is no such account, conversation or message, or this account may not see it.
+ * - `storeBusy`: another program has the store open.
+ * - `storeFailed`: the store is full or damaged, or a newer version of the app has used it.
+ * - `closed`: the app has closed the client, the conversation or the feed.
+ * - `interrupted`: the tab that ran the client was closed during a call that is not safe to repeat.
+ *   The call may have taken effect.
+ * - `internal`: a bug of the library or the server. Please report it.
+ */
+export type ErrorKind =
+  | "offline"
+  | "loggedOut"
+  | "refused"
+  | "invalidInput"
+  | "notFound"
+  | "storeBusy"
+  | "storeFailed"
+  | "closed"
+  | "interrupted"
+  | "internal";
+
+/** The error codes of the protocol's registry. */
+export type ErrorCode =
+  | "none"
+  | "internal"
+  | "malformed"
+  | "notCanonical"
+  | "frameTooLarge"
+  | "frameUnexpected"
+  | "unknownFrame"
+  | "criticalExtension"
+  | "unknownStreamType"
+  | "limitExceeded"
+  | "timeout"
+  | "unauthenticated"
+  | "revoked"
+  | "replaced"
+  | "goingAway"
+  | "unsupported"
+  | "invalidArgument"
+  | "notFound"
+  | "forbidden"
+  | "nameTaken"
+  | "busy"
+  | "unavailable"
+  | "behind"
+  | "gap"
+  | "postNoReused"
+  | "bodyTooLarge"
+  | "tooManyMembers"
+  | "logReplaced"
+  | "cancelled"
+  | "rateLimited"
+  | "writerTaken"
+  | "outboxFull"
+  | "unknown";
+
+/** An error as plain data, which can be sent between tabs. */
+export interface Failure {
+  readonly kind: ErrorKind;
+  /** A text in English. */
+  readonly message: string;
+  readonly code?: ErrorCode;
+  readonly retryAfterMs?: number;
+}
+
+/** The reason why a call failed. */
+export class RoveError extends Error implements Failure {
+  override readonly name = "RoveError";
+  readonly kind: ErrorKind;
+  readonly code: ErrorCode;
+  /** The wait before the next attempt, with the code `rateLimited`. Otherwise 0. */
+  readonly retryAfterMs: number;
+
+  constructor({ kind, message, code = "none", retryAfterMs = 0 }: Failure) {
+    super(message);
+    this.kind = kind;
+    this.code = code;
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+/** Converts anything that was thrown to plain data. A value without a kind is a bug. */
+export function toFailure(thrown: unknown): Failure {
+  const { kind = "internal", message = String(thrown), code, retryAfterMs } = Object(thrown) as Partial<Failure>;
+  return { kind, message, code: typeof code === "string" ? code : "none", retryAfterMs: retryAfterMs ?? 0 };
+}
+
+/** Returns the error for a call of an object that the app has closed. */
+export function closed(what: string): RoveError {
+  return new RoveError({ kind: "closed", message: `${what} is closed; open it again` });
+}

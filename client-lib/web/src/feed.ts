@@ -1,0 +1,124 @@
+import type { Caller } from "./caller.ts";
+import { type RoveError, closed } from "./error.ts";
+import type { Args } from "./port.ts";
+
+/** Replaces `remove` items from the index `at`. Without `remove`, it replaces all items. */
+interface Splice<T> {
+  readonly at: number;
+  readonly remove?: number;
+  readonly insert: readonly T[];
+}
+
+interface Changes<T> {
+  readonly changes: readonly Splice<T>[];
+  readonly isNewest: boolean;
+}
+
+/**
+ * A list that keeps itself up to date.
+ *
+ * ```ts
+ * for await (const items of conversation.timeline()) render(items);
+ * ```
+ *
+ * Each turn of the loop gets a new array, in which unchanged items are the same objects as before.
+ * A slow loop skips versions. Leaving the loop closes the feed, and the loop ends when the feed or
+ * the client is closed. A feed has one loop.
+ */
+export class Feed<T> implements AsyncIterable<readonly T[]> {
+  readonly #caller: Caller;
+  readonly #handle: number;
+  /** What the feed shows. Every call contains it, so that a new engine can open the feed again. */
+  readonly #shows: Args;
+  /** The open feeds of the conversation, which closes them. */
+  readonly #siblings: Set<Feed<unknown>> | undefined;
+  #items: readonly T[] = [];
+  #isNewest = true;
+  #isClosed = false;
+
+  /** @internal */
+  constructor(caller: Caller, shows: Args, siblings?: Set<Feed<unknown>>) {
+    this.#caller = caller;
+    this.#handle = caller.newHandle();
+    this.#shows = shows;
+    this.#siblings = siblings?.add(this);
+  }
+
+  /** The list that the loop has received last. */
+  get items(): readonly T[] {
+    return this.#items;
+  }
+
+  /** True if `items` contains the newest item. New items then appear by themselves. */
+  get isNewest(): boolean {
+    return this.#isNewest;
+  }
+
+  /**
+   * Loads more conversations, or older items of a timeline. Returns whether the list then reaches
+   * that end.
+   *
+   * A timeline has at most 1,000 items. If there are more, the newest ones leave it until `newer`.
+   */
+  older(count = 50): Promise<boolean> {
+    return this.#call("older", { count });
+  }
+
+  /** Loads newer items of a timeline. Returns whether it then contains the newest item. */
+  newer(count = 50): Promise<boolean> {
+    return this.#call("newer", { count });
+  }
+
+  /** Closes the feed, and ends its loop. A second call has no effect. */
+  close(): void {
+    if (!this.#isClosed) this.#caller.release(this.#handle);
+    this.#isClosed = true;
+    this.#siblings?.delete(this);
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<readonly T[], void> {
+    try {
+      for (;;) {
+        this.#apply(await this.#call<Changes<T>>("next", {}));
+        if (this.#isClosed) return;
+        yield this.#items;
+      }
+    } catch (error) {
+      // The state of the connection shows the reason.
+      if (!["closed", "loggedOut"].includes((error as RoveError).kind)) throw error;
+    } finally {
+      this.close();
+    }
+  }
+
+  async #call<R>(name: string, args: Args): Promise<R> {
+    while (!this.#isClosed) {
+      try {
+        return await this.#caller.once<R>(name, { ...this.#reopening(), ...args, handle: this.#handle });
+      } catch (error) {
+        if ((error as RoveError).kind !== "interrupted") throw error;
+      }
+    }
+    throw closed("the feed");
+  }
+
+  /** Describes the feed as it is now, so that a new engine shows about the same items. */
+  #reopening(): Args {
+    const middle = this.#items[this.#items.length >> 1] as { position?: number } | undefined;
+    if (!middle || this.#shows.shows === "thread") return this.#shows;
+    const items = Math.max(this.#items.length, Number(this.#shows.items ?? 0));
+    return { ...this.#shows, items, position: this.#isNewest ? undefined : middle.position };
+  }
+
+  #apply({ changes, isNewest }: Changes<T>): void {
+    const items = [...this.#items];
+    for (const { at, remove = items.length, insert } of changes) items.splice(at, remove, ...insert);
+    this.#items = items;
+    this.#isNewest = isNewest;
+  }
+}
+
+/** Yields the newest version of a feed's only item. */
+export async function* only<T>(feed: Feed<T>): AsyncGenerator<T, void> {
+  for await (const items of feed) yield* items;
+}

@@ -1,0 +1,298 @@
+//! Drives the client core: gives it events, and turns its actions into those of TypeScript.
+
+use std::cell::{Cell, Ref, RefCell};
+use std::collections::VecDeque;
+use std::rc::Rc;
+
+use bytes::Bytes;
+use rove_client_core::client::{
+    Action, Answer, CallId, Client as Core, Command, ConnectionId, Event, Options, StreamId,
+};
+use rove_client_core::error::Error;
+use rove_client_core::http::{HttpFailure, HttpRequest, invalid_answer, refused};
+use rove_client_core::outbox::Outcome;
+use rove_client_core::store::Loaded;
+use rove_client_core::timeline::ItemId;
+use rove_client_core::types::ConnectionState;
+use rove_protocol::message::Body;
+use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::transport::TransportError;
+
+use crate::failure::{Failure, Result};
+use crate::feeds::Held;
+use crate::io::{Expected, Io, Lane, Slot, until};
+use crate::origin::Origin;
+use crate::value::{Value, record};
+use crate::{letters, store};
+
+/// How many other nodes an HTTP request tries, if the server's own address does not answer.
+const OTHER_NODES: usize = 2;
+
+/// The result of a command or a post.
+type Ended<T> = std::result::Result<T, Error>;
+
+/// The core of one log-in. Another log-in in the same store gets a new one.
+pub(crate) struct Client {
+    pub(crate) io: Rc<Io>,
+    pub(crate) origin: Origin,
+    pub(crate) core: RefCell<Core>,
+    /// The state of the connection, and when it began in milliseconds of the Unix epoch.
+    pub(crate) state: RefCell<(ConnectionState, u64)>,
+    /// Counts the changes of anything that a tab can wait for.
+    version: Cell<u64>,
+    pub(crate) held: RefCell<Vec<Held>>,
+    /// True if any tab is on screen.
+    pub(crate) is_foreground: Cell<bool>,
+    answers: Expected<Ended<Answer>>,
+    pub(crate) outcomes: Expected<Ended<Outcome>>,
+    /// The newest posts of this run, oldest first.
+    pub(crate) posts: RefCell<VecDeque<(ItemId, Slot<Ended<Outcome>>)>>,
+    /// Added to the numbers of connections and streams, because each core counts from 1.
+    base: u64,
+    /// True if the store belongs to this client no longer.
+    has_ended: Cell<bool>,
+}
+
+impl Client {
+    /// `number` counts the clients of the engine.
+    pub(crate) fn new(io: &Rc<Io>, number: u64, origin: Origin, options: Options, loaded: Loaded) -> Rc<Self> {
+        let client = Rc::new(Self {
+            io: io.clone(),
+            origin,
+            core: RefCell::new(Core::with_skeleton(options, loaded, letters::skeleton)),
+            state: RefCell::new((ConnectionState::Connecting, 0)),
+            version: Cell::new(0),
+            held: RefCell::default(),
+            is_foreground: Cell::new(false),
+            answers: Expected::default(),
+            outcomes: Expected::default(),
+            posts: RefCell::default(),
+            base: number << 32,
+            has_ended: Cell::new(false),
+        });
+        io.spawn(client.clone().keep_time());
+        client
+    }
+
+    pub(crate) fn core(&self) -> Ref<'_, Core> {
+        self.core.borrow()
+    }
+
+    /// Gives a command to the core at once. The future waits for the answer, and may be dropped.
+    pub(crate) fn call(self: &Rc<Self>, command: Command) -> impl Future<Output = Ended<Answer>> + use<> {
+        self.call_as(self.io.next_id(), command)
+    }
+
+    pub(crate) fn call_as(self: &Rc<Self>, id: u64, command: Command) -> impl Future<Output = Ended<Answer>> + use<> {
+        let slot = self.answers.expect(id);
+        if self.has_ended.get() {
+            self.answers.resolve(id, Err(Error::Closed(ErrorCode::None)));
+        } else {
+            self.handle(Event::Command { call: CallId(id), command });
+        }
+        until(move || slot.take())
+    }
+
+    /// Gives the core a command that cannot fail.
+    pub(crate) fn submit(self: &Rc<Self>, command: Command) {
+        drop(self.call(command));
+    }
+
+    /// Makes a request, and decodes its response.
+    pub(crate) async fn request<A: Body>(self: &Rc<Self>, request: Command) -> Result<A> {
+        match self.call(request).await? {
+            Answer::Body(body) => decoded(body),
+            _ => Err(Error::Timeout("a request").into()),
+        }
+    }
+
+    /// Closes the client, and waits until it no longer uses the store.
+    pub(crate) async fn end(self: &Rc<Self>) {
+        // The data that may be lost here is not essential: the server sends it again.
+        _ = self.call(Command::Close).await;
+        self.has_ended.set(true);
+        self.held.take();
+        self.changed();
+        self.io.turn(Lane::Writes).await;
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.has_ended.get()
+    }
+
+    pub(crate) fn changed(&self) {
+        self.version.update(|version| version + 1);
+        self.io.changed();
+    }
+
+    /// Calls `check` now and after each change, until it returns a value or the client is closed.
+    pub(crate) fn watch<T>(&self, mut check: impl FnMut() -> Option<Result<T>>) -> impl Future<Output = Result<T>> {
+        let mut seen = None;
+        until(move || {
+            if seen.replace(self.version.get()) == Some(self.version.get()) {
+                return None;
+            }
+            check().or_else(|| match self.state.borrow().0 {
+                ConnectionState::Closed { code } => Some(Err(Error::Closed(code).into())),
+                _ => None,
+            })
+        })
+    }
+
+    async fn keep_time(self: Rc<Self>) {
+        let mut woke_ms = None;
+        until(|| {
+            let (now_ms, wake_ms) = (self.io.clock_ms.get(), self.core().next_wake_ms().unwrap_or(u64::MAX));
+            // At most once in a millisecond, so that a step always ends.
+            if wake_ms <= now_ms && woke_ms.replace(now_ms) != Some(now_ms) {
+                self.handle(Event::Woke);
+            }
+            self.io.wake_at(wake_ms.max(now_ms + 1));
+            self.has_ended.get().then_some(())
+        })
+        .await;
+    }
+
+    pub(crate) fn network_event(self: &Rc<Self>, input: &Value) -> Result<()> {
+        let id = |name| input.get::<u64>(name).map(|id| id.wrapping_sub(self.base));
+        let (connection, stream) = (|| id("connection").map(ConnectionId), || id("stream").map(StreamId));
+        let code = input.field("code").to().map(ErrorCode);
+        self.handle(match input.get("type")? {
+            "connected" => Event::Connected { connection: connection()?, early: None },
+            "lost" => Event::ConnectionLost {
+                connection: connection()?,
+                code: code.unwrap_or(ErrorCode::Unavailable),
+                by_peer: code.is_some(),
+            },
+            "received" => Event::Received { stream: stream()?, bytes: input.get("bytes")? },
+            "sent" => Event::Sent { stream: stream()? },
+            "ended" => Event::StreamEnded { stream: stream()?, code },
+            "datagram" => Event::Datagram { connection: connection()?, bytes: input.get("bytes")? },
+            "networkChanged" => Event::Command { call: CallId(self.io.next_id()), command: Command::NetworkChanged },
+            _ => return Err(Failure::argument("type")),
+        });
+        Ok(())
+    }
+
+    fn handle(self: &Rc<Self>, event: Event) {
+        let mut core = self.core.borrow_mut();
+        core.handle(event, self.io.now());
+        while let Some(action) = core.poll_action() {
+            if let Some(action) = self.carry_out(action) {
+                self.io.act(action);
+            }
+        }
+        self.io.changed();
+    }
+
+    /// Returns the action for the network, if it is one.
+    fn carry_out(self: &Rc<Self>, action: Action) -> Option<Value> {
+        let base = self.base;
+        match action {
+            Action::Connect { connection, place, carrier, .. } => {
+                let (connection, origin) = (base + connection.0, self.origin.of(&place));
+                return Some(record! {
+                    "type": "connect",
+                    "connection": connection,
+                    "origin": origin,
+                    "server": &self.origin.server,
+                    "carrier": carrier,
+                });
+            }
+            Action::Disconnect { connection, code } => {
+                return Some(record! { "type": "disconnect", "connection": base + connection.0, "code": code.0 });
+            }
+            Action::Open { connection, stream, priority } => {
+                let (connection, stream, priority) =
+                    (base + connection.0, base + stream.0, priority.max(0).unsigned_abs());
+                return Some(
+                    record! { "type": "open", "connection": connection, "stream": stream, "priority": priority },
+                );
+            }
+            Action::SendDatagram { connection, bytes } => {
+                return Some(record! { "type": "datagram", "connection": base + connection.0, "bytes": bytes });
+            }
+            Action::Transmit { stream, bytes } => {
+                return Some(record! { "type": "transmit", "stream": base + stream.0, "bytes": bytes });
+            }
+            Action::Finish(stream) => return Some(record! { "type": "finish", "stream": base + stream.0 }),
+            Action::Reset(stream) => return Some(record! { "type": "reset", "stream": base + stream.0 }),
+            Action::Listen { stream, on } => {
+                return Some(record! { "type": "listen", "stream": base + stream.0, "on": on });
+            }
+            Action::Write(_) | Action::Read { .. } | Action::Http { .. } => self.io.spawn(self.clone().operate(action)),
+            Action::Done { call, result } => self.answers.resolve(call.0, result),
+            Action::Ended { call, outcome } => {
+                self.outcomes.resolve(call.0, outcome);
+                self.changed();
+            }
+            Action::Connection(state) => {
+                self.state.replace((state, self.io.wall_ms.get()));
+                self.changed();
+            }
+            Action::Updated(_) | Action::ListUpdated | Action::PresenceUpdated => self.changed(),
+            Action::Note(_) => {}
+        }
+        None
+    }
+
+    /// Carries out an action that takes time, and gives its result to the core.
+    async fn operate(self: Rc<Self>, action: Action) {
+        let io = &self.io;
+        self.handle(match action {
+            Action::Write(changes) => {
+                let _turn = io.turn(Lane::Writes).await;
+                let ended = Err(Error::Closed(ErrorCode::None));
+                Event::Stored(if self.has_ended.get() { ended } else { store::write(io, &changes).await })
+            }
+            Action::Read { call, conversation, query } => {
+                Event::Read { call, rows: store::read(io, conversation, query).await }
+            }
+            Action::Http { call, request } => {
+                let answer = self.http(&request).await;
+                // A browser does not tell whether a failed request has reached the server.
+                Event::HttpAnswered { call, answer: answer.map_err(|error| HttpFailure { error, was_reached: false }) }
+            }
+            _ => return,
+        });
+    }
+
+    /// Asks the nodes in turn until one answers. The idempotency key makes a repeat harmless.
+    async fn http(&self, request: &HttpRequest) -> Ended<Bytes> {
+        let mut places = self.core().places().elsewhere();
+        places.splice(..0, self.core().places().home().map(str::to_owned));
+        places.retain(|place| *place != self.origin.place);
+        let mut reason = String::new();
+        for place in [&self.origin.place].into_iter().chain(places.iter().take(OTHER_NODES)) {
+            let headers = record! {
+                "content-type": request.body.is_some().then_some("application/json"),
+                "idempotency-key": (request.method == "POST").then_some(&request.key),
+                "authorization": request.bearer.as_ref().map(|bearer| ["Bearer ", bearer].concat()),
+            };
+            let action = record! {
+                "type": "http",
+                "method": request.method,
+                "url": self.origin.of(place) + &request.path,
+                "server": &self.origin.server,
+                "headers": headers,
+                "body": request.body.clone(),
+            };
+            match self.io.ask(action).await.map(|answer| (answer.field("status").to(), answer.field("body").to())) {
+                Ok((Some(200..300_u16), Some(body))) => return Ok(body),
+                Ok((Some(status), Some(body))) => return Err(refused(status, &body)),
+                Ok(_) => return Err(invalid_answer("an answer")),
+                Err(error) => reason = error,
+            }
+        }
+        Err(Error::Transport(TransportError::Lost(reason)))
+    }
+}
+
+/// Returns the command for a request to the server.
+pub(crate) fn request(method: Method, body: &impl Body) -> Command {
+    Command::Request(method, body.encode_body().into())
+}
+
+pub(crate) fn decoded<A: Body>(body: Bytes) -> Result<A> {
+    A::decode_body(body).map_err(|error| Error::Violation(error.into()).into())
+}

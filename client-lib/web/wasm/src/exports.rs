@@ -1,0 +1,34 @@
+//! The functions that TypeScript calls. Both buffers belong to this side, so no pointer is read
+//! here.
+
+#![allow(unsafe_code, reason = "an export needs a fixed name; there is no unsafe block")]
+
+use std::cell::RefCell;
+
+use crate::Engine;
+
+thread_local! {
+    static ENGINE: RefCell<Engine> = RefCell::default();
+    /// The input before a step, and the output after it.
+    static BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Makes room for the next input, and returns its address.
+#[unsafe(no_mangle)]
+extern "C" fn rove_input(length: usize) -> *mut u8 {
+    BUFFER.set(vec![0; length]);
+    BUFFER.with_borrow_mut(Vec::as_mut_ptr)
+}
+
+/// Handles the input, and returns the length of the output.
+#[unsafe(no_mangle)]
+extern "C" fn rove_step() -> usize {
+    BUFFER.set(ENGINE.with_borrow_mut(|engine| engine.step(BUFFER.take())));
+    BUFFER.with_borrow(Vec::len)
+}
+
+/// Returns the address of the output.
+#[unsafe(no_mangle)]
+extern "C" fn rove_output() -> *const u8 {
+    BUFFER.with_borrow(Vec::as_ptr)
+}

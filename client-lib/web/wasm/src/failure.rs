@@ -1,0 +1,62 @@
+//! The errors that cross the boundary, as `Failure` of `web/src/error.ts`.
+
+use std::rc::Rc;
+
+use rove_client_core::error::{Error, ErrorKind};
+use rove_protocol::registry::ErrorCode;
+
+use crate::value::{Value, record};
+
+pub(crate) type Result<T> = std::result::Result<T, Failure>;
+
+/// Only a pointer, because the code of every `?` moves it.
+#[derive(Debug, Clone)]
+pub(crate) struct Failure(Rc<Value>);
+
+impl Failure {
+    pub(crate) fn new(kind: &'static str, code: ErrorCode, message: String, retry_after_ms: u32) -> Self {
+        Self(Rc::new(record! { "kind": kind, "code": code, "message": message, "retryAfterMs": retry_after_ms }))
+    }
+
+    pub(crate) fn argument(name: &str) -> Self {
+        Error::InvalidArgument(format!("`{name}` is missing or invalid")).into()
+    }
+
+    pub(crate) fn closed() -> Self {
+        Error::Closed(ErrorCode::None).into()
+    }
+
+    /// Converts an error of a log-in. `Unauthenticated` means a wrong password there, and not a
+    /// revoked device.
+    pub(crate) fn entering(error: Error) -> Self {
+        if error.is_signed_out() { Self::new("refused", error.code(), error.to_string(), 0) } else { error.into() }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        let kind = match error.kind() {
+            ErrorKind::Offline => "offline",
+            ErrorKind::LoggedOut => "loggedOut",
+            ErrorKind::Refused => "refused",
+            ErrorKind::InvalidInput => "invalidInput",
+            ErrorKind::NotFound => "notFound",
+            ErrorKind::StoreBusy => "storeBusy",
+            ErrorKind::StoreFailed => "storeFailed",
+            ErrorKind::Closed => "closed",
+            ErrorKind::Internal => "internal",
+        };
+        let message = match &error {
+            // The code is a field of its own, so that a page can show the text.
+            Error::Server { message, .. } => message.clone(),
+            error => error.to_string(),
+        };
+        Self::new(kind, error.code(), message, error.retry_after_ms())
+    }
+}
+
+impl From<Failure> for Value {
+    fn from(failure: Failure) -> Self {
+        Rc::unwrap_or_clone(failure.0)
+    }
+}

@@ -1,0 +1,36 @@
+//! The client for browsers and Node. This crate decides, and TypeScript does the I/O.
+//!
+//! `web/src/engine.ts` gives one input at a time to [`Engine::step`]: a call of a tab, an event of
+//! the network, or the result of an operation. It gets back a list of actions.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `engine` | inputs, and the loop that runs all tasks |
+//! | `io` | actions, and the futures that wait for their results |
+//! | `value`, `failure` | the values and the errors that cross the boundary |
+//! | `tabs` | which tab has which client; log-in and log-out |
+//! | `client`, `origin` | drives the client core, and names its server |
+//! | `calls` | the calls of the public API |
+//! | `feeds` | the feeds and conversations that tabs hold open |
+//! | `letters` | small tables of Unicode |
+//! | `show` | the core's types as an app sees them |
+//! | `store` | the core's rows in an ordered map of bytes |
+
+mod calls;
+mod client;
+mod engine;
+#[cfg(target_arch = "wasm32")]
+mod exports;
+mod failure;
+mod feeds;
+mod io;
+mod letters;
+mod origin;
+mod show;
+mod store;
+mod tabs;
+#[cfg(test)]
+mod tests;
+mod value;
+
+pub use engine::Engine;

@@ -1,0 +1,74 @@
+//! Loads the rows that the core keeps in memory.
+
+use rove_client_core::error::Error;
+use rove_client_core::store::{Loaded, OutboxRow};
+use rove_client_core::types::AccountInfo;
+use rove_protocol::error::DecodeError;
+use rove_protocol::wire::{Reader, Wire as _};
+
+use super::read::events;
+use super::rows::{take, take_account, take_conversation, take_many, take_post};
+use super::{Result, Row, Scan, Table, VERSION, damaged};
+use crate::io::Io;
+
+pub(crate) async fn load(io: &Io) -> Result<Loaded> {
+    let rows = Scan::new(io, Table::Version.key(), Table::Event.key()).all().await?;
+    let version = rows.first().filter(|row| row.key == Table::Version.key()).map(|row| u32::from_bytes(&row.value));
+    match version {
+        // No log-in has begun in this store.
+        None => return Ok(Loaded::default()),
+        Some(Some(VERSION)) => {}
+        Some(Some(found @ 1..)) => return Err(Error::StoreVersion { found: found.into(), known: VERSION.into() }),
+        Some(_) => return Err(damaged()),
+    }
+    let mut loaded = Loaded::default();
+    for row in rows {
+        add(&mut loaded, row).map_err(|_| damaged())?;
+    }
+    let Some(me) = loaded.account.as_ref().map(|account| account.account) else { return Ok(loaded) };
+    for row in loaded.conversations.iter().filter(|row| row.read < row.held.cursor) {
+        let log = Table::Event.of(row.id);
+        let mut scan = Scan::new(io, log.number(row.read.0).end(), log.end());
+        while let Some(rows) = scan.page().await? {
+            for event in &events(rows) {
+                loaded.unread.entry(row.id).or_default().newer(event, me);
+            }
+        }
+    }
+    Ok(loaded)
+}
+
+/// Rows come in the order of their keys. So the last row of a counter has the highest number.
+fn add(loaded: &mut Loaded, row: Row) -> std::result::Result<(), DecodeError> {
+    let reader = &mut Reader::new(row.value);
+    match Table::LOADED.iter().find(|table| row.key.0.starts_with(&[**table as u8])) {
+        Some(Table::Account) => loaded.account = Some(take_account(reader)?),
+        Some(Table::Writer) => loaded.writer = take(reader)?,
+        Some(Table::Nodes) => loaded.nodes = take_many(reader)?,
+        Some(Table::NetworksWithoutUdp) => loaded.networks_without_udp = take_many(reader)?,
+        Some(Table::LastLocal) => loaded.last_local = take(reader)?,
+        Some(Table::Conversation) => loaded.conversations.push(take_conversation(reader)?),
+        Some(Table::Outbox) => {
+            let (conversation, item) = take_post(reader)?;
+            loaded.outbox.push(OutboxRow { conversation, item, refused: None });
+        }
+        Some(Table::Refused) => {
+            let local: u64 = take(reader)?;
+            if let Some(post) = loaded.outbox.iter_mut().find(|post| post.item.local.0 == local) {
+                post.refused = Some(take(reader)?);
+            }
+        }
+        Some(Table::LastNumber) => {
+            let (conversation, writer, number) = (take(reader)?, take(reader)?, take(reader)?);
+            loaded.numbers.pop_if(|lower| (lower.0, lower.1) == (conversation, writer));
+            loaded.numbers.push((conversation, writer, number));
+        }
+        Some(Table::Inbox) => loaded.inbox.push((take(reader)?, take(reader)?)),
+        Some(Table::Name) => {
+            loaded.names.push(AccountInfo { account: take(reader)?, handle: take(reader)?, name: take(reader)? });
+        }
+        Some(Table::Expiring) => _ = loaded.expiring.insert((take(reader)?, take(reader)?, take(reader)?)),
+        _ => {}
+    }
+    Ok(())
+}

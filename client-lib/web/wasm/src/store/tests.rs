@@ -1,0 +1,241 @@
+use rove_client_core::client::{Query, Rows};
+use rove_client_core::consent::Standing;
+use rove_client_core::outbox::{self, Draft, Item, LocalId};
+use rove_client_core::preference::Flag;
+use rove_client_core::search::Wanted;
+use rove_client_core::store::{AccountRow, Change, ConversationRow, Loaded, OutboxRow};
+use rove_client_core::sync::Held;
+use rove_client_core::timeline::UnavailableRange;
+use rove_client_core::types::AccountInfo;
+use rove_client_core::unread::ServerCount;
+use rove_protocol::extension::Extensions;
+use rove_protocol::ids::{AccountId, MessageId, PartitionId, PostNo, PostTag, Seq, WriterId};
+use rove_protocol::message::{Event, KnownEvent, Notify, UnreadMention};
+use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role, UnavailableReason};
+
+use super::*;
+use crate::tests::{Disk, Host, ME, ROOM, event, stored};
+
+/// Its keys end with the greatest bytes.
+const OTHER: ConversationId = ConversationId([0xff; 16]);
+const WRITER: WriterId = WriterId([9; 16]);
+
+fn new_store() -> Host {
+    let mut host = Host::new(Disk::new());
+    host.run(async |io| reset(io, Some(WRITER)).await).unwrap();
+    host
+}
+
+fn reload(host: &mut Host) -> Result<Loaded> {
+    host.run(async |io| load(io).await)
+}
+
+fn seqs(host: &mut Host, id: ConversationId, query: Query) -> Vec<u64> {
+    match host.run(async move |io| read(io, id, query).await).unwrap() {
+        Rows::Events(events) => events.iter().map(|(seq, _)| seq.0).collect(),
+        Rows::Unavailable(ranges) => ranges.iter().map(|range| range.from.0).collect(),
+    }
+}
+
+fn has_text(host: &Host, text: &str) -> bool {
+    host.disk.values().any(|(value, _)| value.windows(text.len()).any(|part| part == text.as_bytes()))
+}
+
+fn post(local: u64, number: Option<u64>) -> Item {
+    let extensions = Extensions::default().with_format(true).with_thread(Some(Seq(4)));
+    Item {
+        local: LocalId(local),
+        tag: Some(PostTag([3; 16])),
+        writer: WRITER,
+        number: number.map(PostNo),
+        draft: Draft {
+            mentions: vec![ME],
+            forwarded: true,
+            extensions,
+            ..Draft::text(EventKind::Message, Seq(4), "hello")
+        },
+        created_ms: 5,
+        void: Some(ErrorCode::Cancelled),
+    }
+}
+
+fn in_outbox(change: outbox::Change) -> Change {
+    Change::Outbox { conversation: ROOM, change }
+}
+
+fn full_row() -> ConversationRow {
+    let known = Some(KnownEvent { seq: Seq(3), message_id: MessageId(30) });
+    let threads = vec![UnreadMention { seq: Seq(8), thread: Seq(2), author: AccountId(4) }];
+    let mut row = ConversationRow {
+        partition: PartitionId(6),
+        kind: ConversationKind::Direct,
+        role: Role::Admin,
+        title: "title".to_owned(),
+        peer: AccountId(2),
+        last_message_id: MessageId(u64::MAX),
+        read: Seq(2),
+        read_sent: Seq(1),
+        member_count: 7,
+        held: Held { floor: Seq(0), cursor: Seq(4), head: Seq(9), known, epoch: 11 },
+        last_event: "event".into(),
+        server_count: ServerCount { unheld: Some(5), mentions: vec![(Seq(7), AccountId(3))], threads },
+        draft: "draft".to_owned(),
+        standing: Standing::Request(AccountId(2)),
+        asking: vec![AccountId(12), AccountId(13)],
+        ..ConversationRow::new(ROOM)
+    };
+    row.notify.set(Notify { level: NotifyLevel::Muted, until_ms: 14 });
+    row.flags.set(Flag::Favourite, 1);
+    row
+}
+
+#[test]
+fn rows_load_as_they_were_written() {
+    let mut host = new_store();
+    let account =
+        AccountRow { account: ME, handle: "alice".to_owned(), secret: "secret".into(), ..AccountRow::default() };
+    let name = |account| AccountInfo { account: AccountId(account), handle: "h".to_owned(), name: "n".to_owned() };
+    let names: Vec<_> = (0..2 * PAGE as u64).map(name).collect();
+    let mut changes = vec![
+        Change::Account(Box::new(account.clone())),
+        Change::Conversation(Box::new(full_row())),
+        Change::Nodes(vec!["b:1".to_owned(), "a:1".to_owned()]),
+        Change::NetworksWithoutUdp(vec![String::new()]),
+        Change::Inbox(PartitionId(1), MessageId(2)),
+        Change::Inbox(PartitionId(1), MessageId(3)),
+        Change::Expires { conversation: ROOM, seq: Seq(1), at_ms: 8 },
+        Change::Expires { conversation: ROOM, seq: Seq(2), at_ms: 9 },
+        Change::Expired { conversation: ROOM, seq: Seq(1) },
+    ];
+    changes.extend(names.iter().cloned().map(Change::Name));
+    changes.extend((1..=4).map(|seq| stored(ROOM, &event(seq, EventKind::Message, 0, "text"))));
+    host.write(changes);
+
+    let loaded = reload(&mut host).unwrap();
+    assert_eq!((loaded.account, loaded.writer, loaded.names), (Some(account), WRITER, names));
+    assert_eq!(loaded.conversations, [full_row()]);
+    assert_eq!((loaded.nodes.join(" "), loaded.networks_without_udp.len()), ("b:1 a:1".to_owned(), 1));
+    assert_eq!(loaded.inbox, [(PartitionId(1), MessageId(3))]);
+    assert_eq!(Vec::from_iter(loaded.expiring), [(9, ROOM, Seq(2))]);
+    assert_eq!(loaded.unread[&ROOM].count(Seq(0)), 2);
+}
+
+#[test]
+fn the_counters_of_the_outbox_never_go_back() {
+    let mut host = new_store();
+    let put = |local, number| in_outbox(outbox::Change::Put(post(local, number)));
+    host.write(vec![put(255, Some(255)), put(256, Some(256)), put(257, None)]);
+    host.write(vec![in_outbox(outbox::Change::Refused(LocalId(256), ErrorCode::Forbidden)), put(255, Some(255))]);
+    host.write(vec![in_outbox(outbox::Change::Remove(LocalId(257)))]);
+    assert_eq!(host.writes[1..], [true, true, false]);
+
+    let loaded = reload(&mut host).unwrap();
+    let row = |local, refused| OutboxRow { conversation: ROOM, item: post(local, Some(local)), refused };
+    assert_eq!(loaded.outbox, [row(255, None), row(256, Some(ErrorCode::Forbidden))]);
+    assert_eq!((loaded.last_local, loaded.numbers), (257, vec![(ROOM, WRITER, PostNo(256))]));
+}
+
+#[test]
+fn a_newer_or_damaged_store_does_not_open() {
+    let mut host = new_store();
+    host.disk.insert(Table::Conversation.of(ROOM).0, ("\x01".into(), false));
+    assert!(matches!(reload(&mut host), Err(Error::Store(_))));
+    host.disk.insert(Table::Version.key().0, (rows::row![VERSION + 1], false));
+    assert!(matches!(reload(&mut host), Err(Error::StoreVersion { found: 2, known: 1 })));
+}
+
+#[test]
+fn queries_return_ascending_events_of_one_conversation() {
+    let (mut host, last) = (new_store(), 2 * PAGE as u64);
+    let reason = UnavailableReason(1);
+    for id in [ROOM, OTHER] {
+        host.write((1..=last).map(|seq| stored(id, &event(seq, EventKind::Reaction, last - seq, "+"))).collect());
+        let range = |from| UnavailableRange { from: Seq(from), to: Seq(from + 1), reason };
+        host.write([3, 6, 9].map(|from| Change::Unavailable { conversation: id, range: range(from) }).into());
+    }
+    for id in [ROOM, OTHER] {
+        assert_eq!(seqs(&mut host, id, Query::After(Seq(255), 2)), [256, 257]);
+        assert_eq!(seqs(&mut host, id, Query::After(Seq(0), usize::MAX)), Vec::from_iter(1..=last));
+        assert_eq!(seqs(&mut host, id, Query::After(Seq(u64::MAX), 9)), [0_u64; 0]);
+        assert_eq!(seqs(&mut host, id, Query::Before(Seq(3), 9)), [1, 2]);
+        assert_eq!(seqs(&mut host, id, Query::Before(Seq(u64::MAX), PAGE + 1)), Vec::from_iter(last / 2..=last));
+        assert_eq!(seqs(&mut host, id, Query::Referring(Seq(0), Seq(2))), [last - 2, last - 1]);
+        assert_eq!(seqs(&mut host, id, Query::Referring(Seq(2), Seq(1))), [0_u64; 0]);
+        assert_eq!(seqs(&mut host, id, Query::Unavailable(Seq(4), Seq(u64::MAX))), [6, 9]);
+    }
+}
+
+#[test]
+fn an_erased_text_is_nowhere_in_the_store() {
+    let events = [
+        event(1, EventKind::Message, 0, "first"),
+        event(2, EventKind::Message, 1, "a secret"),
+        event(3, EventKind::Edit, 2, "secret again"),
+        event(4, EventKind::Message, 2, "a reply"),
+    ];
+    // The events are in an earlier transaction, or in the same one.
+    for earlier in 0..=events.len() {
+        let mut host = new_store();
+        let mut changes: Vec<_> = events.iter().map(|event| stored(ROOM, event)).collect();
+        host.write(changes.drain(..earlier).collect());
+        changes.push(Change::Erase { conversation: ROOM, seq: Seq(2) });
+        host.write(changes);
+        assert_eq!(["secret", "first", "a reply"].map(|text| has_text(&host, text)), [false, true, true]);
+        assert_eq!(seqs(&mut host, ROOM, Query::After(Seq(0), 9)), [1, 2, 3, 4]);
+    }
+}
+
+#[test]
+fn an_erased_author_loses_all_texts() {
+    let mut host = new_store();
+    host.write(
+        (1..=PAGE as u64 + 1).map(|seq| stored(ROOM, &event(seq, EventKind::Message, seq - 1, "secret"))).collect(),
+    );
+    host.write(vec![
+        stored(ROOM, &Event { author: ME, ..event(999, EventKind::Message, 0, "mine") }),
+        Change::EraseAuthor { conversation: ROOM, author: AccountId(2) },
+    ]);
+    assert_eq!((has_text(&host, "secret"), has_text(&host, "mine")), (false, true));
+}
+
+#[test]
+fn a_forgotten_log_does_not_come_back_with_an_erasure() {
+    let mut host = new_store();
+    host.write([ROOM, OTHER].map(|id| stored(id, &event(2, EventKind::Message, 1, "old"))).into());
+    host.write(vec![
+        stored(ROOM, &event(3, EventKind::Edit, 2, "old")),
+        Change::Forget(ROOM),
+        Change::Erase { conversation: ROOM, seq: Seq(2) },
+    ]);
+    for (id, expected) in [(ROOM, Vec::<u64>::new()), (OTHER, vec![2])] {
+        assert_eq!(seqs(&mut host, id, Query::After(Seq(0), 9)), expected);
+        assert_eq!(seqs(&mut host, id, Query::Referring(Seq(0), Seq(9))), expected);
+    }
+}
+
+#[test]
+fn a_search_finds_the_newest_versions_page_by_page() {
+    let mut host = new_store();
+    let room = [
+        event(1, EventKind::Message, 0, "boat one"),
+        event(3, EventKind::Message, 0, "boat edited away"),
+        event(4, EventKind::Message, 0, "nothing yet"),
+        event(5, EventKind::Message, 0, "boat deleted"),
+        event(6, EventKind::Message, 0, "boat hidden"),
+        event(8, EventKind::Edit, 3, "gone"),
+        event(9, EventKind::Edit, 4, "a Böat now"),
+        event(10, EventKind::Deletion, 5, ""),
+    ];
+    host.write(room.iter().map(|event| stored(ROOM, event)).collect());
+    host.write([2, 7].map(|seq| stored(OTHER, &event(seq, EventKind::Message, 0, "boats"))).into());
+    let mut page = |before| {
+        let wanted = Wanted { before: MessageId(before), limit: 3, ..Wanted::new("BOAT") };
+        let found = host.run(async move |io| {
+            let show =
+                |found: rove_client_core::search::Found| Some(found).filter(|found| found.item.seq != Some(Seq(6)));
+            search(io, ME, &[ROOM, OTHER], &wanted, &show).await
+        });
+        found.unwrap().iter().map(|found| found.item.message_id.0).collect::<Vec<_>>()
+    };
+    assert_eq!((page(u64::MAX), page(20)), (vec![70, 40, 20], vec![10]));
+}

@@ -1,0 +1,213 @@
+//! The values that cross the boundary; `web/src/values.ts` is the other half.
+//!
+//! A value is a type byte and a varint. The varint is the value itself, or the length of what
+//! follows. Unlike JSON, this carries bytes as they are, and needs no code for fractions.
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+use rove_client_core::timeline::ItemId;
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Seq};
+use rove_protocol::wire::{Reader, put_varint};
+
+use crate::failure::{Failure, Result};
+
+/// Limit of nested lists and records in an input, so that the stack cannot overflow.
+const MAX_DEPTH: u32 = 16;
+/// The greatest integer that JavaScript has exactly.
+const MAX_NUMBER: u64 = (1 << 53) - 1;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Value {
+    Nothing,
+    Boolean(bool),
+    Number(u64),
+    Text(Cow<'static, str>),
+    Bytes(Bytes),
+    List(Vec<Value>),
+    /// Names and values, in turn.
+    Record(Vec<Value>),
+}
+
+/// Creates a record. Fields without a value are left out.
+macro_rules! record {
+    ($($name:literal: $value:expr),* $(,)?) => {{
+        let mut fields = Vec::new();
+        $( $crate::value::add(&mut fields, $name, $value); )*
+        $crate::value::Value::Record(fields)
+    }};
+}
+pub(crate) use record;
+
+pub(crate) fn add(fields: &mut Vec<Value>, name: &'static str, value: impl Into<Value>) {
+    match value.into() {
+        Value::Nothing => {}
+        value => fields.extend([name.into(), value]),
+    }
+}
+
+pub(crate) fn list<T: Into<Value>>(items: impl IntoIterator<Item = T>) -> Value {
+    let mut list = Vec::new();
+    for item in items {
+        list.push(item.into());
+    }
+    Value::List(list)
+}
+
+impl Value {
+    pub(crate) fn decode(bytes: Bytes) -> Option<Self> {
+        let mut reader = Reader::new(bytes);
+        Self::take(&mut reader, 0).filter(|_| reader.remaining() == 0)
+    }
+
+    fn take(reader: &mut Reader, depth: u32) -> Option<Self> {
+        let (kind, number) = (reader.byte().ok()?, reader.varint(MAX_NUMBER).ok()?);
+        // A copy, so that a small value that is kept does not keep its whole input.
+        let mut bytes = || Some(reader.take(usize::try_from(number).ok()?).ok()?.to_vec());
+        Some(match kind {
+            0 => Self::Nothing,
+            1 => Self::Boolean(number > 0),
+            2 => Self::Number(number),
+            3 => String::from_utf8(bytes()?).ok()?.into(),
+            4 => Self::Bytes(bytes()?.into()),
+            5 | 6 if depth < MAX_DEPTH => {
+                let mut parts = Vec::new();
+                for _ in 0..number {
+                    parts.push(Self::take(reader, depth + 1)?);
+                }
+                if kind == 5 { Self::List(parts) } else { Self::Record(parts) }
+            }
+            _ => return None,
+        })
+    }
+
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        let (kind, number, bytes, parts): (u8, u64, &[u8], &[Self]) = match self {
+            Self::Nothing => (0, 0, &[], &[]),
+            Self::Boolean(is_true) => (1, u64::from(*is_true), &[], &[]),
+            Self::Number(number) => (2, MAX_NUMBER.min(*number), &[], &[]),
+            Self::Text(text) => (3, text.len() as u64, text.as_bytes(), &[]),
+            Self::Bytes(bytes) => (4, bytes.len() as u64, bytes, &[]),
+            Self::List(parts) => (5, parts.len() as u64, &[], parts),
+            Self::Record(parts) => (6, parts.len() as u64, &[], parts),
+        };
+        out.push(kind);
+        put_varint(out, number);
+        out.extend_from_slice(bytes);
+        for part in parts {
+            part.encode(out);
+        }
+    }
+
+    /// Returns a field of a record, or `Nothing`.
+    pub(crate) fn field(&self, name: &str) -> &Self {
+        let fields = if let Self::Record(fields) = self { &fields[..] } else { &[] };
+        let found = fields.chunks_exact(2).find(|field| field[0].to::<&str>() == Some(name));
+        found.map_or(&Self::Nothing, |field| &field[1])
+    }
+
+    /// Returns a field of a record as this type, or an error that names the field.
+    pub(crate) fn get<'a, T: FromValue<'a>>(&'a self, name: &str) -> Result<T> {
+        self.field(name).to().ok_or_else(|| Failure::argument(name))
+    }
+
+    /// Returns a field that is false if it is absent.
+    pub(crate) fn flag(&self, name: &str) -> bool {
+        matches!(self.field(name), Self::Boolean(true))
+    }
+
+    /// Returns the choice that a field names.
+    pub(crate) fn choice<T: Copy>(&self, name: &str, choices: &[(&str, T)]) -> Result<T> {
+        let text: &str = self.get(name)?;
+        let found = choices.iter().find(|(name, _)| *name == text);
+        found.map(|(_, choice)| *choice).ok_or_else(|| Failure::argument(name))
+    }
+
+    pub(crate) fn to<'a, T: FromValue<'a>>(&'a self) -> Option<T> {
+        T::from_value(self)
+    }
+}
+
+/// A type that an input can contain.
+pub(crate) trait FromValue<'a>: Sized {
+    fn from_value(value: &'a Value) -> Option<Self>;
+}
+
+macro_rules! from_value {
+    ($( $type:ty: $pattern:pat => $result:expr; )*) => {$(
+        impl<'a> FromValue<'a> for $type {
+            fn from_value(value: &'a Value) -> Option<Self> {
+                if let $pattern = value { $result } else { None }
+            }
+        }
+    )*};
+}
+
+from_value! {
+    u64: Value::Number(number) => Some(*number);
+    u32: Value::Number(number) => (*number).try_into().ok();
+    u16: Value::Number(number) => (*number).try_into().ok();
+    usize: Value::Number(number) => Some((*number).try_into().unwrap_or(usize::MAX));
+    // A position. The first one is 1.
+    Seq: Value::Number(number @ 1..) => Some(Seq(*number));
+    &'a str: Value::Text(text) => Some(text);
+    String: Value::Text(text) => Some(text.as_ref().to_owned());
+    AccountId: Value::Text(text) => text.parse().ok();
+    ConversationId: Value::Text(text) => text.parse().ok();
+    DeviceId: Value::Text(text) => text.parse().ok();
+    MessageId: Value::Text(text) => text.parse().ok();
+    ItemId: Value::Text(text) => text.parse().ok();
+    Bytes: Value::Bytes(bytes) => Some(bytes.clone());
+    [u8; 16]: Value::Bytes(bytes) => bytes[..].try_into().ok();
+    [u8; 32]: Value::Bytes(bytes) => bytes[..].try_into().ok();
+    &'a [Value]: Value::List(parts) => Some(parts);
+}
+
+impl<'a, T: FromValue<'a>> FromValue<'a> for Option<T> {
+    fn from_value(value: &'a Value) -> Option<Self> {
+        if matches!(value, Value::Nothing) { Some(None) } else { value.to().map(Some) }
+    }
+}
+
+impl<'a, T: FromValue<'a>> FromValue<'a> for Vec<T> {
+    fn from_value(value: &'a Value) -> Option<Self> {
+        let mut items = Self::new();
+        for item in value.to::<&[Value]>()? {
+            items.push(item.to()?);
+        }
+        Some(items)
+    }
+}
+
+macro_rules! into_value {
+    ($( $type:ty: $name:pat => $value:expr; )*) => {$(
+        impl From<$type> for Value {
+            fn from($name: $type) -> Self {
+                $value
+            }
+        }
+    )*};
+}
+
+into_value! {
+    (): () => Self::Nothing;
+    bool: is_true => Self::Boolean(is_true);
+    u64: number => Self::Number(number);
+    u32: number => Self::Number(number.into());
+    usize: number => Self::Number(number as u64);
+    Seq: seq => Self::Number(seq.0);
+    &'static str: text => Self::Text(text.into());
+    String: text => Self::Text(text.into());
+    &String: text => text.clone().into();
+    AccountId: id => id.to_string().into();
+    ConversationId: id => id.to_string().into();
+    DeviceId: id => id.to_string().into();
+    ItemId: id => id.to_string().into();
+    Bytes: bytes => Self::Bytes(bytes);
+}
+
+impl<T: Into<Self>> From<Option<T>> for Value {
+    fn from(value: Option<T>) -> Self {
+        value.map_or(Self::Nothing, Into::into)
+    }
+}
