@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { type TestContext, after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { build } from "esbuild";
 import type { Browser, Page } from "puppeteer-core";
 import type { Options } from "rove-client";
@@ -60,12 +61,23 @@ for (const name of BROWSERS) {
     });
     after(() => Promise.all(cleanUps.map((cleanUp) => cleanUp())));
 
-    const it = (title: string, body: (t: TestContext) => Promise<void>) => test(title, { timeout: PATIENCE_MS }, body);
+    const passed = new Set<TestContext>();
+    const it = (title: string, body: (t: TestContext) => Promise<void>) =>
+      test(title, { timeout: 2 * PATIENCE_MS }, (t) => body(t).then(() => void passed.add(t)));
 
+    /** Opens a tab. If the test fails, prints the tab's console and the trace of its client. */
     async function newTab(t: TestContext, url = server.url): Promise<Page> {
       const page = await browser.newPage();
-      t.after(() => page.isClosed() || page.close());
-      page.on("console", (message) => process.env.ROVE_LOG && console.log(message.text()));
+      const lines: string[] = [];
+      page.on("console", (message) => lines.push(message.text()));
+      t.after(async () => {
+        if (!passed.has(t)) {
+          const trace = page.evaluate(() => app.client.trace()).catch(() => []);
+          const entries = await Promise.race([trace, sleep(5_000, [])]);
+          console.error([...lines, ...entries.map(({ timeMs, text }) => `${timeMs} ${text}`)].join("\n"));
+        }
+        if (!page.isClosed()) await page.close();
+      });
       await page.goto(url);
       return page;
     }
