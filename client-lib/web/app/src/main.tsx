@@ -9,9 +9,9 @@ configure({
   wasm: ASSETS["rove.wasm"],
 });
 
+// The service worker's downloads must not compete with those of the first start.
+void resumeSession().then(installServiceWorker);
+
 const root = document.getElementById("app")!;
 root.replaceChildren();
 render(<App />, root);
-
-// The service worker's downloads must not compete with those of the first start.
-void resumeSession().then(installServiceWorker);

@@ -82,6 +82,7 @@ for (const name of BROWSERS) {
       await server.kill();
       await alice.page.reload();
       await alice.shows(texts);
+      await alice.page.$eval("link[rel=icon]", ({ href }) => Object.assign(new Image(), { src: href }).decode());
       await alice.send("written offline");
       await alice.sees("written offline", "[data-delivery=queued]");
       await alice.sees("No connection", ".banner");

@@ -14,6 +14,9 @@ export const PHONE = { width: 390, height: 780 };
 
 const SCREENSHOTS = resolve(process.env.CARGO_TARGET_DIR ?? "../../target", "screenshots");
 
+/** Firefox reports these as errors of the page: a server that is down, and its own loads of icons. */
+const NOISE = /establish a connection to the server|Failed to load .*\/assets\/icon-/;
+
 const CONTROLS = "a, button, input, textarea, select, summary, [role=option]";
 
 /** Runs in the page. Returns the last visible element whose label or text is, or contains, `name`. */
@@ -37,7 +40,7 @@ export class Tab {
     const tab = new Tab(await browser.newPage());
     const { page, problems } = tab;
     page.setDefaultTimeout(PATIENCE_MS);
-    page.on("pageerror", (error) => problems.push(`error: ${error}`));
+    page.on("pageerror", (error) => NOISE.test(`${error}`) || problems.push(`error: ${error}`));
     page.on("dialog", (dialog) => (problems.push(`dialog: ${dialog.message()}`), dialog.dismiss()));
     page.on("console", (line) => line.text().startsWith("violation") && problems.push(line.text()));
     page.on("request", (request) => {

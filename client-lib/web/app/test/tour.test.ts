@@ -32,9 +32,6 @@ interface World {
   signUp(handle: string, name: string): Promise<Client>;
 }
 
-/** Without a screen, Chromium reports that it has no pointer that can hover. */
-const MOUSE = "--blink-settings=primaryHoverType=2,primaryPointerType=4";
-
 const GROUP = "Sailing weekend";
 
 function itemOf(chat: Conversation, what: string, accepts: (item: TimelineItem) => unknown = (it) => it.text === what) {
@@ -54,7 +51,7 @@ function admin(server: Server, ...words: string[]): string {
 async function start(t: TestContext): Promise<World> {
   const accounts = 'sign_up = "invitation"';
   const [server] = await startCluster(t, { nodes: 1, accounts, env });
-  const browser = await launch(t, "chromium", { args: [MOUSE] });
+  const browser = await launch(t, "chromium");
   const codes = admin(server!, "invite", "6").trim().split("\n");
   const invitation = () => codes.pop()!;
   async function signUp(handle: string, name: string) {
@@ -136,6 +133,8 @@ async function talk({ step, alice, bob }: World, direct: Conversation): Promise<
     const first = await alice.element(".message", "from the harbour");
     await first.hover();
     await (await first.$("[aria-label=Reply]"))!.click();
+    await alice.sees("Reply to Bob", ".subject");
+    await alice.screenshot("reply");
     await alice.send("Is the baot ready?");
     assert.ok((await itemOf(direct, "Is the baot ready?")).replyTo);
     await alice.sees("baot", "[data-delivery=posted]");
@@ -379,10 +378,15 @@ async function organize({ step, alice }: World, direct: Conversation, group: Con
   });
 
   await step("a phone shows one pane, and its back button works", async () => {
-    await alice.page.setViewport(PHONE);
+    await alice.page.setViewport({ ...PHONE, hasTouch: true, isMobile: true });
     await alice.click("Back to chats");
     await alice.enter(GROUP);
     await alice.misses("", ".sidebar");
+    const message = await alice.element(".message", "life jackets");
+    await (await message.$(".text"))!.tap();
+    await (await message.$("[aria-label=React]"))!.tap();
+    await (await alice.element(".emoji button", "✅")).tap();
+    await itemOf(group, "the reaction", ({ reactions }) => reactions[0]?.text === "✅");
     await alice.click("2 replies");
     await alice.misses("", ".chat");
     await alice.page.goBack();

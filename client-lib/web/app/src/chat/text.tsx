@@ -46,7 +46,7 @@ function describeMembers({ members, author, kind }: TimelineItem): string {
   const byAction = new Map<string, string[]>();
   for (const { account, role } of members) {
     const isSelf = account === author;
-    let action = `changed the role of % to ${ROLES[role].toLowerCase()}`;
+    let action = `${isSelf ? "became" : "made %"} ${ROLES[role].toLowerCase()}`;
     if (role === "none") action = isSelf ? "left" : "removed %";
     else if (kind === "membersChanged") action = isSelf ? "joined" : "added %";
     byAction.set(action, [...(byAction.get(action) ?? []), account]);

@@ -100,9 +100,16 @@ function SearchField() {
         placeholder="Search"
         value={query.value}
         onInput={({ currentTarget }) => (query.value = currentTarget.value)}
+        onKeyDown={enterList}
       />
     </div>
   );
+}
+
+function enterList(event: KeyboardEvent): void {
+  if (event.key !== "ArrowDown") return;
+  event.preventDefault();
+  document.querySelector<HTMLElement>(".sidebar .list :is(a, .line)")?.focus();
 }
 
 function List({ view, setView }: { view: View; setView(view: View): void }) {

@@ -58,7 +58,7 @@ interface AvatarProps {
 }
 
 export function Avatar({ id, name, icon, isGroup, isOnline }: AvatarProps) {
-  const initials = (name.match(/(?<=^|[\s@])[\p{L}\p{N}]/gu) ?? []).slice(0, isGroup ? 1 : 2).join("");
+  const initials = (name.match(/(?<![\p{L}\p{M}\p{N}'])[\p{L}\p{N}]/gu) ?? []).slice(0, isGroup ? 1 : 2).join("");
   return (
     <span class="avatar" data-hue={hueOf(id)} data-group={isGroup}>
       {icon ? <Icon name={icon} /> : <span aria-hidden="true" data-initials={initials} />}
