@@ -550,7 +550,7 @@ fn damage_text(data: &Path, text: &[u8]) {
 async fn a_flipped_bit_costs_only_the_state_of_its_partition() {
     let mut world = World::new().await;
     let partition_of = |peer| world.node(1).partition_of(ConversationId::direct(ALICE.account, peer));
-    let peer_in = |number| (2..).map(AccountId).find(|peer| partition_of(*peer) == PartitionId(number)).unwrap();
+    let peer_in = |number| (2..99).map(AccountId).find(|peer| partition_of(*peer) == PartitionId(number)).unwrap();
     let (hit, spared) =
         (create(world.node(1), ALICE, peer_in(1)).await, create(world.node(1), ALICE, peer_in(2)).await);
     // Random bytes cannot be compressed, so the files contain them.
