@@ -41,7 +41,7 @@ groups:
 
       - alert: RoveNodeFull
         # The limits of the whole node. A single network or account cannot reach them.
-        expr: sum by (instance) (increase(rove_refused_total{limit=~"quic_connections|tcp_connections|http_requests|passwords"}[5m])) > 0
+        expr: sum by (instance) (increase(rove_refused_total{limit=~"quic_connections|websockets|tcp_connections|http_requests|passwords"}[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

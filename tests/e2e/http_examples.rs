@@ -187,8 +187,8 @@ fn every_example_of_the_http_document_runs_as_written() {
             used_rows.insert(row);
         }
         // `/v1/notification` and posting have no example: they need a conversation, and the HTTP
-        // API cannot create one. `/v1/log-in/oidc` needs a provider.
-        assert_eq!(used_rows.len(), table.len() - 3, "each line of the table has an example");
+        // API cannot create one. `/v1/log-in/oidc` needs a provider, `/v1/session` a WebSocket.
+        assert_eq!(used_rows.len(), table.len() - 4, "each line of the table has an example");
     }
 }
 
