@@ -54,6 +54,10 @@ const FIELD_COUNT: usize = FIELDS as usize / 16;
 const STREAMS: u32 = 32;
 /// Flow-control window of an HTTP/2 stream: enough for a whole body.
 const WINDOW: u32 = 64 * 1024;
+/// Unsent bytes in the kernel, for one connection: a record of TLS. The default is megabytes, which
+/// a client that does not read would occupy, and behind which the answer to a post would wait.
+#[cfg(target_os = "linux")]
+const UNSENT: u32 = 16 * 1024;
 /// Pause when the system has no more file descriptors. Some will have been closed by then.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// The first byte that a TLS client sends: the record type "handshake".
@@ -138,6 +142,8 @@ async fn handshake(
     // Responses are written in one piece, so waiting for more would only delay them. A socket that
     // refuses is about to fail anyway.
     let _ = stream.set_nodelay(true);
+    #[cfg(target_os = "linux")]
+    let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT);
     let handshake = tokio::time::timeout(patience.handshake, async {
         if tls.optional_on_loopback && peer.ip().to_canonical().is_loopback() {
             let mut first = [0];
