@@ -20,7 +20,7 @@ use rove_protocol::registry::ErrorCode;
 use crate::calls::Call;
 use crate::client::Client;
 use crate::failure::{Failure, Result};
-use crate::io::{Io, Lane};
+use crate::io::{Io, Lane, Turn};
 use crate::origin::Origin;
 use crate::value::{Value, record};
 use crate::{feeds, show, store};
@@ -44,7 +44,7 @@ pub(crate) struct Tabs {
     app: String,
     carriers: Carriers,
     current: RefCell<Option<Rc<Client>>>,
-    tabs: RefCell<Vec<Rc<Tab>>>,
+    attached: RefCell<Vec<Rc<Tab>>>,
     /// The number of clients so far.
     clients: Cell<u64>,
     is_closed: Cell<bool>,
@@ -68,7 +68,7 @@ impl Tabs {
             app: app.unwrap_or(concat!("rove-client ", env!("CARGO_PKG_VERSION"), " (web)")).to_owned(),
             carriers,
             current: RefCell::default(),
-            tabs: RefCell::default(),
+            attached: RefCell::default(),
             clients: Cell::new(0),
             is_closed: Cell::new(false),
         })
@@ -85,10 +85,15 @@ impl Tabs {
             return Err(interrupted());
         }
         match input.get("type")? {
-            "close" => return Ok(self.close().await.into()),
-            "release" => return Ok(self.release(input.get("tab")?).into()),
-            _ => {}
+            "close" => self.close().await,
+            "release" => self.release(input.get("tab")?),
+            _ => return self.call(input, turn).await,
         }
+        Ok(Value::Nothing)
+    }
+
+    /// Only the calls that replace the client keep their `turn` until they end.
+    async fn call(&self, input: &Value, turn: Turn<'_>) -> Result<Value> {
         let (id, name, args) = (input.get("tab")?, input.get("name")?, input.field("args"));
         match name {
             "attach" => return self.add(id, self.attach(args).await),
@@ -122,7 +127,12 @@ impl Tabs {
         if !self.find(id).is_some_and(|tab| has_it(&tab)) {
             self.release(id);
             let (id, number) = (id.to_owned(), self.io.next_id());
-            self.tabs.borrow_mut().push(Rc::new(Tab { id, number, client: client.clone(), is_gone: Cell::new(false) }));
+            self.attached.borrow_mut().push(Rc::new(Tab {
+                id,
+                number,
+                client: client.clone(),
+                is_gone: Cell::new(false),
+            }));
         }
         let client = client?;
         let core = client.core();
@@ -137,12 +147,12 @@ impl Tabs {
     }
 
     fn find(&self, id: &str) -> Option<Rc<Tab>> {
-        self.tabs.borrow().iter().find(|tab| tab.id == id).cloned()
+        self.attached.borrow().iter().find(|tab| tab.id == id).cloned()
     }
 
     fn release(&self, id: &str) {
         let Some(tab) = self.find(id) else { return };
-        self.tabs.borrow_mut().retain(|other| other.number != tab.number);
+        self.attached.borrow_mut().retain(|other| other.number != tab.number);
         tab.is_gone.set(true);
         if let Ok(client) = &tab.client {
             feeds::release(client, &tab, None);

@@ -155,10 +155,10 @@ fn queries_return_ascending_events_of_one_conversation() {
     }
     for id in [ROOM, OTHER] {
         assert_eq!(seqs(&mut host, id, Query::After(Seq(255), 2)), [256, 257]);
-        assert_eq!(seqs(&mut host, id, Query::After(Seq(0), usize::MAX)), Vec::from_iter(1..=last));
+        assert_eq!(seqs(&mut host, id, Query::After(Seq(0), usize::MAX)), (1..=last).collect::<Vec<_>>());
         assert_eq!(seqs(&mut host, id, Query::After(Seq(u64::MAX), 9)), [0_u64; 0]);
         assert_eq!(seqs(&mut host, id, Query::Before(Seq(3), 9)), [1, 2]);
-        assert_eq!(seqs(&mut host, id, Query::Before(Seq(u64::MAX), PAGE + 1)), Vec::from_iter(last / 2..=last));
+        assert_eq!(seqs(&mut host, id, Query::Before(Seq(u64::MAX), PAGE + 1)), (last / 2..=last).collect::<Vec<_>>());
         assert_eq!(seqs(&mut host, id, Query::Referring(Seq(0), Seq(2))), [last - 2, last - 1]);
         assert_eq!(seqs(&mut host, id, Query::Referring(Seq(2), Seq(1))), [0_u64; 0]);
         assert_eq!(seqs(&mut host, id, Query::Unavailable(Seq(4), Seq(u64::MAX))), [6, 9]);

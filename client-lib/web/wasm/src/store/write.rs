@@ -92,7 +92,7 @@ impl Transaction {
             }
             Change::Outbox { conversation, change } => self.change_outbox(*conversation, change),
             Change::Inbox(partition, id) => {
-                self.put(&Table::Inbox.key().number(partition.0.into()), row![*partition, *id])
+                self.put(&Table::Inbox.key().number(partition.0.into()), row![*partition, *id]);
             }
             Change::Name(info) => {
                 self.put(&Table::Name.key().number(info.account.0), row![info.account, info.handle, info.name]);
@@ -122,7 +122,7 @@ impl Transaction {
                 }
             }
             outbox::Change::Refused(local, code) => {
-                self.put(&Table::Refused.key().number(local.0), row![local.0, *code])
+                self.put(&Table::Refused.key().number(local.0), row![local.0, *code]);
             }
             outbox::Change::Cancel(local) | outbox::Change::Remove(local) => {
                 self.delete(&Table::Outbox.key().number(local.0));
