@@ -2,7 +2,7 @@
 # scripts/bootstrap.sh. CARGO_TARGET_DIR and all other variables of cargo work as usual.
 
 .DEFAULT_GOAL := help
-.PHONY: help bootstrap tools build sdk run cluster test verify fix bench bench-quick bench-instructions bench-micro bench-load bench-peers fuzz sim faults abuse
+.PHONY: help bootstrap tools build web sdk run cluster test verify fix bench bench-quick bench-instructions bench-micro bench-load bench-peers fuzz sim faults abuse
 MAKEFLAGS += --no-print-directory
 
 help: ## Show this list
@@ -15,7 +15,11 @@ tools: ## Install optional tools, without which verify and test skip some checks
 	@scripts/tools.sh
 
 build: bootstrap ## Build optimised programs in target/release: rove-server and rove
+	@scripts/web.sh --if-possible
 	@cargo build --release --locked --workspace --bin rove-server --bin rove
+
+web: ## Build the npm package, and the web chat that the next build of the server embeds
+	@scripts/web.sh
 
 sdk: ## Build the packages for Python, Kotlin and Swift in target/sdk
 	@scripts/sdk.sh
@@ -35,6 +39,7 @@ verify: bootstrap ## Check format, lints, documentation, dependencies and script
 fix: bootstrap ## Format the code, and apply the automatic fixes of clippy
 	@cargo fmt --all
 	@cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
+	@[ ! -d client-lib/web/node_modules ] || npm --prefix client-lib/web --silent run fix
 
 bench: bench-micro bench-load ## Run all measurements of benches/RESULTS.md
 

@@ -43,6 +43,28 @@ kotlin_home() {
 # Prints the path of JNA, with which Kotlin calls the library.
 jna() { printf '%s\n' "${ROVE_JNA:-/usr/share/java/jna.jar}"; }
 
+has_target() { [ -d "$(rustc --print sysroot)/lib/rustlib/$1" ]; }
+
+# Succeeds if a tool for client-lib/web is missing, and prints how to get it.
+web_tools_missing() {
+    if ! command -v npm >/dev/null || ! node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)'; then
+        echo "install Node.js 20 or newer, with npm"
+    elif ! has_target wasm32-unknown-unknown && ! rustup target add wasm32-unknown-unknown </dev/null >&2; then
+        echo "rustup target add wasm32-unknown-unknown"
+    else
+        return 1
+    fi
+}
+
+# Runs npm in client-lib/web. Its scripts find the wasm and the programs in cargo's directory.
+web_npm() { CARGO_TARGET_DIR=$(target_dir) npm --prefix client-lib/web --silent "$@"; }
+
+# Installs the npm packages of client-lib/web, unless they are newer than the lock file.
+web_packages() {
+    [ client-lib/web/node_modules/.package-lock.json -nt client-lib/web/package-lock.json ] ||
+        step "npm packages" npm --prefix client-lib/web ci --no-audit --no-fund --loglevel error
+}
+
 # `step TITLE COMMAND…` runs a command, prints its result and duration, and returns its exit code.
 step() {
     local title=$1 started status=0

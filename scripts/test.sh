@@ -19,6 +19,19 @@ if ROVE_KOTLIN="$(kotlin_home)" && [ -e "$(jna)" ]; then
 fi
 trap 'rm -f "$ROVE_SKIPPED"' EXIT
 
+# The npm package in Node and in browsers, and the web chat.
+test_web() {
+    local reason
+    if reason=$(web_tools_missing); then
+        echo "tests of client-lib/web: $reason" >>"$ROVE_SKIPPED"
+        return
+    fi
+    step "tests in Node" web_npm test || failed+=("tests in Node")
+    step "tests in browsers" web_npm run test:browser || failed+=("tests in browsers")
+}
+
+# The server embeds the web chat, so it comes first.
+[ $# -gt 0 ] || scripts/web.sh --if-possible || failed+=("web chat")
 # The end-to-end tests need the programs, and the time for building does not count as time for
 # testing.
 if step "build" cargo build --workspace --bins --tests --examples --locked; then
@@ -36,6 +49,7 @@ if step "build" cargo build --workspace --bins --tests --examples --locked; then
     fi
     if [ $# -eq 0 ]; then
         step "documentation tests" cargo test --workspace --doc --locked --quiet || failed+=("documentation tests")
+        test_web
     fi
     tests_took=$((SECONDS - tests_started))
 else

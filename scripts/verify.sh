@@ -11,7 +11,7 @@ check() { step "$@" || failed+=("$1"); }
 check "format" cargo fmt --all --check -- -l
 long_comments() {
     ! LC_ALL=C.UTF-8 git grep -nE -e '^[[:space:]]*(//|# )' --and -e '^.{101}' -- \
-        '*.rs' '*.kt' '*.swift' '*.py' '*.sh' '*.toml' '*.yml' Makefile .ci/run ':!tests/fixtures'
+        '*.rs' '*.kt' '*.swift' '*.py' '*.ts' '*.tsx' '*.mjs' '*.sh' '*.toml' '*.yml' Makefile .ci/run ':!tests/fixtures'
 }
 check "comments of at most 100 columns" long_comments
 check "lints" cargo clippy --workspace --all-targets --features rove-benches/micro --locked --keep-going --quiet -- -D warnings
@@ -21,8 +21,6 @@ check "documentation" env RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-
 peers=(--manifest-path benches/peers/Cargo.toml)
 check "format of benches/peers" cargo fmt "${peers[@]}" --check -- -l
 check "lints of benches/peers" cargo clippy "${peers[@]}" --target-dir "$(target_dir)" --all-targets --locked --quiet -- -D warnings
-
-has_target() { [ -d "$(rustc --print sysroot)/lib/rustlib/$1" ]; }
 
 # The client core must build without an operating system, for browsers.
 if has_target wasm32-unknown-unknown; then
@@ -45,6 +43,13 @@ for target in aarch64-linux-android aarch64-apple-ios; do
         skipped "client library for $target: rustup target add $target"
     fi
 done
+
+if reason=$(web_tools_missing); then
+    skipped "types and format of client-lib/web: $reason"
+else
+    web_packages || failed+=("npm packages")
+    check "types and format of client-lib/web" web_npm run check
+fi
 
 check "unused dependencies" scripts/unused-dependencies.sh
 if cargo deny --version >/dev/null 2>&1; then

@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# Builds the npm package in client-lib/web/dist, and the web chat that the server embeds.
+#
+# It needs Node.js 20 and the Rust target wasm32-unknown-unknown. With --if-possible, missing tools
+# are not an error: the server is then built without the web chat.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+. scripts/lib.sh
+
+if reason=$(web_tools_missing); then
+    [ "${1:-}" = --if-possible ] || { printf 'The web chat cannot be built: %s\n' "$reason" >&2 && exit 1; }
+    skipped "web chat: $reason"
+    exit 0
+fi
+
+# The server is compiled again if these files are touched, so equal ones stay as they are.
+embed() {
+    diff -rq -x .gitignore client-lib/web/app/dist server/page >/dev/null && return
+    find server/page -mindepth 1 ! -name .gitignore -delete
+    cp -R client-lib/web/app/dist/. server/page
+}
+
+step "client core as wasm" cargo build --locked --quiet --package rove-wasm --profile web --target wasm32-unknown-unknown
+web_packages
+step "package and page" web_npm run build
+embed
