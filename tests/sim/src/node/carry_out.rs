@@ -65,7 +65,7 @@ impl Running {
             Do::SendRaft { .. }
                 if context.bug == Some(Bug::SlowStoreSilences) && self.writers.iter().any(Writer::is_full) => {}
             Do::SendRaft { to, messages } => {
-                messages.iter().for_each(|(partition, _)| self.leaderships.sent(*partition));
+                for (partition, _) in &messages { self.leaderships.sent(*partition); }
                 let encode = |(partition, message): (PartitionId, PeerMessage)| {
                     message.encode().map(|message| (partition, message.into())).map_err(|error| error.to_string())
                 };

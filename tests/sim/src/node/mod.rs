@@ -403,7 +403,9 @@ impl Node {
                 context.after(self.clocks.tick_us(), NodeEvent::Tick);
             }
             NodeEvent::Raft(from, mail) => {
-                mail.iter().for_each(|(partition, _)| running.leaderships.received(*partition));
+                for (partition, _) in &mail {
+                    running.leaderships.received(*partition);
+                }
                 let decoded = mail.into_iter().filter_map(|(partition, message)| {
                     PeerMessage::decode(&message).ok().map(|message| (partition, message))
                 });

@@ -53,14 +53,8 @@ impl World {
                     self.restart_later(id);
                 }
             }
-            Fault::TornTail => {
-                self.crash(id, Crash::Power, true);
-                self.restart_later(id);
-            }
-            Fault::PartialFlush => {
-                self.crash(id, Crash::Kill, false);
-                self.restart_later(id);
-            }
+            Fault::TornTail => self.crash_and_restart(id, Crash::Power, true),
+            Fault::PartialFlush => self.crash_and_restart(id, Crash::Kill, false),
             Fault::Drift => self.drift(id),
             Fault::SyncFailure => self.node(id).sync_fails = true,
             Fault::BitRot => self.rot(id),
@@ -120,6 +114,11 @@ impl World {
                 self.leave(id);
             }
         }
+    }
+
+    fn crash_and_restart(&mut self, id: NodeId, crash: Crash, tear: bool) {
+        self.crash(id, crash, tear);
+        self.restart_later(id);
     }
 
     /// Damages the disk of a node. At most one disk is damaged, and none during a membership
