@@ -222,7 +222,7 @@ async fn the_http_api_works_without_udp() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_pin_is_refused_over_tcp_too() {
     let Some(world) = World::start(DROPPED).await else { return };
-    let address = ServerAddress::pinned(&world.network.here.to_string(), world.server.quic.port(), vec![[0; 32]]);
+    let address = ServerAddress::pinned(world.network.here.to_string(), world.server.quic.port(), vec![[0; 32]]);
     let options = world.options();
     let refused = world.inside(async move { Client::sign_up(&address, "alice", PASSWORD, options).await }).await;
     assert!(matches!(&refused, Err(Error::Tls(why)) if why.contains("pin")), "{refused:?}");

@@ -1,7 +1,7 @@
 //! Decides when to connect, and to which node.
 //!
-//! The client has one session. [`candidates`](super::candidates) moves it to another connection, and
-//! [`fallback`](super::fallback) chooses the carrier of each attempt.
+//! The client has one session. [`candidates`](super::candidates) moves it to another connection,
+//! and [`fallback`](super::fallback) chooses the carrier of each attempt.
 //!
 //! All streams of a session are opened in the same flight as `Hello` (D4), which may be early data
 //! (D5). If the server rejects the early data, none of it has taken effect. The session then begins
@@ -375,9 +375,9 @@ impl Client {
             }
         }
         if is_current {
-            self.current_lost(code, by_peer, tries_addresses)
+            self.current_lost(code, by_peer, tries_addresses);
         } else {
-            self.candidate_lost(id, code, by_peer)
+            self.candidate_lost(id, code, by_peer);
         }
     }
 

@@ -92,7 +92,7 @@ impl Shell {
         while let Some(action) = self.client.poll_action() {
             match action {
                 Action::Connect { connection, place, carrier, resume } => {
-                    self.connections.push((connection, place, resume, carrier))
+                    self.connections.push((connection, place, resume, carrier));
                 }
                 Action::Open { connection, stream, .. } => {
                     self.streams.insert(stream, (connection, FrameDecoder::new(limits::FRAME), None));
