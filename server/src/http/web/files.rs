@@ -108,13 +108,13 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_needs_a_page_and_keeps_its_hidden_files() {
+    fn a_directory_needs_a_page_and_its_hidden_files_are_left_out() {
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir(dir.path().join("assets")).unwrap();
         fs::write(dir.path().join("assets/a.css"), "a").unwrap();
         fs::write(dir.path().join(".secret"), "a").unwrap();
         assert!(Files::read(dir.path()).is_err());
         fs::write(dir.path().join("index.html"), "a").unwrap();
-        assert_eq!(Vec::from_iter(Files::read(dir.path()).unwrap().0.into_keys()), ["/assets/a.css", INDEX]);
+        assert_eq!(Files::read(dir.path()).unwrap().0.into_keys().collect::<Vec<_>>(), ["/assets/a.css", INDEX]);
     }
 }
