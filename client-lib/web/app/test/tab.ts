@@ -14,8 +14,8 @@ export const PHONE = { width: 390, height: 780 };
 
 const SCREENSHOTS = resolve(process.env.CARGO_TARGET_DIR ?? "../../target", "screenshots");
 
-/** Firefox reports these as errors of the page: a server that is down, and its own loads of icons. */
-const NOISE = /establish a connection to the server|Failed to load .*\/assets\/icon-/;
+/** Firefox reports these as errors of the page: a lost WebSocket, and its own loads of icons. */
+const NOISE = /wss?:\/\/\S+\/v1\/session|Failed to load .*\/assets\/icon-/;
 
 const CONTROLS = "a, button, input, textarea, select, summary, [role=option]";
 
