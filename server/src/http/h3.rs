@@ -8,7 +8,7 @@ mod webtransport;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::h3::server::{RequestResolver, RequestStream};
+use ::h3::server::RequestStream;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
@@ -28,6 +28,9 @@ use super::{BODY, FIELDS_READ, IDLE, LINGER, RECEIVE, request};
 /// Limit of concurrent requests on one connection. A client that opens and resets streams frees
 /// them at once, but its requests count until their work has stopped.
 const REQUESTS: usize = 32;
+/// Limit of requests without a valid head during a whole connection. h3 0.0.8 never forgets their
+/// ids, which then take about 150 KiB.
+const HEADLESS: usize = 8_192;
 /// Time limit for the client to read the next part of a response. There is no limit for the whole
 /// response, because a notification stream is long.
 const SEND: Duration = Duration::from_secs(30);
@@ -35,6 +38,16 @@ const SEND: Duration = Duration::from_secs(30);
 const PAUSES: usize = 3;
 
 type Stream = RequestStream<bounded::BidiStream, Bytes>;
+type Http = ::h3::server::Connection<Bounded, Bytes>;
+
+/// How the task of a request has ended.
+enum Outcome {
+    /// No valid head has arrived.
+    Headless,
+    Ended,
+    /// The request asks for a session over WebTransport.
+    Session(Box<Stream>),
+}
 
 /// Serves HTTP/3 connections until their clients close them. After a shutdown, clients get GOAWAY,
 /// and connections end when their requests are answered.
@@ -63,19 +76,14 @@ async fn serve(
     shutdown: CancellationToken,
     unread: Duration,
 ) -> Result<Option<Carried>, ::h3::error::ConnectionError> {
-    let mut h3 = ::h3::server::builder()
-        .max_field_section_size(u64::from(FIELDS_READ))
-        .enable_extended_connect(true)
-        .enable_datagram(true)
-        .enable_webtransport(true)
-        .max_webtransport_sessions(1)
-        // h3 would send a frame of grease after the capsule that closes a session.
-        .send_grease(false)
-        .build(Bounded::new(h3_quinn::Connection::new(connection.clone())))
-        .await?;
+    // A client can withhold the credit for SETTINGS and GOAWAY. That must not delay a shutdown.
+    let control = unread.min(super::DRAIN);
+    let Ok(started) = tokio::time::timeout(control, start(connection.clone())).await else { return Ok(None) };
+    let mut h3 = started?;
     let room = Arc::new(Semaphore::new(REQUESTS));
     let mut requests = JoinSet::new();
-    loop {
+    let mut headless = 0;
+    while headless < HEADLESS {
         // Take a slot before accepting a request. Other requests wait in the transport.
         let permit = tokio::select! {
             () = shutdown.cancelled() => break,
@@ -94,19 +102,51 @@ async fn serve(
             () = shutdown.cancelled() => break,
             () = idle => break,
             accepted = h3.accept() => accepted?,
-            Some(done) = requests.join_next() => match done {
-                Ok(Some(connect)) => return Ok(Some(webtransport::begin(connection, connect, (h3, requests)))),
-                _ => continue,
-            },
+            Some(done) = requests.join_next() => {
+                match done.unwrap_or(Outcome::Ended) {
+                    Outcome::Session(connect) => {
+                        return Ok(Some(webtransport::begin(connection, connect, (h3, requests))));
+                    }
+                    Outcome::Headless => headless += 1,
+                    Outcome::Ended => {}
+                }
+                continue;
+            }
         };
         let (Some(resolver), Ok(permit)) = (accepted, permit) else { break };
         let (router, connection) = (router.clone(), connection.clone());
         requests.spawn(async move {
             let _permit = permit;
-            answer(resolver, router, connection, unread).await
+            let Ok(Ok((request, stream))) = tokio::time::timeout(RECEIVE, resolver.resolve_request()).await else {
+                return Outcome::Headless;
+            };
+            answer(request, stream, router, connection, unread).await.map_or(Outcome::Ended, Outcome::Session)
         });
     }
-    h3.shutdown(0).await?;
+    if let Ok(sent) = tokio::time::timeout(control, h3.shutdown(0)).await {
+        sent?;
+        drain(&mut h3, &mut requests, &connection).await;
+    }
+    requests.shutdown().await;
+    Ok(None)
+}
+
+/// Sends the server's SETTINGS.
+async fn start(connection: quinn::Connection) -> Result<Http, ::h3::error::ConnectionError> {
+    ::h3::server::builder()
+        .max_field_section_size(u64::from(FIELDS_READ))
+        .enable_extended_connect(true)
+        .enable_datagram(true)
+        .enable_webtransport(true)
+        .max_webtransport_sessions(1)
+        // h3 would send a frame of grease after the capsule that closes a session.
+        .send_grease(false)
+        .build(Bounded::new(h3_quinn::Connection::new(connection)))
+        .await
+}
+
+/// Waits a limited time for the requests in progress, after GOAWAY.
+async fn drain(h3: &mut Http, requests: &mut JoinSet<Outcome>, connection: &quinn::Connection) {
     let drained = async {
         loop {
             tokio::select! {
@@ -123,19 +163,17 @@ async fn serve(
         // Closing now would discard data in flight.
         let _ = tokio::time::timeout(LINGER, connection.closed()).await;
     }
-    requests.shutdown().await;
-    Ok(None)
 }
 
 /// Answers one request. Returns its stream instead if it asks for a session over WebTransport.
 /// Errors are the client's: it is gone, or it violated HTTP/3.
 async fn answer(
-    resolver: RequestResolver<Bounded, Bytes>,
+    request: Request<()>,
+    mut stream: Stream,
     router: Router,
     connection: quinn::Connection,
     unread: Duration,
 ) -> Option<Box<Stream>> {
-    let (request, mut stream) = tokio::time::timeout(RECEIVE, resolver.resolve_request()).await.ok()?.ok()?;
     let body = if !webtransport::is_requested(&request) {
         let Ok(body) = tokio::time::timeout(RECEIVE, receive(&request, &mut stream)).await else {
             stream.stop_stream(::h3::error::Code::H3_REQUEST_CANCELLED);

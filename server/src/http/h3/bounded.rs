@@ -3,8 +3,11 @@
 //! h3 0.0.8 buffers a whole HEADERS frame before it checks its size, whatever length the frame
 //! declares. Everything that h3 reads passes through this module, which ends a stream that sends
 //! more than any valid request.
+//!
+//! h3 also keeps each unidirectional stream of WebTransport, even after its end. So this module
+//! closes a connection that opens more unidirectional streams than a client needs.
 
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, Bytes};
 use h3::error::Code;
@@ -18,12 +21,18 @@ const REQUEST: usize = 2 * (FIELDS_READ as usize + BODY);
 /// Limit for one unidirectional stream of the client (settings, QPACK, priorities) during a whole
 /// connection, in bytes.
 const UNIDIRECTIONAL: usize = 256 * 1024;
+/// Limit of the client's unidirectional streams during a whole connection. It needs three, and may
+/// send some of grease.
+const UNIDIRECTIONAL_STREAMS: usize = 16;
 
-pub(super) struct Bounded(h3_quinn::Connection);
+pub(super) struct Bounded {
+    inner: h3_quinn::Connection,
+    unidirectional: usize,
+}
 
 impl Bounded {
     pub(super) fn new(connection: h3_quinn::Connection) -> Self {
-        Self(connection)
+        Self { inner: connection, unidirectional: 0 }
     }
 }
 
@@ -137,13 +146,13 @@ impl quic::OpenStreams<Bytes> for Bounded {
     type SendStream = h3_quinn::SendStream<Bytes>;
 
     fn poll_open_bidi(&mut self, context: &mut Context<'_>) -> Poll<Result<BidiStream, StreamErrorIncoming>> {
-        quic::OpenStreams::<Bytes>::poll_open_bidi(&mut self.0, context).map_ok(own)
+        quic::OpenStreams::<Bytes>::poll_open_bidi(&mut self.inner, context).map_ok(own)
     }
     fn poll_open_send(&mut self, context: &mut Context<'_>) -> Poll<Result<Self::SendStream, StreamErrorIncoming>> {
-        quic::OpenStreams::<Bytes>::poll_open_send(&mut self.0, context)
+        quic::OpenStreams::<Bytes>::poll_open_send(&mut self.inner, context)
     }
     fn close(&mut self, code: Code, reason: &[u8]) {
-        quic::OpenStreams::<Bytes>::close(&mut self.0, code, reason);
+        quic::OpenStreams::<Bytes>::close(&mut self.inner, code, reason);
     }
 }
 
@@ -155,14 +164,18 @@ impl quic::Connection<Bytes> for Bounded {
         &mut self,
         context: &mut Context<'_>,
     ) -> Poll<Result<Self::RecvStream, ConnectionErrorIncoming>> {
-        quic::Connection::<Bytes>::poll_accept_recv(&mut self.0, context)
-            .map_ok(|inner| RecvStream { inner, left: UNIDIRECTIONAL })
+        let inner = ready!(quic::Connection::<Bytes>::poll_accept_recv(&mut self.inner, context))?;
+        self.unidirectional += 1;
+        if self.unidirectional > UNIDIRECTIONAL_STREAMS {
+            quic::OpenStreams::close(self, Code::H3_EXCESSIVE_LOAD, b"too many unidirectional streams");
+        }
+        Poll::Ready(Ok(RecvStream { inner, left: UNIDIRECTIONAL }))
     }
     fn poll_accept_bidi(&mut self, context: &mut Context<'_>) -> Poll<Result<BidiStream, ConnectionErrorIncoming>> {
-        quic::Connection::<Bytes>::poll_accept_bidi(&mut self.0, context)
+        quic::Connection::<Bytes>::poll_accept_bidi(&mut self.inner, context)
             .map_ok(|inner| BidiStream { inner, left: REQUEST })
     }
     fn opener(&self) -> OpenStreams {
-        OpenStreams(quic::Connection::<Bytes>::opener(&self.0))
+        OpenStreams(quic::Connection::<Bytes>::opener(&self.inner))
     }
 }

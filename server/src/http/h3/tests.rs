@@ -9,6 +9,8 @@ use bytes::Buf as _;
 use h3_quinn::OpenStreams;
 use http::{Request, StatusCode};
 use quinn::{Endpoint, VarInt};
+use rove_protocol::registry::ErrorCode;
+use rove_protocol::transport::Connection as _;
 use rove_quic::Trust;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
@@ -34,6 +36,11 @@ impl Pair {
 
     /// `unread` is how long the client may leave a part of a response unread.
     async fn patient(router: Router, unread: Duration) -> Self {
+        Self::with_window(router, unread, rove_quic::config::CLIENT_WINDOW).await
+    }
+
+    /// `window` is how many unread bytes the client takes on all streams together.
+    async fn with_window(router: Router, unread: Duration, window: u32) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let (cert, key) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
         make_development_certificate(&cert, &key, None).unwrap();
@@ -44,7 +51,10 @@ impl Pair {
         let tls = Served::new(identity).quic(sessions).unwrap();
         let server = Endpoint::server(rove_quic::server_config(tls).unwrap(), any).unwrap();
         let client = Endpoint::client(any).unwrap();
-        let config = rove_quic::client_tls(&Trust::Pins(vec![pin]), ALPN_H3).unwrap();
+        let mut config = rove_quic::client_tls(&Trust::Pins(vec![pin]), ALPN_H3).unwrap();
+        let mut transport = rove_quic::config::client_transport();
+        transport.receive_window(window.into());
+        config.transport_config(Arc::new(transport));
         let connecting = client.connect_with(config, server.local_addr().unwrap(), "localhost").unwrap();
         let accepted = async { server.accept().await.unwrap().await.unwrap() };
         let (connection, accepted) = tokio::join!(connecting, accepted);
@@ -209,22 +219,92 @@ async fn fields_that_never_end_are_cut_off() {
     assert_eq!(within("the stop", stopped).await, VarInt::from_u32(0x107), "H3_EXCESSIVE_LOAD");
 }
 
+/// Begins `requests` requests, and resets each within its head.
+async fn reset_requests(connection: &quinn::Connection, requests: usize) -> Result<(), quinn::ConnectionError> {
+    let cancelled = VarInt::from_u32(0x10c);
+    for _ in 0..requests {
+        let (mut send, mut recv) = connection.open_bi().await?;
+        // The beginning of a HEADERS frame.
+        let _ = send.write_all(&[0x01, 0x20, 0x00]).await;
+        let _ = send.reset(cancelled);
+        let _ = recv.stop(cancelled);
+    }
+    Ok(())
+}
+
 #[tokio::test]
 async fn a_flood_of_reset_requests_takes_no_place_from_later_ones() {
-    const REQUESTS: usize = 5_000;
     let pair = Pair::new(echo()).await;
     let mut client = pair.client().await;
-    let cancelled = VarInt::from_u32(0x10c);
-    let flood = async {
-        for _ in 0..REQUESTS {
-            let (mut send, mut recv) = pair.connection.open_bi().await.unwrap();
-            // The beginning of a HEADERS frame.
-            send.write_all(&[0x01, 0x20, 0x00]).await.unwrap();
-            send.reset(cancelled).unwrap();
-            let _ = recv.stop(cancelled);
-        }
-    };
-    within("the flood", flood).await;
+    within("the flood", reset_requests(&pair.connection, 5_000)).await.unwrap();
     let body = Bytes::from_static(b"still here");
     assert_eq!(within("an echo", client.post("/echo", body.clone())).await, (StatusCode::OK, body));
+}
+
+#[tokio::test]
+async fn an_endless_flood_of_reset_requests_closes_the_connection() {
+    let pair = Pair::new(echo()).await;
+    within("the flood", reset_requests(&pair.connection, usize::MAX)).await.unwrap_err();
+}
+
+#[tokio::test]
+async fn a_flood_of_unidirectional_streams_closes_the_connection() {
+    let pair = Pair::new(echo()).await;
+    let flood = async {
+        for _ in 0..1_000 {
+            let mut stream = match pair.connection.open_uni().await {
+                Ok(stream) => stream,
+                Err(error) => return error,
+            };
+            // A stream of WebTransport, for the session 0. Its drop ends it.
+            let _ = stream.write_all(b"\x40\x54\x00data").await;
+        }
+        panic!("the server keeps every stream");
+    };
+    let quinn::ConnectionError::ApplicationClosed(close) = within("the flood", flood).await else { panic!() };
+    assert_eq!(close.error_code, VarInt::from_u32(0x107), "H3_EXCESSIVE_LOAD");
+}
+
+#[tokio::test]
+async fn a_client_that_does_not_read_the_settings_is_disconnected() {
+    let pair = Pair::with_window(echo(), Duration::from_millis(100), 1).await;
+    within("the end of the connection", pair.connection.closed()).await;
+}
+
+/// Returns a connection whose window is full with a response that the client does not read.
+async fn clogged() -> (Pair, Client, impl Sized) {
+    const WINDOW: usize = 8_000;
+    let answered = Arc::new(Notify::new());
+    let answered_there = answered.clone();
+    // A test has one thread, so the response is written before the test continues.
+    let large = post(move || async move {
+        answered_there.notify_one();
+        vec![0_u8; 2 * WINDOW]
+    });
+    let router = Router::new().route("/", large);
+    let pair = Pair::with_window(router, Duration::from_millis(100), WINDOW.try_into().unwrap()).await;
+    let mut client = pair.client().await;
+    let mut unread = client.sender.send_request(Request::post("https://localhost/").body(()).unwrap()).await.unwrap();
+    unread.finish().await.unwrap();
+    within("the response", answered.notified()).await;
+    (pair, client, unread)
+}
+
+#[tokio::test]
+async fn a_client_that_does_not_read_goaway_does_not_block_the_shutdown() {
+    let (pair, _client, _unread) = clogged().await;
+    pair.shutdown.cancel();
+    within("the server", pair.server).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_session_ends_although_the_client_does_not_read_its_response() {
+    let (pair, mut client, _unread) = clogged().await;
+    let request = Request::connect(format!("https://localhost{}", rove_quic::SESSION_PATH))
+        .extension(::h3::ext::Protocol::WEB_TRANSPORT);
+    let _connect = client.sender.send_request(request.body(()).unwrap()).await.unwrap();
+    let carried = within("the session", pair.server).await.unwrap().unwrap();
+    carried.connection.close(ErrorCode::Timeout, "no Hello");
+    within("the driver", carried.driver).await;
+    within("the end of the connection", pair.connection.closed()).await;
 }

@@ -26,8 +26,13 @@ pub(super) fn begin(quic: quinn::Connection, mut stream: Box<Stream>, http: impl
     let http = Box::new(http);
     let driver = async move {
         let _http = http;
-        if let Err(error) = Box::pin(stream.send_response(Response::new(()))).await {
-            capsules.failed(&error);
+        // A client can withhold the credit for the response. The session's deadlines still apply.
+        tokio::select! {
+            biased;
+            sent = Box::pin(stream.send_response(Response::new(()))) => if let Err(error) = sent {
+                capsules.failed(&error);
+            },
+            _ = capsules.last() => {}
         }
         let last = until_ended(&mut stream, &mut capsules).await;
         // Closing the connection at once would discard the capsule. The client closes it instead.
