@@ -7,6 +7,7 @@
 //! The crate `qmux` is used only to test this implementation. In its version 0.6, a peer can grow
 //! its queues without a limit, and eight streams that are not read block all others.
 
+mod fair;
 mod frame;
 mod halves;
 mod mux;
@@ -33,6 +34,7 @@ use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message};
 
 use crate::config::{CLOSE_LINGER, INITIAL_RTT, WEBSOCKET_BUFFER, WEBSOCKET_RECORD};
 use crate::{Connection, SESSION_PATH};
+use fair::Fair;
 use frame::Fault;
 use mux::Mux;
 use session::Shared;
@@ -72,7 +74,7 @@ where
     let uri = format!("ws://{authority}{SESSION_PATH}").parse::<http::Uri>().map_err(Error::from)?;
     let request = ClientRequestBuilder::new(uri).with_sub_protocol(SUBPROTOCOL);
     let began = Instant::now();
-    let (socket, _) = tokio_tungstenite::client_async_with_config(request, stream, Some(settings())).await?;
+    let (socket, _) = tokio_tungstenite::client_async_with_config(request, Fair::new(stream), Some(settings())).await?;
     Ok(start(socket, Side::Client, remote, began.elapsed()))
 }
 
@@ -92,7 +94,7 @@ pub async fn accept<S>(stream: S, remote: SocketAddr) -> (Connection, Driver)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(settings())).await;
+    let socket = WebSocketStream::from_raw_socket(Fair::new(stream), Role::Server, Some(settings())).await;
     start(socket, Side::Server, remote, INITIAL_RTT)
 }
 
@@ -109,7 +111,7 @@ where
             refusal
         })
     };
-    let socket = tokio_tungstenite::accept_hdr_async_with_config(stream, respond, Some(settings())).await?;
+    let socket = tokio_tungstenite::accept_hdr_async_with_config(Fair::new(stream), respond, Some(settings())).await?;
     Ok(start(socket, Side::Server, remote, INITIAL_RTT))
 }
 

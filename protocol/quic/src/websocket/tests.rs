@@ -1,13 +1,14 @@
 //! Tests the state of a server with the records of a hostile client.
 
 use bytes::Bytes;
+use futures::FutureExt as _;
 use quinn::Side;
 use rove_protocol::limits::{BIDI_STREAMS, CREDIT_BEFORE_WELCOME};
 use rove_protocol::registry::ErrorCode;
 
 use super::frame::{Fault, Frame, Parameters};
 use super::mux::Mux;
-use crate::config::{SERVER_DATAGRAM_RECEIVE, SERVER_STREAM_WINDOW, WEBSOCKET_BUFFER};
+use crate::config::{SERVER_DATAGRAM_RECEIVE, SERVER_STREAM_WINDOW, WEBSOCKET_BUFFER, WEBSOCKET_RECORD};
 
 const STREAMS: u64 = BIDI_STREAMS as u64;
 static WINDOW: [u8; SERVER_STREAM_WINDOW as usize] = [0; SERVER_STREAM_WINDOW as usize];
@@ -149,4 +150,16 @@ fn no_changed_byte_of_a_record_causes_a_panic() {
         mux.receive(&record);
         mux.next_record();
     }
+}
+
+#[tokio::test]
+async fn a_flood_of_empty_fragments_lets_other_tasks_run() {
+    // A binary message without an end. The library reads such fragments without returning.
+    let (first, next) = ([0x02, 0x80, 0, 0, 0, 0], [0x00, 0x80, 0, 0, 0, 0]);
+    let flood = [&first[..], &next.repeat(WEBSOCKET_RECORD)].concat();
+    let socket = tokio::io::join(std::io::Cursor::new(flood), tokio::io::sink());
+    let (connection, mut driver) = super::accept(socket, ([127, 0, 0, 1], 1).into()).await;
+    assert!((&mut driver).now_or_never().is_none() && !connection.is_closed(), "one turn has read everything");
+    driver.await;
+    assert!(connection.is_closed());
 }
