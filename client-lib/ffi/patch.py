@@ -107,7 +107,7 @@ def python(code: Code) -> None:
     # name.
     optional = r"typing\.Union\[object, (typing\.Optional\[\w+\])\] = _DEFAULT"
     code.replace(optional, r"\1 = None", len(re.findall(optional, code.text)))
-    code.replace(r"(:typing\.Optional\[\w+\]) = _DEFAULT", r"\1 = None", 4)
+    code.replace(r"(:typing\.Optional\[\w+\]) = _DEFAULT", r"\1 = None", 5)
     # A comparison of a record with `None` would raise an error.
     equal = r"(    def __eq__\(self, other\):\n)(        if self\.)"
     guarded = r"\1        if not isinstance(other, type(self)):\n            return NotImplemented\n\2"

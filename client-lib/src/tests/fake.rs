@@ -406,7 +406,7 @@ async fn control(
     let welcome = Welcome {
         session: SessionId(1),
         account: ALICE.0,
-        node: NodeId(u64::from(connection.quinn().remote_address().port())),
+        node: NodeId(u64::from(connection.remote_address().port())),
         minor: 0,
         server_time_ms: 0,
         heartbeat_ms: 20_000,
