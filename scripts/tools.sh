@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Installs optional tools. Without them, `make verify` and `make test` skip some checks.
 #
-#   apt-get (as root, or with sudo without a password): shellcheck, promtool, two browsers, iproute2,
-#     nftables, Java and JNA
+#   apt-get (as root, or with sudo without a password): shellcheck, promtool, two browsers,
+#     iproute2, nftables, Java and JNA
 #   cargo: cargo-deny
 #   pip, in a Python environment in the cache: aioquic for an independent client, parsers
 #   micromamba, if it is installed: the Kotlin compiler, in the cache

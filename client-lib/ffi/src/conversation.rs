@@ -87,8 +87,8 @@ impl Conversation {
     }
 
     /// Sends the `text` of another message to this conversation, marked as forwarded. The copy does
-    /// not name the original author, and `@handle` in it mentions nobody. Pass `is_formatted` of the
-    /// original as `formatted`.
+    /// not name the original author, and `@handle` in it mentions nobody. Pass `is_formatted` of
+    /// the original as `formatted`.
     #[uniffi::method(default(formatted = false))]
     pub async fn forward(&self, text: String, formatted: bool) -> Result<Arc<Post>, RoveError> {
         let conversation = self.slot.get()?;

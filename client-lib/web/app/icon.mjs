@@ -1,4 +1,4 @@
-// Draws the icon of the app, as SVG and as PNG. Phones need PNG, and no generated file is committed.
+// Draws the app icon as SVG and as PNG. Phones need PNG, and no generated file is committed.
 
 import { crc32, deflateSync } from "node:zlib";
 

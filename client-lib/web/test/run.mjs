@@ -1,6 +1,6 @@
 // Compiles tests and runs them with Node's test runner, because Node 20 cannot run TypeScript.
 //
-//   node test/run.mjs node|browser [WORD...]     WORD: only the files whose paths contain one of them
+//   node test/run.mjs node|browser [WORD...]   WORD selects the files whose paths contain it
 
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";

@@ -165,8 +165,22 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         };
         let roster = connected.as_ref().map(|(members, ..)| members.roster().clone());
         let push = gateways.zip(news);
-        let parts =
-            Parts { hub, push, node, transport, roster, quic, sessions, udp, https, remote, served, web, hangup, shutdown };
+        let parts = Parts {
+            hub,
+            push,
+            node,
+            transport,
+            roster,
+            quic,
+            sessions,
+            udp,
+            https,
+            remote,
+            served,
+            web,
+            hangup,
+            shutdown,
+        };
         let running = Running::start(config, start, parts)?;
         if let Some((members, ..)) = &connected {
             members.running(running.nodes.clone());
@@ -304,8 +318,22 @@ struct Running {
 
 impl Running {
     fn start(config: &Config, start: Start, parts: Parts) -> Result<Self, RunError> {
-        let Parts { hub, push, node, transport, roster, quic, sessions, udp, https, remote, served, web, hangup, shutdown } =
-            parts;
+        let Parts {
+            hub,
+            push,
+            node,
+            transport,
+            roster,
+            quic,
+            sessions,
+            udp,
+            https,
+            remote,
+            served,
+            web,
+            hangup,
+            shutdown,
+        } = parts;
         let quic_address = udp.local_addr().map_err(system("the UDP socket has no address"))?;
         let about = about(config, quic_address, &served.current().pin());
         let drain = Duration::from_secs(config.drain_s);

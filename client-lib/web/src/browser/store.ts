@@ -4,7 +4,7 @@
 // lost the lead cannot write when it wakes up.
 //
 // **Secrets** are sealed with a key that scripts can use but not export. This keeps them out of
-// dumps and of the developer tools. It does not stop a script of the origin that opens the database.
+// dumps and of the developer tools. It does not stop a script that opens the database.
 
 import type { Row, Scan, StoreChange } from "../engine.ts";
 import { type OpenStore, storeFailed } from "../shell.ts";

@@ -5,7 +5,7 @@
 //     change  = isPut:u8 length:u32 bytes length:u32 bytes
 //
 // The log ends before its first incomplete record. After a power failure, only writes that were
-// not durable can follow there. When the log has grown, a new file with the present rows replaces it.
+// not durable can follow there. When the log has grown, a file with the present rows replaces it.
 
 import { createHash } from "node:crypto";
 import { type FileHandle, mkdir, open, readFile, rename } from "node:fs/promises";

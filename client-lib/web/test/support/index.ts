@@ -1,4 +1,4 @@
-// Real servers, the terminal chat and browsers for tests. Everything ends with the test that started it.
+// Real servers, the terminal chat and browsers for tests. Each ends with the test that started it.
 
 export { PASSWORD, PATIENCE_MS, temporaryDirectory, until } from "./basics.ts";
 export { BROWSERS, launch, type BrowserName } from "./browsers.ts";
