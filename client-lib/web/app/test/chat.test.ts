@@ -67,6 +67,14 @@ for (const name of BROWSERS) {
       await bothHave("half a thought");
     });
 
+    await step("the Back button closes the menu of the page that it leaves", async () => {
+      await alice.click("Conversation options");
+      await alice.element("[role=menu]");
+      await alice.page.evaluate(() => history.back());
+      await alice.misses("", "[role=menu]");
+      await alice.enter("bob");
+    });
+
     await step("two tabs show the same, and the second continues without the first", async () => {
       alice = await Tab.open(browser, first.page.url());
       await alice.send("from the second tab");
@@ -105,6 +113,29 @@ for (const name of BROWSERS) {
       await alice.shows(texts);
     });
     assert.deepEqual([...first.problems, ...alice.problems], []);
+  });
+
+  test(`${name}: a wrong username is explained, and nobody is online without a server`, async (t) => {
+    const server = await startServer(t, { env });
+    const alice = await Tab.open(await launch(t, name), server.url);
+    await alice.click("Create an account");
+    await alice.sees("Create your account", "h1");
+    await alice.fill({ Username: "alice smith", Password: PASSWORD });
+    await alice.click("Create account");
+    await alice.sees("A username may not contain", "[role=alert]");
+    await alice.fill({ Username: "alice" });
+    await alice.click("Create account");
+    await alice.connected();
+
+    const bob = await Client.signUp(server.address, "bob", PASSWORD);
+    t.after(() => bob.close());
+    await bob.setForeground(true);
+    await (await bob.createDirect("alice")).send("hello");
+    await alice.enter("bob");
+    await alice.send("hello");
+    await alice.sees("online", ".identity");
+    await server.kill();
+    await alice.misses("online", ".identity");
   });
 
   test(`${name}: the chat continues when the node that served the page is killed`, async (t) => {

@@ -107,7 +107,8 @@ async function arrive({ step, server, alice, bob, carla, invitation, signUp }: W
     await alice.enter("Carla");
     await alice.click("Accept", "Back to all chats", "Requests");
     await alice.enter("Bob");
-    await alice.click("Accept", "Back to all chats");
+    await alice.click("Accept");
+    await alice.sees("Chats", "h1");
     await alice.misses("Requests", ".folder");
   });
   return direct;

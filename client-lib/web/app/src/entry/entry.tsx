@@ -94,7 +94,13 @@ function SignUp() {
   return (
     <Form submit="Create account" action={signUp} errors={errors}>
       <Field label="Your name (optional)" name="name" autocomplete="name" />
-      <Field label="Username" name="handle" autocomplete="username" hint="Others find you by it." {...VERBATIM} />
+      <Field
+        label="Username"
+        name="handle"
+        autocomplete="username"
+        hint="One word. Others find you by it."
+        {...VERBATIM}
+      />
       <PasswordField label="Password" name="password" isNew />
       <details open={needsInvitation}>
         <summary>I have an invitation code</summary>

@@ -120,6 +120,8 @@ function List({ view, setView }: { view: View; setView(view: View): void }) {
   const archived = useFeed(() => client.conversations("archived"), []).items?.length;
   const presence = usePresence(items?.flatMap(({ peer }) => peer?.id ?? []) ?? []);
   const shown = view === "mentions" ? items?.filter(({ unreadMentions }) => unreadMentions.length) : items;
+  // After the last request, the user wants the conversation and not an empty folder.
+  useEffect(() => void (view === "requests" && requests === 0 && setView("all")), [view, requests]);
 
   const askedAt = useRef(0);
   function loadMore({ currentTarget }: Event) {

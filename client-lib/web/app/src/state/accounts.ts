@@ -5,7 +5,7 @@ import type { Account, Presence } from "rove-client";
 import { formatMoment } from "../ui/format.ts";
 import { ignore } from "./errors.ts";
 import { useFeed } from "./hooks.ts";
-import { client } from "./session.ts";
+import { client, connection } from "./session.ts";
 
 /** 10 s: the client has its own cache, so this only saves a call for each drawing. */
 const FRESH_MS = 10_000;
@@ -32,7 +32,9 @@ export function nameOf(id: string, self = "you"): string {
 export function usePresence(accounts: readonly string[]): Map<string, Presence> {
   const watched = accounts.slice(0, 100).sort();
   const { items = [] } = useFeed(() => client.presence(watched), [watched.join()]);
-  return new Map(items.map((presence) => [presence.account, presence]));
+  // Without a connection, nobody reports that an account has left.
+  const current = connection.value.status === "connected" ? items : items.filter(({ isOnline }) => !isOnline);
+  return new Map(current.map((presence) => [presence.account, presence]));
 }
 
 export function describePresence(presence?: Presence): string {

@@ -17,7 +17,9 @@ export function describe(error: unknown, special: Explanations = {}): string {
   const { code, kind, message, retryAfterMs } = error as RoveError;
   if (retryAfterMs) return `Too many attempts. Try again in ${formatDuration(Math.ceil(retryAfterMs / 1000))}.`;
   const known = special[code] ?? special[kind] ?? GENERAL[code] ?? GENERAL[kind];
-  return known ?? String(message).replace(/^(.)(.*?)\.?$/s, (_, first, rest) => `${first.toUpperCase()}${rest}.`);
+  // What the server calls a handle is a username on this page.
+  const text = String(message).replace(/\b(a|the) handle\b/g, "$1 username");
+  return known ?? text.replace(/^(.)(.*?)\.?$/s, (_, first, rest) => `${first.toUpperCase()}${rest}.`);
 }
 
 /** Waits for an action of the user, and shows its error. Returns whether it has succeeded. */

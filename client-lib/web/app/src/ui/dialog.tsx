@@ -7,13 +7,13 @@ import type { Explanations } from "../state/errors.ts";
 import { IconButton, type Parent } from "./basics.tsx";
 import { Form } from "./form.tsx";
 
-const current = signal<{ key: number; content: ComponentChild }>();
+const current = signal<{ key: number; address: string; content: ComponentChild }>();
 let opened = 0;
 
 /** Shows a dialog or a menu, in place of the present one. */
 export function show(content: ComponentChild): void {
   dismiss();
-  current.value = { key: opened++, content };
+  current.value = { key: opened++, address: location.hash, content };
 }
 
 export function dismiss(): void {
@@ -21,6 +21,9 @@ export function dismiss(): void {
   document.querySelector("dialog")?.close();
   current.value = undefined;
 }
+
+// A dialog belongs to its page, and the browser's Back button can leave that page.
+addEventListener("hashchange", () => current.value?.address === location.hash || dismiss());
 
 export function Overlays() {
   return <Fragment key={current.value?.key}>{current.value?.content}</Fragment>;
