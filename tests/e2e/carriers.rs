@@ -11,8 +11,9 @@ use rove_protocol::transport::{Connection as _, ReadError, SendStream as _, Tran
 use rove_quic::Carrier;
 use rove_quic::websocket::{SUBPROTOCOL, UpgradeError};
 use rove_tests::http3::{self, metric};
+use rove_tests::network::Network;
 use rove_tests::raw::{Raw, RawStream, text_post};
-use rove_tests::{Server, carriers, people, until, within_patience};
+use rove_tests::{Server, carriers, people, skipped, until, within_patience};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
@@ -215,4 +216,28 @@ async fn websockets_leave_the_places_of_http_connections() {
     for _ in 0..140 {
         open.push(carriers::websocket(&server, &proxied(2)).await.unwrap());
     }
+}
+
+/// Needs an address other than loopback, which has no limit.
+#[tokio::test(flavor = "multi_thread")]
+async fn one_network_gets_few_http_3_connections_without_a_session() {
+    const SHARE: usize = 256;
+    let network = match Network::create() {
+        Ok(network) => network,
+        Err(why) => return skipped("connections from another network", &why),
+    };
+    let dir = tempfile::tempdir().unwrap();
+    let server = std::sync::Arc::new(tokio::task::block_in_place(|| Server::start_at(dir.path(), network.here.into())));
+    let attacked = server.clone();
+    let attack = network.inside.spawn(async move {
+        let mut open = Vec::new();
+        for _ in 0..=SHARE {
+            open.push(http3::connect(&attacked).await);
+        }
+        open
+    });
+    let open = attack.await.unwrap();
+    let closed = || open.iter().filter(|(_, connection)| connection.close_reason().is_some()).count();
+    until("a refusal", async || closed() > 0).await;
+    assert_eq!(closed(), 1);
 }

@@ -75,7 +75,8 @@ impl Metrics {
     }
 }
 
-pub(crate) async fn connect(server: &Server) -> (Endpoint, quinn::Connection) {
+/// Opens a QUIC connection for HTTP/3, without starting HTTP/3 on it.
+pub async fn connect(server: &Server) -> (Endpoint, quinn::Connection) {
     let endpoint = Endpoint::client("0.0.0.0:0".parse().expect("an address")).expect("a socket");
     let config = client_tls(&server.address().trust, b"h3").expect("the pins are valid");
     let connecting = endpoint.connect_with(config, server.quic, "localhost").expect("a valid name");

@@ -25,14 +25,14 @@ pub struct Carried {
 
 impl Carried {
     /// Serves the session until it has ended and the carrier has delivered the close code.
-    pub(super) fn serve(self, edge: Arc<Shared>) -> BoxFuture<'static, ()> {
+    pub(super) fn serve(self, edge: Arc<Shared>, anonymous: Place) -> BoxFuture<'static, ()> {
         let Self { connection, driver } = self;
         // An HTTP/3 connection can be older than the damage.
         if edge.node.is_restoring() {
             connection.close(ErrorCode::Unavailable, "the node is restoring its state");
         }
-        let both =
-            futures::future::join(session::run(edge, Begun { connection, first: None, handshake: None }), driver);
+        let begun = Begun { connection, first: None, handshake: None, _anonymous: Some(anonymous) };
+        let both = futures::future::join(session::run(edge, begun), driver);
         Box::pin(futures::FutureExt::map(both, |_| ()))
     }
 }
@@ -60,22 +60,25 @@ impl Entrance {
             connection.map_err(|full| busy(full, Limit::QuicConnectionsOfNetwork, Limit::QuicConnections))?,
             file.map_err(|full| busy(full, Limit::WebSocketsOfNetwork, Limit::WebSockets))?,
         ];
+        let anonymous = edge.enter_anonymous(address).ok_or(ErrorCode::Busy)?;
         EdgeStats::add(&stats.accepted, 1);
-        Ok(Admitted { edge: edge.clone(), held: (places, Counted::new(stats, |stats| &stats.connections), tracked) })
+        let held = (places, Counted::new(stats, |stats| &stats.connections), tracked);
+        Ok(Admitted { edge: edge.clone(), anonymous, held })
     }
 }
 
 /// The admission of one WebSocket. Drop frees its places.
 pub(crate) struct Admitted {
     edge: Arc<Shared>,
+    anonymous: Place,
     held: ([Place; 2], Counted, TaskTrackerToken),
 }
 
 impl Admitted {
     /// Serves the session in a task of the edge.
     pub(crate) fn start(self, carried: Carried) {
-        let Self { edge, held } = self;
-        let serving = carried.serve(edge.clone());
+        let Self { edge, anonymous, held } = self;
+        let serving = carried.serve(edge.clone(), anonymous);
         edge.connections.spawn(async move {
             let _held = held;
             serving.await;

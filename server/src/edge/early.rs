@@ -19,6 +19,7 @@ use rove_quic::{Connection, RecvStream, SendStream};
 use tokio::sync::watch;
 
 use super::stats::Counted;
+use crate::limits::Place;
 
 pub(super) struct Handshake {
     complete: ZeroRttAccepted,
@@ -48,6 +49,8 @@ pub(super) struct Begun {
     pub(super) connection: Connection,
     pub(super) first: Option<(SendStream, RecvStream)>,
     pub(super) handshake: Option<Handshake>,
+    /// Held until the device is authenticated, if the connection began as HTTP.
+    pub(super) _anonymous: Option<Place>,
 }
 
 /// Waits until the handshake is complete or an early stream arrives.
@@ -68,7 +71,7 @@ pub(super) async fn begin(connecting: quinn::Connecting, counted: Counted, withi
     // The handshake may have been completed since `select!` looked at it.
     let early = first.is_some() && handshake.complete().now_or_never().is_none();
     let handshake = early.then_some(handshake);
-    Some(Begun { connection, first, handshake })
+    Some(Begun { connection, first, handshake, _anonymous: None })
 }
 
 /// Releases the frames that were held back. `None` if the session did not start early.

@@ -48,7 +48,7 @@ mod stats;
 mod usage;
 mod view;
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -70,7 +70,7 @@ use tokio_util::task::TaskTracker;
 use crate::cluster::Nodes;
 use crate::cluster::{Leaving, Wave};
 use crate::engine::Node;
-use crate::limits::table::WEBSOCKET_NETWORKS;
+use crate::limits::table::{ANONYMOUS_PER_NETWORK, WEBSOCKET_NETWORKS};
 use crate::limits::{Limit, Place, Places, Share};
 use crate::push::Push;
 use hub::{Group, HubState, PeopleRows};
@@ -86,6 +86,8 @@ pub use people::Consents;
 pub use stats::EdgeStats;
 
 const H3: &[u8] = b"h3";
+/// An error code of HTTP/3 (RFC 9114, section 8.1).
+const H3_EXCESSIVE_LOAD: u32 = 0x107;
 /// Limit of alternative nodes sent to a client: more than it tries in one pass.
 const MAX_ALTERNATIVES: usize = 8;
 /// Time limit for each half of a handshake: long enough for several retransmissions on a bad path.
@@ -168,6 +170,7 @@ pub(crate) struct Shared {
     config: EdgeConfig,
     places: Arc<Places>,
     websockets: Arc<Places>,
+    anonymous: Arc<Places>,
     /// The tasks of all connections.
     connections: TaskTracker,
     /// The current value of [`EdgeConfig::drain`].
@@ -184,6 +187,11 @@ pub(crate) struct Shared {
 impl Shared {
     fn stats(&self) -> &Arc<EdgeStats> {
         self.hub.stats()
+    }
+
+    /// Takes a place for a connection that began as HTTP and has no session yet.
+    fn enter_anonymous(&self, address: IpAddr) -> Option<Place> {
+        self.anonymous.enter(address).inspect_err(|_| self.stats().refusals.count(Limit::AnonymousOfNetwork)).ok()
     }
 
     fn consents(&self) -> Consents {
@@ -246,6 +254,7 @@ impl Edge {
             config,
             places,
             websockets,
+            anonymous: Places::new(share(usize::MAX, ANONYMOUS_PER_NETWORK)),
             connections,
             drain,
             consents,
@@ -393,11 +402,16 @@ async fn shake_hands(incoming: quinn::Incoming, shared: Arc<Shared>) -> Option<B
             // A request may change state, so none is read before the handshake is complete.
             let connection = tokio::time::timeout(HANDSHAKE, connecting).await.ok()?.ok()?;
             drop(handshaking);
+            // After the handshake, so that a forged address cannot take the places of its owner.
+            let Some(anonymous) = shared.enter_anonymous(connection.remote_address().ip()) else {
+                connection.close(quinn::VarInt::from_u32(H3_EXCESSIVE_LOAD), b"too many connections");
+                return None;
+            };
             connection.set_receive_window(quinn::VarInt::from_u32(rove_quic::config::SERVER_WINDOW));
             Some(Box::pin(async move {
                 let carried = (shared.http)(connection, shared.shutdown.clone()).await;
                 if let Some(carried) = carried {
-                    carried.serve(shared).await;
+                    carried.serve(shared, anonymous).await;
                 }
             }))
         }

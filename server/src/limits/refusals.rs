@@ -22,6 +22,7 @@ macro_rules! limits {
 limits! {
     QuicConnectionsOfNetwork = "quic_connections_per_network",
     QuicConnections = "quic_connections",
+    AnonymousOfNetwork = "anonymous_connections_per_network",
     WebSocketsOfNetwork = "websockets_per_network",
     WebSockets = "websockets",
     TcpConnectionsOfNetwork = "tcp_connections_per_network",

@@ -9,6 +9,9 @@ use super::{Rate, Share};
 pub(crate) const WEBSOCKET_FILES: usize = 4;
 /// So many networks can take all WebSockets. Half as many prefixes can.
 pub(crate) const WEBSOCKET_NETWORKS: usize = 4;
+/// HTTP/3 connections and WebSockets of one network that have no session. One of them can make the
+/// server buffer some megabytes, and needs no account. Honest ones end or log in within a second.
+pub(crate) const ANONYMOUS_PER_NETWORK: usize = 256;
 /// TCP connections without notification streams and WebSockets. Each costs about 50 KiB with TLS.
 /// They serve single requests, and are short.
 pub(crate) const TCP_CONNECTIONS: Share = Share { total: 1_024, per_network: 128, local: 16 };
@@ -118,6 +121,7 @@ mod tests {
         match limit {
             Limit::QuicConnectionsOfNetwork => ("QUIC connections and WebSockets", "network", places(&"`max_connections_per_address`"), NO_CONNECTION),
             Limit::QuicConnections => ("QUIC connections and WebSockets", "node", "`max_connections`".to_owned(), NO_CONNECTION),
+            Limit::AnonymousOfNetwork => ("HTTP/3 connections and WebSockets without a session", "network", places(&ANONYMOUS_PER_NETWORK), NO_CONNECTION),
             Limit::WebSocketsOfNetwork => ("WebSockets", "network", places(&format!("1/{WEBSOCKET_NETWORKS} of those of the node")), BUSY),
             Limit::WebSockets => ("WebSockets", "node", format!("1/{WEBSOCKET_FILES} of the limit of open files"), BUSY),
             Limit::TcpConnectionsOfNetwork => ("other TCP connections", "network", places(&TCP_CONNECTIONS.per_network), NO_CONNECTION),
