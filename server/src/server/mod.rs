@@ -165,22 +165,8 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         };
         let roster = connected.as_ref().map(|(members, ..)| members.roster().clone());
         let push = gateways.zip(news);
-        let parts = Parts {
-            hub,
-            push,
-            node,
-            transport,
-            roster,
-            quic,
-            sessions,
-            udp,
-            https,
-            remote,
-            served,
-            web,
-            hangup,
-            shutdown,
-        };
+        let clients = Clients { quic, sessions, udp, https, served, web };
+        let parts = Parts { hub, push, node, transport, roster, clients, remote, hangup, shutdown };
         let running = Running::start(config, start, parts)?;
         if let Some((members, ..)) = &connected {
             members.running(running.nodes.clone());
@@ -203,16 +189,21 @@ struct Parts {
     node: Node,
     transport: Option<Interconnect>,
     roster: Option<Arc<Roster>>,
+    clients: Clients,
+    /// The admin interface for other machines.
+    remote: Option<Remote>,
+    hangup: Option<Signal>,
+    shutdown: CancellationToken,
+}
+
+/// The ports for clients, and what they serve.
+struct Clients {
     quic: quinn::ServerConfig,
     sessions: Arc<SessionStore>,
     udp: UdpSocket,
     https: Https,
-    /// The admin interface for other machines.
-    remote: Option<Remote>,
     served: Arc<Served>,
     web: Web,
-    hangup: Option<Signal>,
-    shutdown: CancellationToken,
 }
 
 /// HTTP over TCP. It starts before the node joins its cluster, which may take long, so that health
@@ -318,22 +309,8 @@ struct Running {
 
 impl Running {
     fn start(config: &Config, start: Start, parts: Parts) -> Result<Self, RunError> {
-        let Parts {
-            hub,
-            push,
-            node,
-            transport,
-            roster,
-            quic,
-            sessions,
-            udp,
-            https,
-            remote,
-            served,
-            web,
-            hangup,
-            shutdown,
-        } = parts;
+        let Parts { hub, push, node, transport, roster, clients, remote, hangup, shutdown } = parts;
+        let Clients { quic, sessions, udp, https, served, web } = clients;
         let quic_address = udp.local_addr().map_err(system("the UDP socket has no address"))?;
         let about = about(config, quic_address, &served.current().pin());
         let drain = Duration::from_secs(config.drain_s);
