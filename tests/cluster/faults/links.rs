@@ -124,6 +124,9 @@ pub(super) async fn black_hole(arena: &mut Arena, until: Instant) -> Result<Fire
     while round == 0 || Instant::now() < until {
         let (node, turn) = (victim(arena, round / 2), fired.turn(round));
         let before = arena.mesh.links.counts().too_large;
+        // Single posts are small. The backlog after a short interruption fills large datagrams.
+        others(node).for_each(|other| arena.mesh.links.set_both(node, other, CUT));
+        arena.pass(Duration::from_secs(1)).await;
         others(node).for_each(|other| arena.mesh.links.set_both(node, other, NARROW));
         if turn == 1 {
             restart(arena, node).await?;
