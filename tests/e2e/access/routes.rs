@@ -6,15 +6,16 @@ use serde_json::{Value, json};
 
 use super::cast::{Cast, Which, Who};
 
-/// The routes that everybody may call. Their answers depend on a password, a code or a refresh
-/// token, or tell nothing about people.
-const PUBLIC: [&str; 11] = [
+/// The routes that everybody may call. Their answers depend on a password, a code, a refresh
+/// token or the secret of a device, or tell nothing about people.
+const PUBLIC: [&str; 12] = [
     "GET /healthz",
     "GET /j",
     "GET /metrics",
     "GET /readyz",
     "GET /v1/discovery",
     "GET /v1/push",
+    "GET /v1/session",
     "POST /v1/log-in",
     "POST /v1/log-in/oidc",
     "POST /v1/refresh",
