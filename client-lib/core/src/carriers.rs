@@ -38,7 +38,7 @@ impl Carriers {
     }
 }
 
-/// What the client knows about UDP. See the [module](self).
+/// The client's knowledge of where UDP works. See the [module](self).
 #[derive(Debug)]
 pub(crate) struct Udp {
     network: String,

@@ -186,7 +186,7 @@ pub struct Pane {
     pub typing: Vec<String>,
     /// The status of the other account in a direct conversation.
     pub status: Option<String>,
-    /// What the user can do about a request or a block. It replaces the typing notice.
+    /// The possible answers to a request or a block. It replaces the typing notice.
     pub hint: Option<String>,
     /// Whether there are items before the first one.
     pub older: MoreItems,

@@ -38,7 +38,7 @@ pub enum MessageAction {
     ShowReaders,
 }
 
-/// What the user does with the selected message.
+/// An action on the selected message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
     /// The user chooses one of the other steps, or another message.

@@ -1,4 +1,4 @@
-// What a user can do with one message.
+// The menu of one message.
 
 import { useState } from "preact/hooks";
 import type { Conversation, TimelineItem } from "rove-client";

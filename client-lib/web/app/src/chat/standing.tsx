@@ -1,4 +1,4 @@
-// What stands above the composer, or in its place, if the user does not take part as usual.
+// The notice above the composer, or in its place, if the user cannot post as usual.
 
 import { block, report } from "../list/actions.tsx";
 import { attempt } from "../state/errors.ts";

@@ -1,4 +1,4 @@
-// What a user can do with a whole conversation, or with another account.
+// The actions on a whole conversation, and on another account.
 
 import type { Account, Conversation, ConversationSummary, Flag, NotifyLevel, Report } from "rove-client";
 import { isMuted } from "../state/conversations.ts";
