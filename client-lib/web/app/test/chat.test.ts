@@ -157,3 +157,21 @@ for (const name of BROWSERS) {
     assert.deepEqual(alice.problems, []);
   });
 }
+
+test("chromium: a sign-up succeeds while the wasm still loads", { skip: !BROWSERS.includes("chromium") }, async (t) => {
+  const server = await startServer(t, { env });
+  const page = await (await launch(t, "chromium")).newPage();
+  // The page gets the wasm only after the form was submitted.
+  await page.evaluateOnNewDocument(() => {
+    const submitted = new Promise((resolve) => addEventListener("submit", resolve));
+    const compile = WebAssembly.compile;
+    WebAssembly.compile = (bytes) => submitted.then(() => compile(bytes));
+    // A call to the engine of the failed `Client.open` arrives too late.
+    const post = BroadcastChannel.prototype.postMessage;
+    BroadcastChannel.prototype.postMessage = function (message) {
+      if (message.type !== "call") post.call(this, message);
+    };
+  });
+  const alice = await Tab.open({ newPage: async () => page }, server.url);
+  await alice.signUp("alice");
+});
