@@ -71,7 +71,7 @@ pub const NOTIFY_ALL_MEMBERS: u32 = 100;
 /// Address of a device at a push service. URLs of Web Push have a few hundred bytes.
 pub const PUSH_ADDRESS: usize = 2_048;
 /// Events of a request for a direct conversation, until it is accepted: enough to say who one is.
-/// As many deletions are accepted in addition.
+/// The server also accepts this number of deletions.
 pub const REQUEST_EVENTS: u64 = 10;
 /// Events that one report contains.
 pub const REPORTED_EVENTS: usize = 20;

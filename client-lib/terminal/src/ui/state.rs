@@ -86,7 +86,7 @@ pub struct Row {
     /// The number of accounts that ask to join.
     pub asking: usize,
     pub muted: bool,
-    /// Whether it waits for an answer. Such rows come first.
+    /// True for a request or an invitation without an answer. Such rows come first.
     pub request: bool,
     /// Own messages that are not sent yet.
     pub queued: usize,

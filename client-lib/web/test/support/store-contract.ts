@@ -1,4 +1,4 @@
-// What every store must do. It runs in Node and in browsers, so it imports no code.
+// The contract of all stores. It runs in Node and in browsers, so it imports no code.
 
 import type { Scan, StoreChange } from "../../src/engine.ts";
 import type { OpenStore } from "../../src/shell.ts";

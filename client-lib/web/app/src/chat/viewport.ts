@@ -1,4 +1,4 @@
-// What follows from the scroll position of a timeline: loading, read marks, and jumps.
+// Loads messages, marks them as read and jumps, by the scroll position of a timeline.
 
 import { signal } from "@preact/signals";
 import type { Feed, TimelineItem } from "rove-client";

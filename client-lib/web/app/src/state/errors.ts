@@ -17,7 +17,7 @@ export function describe(error: unknown, special: Explanations = {}): string {
   const { code, kind, message, retryAfterMs } = error as RoveError;
   if (retryAfterMs) return `Too many attempts. Try again in ${formatDuration(Math.ceil(retryAfterMs / 1000))}.`;
   const known = special[code] ?? special[kind] ?? GENERAL[code] ?? GENERAL[kind];
-  // What the server calls a handle is a username on this page.
+  // The page says "username" where the server says "handle".
   const text = String(message).replace(/\b(a|the) handle\b/g, "$1 username");
   return known ?? text.replace(/^(.)(.*?)\.?$/s, (_, first, rest) => `${first.toUpperCase()}${rest}.`);
 }
