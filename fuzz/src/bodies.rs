@@ -1,6 +1,7 @@
 //! Checks the decoder of bodies that have no frame of their own.
 
 use bytes::Bytes;
+use rove_protocol::file::{Attachments, GroupPicture, PostFiles};
 use rove_protocol::message::*;
 
 fn check_one<B: Body>(body: &[u8]) {

@@ -110,7 +110,7 @@ impl Extensions {
         u64::from_bytes(self.get(id.0)?).filter(|value| *value > 0)
     }
 
-    fn replaced(mut self, id: PostExtension, value: Option<Bytes>) -> Self {
+    pub(crate) fn replaced(mut self, id: PostExtension, value: Option<Bytes>) -> Self {
         self.0.retain(|extension| extension.id != id.0);
         match value {
             Some(value) => self.with(id.0, value),

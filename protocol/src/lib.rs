@@ -8,13 +8,17 @@
 //! - [`registry`]: all numbers on the wire. [`limits`]: all limits. [`ids`]: the types of all ids.
 //! - [`wire`], [`extension`] and [`frame`]: strict encoding and decoding.
 //! - [`message`]: the messages, and the streams that carry them.
+//! - [`file`](mod@file): how messages describe files, and how files are encrypted.
 //! - [`session`]: state machines that check when a frame is allowed, for both ends.
 //! - [`transport`]: the traits that a transport such as QUIC implements.
+//! - [`address`]: the IP addresses that a URL from a stranger may lead to.
 //!
 //! The crate does no I/O and has no clock, no threads and no random numbers.
 
+pub mod address;
 pub mod error;
 pub mod extension;
+pub mod file;
 pub mod frame;
 pub mod ids;
 pub mod limits;

@@ -97,3 +97,17 @@ pub const UNREAD_EVERYONE: usize = 8;
 pub const THREAD_FOLLOWERS: usize = 64;
 /// Seqs for which one fetch requests the related events. Each costs the server a seek.
 pub const RELATED_TARGETS: u64 = 128;
+/// Files of one message.
+pub const FILES_PER_POST: usize = 16;
+/// Length of a file's name, as in most file systems. Also the length of its media type.
+pub const FILE_NAME: usize = 255;
+/// Length of the JPEG that precedes a file. It fits into the first segment.
+pub const PREVIEW: usize = 60_000;
+/// Length of a ThumbHash, which has about 25 bytes, or of a waveform.
+pub const SKETCH: usize = 128;
+/// Length of the address in the preview of a web page.
+pub const LINK_URL: usize = 2_048;
+/// Length of the summary in the preview of a web page.
+pub const LINK_DESCRIPTION: usize = 512;
+/// Length of the JPEG of an account or a group.
+pub const AVATAR: usize = 128 * 1024;

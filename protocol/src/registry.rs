@@ -272,6 +272,8 @@ registry! {
         RateLimited = 0x2e,
         /// The writer belongs to another device.
         WriterTaken = 0x2f,
+        /// A file of the post is not stored; upload it again.
+        FileMissing = 0x30,
         /// The client's outbox is full; nothing was sent.
         OutboxFull = 0x40,
     }
@@ -308,6 +310,8 @@ registry! {
         /// 16 random bytes that identify the post. They stay the same if it is sent again under
         /// another writer or number.
         Tag = 0x02,
+        /// Only in `Message` and `Edit`: the uploaded files: a `PostFiles`.
+        Files = 0x03,
         /// Only in `Message`: the message is a reply in the thread of this seq.
         Thread = 0x04,
         /// The syntax of the text: 1 for marks such as `**bold**`.
@@ -448,6 +452,8 @@ registry! {
         Title = 0x01,
         /// The subject of a group: UTF-8.
         Topic = 0x02,
+        /// The picture of a group: a `GroupPicture`.
+        Picture = 0x03,
         /// The lowest role that may post messages.
         MayPost = 0x04,
         /// The lowest role that may add members, and sees the join link.
@@ -512,6 +518,26 @@ registry! {
         Mls = 0x03,
         /// No body: the message was deleted, or an edit was replaced by a later one.
         Erased = 0x04,
+        /// A caption, and the keys and descriptions of files: an `Attachments`.
+        Files = 0x05,
+    }
+}
+
+registry! {
+    /// How the sender wants a file to be shown. Unknown kinds are treated as [`FileKind::File`].
+    FileKind(u32) {
+        /// Any file. Clients offer to save it.
+        File = 0x00,
+        /// A picture.
+        Picture = 0x01,
+        /// A video.
+        Video = 0x02,
+        /// A voice message.
+        Voice = 0x03,
+        /// Music or another sound.
+        Audio = 0x04,
+        /// The preview of a web page. Its original is empty.
+        Link = 0x05,
     }
 }
 

@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use crate::common::annotate::Fields;
 use crate::common::entropy::{Entropy, Make};
 use crate::examples::example;
+use rove_protocol::file::*;
 use rove_protocol::message::*;
 use rove_protocol::registry::{FrameType, Method};
 
@@ -151,8 +152,17 @@ fn every_frame_and_method_lists_its_errors() {
 }
 
 /// The documents with requirements, in order.
-const DOCUMENTS: [&str; 8] =
-    ["framing.md", "streams.md", "messages.md", "errors.md", "conversations.md", "http.md", "groups.md", "carriers.md"];
+const DOCUMENTS: [&str; 9] = [
+    "framing.md",
+    "streams.md",
+    "messages.md",
+    "errors.md",
+    "conversations.md",
+    "http.md",
+    "groups.md",
+    "carriers.md",
+    "files.md",
+];
 
 /// Returns the ids of all requirements, in the order of the documents.
 fn requirements() -> Vec<String> {

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use rove_protocol::error::DecodeError;
 use rove_protocol::extension::Extensions;
+use rove_protocol::file::*;
 use rove_protocol::frame::{FrameDecoder, RawFrame, datagram_frames, put_frame};
 use rove_protocol::limits;
 use rove_protocol::message::*;
@@ -76,15 +77,15 @@ macro_rules! body_properties {
                 #![proptest_config(ProptestConfig::with_cases(64))]
                 #[test]
                 fn round_trips_and_is_postcard(entropy in entropy()) {
-                    round_trips::<rove_protocol::message::$type>(&entropy)?;
+                    round_trips::<super::super::$type>(&entropy)?;
                 }
                 #[test]
                 fn skips_unknown_even_extensions_and_refuses_odd_ones(entropy in entropy(), id: u32, bytes in prop::collection::vec(any::<u8>(), 0..20)) {
-                    takes_extensions::<rove_protocol::message::$type>(&entropy, id, &bytes)?;
+                    takes_extensions::<super::super::$type>(&entropy, id, &bytes)?;
                 }
                 #[test]
                 fn fails_when_truncated(entropy in entropy(), cut: usize) {
-                    is_not_a_prefix::<rove_protocol::message::$type>(&entropy, cut)?;
+                    is_not_a_prefix::<super::super::$type>(&entropy, cut)?;
                 }
             }
         })*

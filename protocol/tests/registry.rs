@@ -45,6 +45,7 @@ fn registries_of_code() -> BTreeMap<String, Entries> {
         NotifyLevel,
         PushService,
         ContentType,
+        FileKind,
         ConversationKind,
         Role,
         StreamMode,
@@ -150,6 +151,13 @@ fn limits_of_code() -> BTreeMap<String, u64> {
         UNREAD_EVERYONE,
         THREAD_FOLLOWERS,
         RELATED_TARGETS,
+        FILES_PER_POST,
+        FILE_NAME,
+        PREVIEW,
+        SKETCH,
+        LINK_URL,
+        LINK_DESCRIPTION,
+        AVATAR,
     )
 }
 

@@ -92,6 +92,8 @@ codes! {
     RateLimited = 0x2e,
     /// The store is a copy of another device's store.
     WriterTaken = 0x2f,
+    /// The server does not have a file of the message.
+    FileMissing = 0x30,
     /// Too many messages are waiting to be sent.
     OutboxFull = 0x40,
 }

@@ -65,11 +65,12 @@ macro_rules! for_each_message {
                 MembersChanged SettingsChanged Unread LastMessage Preferences Notify KnownEvent
                 AnswerRequest Block Report SetPrivacy GetPrivacy LineStanding SetProfile GetProfiles
                 Profiles ChangeSettings Settings JoinLink Join Joined Asking MarkThread ThreadState
+                PostFiles Attachments GroupPicture
             }
             // Items of lists.
             items {
                 Alternative PartitionCursor MemberChange MemberInfo AccountRef HandleRef
-                AccountInfo PresenceItem UnreadMention Field EventRef Profile
+                AccountInfo PresenceItem UnreadMention Field EventRef Profile FileRef FileInfo
             }
             // Fields that are structs. They have no extensions.
             plain { Limits QuietHours Status }
@@ -117,7 +118,7 @@ pub trait Message: Body {
     }
 }
 
-fn within(holds: bool) -> Result<(), DecodeError> {
+pub(crate) fn within(holds: bool) -> Result<(), DecodeError> {
     if holds { Ok(()) } else { Err(DecodeError::OutOfRange) }
 }
 

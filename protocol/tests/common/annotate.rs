@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
+use rove_protocol::file::{FileHash, FileKey, FileKind, FileRef};
 use rove_protocol::ids::{
     AccountId, ConversationId, DeviceId, MessageId, NodeId, PartitionId, PostNo, RequestId, Seq, SessionId, WriterId,
 };
@@ -71,6 +72,7 @@ macro_rules! bytes {
     )*};
 }
 bytes!(Bytes: |value| value, [u8; 16]: |value| value, ConversationId: |value| value.0, WriterId: |value| value.0);
+bytes!(FileHash: |value| value.0, FileKey: |value| value.0);
 
 macro_rules! named {
     ($($type:ty),*) => {$(
@@ -86,7 +88,7 @@ macro_rules! named {
 }
 named!(Anchor, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, PresenceStatus, Role);
 named!(NotifyLevel, PushService, StreamMode, UnavailableReason);
-named!(Audience, ReportReason, RequestAnswer, Standing);
+named!(Audience, FileKind, ReportReason, RequestAnswer, Standing);
 
 impl<T: Annotate> Annotate for Option<T> {
     fn value(&self) -> Value {
@@ -109,7 +111,7 @@ macro_rules! fields_of_fields {
         }
     )*};
 }
-fields_of_fields!(Limits, QuietHours, Status);
+fields_of_fields!(FileRef, Limits, QuietHours, Status);
 
 impl Annotate for Extensions {
     fn value(&self) -> Value {

@@ -7,6 +7,7 @@
 use super::annotate::{Annotate, Fields};
 use bytes::Bytes;
 use rove_protocol::extension::{Extension, Extensions};
+use rove_protocol::file::*;
 use rove_protocol::ids::{
     AccountId, ConversationId, DeviceId, MessageId, NodeId, PartitionId, PostNo, RequestId, Seq, SessionId, WriterId,
 };
@@ -77,6 +78,11 @@ impl<'a> Entropy<'a> {
         (0..length).map(|_| T::make(self)).collect()
     }
 
+    /// A list with at least one item.
+    pub fn filled_list<T: Make + Wire>(&mut self, high: usize) -> List<T> {
+        self.list(high - 1).into_vec().into_iter().chain([T::make(self)]).collect()
+    }
+
     pub fn extensions(&mut self) -> Extensions {
         let count = self.int(0, 3) as u32;
         let extensions = (0..count)
@@ -135,10 +141,10 @@ macro_rules! make_newtype {
     )*};
 }
 make_newtype!(AccountId, DeviceId, SessionId, NodeId, Seq, PostNo, PartitionId, MessageId, RequestId);
-make_newtype!(ConversationId, WriterId);
+make_newtype!(ConversationId, WriterId, FileHash, FileKey);
 make_newtype!(Anchor, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, PresenceStatus, Role);
 make_newtype!(NotifyLevel, PushService, StreamMode, UnavailableReason);
-make_newtype!(Audience, ReportReason, RequestAnswer, Standing);
+make_newtype!(Audience, FileKind, ReportReason, RequestAnswer, Standing);
 
 macro_rules! fields {
     ($type:ident { $($field:ident),* }) => {
@@ -243,6 +249,15 @@ make_struct! {
     Asking { accounts = |e| e.list(limits::ASKING) }
     MarkThread { conversation, thread, read, follow = |e| bool::make(e).then(|| Make::make(e)) }
     ThreadState { following }
+    FileRef { sha256, size }
+    PostFiles { files = |e| e.filled_list(limits::FILES_PER_POST) }
+    FileInfo {
+        kind, key, name = |e| e.text(limits::FILE_NAME), media_type = |e| e.text(limits::FILE_NAME), size,
+        preview_size = |e| e.int(0, limits::PREVIEW as u64) as u32, width, height, duration_ms,
+        sketch = |e| e.bytes(0, limits::SKETCH), url = |e| e.text(80), description = |e| e.text(80),
+    }
+    Attachments { caption = |e| e.text(limits::TITLE), files = |e| e.filled_list(limits::FILES_PER_POST) }
+    GroupPicture { file = |e| FileRef { sha256: Make::make(e), size: e.int(0, limits::AVATAR as u64) }, key }
     InboxSynced { version }
     Open { conversation, after, seen, epoch, writer, extensions = |e| e.even_extensions() }
     KnownEvent { seq, message_id }

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use rove_protocol::error::DecodeError;
+use rove_protocol::file::{Attachments, GroupPicture, PostFiles};
 use rove_protocol::frame::{FrameDecoder, RawFrame, datagram_frames};
 use rove_protocol::limits;
 use rove_protocol::message::*;

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use rove_protocol::extension::{Extension, Extensions};
+use rove_protocol::file::*;
 use rove_protocol::ids::*;
 use rove_protocol::limits;
 use rove_protocol::message::*;
@@ -450,7 +451,29 @@ pub fn bodies() -> Vec<Sample> {
     .chain(bodies_of_consent())
     .chain(bodies_of_profiles())
     .chain(bodies_of_settings())
+    .chain(bodies_of_files())
     .collect()
+}
+
+fn bodies_of_files() -> Vec<Sample> {
+    let (file, key) = (FileRef { sha256: FileHash([0xab; 32]), size: 90_032 }, FileKey([0x5e; 32]));
+    let picture = FileInfo {
+        kind: FileKind::Picture,
+        key,
+        name: "lake.jpg".into(),
+        media_type: "image/jpeg".into(),
+        size: 80_000,
+        preview_size: 10_000,
+        width: 800,
+        height: 600,
+        ..FileInfo::default()
+    };
+    let attachments = Attachments { caption: "Here!".into(), files: vec![picture].into() };
+    vec![
+        ("PostFiles", "One file of two segments.", PostFiles { files: vec![file].into() }.encode_body()),
+        ("Attachments", "A picture with a preview and a caption.", attachments.encode_body()),
+        ("GroupPicture", "FileRef is not length-prefixed here.", GroupPicture { file, key }.encode_body()),
+    ]
 }
 
 fn bodies_of_settings() -> Vec<Sample> {

@@ -1,6 +1,7 @@
 //! Vectors with invalid bytes, and some with unknown values that a receiver must skip.
 
 use bytes::Bytes;
+use rove_protocol::file::*;
 use rove_protocol::frame::put_frame;
 use rove_protocol::limits;
 use rove_protocol::message::*;
@@ -392,7 +393,24 @@ pub fn bodies() -> Vec<(&'static str, Wrong)> {
     .chain(bodies_of_consent())
     .chain(bodies_of_profiles())
     .chain(bodies_of_settings())
+    .chain(bodies_of_files())
     .collect()
+}
+
+fn bodies_of_files() -> Vec<(&'static str, Wrong)> {
+    let files = PostFiles { files: vec![FileRef::default(); limits::FILES_PER_POST + 1].into() };
+    let file = FileInfo { preview_size: 60_001, ..FileInfo::default() };
+    let preview = Attachments { caption: String::new(), files: vec![file].into() };
+    let picture = GroupPicture { file: FileRef { size: 131_105, ..FileRef::default() }, key: FileKey::default() };
+    vec![
+        ("PostFiles", wrong("17 files", "At most 16.", ("body", "up"), files.encode_body())),
+        ("Attachments", wrong("no files", "At least one.", ("body", "down"), Attachments::default().encode_body())),
+        ("Attachments", wrong("a preview of 60,001 bytes", "At most 60,000.", ("body", "down"), preview.encode_body())),
+        (
+            "GroupPicture",
+            wrong("a picture of 131,105 bytes", "At most 131,104.", ("body", "up"), picture.encode_body()),
+        ),
+    ]
 }
 
 fn bodies_of_settings() -> Vec<(&'static str, Wrong)> {
