@@ -87,6 +87,7 @@ wire_struct! {
         pub size: u64,
     }
 }
+body!(FileRef);
 
 wire_struct! {
     /// The value of [`PostExtension::Files`].
@@ -137,6 +138,7 @@ wire_struct! {
         pub description: String,
     }
 }
+body!(FileInfo, |file| file.is_within_limits());
 
 impl FileInfo {
     /// Returns the length of the plaintext: the preview and the original.
