@@ -350,6 +350,8 @@ registry! {
     ProfileExtension(u32) {
         /// The account is a bot. The value is empty.
         Bot = 0x02,
+        /// The account has an avatar. The value is the first 8 bytes of its SHA-256.
+        Avatar = 0x04,
     }
 }
 

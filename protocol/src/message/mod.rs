@@ -35,7 +35,7 @@ pub use inbox::{
 };
 pub use people::{AnswerRequest, Block, EventRef, GetPrivacy, LineStanding, Report, SetPrivacy};
 pub use post::{Post, Posted, Refused};
-pub use profile::{GetProfiles, Profile, Profiles, ProfilesChanged, SetProfile, Status};
+pub use profile::{AvatarId, GetProfiles, Profile, ProfileExtras, Profiles, ProfilesChanged, SetProfile, Status};
 pub use push::{PushRegistered, QuietHours, RegisterPush};
 pub use request::{
     AccountInfo, AccountRef, Accounts, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup, Field, FindAccounts,

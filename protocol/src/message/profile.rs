@@ -1,9 +1,10 @@
-//! Profiles: the display name and the status of an account.
+//! Profiles: the display name, the status and the avatar of an account.
 
 use bytes::Bytes;
 
 use super::{AccountRef, body, message};
-use crate::extension::Extensions;
+use crate::extension::{Extension, Extensions};
+use crate::file::FileHash;
 use crate::ids::AccountId;
 use crate::limits;
 use crate::registry::ProfileExtension;
@@ -88,17 +89,61 @@ wire_struct! {
 body!(Profiles);
 
 impl Profiles {
-    /// Creates a response. The flag beside a profile is true for a bot.
-    pub fn with_bot_flags(profiles: Vec<(Profile, bool)>) -> Self {
-        let bot = || Extensions::default().with(ProfileExtension::Bot.0, Bytes::new());
-        let item = |(profile, is_bot)| (profile, if is_bot { bot() } else { Extensions::default() });
-        Self { profiles: List::extended(profiles.into_iter().map(item).collect()) }
+    pub fn with_extras(profiles: Vec<(Profile, ProfileExtras)>) -> Self {
+        let items = profiles.into_iter().map(|(profile, extras)| (profile, extras.extensions()));
+        Self { profiles: List::extended(items.collect()) }
     }
 
-    /// Returns each profile with a flag that is true for a bot.
-    pub fn into_bot_flags(self) -> impl Iterator<Item = (Profile, bool)> {
-        let items = self.profiles.into_extended().into_iter();
-        items.map(|(profile, extensions)| (profile, extensions.get(ProfileExtension::Bot.0).is_some()))
+    pub fn into_extras(self) -> impl Iterator<Item = (Profile, ProfileExtras)> {
+        self.profiles.into_extended().into_iter().map(|(profile, extensions)| (profile, ProfileExtras::of(&extensions)))
+    }
+}
+
+/// The extensions of a [`Profile`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ProfileExtras {
+    pub is_bot: bool,
+    pub avatar: Option<AvatarId>,
+}
+
+impl ProfileExtras {
+    /// An avatar of another length counts as none.
+    fn of(extensions: &Extensions) -> Self {
+        let avatar = extensions.get(ProfileExtension::Avatar.0).and_then(|value| value.as_ref().try_into().ok());
+        Self { is_bot: extensions.get(ProfileExtension::Bot.0).is_some(), avatar: avatar.map(AvatarId) }
+    }
+
+    fn extensions(self) -> Extensions {
+        Extensions::ascending([
+            self.is_bot.then(|| Extension { id: ProfileExtension::Bot.0, value: Bytes::new() }),
+            self.avatar.map(|id| Extension { id: ProfileExtension::Avatar.0, value: Bytes::copy_from_slice(&id.0) }),
+        ])
+    }
+}
+
+/// Distinguishes the avatars of one account: the first 8 bytes of the picture's SHA-256.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+#[serde(transparent)]
+pub struct AvatarId(pub [u8; 8]);
+
+impl AvatarId {
+    pub fn of(sha256: FileHash) -> Self {
+        Self(std::array::from_fn(|index| sha256.0[index]))
+    }
+}
+
+impl std::fmt::Display for AvatarId {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&hex::encode(self.0))
+    }
+}
+
+impl std::str::FromStr for AvatarId {
+    type Err = hex::FromHexError;
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let mut bytes = [0; 8];
+        hex::decode_to_slice(text, &mut bytes)?;
+        Ok(Self(bytes))
     }
 }
 

@@ -6,13 +6,14 @@
 //! and effects are not: they only pass from apply to the edge.
 
 use bytes::Bytes;
+use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, NodeId, PostNo, Seq, WriterId};
 use rove_protocol::registry::{Audience, ErrorCode, ReportReason, Role};
 use serde::{Deserialize, Serialize};
 
 #[cfg(doc)]
 use crate::apply_version::WITH_MESSAGE_COUNTS;
-use crate::apply_version::{FIRST, WITH_CONSENT, WITH_IMPORT, WITH_SETTINGS, WITH_THREADS};
+use crate::apply_version::{FIRST, WITH_CONSENT, WITH_FILES, WITH_IMPORT, WITH_SETTINGS, WITH_THREADS};
 use crate::conversation::import::{Import, Imported, Readers};
 use crate::conversation::{Consent, PrivacyRow};
 use crate::versioned::RowField;
@@ -223,6 +224,19 @@ pub enum ConversationCommand {
     /// Adds history from another chat system. The outcome is [`ConversationOutcome::Imported`], or
     /// [`ErrorCode::NameTaken`] if this import has not created the conversation.
     Import { import: Box<Import>, readers: Readers },
+    /// Like `Post`, `FencedPost` or `ChangeSettings`, for a message with files or a new picture.
+    WithFiles { check: FileCheck, command: Box<Self> },
+}
+
+/// What the voters have answered about the files of a command. Apply must not look at disks (D8),
+/// so the proposer asks before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileCheck {
+    /// The index that the proposer had applied before it asked. Later entries may have freed the
+    /// files.
+    pub applied: u64,
+    /// Whether the actor's account has uploaded all files, and a majority has them.
+    pub stored: bool,
 }
 
 /// A message, and the time when it disappears.
@@ -282,6 +296,7 @@ impl ConversationCommand {
             Self::ChangeSettings { .. } | Self::Join { .. } => WITH_SETTINGS,
             Self::MarkThread { .. } | Self::Expire { .. } => WITH_THREADS,
             Self::Import { .. } => WITH_IMPORT,
+            Self::WithFiles { .. } => WITH_FILES,
             _ => FIRST,
         }
     }
@@ -303,7 +318,7 @@ impl ConversationCommand {
             | Self::MarkThread { conversation, .. }
             | Self::Answer { conversation, .. }
             | Self::Report { conversation, .. } => Some(*conversation),
-            Self::Ask { command, .. } => command.conversation(),
+            Self::Ask { command, .. } | Self::WithFiles { command, .. } => command.conversation(),
             Self::Import { import, .. } => Some(import.conversation()),
             Self::CreateDirect { actor, peer } | Self::Block { actor, peer, .. } => {
                 Some(ConversationId::direct(actor.account, *peer))
@@ -416,6 +431,17 @@ pub enum Effect {
     Privacy {
         account: AccountId,
         privacy: PrivacyRow,
+    },
+    /// A message or the group's picture holds these files, which the account has uploaded.
+    FilesAttached {
+        conversation: ConversationId,
+        account: AccountId,
+        files: Vec<FileRef>,
+    },
+    /// Nothing holds these files any more. They are to be deleted.
+    FilesFreed {
+        conversation: ConversationId,
+        files: Vec<FileHash>,
     },
 }
 

@@ -8,7 +8,7 @@ use rove_core::directory::{AccountRow, DirectoryCommand, DirectoryOutcome, Statu
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
 use rove_protocol::message::{
-    AccountRef, Body as _, GetProfiles, Profile, Profiles, ProfilesChanged, SetProfile, Status,
+    AccountRef, AvatarId, Body as _, GetProfiles, Profile, ProfileExtras, Profiles, ProfilesChanged, SetProfile, Status,
 };
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::Notify;
@@ -76,14 +76,15 @@ pub(super) async fn get(session: &Session, get: GetProfiles) -> Reply {
     let now_ms = session.node.now_ms();
     let read = session.node.read_directory(move |directory| {
         let profile = |account: AccountRow| {
-            let is_bot = account.is_bot();
+            let avatar = directory.avatar(account.id)?.map(|file| AvatarId::of(file.sha256));
+            let extras = ProfileExtras { is_bot: account.is_bot(), avatar };
             let AccountRow { id, handle, name, .. } = account;
             let row = if shown.contains(&id) { directory.status(id)? } else { None };
             let status = row.map(|StatusRow { text, until_ms }| Status { text, until_ms });
             let status = status.filter(|status| !status.has_ended(now_ms));
-            Ok((Profile { account: id, handle, name, status }, is_bot))
+            Ok((Profile { account: id, handle, name, status }, extras))
         };
         rows.into_iter().map(profile).collect()
     });
-    Ok(Profiles::with_bot_flags(control::directory(read.await)?).encode_body())
+    Ok(Profiles::with_extras(control::directory(read.await)?).encode_body())
 }

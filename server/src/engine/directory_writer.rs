@@ -171,6 +171,7 @@ impl DirectoryWriter {
             }
             DirectoryEffect::ApplyVersion(version) => _ = self.shared.apply_version.send_replace(version),
             DirectoryEffect::ProfileChanged(account) => self.sink.profile_changed(account),
+            DirectoryEffect::AvatarChanged { account, old, new } => self.sink.avatar_changed(account, old, new),
             DirectoryEffect::OutboxGrew => {}
             DirectoryEffect::GatesDone(number) => {
                 let later = self.gated.split_off(&(number + 1));

@@ -42,6 +42,7 @@ mod crash_points;
 mod directory_writer;
 mod driver;
 mod error;
+mod files;
 mod flusher;
 mod handle;
 mod handover;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use rove_core::command::Effect;
+use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId, PartitionId};
 
 /// Receives the effects of applied entries. The edge sends them to clients.
@@ -25,8 +26,11 @@ pub trait DirectorySink: Send + Sync + 'static {
     /// Ends the sessions of a device. The device was revoked, or its account suspended.
     fn device_revoked(&self, device: DeviceId);
 
-    /// Reports that an account has set its name or its status.
+    /// Reports that an account has set its name, its status or its avatar.
     fn profile_changed(&self, _account: AccountId) {}
+
+    /// Reports that an account has another avatar, or none. The file `old` is no longer needed.
+    fn avatar_changed(&self, _account: AccountId, _old: Option<FileRef>, _new: Option<FileRef>) {}
 
     /// Returns the devices that are connected. After a snapshot has replaced the directory,
     /// [`DirectorySink::device_revoked`] is called for those that were revoked in the meantime.

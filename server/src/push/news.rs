@@ -111,6 +111,8 @@ impl EffectSink for Records {
                 | Effect::Members { .. }
                 | Effect::Erased { .. }
                 | Effect::Consent { .. }
+                | Effect::FilesAttached { .. }
+                | Effect::FilesFreed { .. }
                 | Effect::Privacy { .. } => {}
             }
         }

@@ -1,8 +1,11 @@
 //! Tests of names and status: who sees them, and who is told about changes.
 
+use rove_core::command::Actor;
+use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::AccountId;
 use rove_protocol::message::{
-    AccountRef, Body as _, ControlDown, GetProfiles, Profiles, ProfilesChanged, SetPrivacy, SetProfile, Status,
+    AccountRef, AvatarId, Body as _, ControlDown, GetProfiles, Profiles, ProfilesChanged, SetPrivacy, SetProfile,
+    Status,
 };
 use rove_protocol::registry::{Audience, ErrorCode, Method, RequestAnswer};
 
@@ -62,5 +65,25 @@ async fn a_status_that_is_unprintable_or_has_ended_is_not_shown() {
         assert_eq!(a.ask(Method::SetProfile, status(text, 0)).await.code, ErrorCode::InvalidArgument);
     }
     assert_eq!(status_of(&mut a, alice.account).await, None);
+    world.stop().await;
+}
+
+#[tokio::test]
+async fn a_profile_names_the_present_avatar_and_a_change_is_announced() {
+    let world = World::start_asking().await;
+    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    assert_eq!(status_of(&mut b, bob.account).await, None);
+    let (file, id) = (FileRef { sha256: FileHash([5; 32]), size: 100 }, AvatarId([5; 8]));
+    for avatar in [Some(file), None] {
+        world.node.set_avatar(Actor { account: bob.account, device: bob.device }, avatar).await.unwrap();
+        next_status_of(&mut b, bob.account).await;
+        // Like a name, an avatar is also shown to strangers.
+        let get = GetProfiles { accounts: vec![AccountRef { account: bob.account }].into() };
+        let profiles = Profiles::decode_body(a.ask(Method::GetProfiles, get.encode_body()).await.body).unwrap();
+        assert_eq!(profiles.into_extras().next().unwrap().1.avatar, avatar.map(|_| id));
+        assert_eq!(world.node.avatar(bob.account, id).await, avatar.ok_or(ErrorCode::NotFound));
+        assert_eq!(world.node.avatar(bob.account, AvatarId([6; 8])).await, Err(ErrorCode::NotFound));
+    }
     world.stop().await;
 }

@@ -64,22 +64,26 @@ impl World {
     /// Starts a server on which strangers must ask first.
     pub(crate) async fn start_asking() -> Self {
         let world = Self::start().await;
+        world.raise().await;
+        world.edge.as_ref().unwrap().limits().set(&EdgeConfig::default());
+        world
+    }
+
+    /// Raises the apply version to the highest one.
+    pub(crate) async fn raise(&self) {
         let version = ApplyVersions::THIS.highest;
-        let mut changes = world.node.apply_version_changes();
+        let mut changes = self.node.apply_version_changes();
         let raise = DirectoryCommand::RaiseApplyVersion { version, members: 0 };
-        soon("the apply version", world.node.propose_directory(&raise)).await.unwrap();
+        soon("the apply version", self.node.propose_directory(&raise)).await.unwrap();
         soon("the apply version", changes.wait_for(|now| *now == version)).await.unwrap();
         // The partitions follow the directory.
-        let applies = |partition| read::partition(world.node.state(), partition).unwrap().map(|row| row.apply_version);
+        let applies = |partition| read::partition(self.node.state(), partition).unwrap().map(|row| row.apply_version);
         let raised = async {
-            while !(1..=world.node.partitions()).all(|id| applies(PartitionId(id)) == Some(version)) {
+            while !(1..=self.node.partitions()).all(|id| applies(PartitionId(id)) == Some(version)) {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
         soon("the apply version of the partitions", raised).await;
-        let limits = world.edge.as_ref().unwrap().limits();
-        limits.set(&EdgeConfig::default());
-        world
     }
 
     pub(crate) async fn start_with(edge_config: EdgeConfig) -> Self {

@@ -1,4 +1,4 @@
-//! Removes the text of deleted messages from the log.
+//! Removes the text of deleted messages from the log, and releases their files.
 //!
 //! The event stays, without its text ([`Event::erased`]): its seq must not be missing, and a repeat
 //! of the post gets the same answer. Each message has at most one edit with a text, the last one.
@@ -62,10 +62,12 @@ impl<S: StateRead> Applier<'_, S> {
 
     pub(super) fn erase_one(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
         let row = self.event(id, seq)?;
-        if let Some(stub) = self.stub(&decoded(&row)?) {
+        let event = decoded(&row)?;
+        if let Some(stub) = self.stub(&event) {
             let stub = EventRow::new(&stub, row.messages(seq), self.row.apply_version);
             self.append_row(keys::event(self.rows.partition, id, seq), stub.bytes.to_vec());
             self.effects.push(Effect::Erased { conversation: id });
+            self.detach(id, &event)?;
         }
         Ok(())
     }

@@ -7,12 +7,13 @@ use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{ErrorCode, PostExtension, Role};
+use rove_protocol::registry::{ErrorCode, EventKind, PostExtension, Role};
 
 use super::erase::decoded;
 use super::machine::{Applier, End, failed};
 use super::members::Change;
 use super::{MemberRow, ReadError, read};
+use crate::apply_version::WITH_FILES;
 use crate::command::{ConversationCommand, ConversationOutcome};
 use crate::store::StateRead;
 
@@ -81,7 +82,12 @@ impl<S: StateRead> Applier<'_, S> {
         for seq in seqs.iter().copied().filter(|seq| (Seq(1)..=head).contains(seq)) {
             if decoded(&self.event(id, seq)?)?.author == account {
                 self.retract(id, seq)?;
-                self.erase_one(id, seq)?;
+                if self.row.apply_version < WITH_FILES {
+                    self.erase_one(id, seq)?;
+                } else {
+                    // The last edit has the keys too, and may belong to a later step.
+                    self.erase(id, EventKind::Deletion, seq, seq)?;
+                }
             }
         }
         Ok(ConversationOutcome::Done)

@@ -316,7 +316,7 @@ impl<S: StateRead> Applier<'_, S> {
         } else {
             let actor = Actor { account: author, device: DeviceId(0) };
             let bytes = post_of(post, parent).encode_body().into();
-            match self.backdated(id, time_ms, |this| this.post(id, actor, writer, &bytes, u64::MAX))? {
+            match self.backdated(id, time_ms, |this| this.post(id, actor, writer, &bytes, u64::MAX, None))? {
                 ConversationOutcome::Posted(_) if is_message => imported.messages += 1,
                 ConversationOutcome::Posted(_) => imported.reactions += 1,
                 _ => imported.refused += 1,

@@ -3,6 +3,7 @@
 //! A key is `partition (2 bytes) | table (1 byte) | …`. All parts are big endian and of fixed
 //! length, so keys have the same order as the ids and numbers in them.
 
+use rove_protocol::file::FileHash;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq, WriterId};
 
 use crate::command::{Expiry, Gate};
@@ -26,6 +27,9 @@ mod table {
     pub(super) const THREAD: u8 = 15;
     pub(super) const EXPIRY: u8 = 16;
     pub(super) const IMPORT: u8 = 17;
+    pub(super) const FILE: u8 = 18;
+    pub(super) const USED: u8 = 19;
+    pub(super) const FREED: u8 = 20;
 }
 
 fn key(partition: PartitionId, table: u8, parts: &[&[u8]]) -> Vec<u8> {
@@ -148,6 +152,32 @@ pub(crate) fn push(partition: PartitionId) -> Vec<u8> {
 
 pub(crate) fn import(partition: PartitionId, id: ConversationId) -> Vec<u8> {
     key(partition, table::IMPORT, &[&id.0])
+}
+
+pub(crate) fn file(partition: PartitionId, id: ConversationId, sha256: FileHash) -> Vec<u8> {
+    key(partition, table::FILE, &[&id.0, &sha256.0])
+}
+
+/// Returns the range `[from, to)` of a partition's files, or of those after a file.
+pub(crate) fn files(partition: PartitionId, after: Option<(ConversationId, FileHash)>) -> (Vec<u8>, Vec<u8>) {
+    let from = match after {
+        Some((id, sha256)) => key(partition, table::FILE, &[&id.0, &sha256.0, &[0]]),
+        None => key(partition, table::FILE, &[]),
+    };
+    (from, key(partition, table::FILE + 1, &[]))
+}
+
+pub(crate) fn file_of(key: &[u8]) -> Option<(ConversationId, FileHash)> {
+    let (rest, sha256) = key.split_last_chunk()?;
+    Some((conversation_of(rest)?, FileHash(*sha256)))
+}
+
+pub(crate) fn used(partition: PartitionId, account: AccountId) -> Vec<u8> {
+    key(partition, table::USED, &[&account.0.to_be_bytes()])
+}
+
+pub(crate) fn freed(partition: PartitionId, id: ConversationId) -> Vec<u8> {
+    key(partition, table::FREED, &[&id.0])
 }
 
 pub(crate) fn block(partition: PartitionId, blocker: AccountId, blocked: AccountId) -> Vec<u8> {

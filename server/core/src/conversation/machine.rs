@@ -251,13 +251,17 @@ impl<S: StateRead> Applier<'_, S> {
             ConversationCommand::Ask { strangers, command } => (Some(strangers), *command),
             command => (None, command),
         };
+        let (check, command) = match command {
+            ConversationCommand::WithFiles { check, command } => (Some(check), *command),
+            command => (None, command),
+        };
         let strangers = strangers.as_deref();
         let outcome = match command {
             ConversationCommand::Post { conversation, actor, writer, post } => {
-                self.post(conversation, actor, writer, &post, u64::MAX)?
+                self.post(conversation, actor, writer, &post, u64::MAX, check)?
             }
             ConversationCommand::FencedPost { conversation, actor, writer, post, fence } => {
-                self.post(conversation, actor, writer, &post, fence)?
+                self.post(conversation, actor, writer, &post, fence, check)?
             }
             ConversationCommand::RaiseFence { conversation, account } => self.raise_fence(conversation, account)?,
             ConversationCommand::EraseEvents { conversation, account, seqs } => {
@@ -282,15 +286,17 @@ impl<S: StateRead> Applier<'_, S> {
                 self.set_preferences(conversation, account, preferences)?
             }
             ConversationCommand::PushSettled { service, up_to } => self.push_settled(service, up_to)?,
-            // The commands that name strangers never contain each other.
-            ConversationCommand::Ask { .. } => failed(ErrorCode::InvalidArgument),
+            // The commands that wrap another one never contain each other.
+            ConversationCommand::Ask { .. } | ConversationCommand::WithFiles { .. } => {
+                failed(ErrorCode::InvalidArgument)
+            }
             ConversationCommand::Answer { actor, conversation, accept } => self.answer(actor, conversation, accept)?,
             ConversationCommand::Block { actor, peer, blocked } => self.block(actor, peer, blocked)?,
             ConversationCommand::Report { actor, conversation, account, seqs, reason, comment } => {
                 self.report(actor, conversation, account, &seqs, (reason, comment))?
             }
             ConversationCommand::ChangeSettings { actor, conversation, changes } => {
-                self.change_settings(actor, conversation, &changes)?
+                self.change_settings(actor, conversation, &changes, check)?
             }
             ConversationCommand::Join { actor, conversation, secret } => self.join(actor, conversation, secret)?,
             ConversationCommand::MarkThread { conversation, account, thread, read, follow } => {

@@ -313,7 +313,7 @@ impl<S: StateRead> Applier<'_, S> {
             self.commit_change(id, seq, end.messages, change)?;
         }
         self.effects.push(Effect::Members { conversation: id, changes: roles });
-        Ok(())
+        if members == 0 { self.remove_picture(id) } else { Ok(()) }
     }
 
     /// Changes the row of a member for the event at `seq`. `messages` is the number of messages

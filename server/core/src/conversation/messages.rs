@@ -1,11 +1,13 @@
-//! Applies the effects of a message beside its event: mentions, its thread and its expiry.
+//! Applies the effects of a message beside its event: mentions, its thread, its files and its expiry.
 
+use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Event, Post, Right};
 use rove_protocol::registry::{ErrorCode, EventKind, PostExtension, Role};
 
 use super::erase::decoded;
+use super::files::files_of;
 use super::machine::{Applier, failed};
 use super::rows::{ExpiryRow, Row};
 use super::{ConversationRow, MemberRow, Mention, ReadError, keys};
@@ -20,10 +22,11 @@ pub(super) struct Extras {
     pub(super) thread: Option<Seq>,
     everyone: bool,
     expires_s: Option<u64>,
+    files: Vec<FileRef>,
 }
 
 impl Extras {
-    pub(super) fn of(Event { kind, mentions, extensions, .. }: &Event, apply: u16) -> Self {
+    pub(super) fn of(event @ Event { kind, mentions, extensions, .. }: &Event, apply: u16) -> Self {
         let mentioned = mentions.iter().map(|one| one.account).collect();
         if apply < WITH_THREADS {
             return Self { mentioned, ..Self::default() };
@@ -31,7 +34,7 @@ impl Extras {
         let everyone = extensions.has(PostExtension::Everyone);
         // The server erases an edit together with its message.
         let expires_s = extensions.expires_s().filter(|_| *kind == EventKind::Message);
-        Self { mentioned, thread: extensions.thread(), everyone, expires_s }
+        Self { mentioned, thread: extensions.thread(), everyone, expires_s, files: files_of(event) }
     }
 }
 
@@ -99,6 +102,7 @@ impl<S: StateRead> Applier<'_, S> {
         seq: Seq,
         extras: &Extras,
     ) -> Result<(), ReadError> {
+        self.attach(id, author, extras.files.clone())?;
         if let Some(seconds) = extras.expires_s {
             let time_ms = self.row.last_time_ms.saturating_add(seconds.saturating_mul(1_000));
             let key = keys::expiry(self.rows.partition, Expiry { time_ms, conversation: id, seq });

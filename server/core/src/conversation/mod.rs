@@ -6,13 +6,14 @@
 //!
 //! The commands are implemented in `post` (posts), `members` (conversations and their members),
 //! `marks` (read positions, mentions, preferences), `consent` (requests, invitations, blocks),
-//! `settings`, `links`, `messages` (`@everyone`, expiry), `threads` and `reports`.
+//! `settings`, `links`, `messages` (`@everyone`, expiry), `threads`, `files` and `reports`.
 //! The edge reads the state through [`read`].
 
 mod cache;
 mod consent;
 mod erase;
 mod erase_account;
+mod files;
 pub mod import;
 mod keys;
 mod links;
@@ -40,8 +41,8 @@ pub use erase_account::{ErasureStep, erasure_step};
 pub use keys::{partition as partition_key, partition_range};
 pub use machine::PartitionMachine;
 pub use rows::{
-    Consent, ConversationRow, Departure, EARLIER_STAYS, MemberRow, Mention, PartitionRow, PrivacyRow, ReportRow,
-    Standing,
+    Consent, ConversationRow, Departure, EARLIER_STAYS, FileRow, MemberRow, Mention, PartitionRow, PrivacyRow,
+    ReportRow, Standing,
 };
 pub use services::{SERVICES, Services};
 

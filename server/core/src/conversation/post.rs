@@ -10,12 +10,13 @@
 //! - posts to a conversation that does not exist, or that the account was never in
 //! - posts whose number is higher than the next one
 //! - posts that were sent before the account's fence was raised
+//! - posts whose files must be checked again
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{Body, Event, Post};
-use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, Role};
 use rove_protocol::wire::varint_prefix;
 
 use super::erase::decoded;
@@ -23,13 +24,14 @@ use super::machine::{Applier, End, advance};
 use super::messages::Extras;
 use super::rows::{Digest, PAGE, Recorded, RecordedPost, ReferenceRow, Row, WriterPageRow, WriterRow};
 use super::{MemberRow, ReadError, keys, read};
-use crate::apply_version::{WITH_CHECKED_CONTENT, WITH_THREADS};
-use crate::command::{Actor, ConversationOutcome, PostedOutcome, RefusedOutcome};
+use crate::apply_version::{WITH_CHECKED_CONTENT, WITH_FILES, WITH_THREADS};
+use crate::command::{Actor, ConversationOutcome, FileCheck, PostedOutcome, RefusedOutcome};
 use crate::store::StateRead;
 
-/// The critical extensions of posts that this binary knows. None yet; a new one needs a new apply
-/// version.
-const KNOWN_EXTENSIONS: &[u32] = &[];
+/// Returns the critical extensions of posts that an apply version knows.
+fn known_extensions(apply: u16) -> &'static [u32] {
+    if apply < WITH_FILES { &[] } else { &[PostExtension::Files.0] }
+}
 
 #[derive(Clone, Copy)]
 struct Writer {
@@ -45,6 +47,7 @@ impl<S: StateRead> Applier<'_, S> {
         writer: WriterId,
         bytes: &Bytes,
         fence: u64,
+        check: Option<FileCheck>,
     ) -> Result<ConversationOutcome, ReadError> {
         let key = (conversation, writer);
         let digest = Digest::of(bytes);
@@ -94,11 +97,15 @@ impl<S: StateRead> Applier<'_, S> {
 
         let refusal = if lacks_consent {
             Some(ErrorCode::Forbidden)
+        } else if let Some(code) = self.refusal(conversation, end.head, actor, &mut post)? {
+            Some(code)
         } else {
-            self.refusal(conversation, end.head, actor, &mut post)?
+            self.file_refusal(conversation, actor.account, &post, check)?
         };
-        if let Some(code) = refusal {
-            return self.reject_permanently(key, actor, no, digest, code);
+        match refusal {
+            Some(ErrorCode::Unavailable) => return refused(no, ErrorCode::Unavailable),
+            Some(code) => return self.reject_permanently(key, actor, no, digest, code),
+            None => {}
         }
         let (kind, target) = (post.kind, post.refers_to);
         let event = self.without_lost_text(conversation, event_of(actor, writer, post))?;
@@ -195,7 +202,7 @@ impl<S: StateRead> Applier<'_, S> {
         if !member.role.may_post() {
             return Ok(Some(ErrorCode::Forbidden));
         }
-        if post.extensions.refuse_critical(KNOWN_EXTENSIONS).is_err() {
+        if post.extensions.refuse_critical(known_extensions(self.row.apply_version)).is_err() {
             return Ok(Some(ErrorCode::CriticalExtension));
         }
         // Only the server erases a text.

@@ -1,9 +1,13 @@
 //! Applies reports to the operators, and the privacy settings of accounts.
 
+use bytes::Bytes;
+use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
 use rove_protocol::limits;
+use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{Audience, ErrorCode, ReportReason};
 
+use super::files::files_of;
 use super::machine::{Applier, failed};
 use super::rows::{PrivacyRow, ReportRow, Row};
 use super::{ReadError, keys};
@@ -12,6 +16,14 @@ use crate::store::StateRead;
 
 /// Limit of the events in a report, in bytes.
 const REPORTED_BYTES: usize = 64 * 1024;
+
+impl ReportRow {
+    /// Returns the files that the report holds, once for each event that names them.
+    fn files(&self) -> Vec<FileRef> {
+        let events = self.events.iter().filter_map(|body| Event::decode_body(Bytes::copy_from_slice(body)).ok());
+        events.flat_map(|event| files_of(&event)).collect()
+    }
+}
 
 impl<S: StateRead> Applier<'_, S> {
     pub(super) fn report(
@@ -50,6 +62,7 @@ impl<S: StateRead> Applier<'_, S> {
             events,
             closed: false,
         };
+        self.hold(id, &report.files())?;
         let number = self.change(id);
         self.append_row(keys::report(partition, number), report.encode(self.row.apply_version));
         Ok(ConversationOutcome::Done)
@@ -59,7 +72,9 @@ impl<S: StateRead> Applier<'_, S> {
     pub(super) fn close_report(&mut self, number: MessageId) -> Result<ConversationOutcome, ReadError> {
         let key = keys::report(self.rows.partition, number);
         let Some(row) = self.appended_row(&key)? else { return Ok(failed(ErrorCode::NotFound)) };
-        let report = ReportRow { comment: String::new(), events: Vec::new(), closed: true, ..ReportRow::decode(&row)? };
+        let open = ReportRow::decode(&row)?;
+        self.release(open.conversation, &open.files())?;
+        let report = ReportRow { comment: String::new(), events: Vec::new(), closed: true, ..open };
         self.append_row(key, report.encode(self.row.apply_version));
         Ok(ConversationOutcome::Done)
     }

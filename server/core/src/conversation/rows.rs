@@ -8,6 +8,7 @@
 
 mod consent;
 pub(crate) mod event;
+mod files;
 mod first;
 
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq};
@@ -16,6 +17,8 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::consent::BlockRow;
 pub use self::consent::{Consent, PrivacyRow, ReportRow};
+pub use self::files::FileRow;
+pub(crate) use self::files::{FreedRow, UsedRow};
 use self::first::{FirstConversationRow, FirstMemberRow};
 use super::ReadError;
 use crate::apply_version::WITH_MESSAGE_COUNTS;
@@ -438,6 +441,9 @@ rows! {
     BlockRow: "block",
     PrivacyRow: "privacy",
     ReportRow: "report",
+    FileRow: "file",
+    UsedRow: "used",
+    FreedRow: "freed",
 }
 
 macro_rules! rows_with_a_second_version {

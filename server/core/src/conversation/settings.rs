@@ -4,6 +4,7 @@
 //! so a new one needs only its line in the registry.
 
 use rove_protocol::extension::Extensions;
+use rove_protocol::file::{FileKey, GroupPicture};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, Field, JoinLink, Right, Settings, SettingsChanged};
@@ -14,8 +15,8 @@ use super::erase::decoded;
 use super::machine::{Applier, End, advance, failed};
 use super::members::system_event;
 use super::{ConversationRow, MemberRow, ReadError, Standing};
-use crate::apply_version::WITH_SETTINGS;
-use crate::command::{Actor, ConversationOutcome};
+use crate::apply_version::{WITH_FILES, WITH_SETTINGS};
+use crate::command::{Actor, ConversationOutcome, FileCheck};
 use crate::store::StateRead;
 use crate::versioned::RowField;
 
@@ -76,7 +77,7 @@ struct Values {
 
 impl Values {
     /// Makes one change. Returns it as the event shows it.
-    fn change(&mut self, field: Field) -> Result<Field, ErrorCode> {
+    fn change(&mut self, field: Field, apply: u16) -> Result<Field, ErrorCode> {
         const INVALID: ErrorCode = ErrorCode::InvalidArgument;
         let (setting, value) = (Setting(field.id), &field.value);
         let text = |limit| std::str::from_utf8(value).ok().filter(|text| text.len() <= limit).ok_or(INVALID);
@@ -92,6 +93,12 @@ impl Values {
                 let used = self.settings.link().filter(|old| old.secret == link.secret).map_or(0, |old| old.used);
                 self.settings.set(setting.to(&JoinLink { used, ..link }));
                 return Ok(setting.to(&JoinLink { secret: [0; 16], used, ..link }));
+            }
+            Setting::Picture if apply >= WITH_FILES => {
+                let picture = GroupPicture::decode_body(value.clone()).map_err(|_| INVALID)?;
+                self.settings.set(setting.to(&picture));
+                // The event stays for ever, but the key must end with the picture.
+                return Ok(setting.to(&GroupPicture { key: FileKey::default(), ..picture }));
             }
             Setting::Topic if text(limits::TOPIC).is_err() => return Err(INVALID),
             Setting::Keep if u64::from_bytes(value).is_none_or(|seconds| seconds == 0) => return Err(INVALID),
@@ -136,6 +143,7 @@ impl<S: StateRead> Applier<'_, S> {
         actor: Actor,
         id: ConversationId,
         changes: &[RowField],
+        check: Option<FileCheck>,
     ) -> Result<ConversationOutcome, ReadError> {
         if self.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
@@ -155,11 +163,14 @@ impl<S: StateRead> Applier<'_, S> {
                 return Ok(failed(ErrorCode::InvalidArgument));
             }
             let before = values.clone();
-            match values.change(field) {
+            match values.change(field, self.row.apply_version) {
                 Ok(_) if !values.fit() => return Ok(failed(ErrorCode::LimitExceeded)),
                 Ok(shown) => made.extend((values != before).then_some(shown)),
                 Err(code) => return Ok(failed(code)),
             }
+        }
+        if let Some(code) = self.replace_picture(id, actor.account, &values.settings, check)? {
+            return Ok(failed(code));
         }
         if !made.is_empty() {
             self.commit_settings(actor.account, id, values, made)?;

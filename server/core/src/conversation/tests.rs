@@ -12,6 +12,8 @@ mod closed;
 mod consent;
 mod erasing;
 mod fences;
+mod files;
+mod freeing;
 mod gates;
 mod groups;
 mod import;

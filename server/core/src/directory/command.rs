@@ -3,6 +3,7 @@
 //! Commands are on disk. Variants and fields are only added at the end, and a change of meaning is
 //! a new variant.
 
+use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -216,6 +217,10 @@ pub enum DirectoryCommand {
     /// exists. The outcome is [`DirectoryOutcome::Done`] or [`ErrorCode::NameTaken`]. Proposed only
     /// from apply version 7 on.
     ImportAccount { link: Digest, handle: Handle, name: String },
+    /// Sets or removes the avatar of an account. The proposer has stored the file on a majority.
+    /// The outcome is [`DirectoryOutcome::Done`] or [`ErrorCode::Revoked`]. Proposed only from apply
+    /// version 8 on.
+    SetAvatar { actor: Actor, avatar: Option<FileRef> },
 }
 
 impl DirectoryCommand {
@@ -257,6 +262,7 @@ impl DirectoryCommand {
             | Self::LogInIdentity { .. }
             | Self::Link(_)
             | Self::SetProfile { .. }
+            | Self::SetAvatar { .. }
             | Self::SetQuota { .. } => false,
         }
     }
@@ -308,8 +314,14 @@ pub enum DirectoryEffect {
     },
     /// The device was revoked or its account suspended. Its sessions must end.
     DeviceRevoked(DeviceId),
-    /// The name or the status of the account was set.
+    /// The name, the status or the avatar of the account was set.
     ProfileChanged(AccountId),
+    /// The account has another avatar, or none. The file of the old one is to be deleted.
+    AvatarChanged {
+        account: AccountId,
+        old: Option<FileRef>,
+        new: Option<FileRef>,
+    },
     OutboxGrew,
     /// Every gate up to this number has left the outbox.
     GatesDone(u64),

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a test suite: a failed check panics")]
 
 use bytes::Bytes;
+use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{AccountId, DeviceId, NodeId};
 
 use super::NEVER_MS;
@@ -39,6 +40,7 @@ pub fn suite<S: DirectoryStore>(make: impl Fn() -> S) {
     links_expire_or_are_forgotten_with_their_account(&mut make());
     the_earliest_erasure_is_due_first(&mut make());
     a_status_stays_until_it_is_removed_or_forgotten(&mut make());
+    avatars_are_replaced_removed_and_listed_in_pages(&mut make());
     numbers_above_the_range_of_i64_round_trip(&mut make());
     the_machine_has_the_same_results_as_in_memory(&mut make());
 }
@@ -411,6 +413,19 @@ fn links_expire_or_are_forgotten_with_their_account<S: DirectoryStore>(store: &m
     });
     assert_eq!(links.map(|row| read(store, |rows| rows.link(&row.key))), [None, None, Some(link(3, 2, 9))]);
     assert_eq!(read(store, |rows| rows.device(DeviceId(1))).unwrap().name, "");
+}
+
+fn avatars_are_replaced_removed_and_listed_in_pages<S: DirectoryStore>(store: &mut S) {
+    let file = |byte| FileRef { sha256: FileHash([byte; 32]), size: byte.into() };
+    write(store, |tx| {
+        for (account, avatar) in [(4, Some(4)), (1, Some(1)), (2, Some(2)), (3, Some(3)), (1, Some(9)), (2, None)] {
+            tx.set_avatar(AccountId(account), avatar.map(file)).unwrap();
+        }
+    });
+    assert_eq!([1, 2].map(|account| read(store, |rows| rows.avatar(AccountId(account)))), [Some(file(9)), None]);
+    let page = |after| read(store, |rows| rows.avatars(AccountId(after), 2));
+    assert_eq!(page(0), [(AccountId(1), file(9)), (AccountId(3), file(3))]);
+    assert_eq!(page(3), [(AccountId(4), file(4))]);
 }
 
 fn a_status_stays_until_it_is_removed_or_forgotten<S: DirectoryStore>(store: &mut S) {

@@ -10,6 +10,7 @@ mod tests;
 mod tokens;
 mod usage;
 
+use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 use rove_protocol::registry::ErrorCode;
 
@@ -193,6 +194,10 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             }
             DirectoryCommand::Link(row) => self.tx.put_link(&row).map(|()| DirectoryOutcome::Done),
             DirectoryCommand::SetProfile { actor, name, status } => self.set_profile(actor, name, status),
+            DirectoryCommand::SetAvatar { actor, avatar } => match self.active(actor.account, actor.device)? {
+                Ok(_) => self.set_avatar(actor.account, avatar).map(|()| DirectoryOutcome::Done),
+                Err(code) => Ok(DirectoryOutcome::Failed(code)),
+            },
             DirectoryCommand::RegisterPush { target } => self.register_push(&target),
             DirectoryCommand::DropPush { device, digest } => {
                 let known = self.tx.push_target(device)?;
@@ -222,6 +227,16 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         }
         self.effects.push(DirectoryEffect::ProfileChanged(actor.account));
         Ok(DirectoryOutcome::Done)
+    }
+
+    fn set_avatar(&mut self, account: AccountId, new: Option<FileRef>) -> Result<(), DirectoryError> {
+        let old = self.tx.avatar(account)?;
+        if old != new {
+            self.tx.set_avatar(account, new)?;
+            self.effects.push(DirectoryEffect::AvatarChanged { account, old, new });
+            self.effects.push(DirectoryEffect::ProfileChanged(account));
+        }
+        Ok(())
     }
 
     fn register_push(&mut self, target: &PushTargetRow) -> Result<DirectoryOutcome, DirectoryError> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 
 use super::error::DirectoryError;
@@ -26,6 +27,7 @@ pub struct MemoryDirectory {
     codes: BTreeMap<Digest, CodeRow>,
     push_targets: BTreeMap<DeviceId, PushTargetRow>,
     statuses: BTreeMap<AccountId, StatusRow>,
+    avatars: BTreeMap<AccountId, FileRef>,
     usage: BTreeMap<AccountId, UsageRow>,
     links: BTreeMap<Digest, LinkRow>,
     erasures: BTreeMap<AccountId, u64>,
@@ -85,6 +87,13 @@ impl DirectoryRead for MemoryDirectory {
     }
     fn status(&self, account: AccountId) -> Result<Option<StatusRow>, DirectoryError> {
         Ok(self.statuses.get(&account).cloned())
+    }
+    fn avatar(&self, account: AccountId) -> Result<Option<FileRef>, DirectoryError> {
+        Ok(self.avatars.get(&account).copied())
+    }
+    fn avatars(&self, after: AccountId, limit: usize) -> Result<Vec<(AccountId, FileRef)>, DirectoryError> {
+        let later = self.avatars.range(after..).filter(|(account, _)| **account > after);
+        Ok(later.take(limit).map(|(account, file)| (*account, *file)).collect())
     }
     fn usage(&self, account: AccountId) -> Result<Option<UsageRow>, DirectoryError> {
         Ok(self.usage.get(&account).cloned())
@@ -167,6 +176,13 @@ impl DirectoryTx for MemoryDirectory {
         match status {
             Some(row) => self.statuses.insert(account, row.clone()),
             None => self.statuses.remove(&account),
+        };
+        Ok(())
+    }
+    fn set_avatar(&mut self, account: AccountId, avatar: Option<FileRef>) -> Result<(), DirectoryError> {
+        match avatar {
+            Some(file) => self.avatars.insert(account, file),
+            None => self.avatars.remove(&account),
         };
         Ok(())
     }

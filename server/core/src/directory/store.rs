@@ -1,5 +1,6 @@
 //! The interface between the directory and its store.
 
+use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 
 use super::error::DirectoryError;
@@ -48,6 +49,9 @@ pub trait DirectoryRead {
     fn push_targets_of(&self, account: AccountId) -> Result<Vec<PushTargetRow>, DirectoryError>;
     /// Returns the status of an account, even if it has ended.
     fn status(&self, account: AccountId) -> Result<Option<StatusRow>, DirectoryError>;
+    fn avatar(&self, account: AccountId) -> Result<Option<FileRef>, DirectoryError>;
+    /// Returns the avatars of the accounts after `after`, ascending, at most `limit`.
+    fn avatars(&self, after: AccountId, limit: usize) -> Result<Vec<(AccountId, FileRef)>, DirectoryError>;
     fn usage(&self, account: AccountId) -> Result<Option<UsageRow>, DirectoryError>;
     /// Returns the accounts that have reached their quota on `day`, at most `limit`. `quota` is for
     /// accounts without one of their own.
@@ -81,6 +85,7 @@ pub trait DirectoryTx: DirectoryRead {
     fn put_push_target(&mut self, row: &PushTargetRow) -> Result<(), DirectoryError>;
     fn remove_push_target(&mut self, device: DeviceId) -> Result<(), DirectoryError>;
     fn set_status(&mut self, account: AccountId, status: Option<&StatusRow>) -> Result<(), DirectoryError>;
+    fn set_avatar(&mut self, account: AccountId, avatar: Option<FileRef>) -> Result<(), DirectoryError>;
     fn put_usage(&mut self, row: &UsageRow) -> Result<(), DirectoryError>;
     /// Removes the usage on earlier days than `day` of accounts without a quota of their own: at
     /// most `limit` rows, the earliest first, then by account.

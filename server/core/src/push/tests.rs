@@ -188,6 +188,8 @@ impl World {
                 | Effect::Members { .. }
                 | Effect::Erased { .. }
                 | Effect::Consent { .. }
+                | Effect::FilesAttached { .. }
+                | Effect::FilesFreed { .. }
                 | Effect::Privacy { .. } => {}
             }
         }

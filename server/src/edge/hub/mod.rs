@@ -381,6 +381,7 @@ impl EffectSink for Hub {
                     self.people.write().set_privacy(partition, *account, *privacy);
                     self.presence_depends_on(*account, &registry);
                 }
+                Effect::FilesAttached { .. } | Effect::FilesFreed { .. } => {}
             }
         }
         if !registry.is_empty() || !notified.is_empty() {

@@ -132,6 +132,12 @@ const ADDITIONS: &[&str] = &[
         text TEXT NOT NULL,
         until_ms INTEGER NOT NULL
      ) STRICT;",
+    // The avatars of accounts.
+    "CREATE TABLE IF NOT EXISTS avatar (
+        account INTEGER PRIMARY KEY,
+        sha256 BLOB NOT NULL,
+        size INTEGER NOT NULL
+     ) STRICT;",
 ];
 
 /// Returns the schema version of the file and the newest known one. Rejects a file of a newer

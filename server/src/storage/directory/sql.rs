@@ -12,6 +12,7 @@ use rove_core::directory::{
     RefreshTokenRow, StatusRow, UsageRow,
 };
 use rove_core::versioned::VersionedError;
+use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{AccountId, DeviceId};
 use rusqlite::types::{FromSqlError, Type};
 use rusqlite::{Connection, ErrorCode, OptionalExtension as _, Params, Row, Transaction, ffi, params};
@@ -116,6 +117,10 @@ impl DirectoryRows<Transaction<'_>> {
     pub fn commit(self) -> Result<(), DirectoryError> {
         self.connection.commit().map_err(noted(&self.damage))
     }
+}
+
+fn file(row: &Row<'_>) -> rusqlite::Result<FileRef> {
+    Ok(FileRef { sha256: FileHash(row.get(0)?), size: number(row, 1)? })
 }
 
 fn account(row: &Row<'_>) -> rusqlite::Result<AccountRow> {
@@ -335,6 +340,15 @@ impl<C: Deref<Target = Connection>> DirectoryRead for DirectoryRows<C> {
         self.one("SELECT text, until_ms FROM status WHERE account = ?1", [sql(account.0)], |row| {
             Ok(StatusRow { text: row.get(0)?, until_ms: number(row, 1)? })
         })
+    }
+
+    fn avatar(&self, account: AccountId) -> Result<Option<FileRef>, DirectoryError> {
+        self.one("SELECT sha256, size FROM avatar WHERE account = ?1", [sql(account.0)], file)
+    }
+
+    fn avatars(&self, after: AccountId, limit: usize) -> Result<Vec<(AccountId, FileRef)>, DirectoryError> {
+        let query = "SELECT sha256, size, account FROM avatar WHERE account > ?1 ORDER BY account LIMIT ?2";
+        self.all(query, [sql(after.0), sql(limit as u64)], |row| Ok((AccountId(number(row, 2)?), file(row)?)))
     }
 
     fn usage(&self, account: AccountId) -> Result<Option<UsageRow>, DirectoryError> {

@@ -81,6 +81,8 @@ impl Running {
                 | Effect::Shared { .. }
                 | Effect::Erased { .. }
                 | Effect::Consent { .. }
+                | Effect::FilesAttached { .. }
+                | Effect::FilesFreed { .. }
                 | Effect::Privacy { .. } => {}
                 Effect::Event { seq, .. } => last_seq = Some(seq),
                 Effect::Members { conversation, changes } => {

@@ -97,6 +97,7 @@ impl Running {
                 DirectoryEffect::Answer { .. }
                 | DirectoryEffect::DeviceRevoked(_)
                 | DirectoryEffect::ProfileChanged(_)
+                | DirectoryEffect::AvatarChanged { .. }
                 | DirectoryEffect::ApplyVersion(_) => {}
             }
         }

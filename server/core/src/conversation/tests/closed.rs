@@ -8,8 +8,10 @@ use rove_protocol::ids::Seq;
 use rove_protocol::message::{AccountRef, JoinLink, Post};
 use rove_protocol::registry::{EventKind, PostExtension, Role, Setting};
 
+use super::files::with_files;
+use super::freeing::picture;
 use super::support::*;
-use crate::apply_version::{ApplyVersions, CannotApply, FIRST, WITH_EXACT_UNREAD, WITH_THREADS};
+use crate::apply_version::{ApplyVersions, CannotApply, FIRST, WITH_EXACT_UNREAD, WITH_FILES, WITH_THREADS};
 use crate::command::{Batch, CommandError, ConversationCommand, ConversationOutcome, Effect, Envelope, Gate, Origin};
 use crate::conversation::{ApplyError, PartitionMachine, ReadError, keys, read, rows::Row};
 use crate::store::{StateStore, WriteBatch};
@@ -54,6 +56,15 @@ fn eventful(mut world: World) -> World {
         world.now_ms += 1_000;
         world
             .run(ConversationCommand::Expire { due: read::expired(&world.store, PARTITION, world.now_ms, 1).unwrap() });
+    }
+    if world.machine.apply_version() >= WITH_FILES {
+        let seq = posted(world.send(direct, bob(), &with_files(17, &[1, 2]))).seq;
+        posted(world.send(direct, bob(), &with_files(18, &[2, 3])));
+        world.report_bob(direct, &[seq.0 + 1]);
+        posted(world.post(direct, bob(), &about(19, EventKind::Deletion, seq.0)));
+        for number in [4, 5] {
+            world.set_checked(alice(), group, &[picture(number)], true);
+        }
     }
     world.run(ConversationCommand::Gate { number: 1, gate: Gate::AccountSuspended(bob().account) });
     world
@@ -128,7 +139,7 @@ fn different_logs_have_different_hashes() {
 /// apply version, and the values of the old versions must stay here.
 #[test]
 fn the_behaviour_of_each_apply_version_is_pinned() {
-    assert_eq!((FIRST, ApplyVersions::THIS.highest), (1, 7), "pin the new version beside the old ones");
+    assert_eq!((FIRST, ApplyVersions::THIS.highest), (1, 8), "pin the new version beside the old ones");
     let first = eventful(World::new()).machine.state_hash();
     assert_eq!(first, 0xbebd_138a_2d5f_b3df, "the state hash is {first:#x}");
     let second = eventful(World::raised_to(2)).machine.state_hash();
@@ -144,6 +155,8 @@ fn the_behaviour_of_each_apply_version_is_pinned() {
     assert_eq!(sixth, 0x80d2_a0e1_3421_9d6c, "the state hash is {sixth:#x}");
     let seventh = eventful(World::raised_to(7)).machine.state_hash();
     assert_eq!(seventh, 0xf092_ad29_d8af_1e8c, "the state hash is {seventh:#x}");
+    let eighth = eventful(World::raised_to(8)).machine.state_hash();
+    assert_eq!(eighth, 0xbbf6_f44d_b286_21b5, "the state hash is {eighth:#x}");
 }
 
 #[test]

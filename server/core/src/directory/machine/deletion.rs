@@ -52,6 +52,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             let (handle, name, password_hash) = Default::default();
             self.tx.put_account(&AccountRow { handle, name, password_hash, state: AccountState::Erased, ..row })?;
             self.tx.forget(account)?;
+            self.set_avatar(account, None)?;
         }
         self.gate(Gate::AccountSuspended(account))
     }

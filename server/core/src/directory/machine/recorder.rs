@@ -1,5 +1,6 @@
 //! Computes the state hash of the directory. All changes pass through a [`Recorder`] to the store.
 
+use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 use serde::Serialize;
 use xxhash_rust::xxh3::Xxh3;
@@ -46,6 +47,7 @@ enum Change {
     Erasure,
     Forget,
     Status,
+    Avatar,
 }
 
 impl<'a, T: DirectoryTx + ?Sized> Recorder<'a, T> {
@@ -121,6 +123,12 @@ impl<T: DirectoryTx + ?Sized> DirectoryRead for Recorder<'_, T> {
     fn status(&self, account: AccountId) -> Result<Option<StatusRow>, DirectoryError> {
         self.tx.status(account)
     }
+    fn avatar(&self, account: AccountId) -> Result<Option<FileRef>, DirectoryError> {
+        self.tx.avatar(account)
+    }
+    fn avatars(&self, after: AccountId, limit: usize) -> Result<Vec<(AccountId, FileRef)>, DirectoryError> {
+        self.tx.avatars(after, limit)
+    }
     fn usage(&self, account: AccountId) -> Result<Option<UsageRow>, DirectoryError> {
         self.tx.usage(account)
     }
@@ -192,6 +200,10 @@ impl<T: DirectoryTx + ?Sized> DirectoryTx for Recorder<'_, T> {
     fn set_status(&mut self, account: AccountId, status: Option<&StatusRow>) -> Result<(), DirectoryError> {
         self.fold(Change::Status, &(account, status))?;
         self.tx.set_status(account, status)
+    }
+    fn set_avatar(&mut self, account: AccountId, avatar: Option<FileRef>) -> Result<(), DirectoryError> {
+        self.fold(Change::Avatar, &(account, avatar))?;
+        self.tx.set_avatar(account, avatar)
     }
     fn put_usage(&mut self, row: &UsageRow) -> Result<(), DirectoryError> {
         self.fold(Change::Usage, row)?;

@@ -1,3 +1,4 @@
+mod avatars;
 mod bots;
 mod deletion;
 mod passwords;

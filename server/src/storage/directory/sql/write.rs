@@ -6,6 +6,7 @@ use rove_core::directory::{
     AccessTokenRow, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, DirectoryError, DirectoryTx,
     FamilyId, IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, StatusRow, UsageRow,
 };
+use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 use rusqlite::{Transaction, params};
 
@@ -147,6 +148,15 @@ impl DirectoryTx for DirectoryRows<Transaction<'_>> {
                 params![sql(account.0), row.text, sql(row.until_ms)],
             ),
             None => self.execute("DELETE FROM status WHERE account = ?1", [sql(account.0)]),
+        }
+    }
+
+    fn set_avatar(&mut self, account: AccountId, avatar: Option<FileRef>) -> Result<(), DirectoryError> {
+        match avatar {
+            Some(FileRef { sha256, size }) => {
+                self.execute("INSERT OR REPLACE INTO avatar VALUES (?1, ?2, ?3)", (sql(account.0), sha256.0, sql(size)))
+            }
+            None => self.execute("DELETE FROM avatar WHERE account = ?1", [sql(account.0)]),
         }
     }
 
