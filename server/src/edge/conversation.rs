@@ -9,7 +9,6 @@
 //! events. Reading never waits for writing, so a client that does not read delays only its own
 //! events (D6).
 
-use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -25,18 +24,21 @@ use rove_protocol::error::Violation;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
-use rove_protocol::message::{Closed, Confirmed, ConversationUp, Fence, Mark, Message as _, Open, Opened, Receipt};
+use rove_protocol::message::{
+    Closed, Confirmed, ConversationUp, Fence, Mark, Message as _, Open, Opened, Post, Receipt,
+};
 use rove_protocol::registry::{ErrorCode, StreamMode};
 use rove_protocol::session::server::Conversation as Machine;
 use rove_protocol::transport::ReadError;
 use rove_quic::Carrier;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::control::{self, Refusal};
+use super::files;
 use super::frames::{Duplex, Incoming, Outgoing};
 use super::hub::OpenLive;
-use super::pending::{Answer, Outcome, Pending, answered, frame_of};
+use super::pending::{Outcome, Pending, Proposal, frame_of};
 use super::session::{Session, until};
 use super::stats::EdgeStats;
 use super::view::{self, Next, Page, View};
@@ -105,7 +107,7 @@ struct Stream {
     confirmation: Option<Confirmation>,
     /// `member.left`, once a linearizable read has confirmed it.
     left: Option<Seq>,
-    pending: VecDeque<Pending>,
+    pending: Pending,
     /// The post that was refused by a rate limit. Later ones are refused until it comes again:
     /// the log would reject them as a gap.
     limited: Option<PostNo>,
@@ -191,7 +193,7 @@ impl Stream {
             page: None,
             confirmation: None,
             left: None,
-            pending: VecDeque::new(),
+            pending: Pending::new(session.clone(), id),
             limited: None,
             receipts,
             receipts_version: 0,
@@ -225,7 +227,7 @@ impl Stream {
                     None => self.ended = true,
                 },
                 written = outgoing.write_some(), if !outgoing.is_empty() => written?,
-                (post_no, outcome) = answered(&mut self.pending), if answers_fit && self.end != End::Closed => {
+                (post_no, outcome) = self.pending.answered(), if answers_fit && self.end != End::Closed => {
                     self.answers(machine, outgoing, post_no, &outcome);
                 }
                 read = result_of(&mut self.confirmation), if answers_fit && self.end != End::Closed => {
@@ -266,7 +268,7 @@ impl Stream {
                 self.fence = Some(fence.number);
                 self.raises_fence |= fence.raise;
             }
-            ConversationUp::Post(post) => self.post(post.post_no, post.mentions.len(), body),
+            ConversationUp::Post(post) => self.post(&post, body),
             ConversationUp::Mark(mark) => self.mark(&mark),
             // The protocol machine rejects a second `Open`.
             ConversationUp::Open(_) => {}
@@ -291,16 +293,18 @@ impl Stream {
         self.member = view.member;
     }
 
-    fn post(&mut self, post_no: PostNo, mentions: usize, body: Bytes) {
+    fn post(&mut self, post: &Post, body: Bytes) {
         EdgeStats::add(&self.session.edge.stats().posts, 1);
-        let answer = self.propose(post_no, body).map_or_else(Answer::Refused, Answer::Waiting);
-        if mentions > 0 && matches!(answer, Answer::Waiting(_)) {
+        let (command, mentions) = (self.command(post.post_no, body), post.mentions.len());
+        if mentions > 0 && command.is_ok() {
             self.session.edge.hub.limits().mentioned(self.session.account(), mentions, self.session.node.now_ms());
         }
-        self.pending.push_back(Pending { post_no, answer });
+        let files = files::of_post(&self.session, post);
+        self.pending.push(post.post_no, command.map(|command| Proposal { command, files }));
     }
 
-    fn propose(&mut self, post_no: PostNo, post: Bytes) -> Result<oneshot::Receiver<ConversationOutcome>, Refusal> {
+    /// Returns the command for a post, unless a limit refuses it.
+    fn command(&mut self, post_no: PostNo, post: Bytes) -> Result<ConversationCommand, Refusal> {
         if self.writer.is_derived() {
             return Err(ErrorCode::WriterTaken.into());
         }
@@ -317,21 +321,17 @@ impl Stream {
         }
         self.limited = None;
         let (conversation, actor, writer) = (self.id, self.session.actor(), self.writer);
-        let command = match self.fence.filter(|_| edge.node.apply_version() >= WITH_FENCES) {
+        Ok(match self.fence.filter(|_| edge.node.apply_version() >= WITH_FENCES) {
             Some(fence) => ConversationCommand::FencedPost { conversation, actor, writer, post, fence },
             None => ConversationCommand::Post { conversation, actor, writer, post },
-        };
-        edge.node.propose_conversation(self.partition, &command).map_err(|error| error.code().into())
+        })
     }
 
     /// Queues an answer, and all following answers that are ready.
     fn answers(&mut self, machine: &mut Machine, outgoing: &mut Outgoing, post_no: PostNo, outcome: &Outcome) {
         self.answer(machine, outgoing, post_no, outcome);
         while outgoing.answers_waiting() < limits::UNANSWERED_POSTS {
-            let Some(front) = self.pending.front_mut() else { break };
-            let Some(outcome) = front.try_outcome() else { break };
-            let post_no = front.post_no;
-            self.pending.pop_front();
+            let Some((post_no, outcome)) = self.pending.answered().now_or_never() else { break };
             self.answer(machine, outgoing, post_no, &outcome);
         }
     }

@@ -1,5 +1,8 @@
 //! Answers the requests about settings, join links and threads.
 
+use std::sync::Arc;
+
+use rove_core::apply_version::WITH_FILES;
 use rove_core::command::ConversationCommand;
 use rove_core::conversation::read;
 use rove_core::versioned::RowField;
@@ -8,16 +11,22 @@ use rove_protocol::message::{Body as _, ChangeSettings, Join, Joined, MarkThread
 use rove_protocol::registry::ErrorCode;
 
 use super::control::{self, Reply};
+use super::files;
 use super::session::Session;
 use super::view::{View, view_at};
 
 pub(super) async fn change_settings(
-    session: &Session,
+    session: &Arc<Session>,
     ChangeSettings { conversation, changes }: ChangeSettings,
 ) -> Reply {
     session.edge.hub.limits().change(session.account(), changes.len(), session.node.now_ms())?;
+    let picture = files::of_settings(&changes).filter(|_| session.node.apply_version() >= WITH_FILES);
     let changes = changes.iter().map(RowField::from).collect();
-    let command = ConversationCommand::ChangeSettings { actor: session.actor(), conversation, changes };
+    let mut command = ConversationCommand::ChangeSettings { actor: session.actor(), conversation, changes };
+    if let Some(picture) = picture {
+        let check = files::check(session.clone(), conversation, vec![picture]).await?;
+        command = ConversationCommand::WithFiles { check, command: Box::new(command) };
+    }
     control::propose(session, conversation, &command).await
 }
 

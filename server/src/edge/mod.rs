@@ -34,6 +34,7 @@ mod early;
 mod entitlement;
 mod entry;
 mod fetch;
+mod files;
 mod frames;
 mod groups;
 mod hub;
@@ -79,6 +80,7 @@ use stats::Counted;
 pub use crate::limits::Refusals;
 pub(crate) use carriers::Admitted;
 pub use carriers::{Carried, Entrance};
+pub use files::Uploads;
 pub use hub::{Hub, HubConfig, PresencePeers};
 pub use identity::EndpointSecret;
 pub(crate) use notifications::{Cursors, Feed, FeedItem, Notice, Person};
@@ -126,6 +128,8 @@ pub struct EdgeConfig {
     pub sessions: Option<Arc<SessionStore>>,
     /// The push service. `None` if the server sends no push notifications.
     pub push: Option<Arc<Push>>,
+    /// `None`: every file is missing.
+    pub uploads: Option<Arc<dyn Uploads>>,
 }
 
 impl Default for EdgeConfig {
@@ -144,6 +148,7 @@ impl Default for EdgeConfig {
             secret: None,
             sessions: None,
             push: None,
+            uploads: None,
         }
     }
 }

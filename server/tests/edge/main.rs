@@ -8,6 +8,7 @@ mod conversation;
 mod datagrams;
 mod early;
 mod fetch;
+mod files;
 mod first_flight;
 mod groups;
 mod inbox;

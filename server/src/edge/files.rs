@@ -1,0 +1,56 @@
+//! Asks the voters for the files of a command before it is proposed.
+
+use std::fmt::Debug;
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use rove_core::apply_version::WITH_FILES;
+use rove_core::command::FileCheck;
+use rove_core::conversation::read;
+use rove_protocol::file::{FileRef, GroupPicture};
+use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::message::{Body as _, Field, Post};
+use rove_protocol::registry::{ErrorCode, EventKind, Setting};
+use rove_protocol::wire::List;
+
+use super::control::ANSWER_WITHIN;
+use super::session::Session;
+
+/// The service that stores uploads.
+pub trait Uploads: Debug + Send + Sync {
+    /// Returns whether this account has uploaded all these files to the conversation, and a
+    /// majority of the voters has them. `None` if the voters cannot be asked.
+    fn are_stored(
+        &self,
+        conversation: ConversationId,
+        account: AccountId,
+        files: Vec<FileRef>,
+    ) -> BoxFuture<'_, Option<bool>>;
+}
+
+/// Returns the files that must be checked for a post. Apply rejects an invalid list, and every list
+/// in an earlier apply version.
+pub(super) fn of_post(session: &Session, post: &Post) -> Vec<FileRef> {
+    let files = post.extensions.files().unwrap_or_default();
+    let is_checked = !files.is_empty() && post.kind == EventKind::Message && session.node.apply_version() >= WITH_FILES;
+    if is_checked { files } else { Vec::new() }
+}
+
+/// Returns the picture that a group has after these changes, if they set one.
+pub(super) fn of_settings(changes: &List<Field>) -> Option<FileRef> {
+    let field = changes.iter().filter(|field| field.id == Setting::Picture.0).last()?;
+    GroupPicture::decode_body(field.value.clone()).ok().map(|picture| picture.file)
+}
+
+pub(super) async fn check(
+    session: Arc<Session>,
+    conversation: ConversationId,
+    files: Vec<FileRef>,
+) -> Result<FileCheck, ErrorCode> {
+    // Read first: the answer may not reflect any later entry.
+    let row = read::partition(session.node.state(), session.node.partition_of(conversation));
+    let applied = row.map_err(|_| ErrorCode::Unavailable)?.map_or(0, |row| row.applied);
+    let Some(uploads) = &session.edge.config.uploads else { return Ok(FileCheck { applied, stored: false }) };
+    let asked = tokio::time::timeout(ANSWER_WITHIN, uploads.are_stored(conversation, session.account(), files));
+    Ok(FileCheck { applied, stored: asked.await.ok().flatten().ok_or(ErrorCode::Unavailable)? })
+}
