@@ -31,6 +31,7 @@ pub mod oidc;
 mod output;
 mod panics;
 pub mod push;
+mod readable;
 pub mod release;
 mod server;
 pub mod storage;

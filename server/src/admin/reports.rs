@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::accounts::time;
 use super::server::failure;
 use crate::http::Api;
+use crate::readable::{self, DescribedFile};
 
 /// The most reports of one partition in a list. Close them to see more.
 const PAGE: usize = 100;
@@ -44,8 +45,10 @@ pub struct Report {
 pub struct Message {
     pub from: String,
     pub time_ms: u64,
-    /// Empty if the message is not a text.
+    /// The text or the caption. Empty if the message has neither.
     pub text: String,
+    /// The voters keep these files while the report is open.
+    pub files: Vec<DescribedFile>,
 }
 
 /// The answer to `GET /v1/reports`.
@@ -77,6 +80,9 @@ impl fmt::Display for Reports {
             }
             for message in messages {
                 write!(f, "\n  {}  {}: {:?}", time(message.time_ms), message.from, message.text)?;
+                for DescribedFile { name, size, sha256, .. } in &message.files {
+                    write!(f, "\n    file {sha256}  {size} bytes  {name:?}")?;
+                }
             }
         }
         Ok(())
@@ -111,7 +117,9 @@ async fn list(
     let message = |event: &Event| Message {
         from: name(event.author),
         time_ms: event.time_ms,
-        text: std::str::from_utf8(&event.body).unwrap_or_default().to_owned(),
+        // The reporter has seen the body, whatever its type claims.
+        text: readable::text(event).or_else(|| String::from_utf8(event.body.to_vec()).ok()).unwrap_or_default(),
+        files: readable::files(event),
     };
     let report = |(number, events, row): (MessageId, Vec<Event>, ReportRow)| Report {
         report: number.0,

@@ -15,8 +15,8 @@ use rove_core::conversation::{ReadError, read};
 use rove_core::directory::DirectoryError;
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
-use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{ContentType, ErrorCode};
+use rove_protocol::message::{AvatarId, Body as _, Event};
+use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -25,6 +25,7 @@ use super::api::Api;
 use super::error::{ApiError, ErrorBody};
 use super::extract::{Bearer, Parameters};
 use crate::limits::table::EXPORT_CALLS;
+use crate::readable::{self, DescribedFile};
 
 /// The size of a page, in bytes. The last event may exceed it by 100 kB.
 const PAGE: usize = 96 * 1024;
@@ -58,6 +59,9 @@ pub(super) enum ExportLine {
         name: String,
         /// In milliseconds of the Unix epoch, as all times.
         created_ms: u64,
+        /// The path of the account's avatar, if it has one.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        avatar: Option<String>,
     },
     /// The account's privacy settings.
     Privacy { presence: String, activity: bool },
@@ -99,6 +103,9 @@ pub(super) enum ExportLine {
         /// A body that is not text, in base64url.
         #[serde(skip_serializing_if = "Option::is_none")]
         body: Option<String>,
+        /// The files of a message. `text` is their caption.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        files: Vec<DescribedFile>,
     },
     /// The last line of a page, unless the export is complete.
     Next {
@@ -219,7 +226,8 @@ impl Page {
     }
 
     fn event(&mut self, id: ConversationId, event: &Event) {
-        let text = std::str::from_utf8(&event.body).ok().filter(|_| event.content_type == ContentType::Text);
+        let (text, files) = (readable::text(event), readable::files(event));
+        self.bytes += files.len() * LINE;
         let body = text.is_none() && !event.body.is_empty();
         let line = ExportLine::Event {
             conversation: id.to_string(),
@@ -229,8 +237,9 @@ impl Page {
             author: event.author.0,
             from: String::new(),
             refers_to: event.refers_to.0,
-            text: text.map(str::to_owned),
+            text,
             body: body.then(|| URL_SAFE_NO_PAD.encode(&event.body)),
+            files,
         };
         self.add(line, &String::from_utf8_lossy(&event.body));
     }
@@ -277,15 +286,17 @@ pub(super) async fn export(
 async fn about(api: &Api, actor: Actor) -> Result<Page, ApiError> {
     let found = read_directory(api, move |directory| {
         let Some(account) = directory.account(actor.account)? else { return Ok(None) };
-        Ok(Some((account, directory.status(actor.account)?, directory.devices_of(actor.account)?)))
+        let avatar = directory.avatar(actor.account)?;
+        Ok(Some((account, avatar, directory.status(actor.account)?, directory.devices_of(actor.account)?)))
     });
-    let (account, status, devices) =
+    let (account, avatar, status, devices) =
         found.await?.ok_or_else(|| ApiError::new(ErrorCode::NotFound, "the account does not exist any more"))?;
     let mut lines = vec![ExportLine::Account {
         account: account.id.0,
         handle: account.handle,
         name: account.name,
         created_ms: account.created_ms,
+        avatar: avatar.map(|file| format!("/v1/avatars/{}/{}", account.id.0, AvatarId::of(file.sha256))),
     }];
     lines.extend(status.map(|row| ExportLine::Status { text: row.text, until_ms: row.until_ms }));
     let device = |device: rove_core::directory::DeviceRow| ExportLine::Device {

@@ -17,8 +17,9 @@ use rove_push::{Job, Message, Wanted};
 use serde_json::{Value, json};
 
 use super::Push;
-use super::content::{name_of, text_of};
+use super::content::name_of;
 use super::look::{Ready, address};
+use crate::readable;
 
 /// The calls for a page. `last` and `rest` are those of the [`Page`].
 pub(super) struct Calls {
@@ -82,6 +83,9 @@ fn webhook(directory: &dyn DirectoryRead, row: &AccountRow) -> Result<Option<Pus
 }
 
 fn content(id: ConversationId, row: &ConversationRow, event: &Event, author: &AccountRow, bot: &AccountRow) -> Value {
+    // Bots cannot download files, so their webhooks get no keys.
+    let file = |file: readable::DescribedFile| json!({ "kind": file.kind, "name": file.name, "size": file.size });
+    let files: Vec<_> = readable::files(event).into_iter().map(file).collect();
     json!({
         "bot": bot.handle,
         "conversation": id.to_string(),
@@ -90,7 +94,8 @@ fn content(id: ConversationId, row: &ConversationRow, event: &Event, author: &Ac
         "seq": event.seq.0,
         "time_ms": event.time_ms,
         "author": { "account": author.id.0, "handle": author.handle, "name": name_of(author) },
-        "text": text_of(event).unwrap_or_default(),
+        "text": readable::text(event).unwrap_or_default(),
+        "files": files,
         "format": event.extensions.is_formatted(),
         "reply_to": (event.refers_to.0 > 0).then_some(event.refers_to.0),
         "thread": event.extensions.thread().map(|root| root.0),

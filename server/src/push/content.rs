@@ -8,11 +8,12 @@ use rove_core::push::look::Recipient;
 use rove_core::push::rules::is_quiet;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::Event;
-use rove_protocol::registry::{ContentType, ConversationKind};
+use rove_protocol::registry::ConversationKind;
 use rove_push::{Message, Preview, Urgency};
 use serde_json::json;
 
 use super::stats::Stamp;
+use crate::readable;
 
 /// The data that all pushes of one look share.
 pub(super) struct About<'a> {
@@ -62,11 +63,5 @@ fn preview(about: &About<'_>, seq: Seq) -> Option<Preview> {
         _ if about.row.title.is_empty() => from.to_owned(),
         _ => format!("{from} · {}", about.row.title),
     };
-    Some(Preview::new(&title, text_of(event).unwrap_or_default()))
-}
-
-/// Returns the text of a message. `None` if it has another type or is end-to-end encrypted.
-pub(super) fn text_of(event: &Event) -> Option<&str> {
-    let plain = event.content_type == ContentType::Text && event.crypto_epoch == 0;
-    plain.then(|| std::str::from_utf8(&event.body).ok())?
+    Some(Preview::new(&title, &readable::summary(event).unwrap_or_default()))
 }

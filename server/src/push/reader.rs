@@ -17,7 +17,7 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ErrorCode, NotifyLevel};
 
-use super::content::{name_of, text_of};
+use super::content::name_of;
 use super::{Push, look};
 use crate::engine::{CallError, Node};
 
@@ -121,7 +121,7 @@ impl Push {
             seq: event.seq,
             author: event.author,
             from: names.iter().find(|row| row.id == event.author).map_or("", name_of).to_owned(),
-            text: text_of(event).map(|text| text.chars().take(TEXT).collect()),
+            text: crate::readable::summary(event).map(|text| text.chars().take(TEXT).collect()),
             time_ms: event.time_ms,
         });
         Ok(Notified {

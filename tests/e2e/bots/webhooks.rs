@@ -50,7 +50,7 @@ async fn rove_7_14_3_a_bot_gets_only_the_messages_that_address_it() {
         "bot": "ci", "conversation": id.to_string(), "kind": "Group", "title": "Builds",
         "seq": seq.0, "time_ms": content["time_ms"].as_u64().unwrap(),
         "author": { "account": alice.account().0, "handle": "alice", "name": "alice" },
-        "text": text, "format": false, "reply_to": null, "thread": null, "expires_s": null,
+        "text": text, "format": false, "reply_to": null, "thread": null, "expires_s": null, "files": [],
     });
     assert_eq!(content, expected);
 

@@ -8,9 +8,10 @@ use rove_core::fanout::Held;
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event, InboxLine, LineDetails, Preferences};
-use rove_protocol::registry::{ContentType, EventKind, NotifyLevel, Role, Standing};
+use rove_protocol::registry::{EventKind, NotifyLevel, Role, Standing};
 
 use super::super::inbox::{Lines, lines};
+use crate::readable;
 
 /// The length of a preview in characters. An on-screen notification has room for this many.
 const PREVIEW: usize = 140;
@@ -117,11 +118,8 @@ fn newest(store: &impl StateRead, line: &InboxLine) -> Result<Bytes, ReadError> 
 }
 
 fn preview(event: Bytes) -> Option<String> {
-    let event = Event::decode_body(event).ok()?;
-    if event.kind != EventKind::Message || event.content_type != ContentType::Text {
-        return None;
-    }
-    std::str::from_utf8(&event.body).ok().map(|text| text.chars().take(PREVIEW).collect())
+    let event = Event::decode_body(event).ok().filter(|event| event.kind == EventKind::Message)?;
+    readable::summary(&event).map(|text| text.chars().take(PREVIEW).collect())
 }
 
 impl Notice {

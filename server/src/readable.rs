@@ -1,0 +1,117 @@
+//! What the server can read of a message, for notifications, webhooks, exports and reports.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use rove_protocol::file::Attachments;
+use rove_protocol::message::{Body as _, Event};
+use rove_protocol::registry::ContentType;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// A file of a message. All values except the hash are claims of the sender.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DescribedFile {
+    /// `File`, `Picture`, `Video`, `Voice`, `Audio` or `Link`.
+    pub kind: String,
+    pub name: String,
+    pub media_type: String,
+    /// The length of the original.
+    pub size: u64,
+    /// The length of the JPEG that precedes the original in the plaintext.
+    pub preview_size: u32,
+    /// The hash of the ciphertext, in hexadecimal.
+    pub sha256: String,
+    /// The key of the ciphertext, in base64url.
+    pub key: String,
+}
+
+/// Returns the text of a message, or the caption of its files. `None` if it has another type or is
+/// end-to-end encrypted.
+pub(crate) fn text(event: &Event) -> Option<String> {
+    rove_protocol::file::text_of(event.content_type, &event.body).filter(|_| event.crypto_epoch == 0)
+}
+
+/// Like [`text`], but also says which files a message has: "Photo: the lake".
+pub(crate) fn summary(event: &Event) -> Option<String> {
+    attachments(event).map(|all| all.summary()).or_else(|| text(event))
+}
+
+/// Returns the files of a message or an edit.
+pub(crate) fn files(event: &Event) -> Vec<DescribedFile> {
+    let infos = attachments(event).unwrap_or_default().files.into_vec();
+    let files = infos.into_iter().zip(event.extensions.files().unwrap_or_default());
+    let described = files.map(|(info, file)| DescribedFile {
+        kind: info.kind.to_string(),
+        name: info.name,
+        media_type: info.media_type,
+        size: info.size,
+        preview_size: info.preview_size,
+        sha256: file.sha256.to_string(),
+        key: URL_SAFE_NO_PAD.encode(info.key.0),
+    });
+    described.collect()
+}
+
+fn attachments(event: &Event) -> Option<Attachments> {
+    let is_plain = event.content_type == ContentType::Files && event.crypto_epoch == 0;
+    is_plain.then(|| Attachments::decode_body(event.body.clone()).ok())?
+}
+
+#[cfg(test)]
+mod tests {
+    use rove_protocol::extension::Extensions;
+    use rove_protocol::file::{FileHash, FileInfo, FileKey, FileKind, FileRef};
+    use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq, WriterId};
+    use rove_protocol::registry::EventKind;
+    use rove_protocol::wire::List;
+
+    use super::*;
+
+    fn photo(caption: &str) -> Event {
+        let info =
+            FileInfo { kind: FileKind::Picture, key: FileKey([2; 32]), name: "lake.jpg".into(), ..FileInfo::default() };
+        Event {
+            seq: Seq(2),
+            message_id: MessageId(1),
+            time_ms: 1,
+            kind: EventKind::Message,
+            author: AccountId(1),
+            device: DeviceId(1),
+            writer: WriterId::default(),
+            post_no: PostNo(1),
+            refers_to: Seq(0),
+            content_type: ContentType::Files,
+            crypto_epoch: 0,
+            mentions: List::default(),
+            body: Attachments { caption: caption.into(), files: vec![info].into() }.encode_body().into(),
+            extensions: Extensions::default().with_files(&[FileRef { sha256: FileHash([1; 32]), size: 16 }]),
+        }
+    }
+
+    #[test]
+    fn a_summary_has_the_kind_and_the_caption_but_no_name() {
+        assert_eq!(summary(&photo("")).as_deref(), Some("Photo"));
+        assert_eq!(summary(&photo("the lake")).as_deref(), Some("Photo: the lake"));
+        assert_eq!(text(&photo("the lake")).as_deref(), Some("the lake"));
+        let plain = Event { content_type: ContentType::Text, body: "hello".into(), ..photo("") };
+        assert_eq!((summary(&plain).as_deref(), files(&plain)), (Some("hello"), Vec::new()));
+    }
+
+    #[test]
+    fn a_file_is_described_with_its_hash_and_its_key() {
+        let [DescribedFile { kind, name, sha256, key, .. }] = files(&photo("")).try_into().unwrap();
+        assert_eq!(
+            [kind, name, sha256, key],
+            ["Picture", "lake.jpg", &"01".repeat(32), &URL_SAFE_NO_PAD.encode([2; 32])]
+        );
+    }
+
+    #[test]
+    fn nothing_is_read_of_an_encrypted_damaged_or_erased_message() {
+        let event = photo("the lake");
+        let damaged = Event { body: event.body.slice(..30), ..event.clone() };
+        for event in [event.erased().unwrap(), damaged, Event { crypto_epoch: 1, ..event }] {
+            assert_eq!((text(&event), summary(&event), files(&event)), (None, None, Vec::new()));
+        }
+    }
+}
