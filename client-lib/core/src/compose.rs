@@ -2,22 +2,25 @@
 //!
 //! A shell composes a message in these steps, and later messages of the conversation wait:
 //!
-//! 1. [`Message::new`] checks the text.
+//! 1. [`Message::new`] or [`Message::with_files`] checks the content.
 //! 2. The shell looks up [`Client::unknown_handles`] at the server, and the message that a reply
 //!    answers. It waits at most [`LOOK_UP_MS`] for each.
 //! 3. [`Client::composed`] returns the draft, and [`PostOptions::command`] its command.
 
 use rove_protocol::extension::Extensions;
+use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::registry::{ConversationKind, EventKind, PostExtension};
+use rove_protocol::message::Body as _;
+use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExtension};
 
 use crate::client::{Client, Command, ItemChange};
 use crate::error::Error;
+use crate::files::{self, Attachment};
 use crate::format::{SpanKind, spans};
 use crate::mention;
 use crate::outbox::{Draft, Pending};
-use crate::timeline::ItemId;
+use crate::timeline::{ItemId, TimelineItem};
 
 /// Time-out of a look-up, because the message waits. 1 s is several round trips. Accounts that are
 /// not found in time are not mentioned: a delayed message would be worse.
@@ -62,6 +65,17 @@ pub struct Message {
 
 impl Message {
     pub fn new(text: &str, options: PostOptions) -> Result<Self, Error> {
+        Self::edit(not_empty(text)?, options)
+    }
+
+    /// Creates a message with sealed files. The caption may be empty.
+    pub fn with_files(caption: &str, files: Vec<Attachment>, options: PostOptions) -> Result<Self, Error> {
+        let message = Self::edit(caption, options)?;
+        Ok(Self { draft: attach(message.draft, caption, files)?, ..message })
+    }
+
+    /// Creates the new text of a message. An empty text removes the caption of files.
+    pub fn edit(text: &str, options: PostOptions) -> Result<Self, Error> {
         if options.expires_s == Some(0) {
             return Err(Error::InvalidArgument("a disappearing message must stay for at least 1 s".to_owned()));
         }
@@ -74,7 +88,7 @@ impl Message {
             .with_expiry(options.expires_s.map(u64::from));
         // Clients that do not know threads show a reply to the root.
         let refers_to = options.thread.unwrap_or_default();
-        let draft = Draft { extensions, ..Draft::text(EventKind::Message, refers_to, not_empty(text)?) };
+        let draft = Draft { extensions, ..Draft::text(EventKind::Message, refers_to, text) };
         Ok(Self { draft, handles: mention::handles(&spans), options })
     }
 }
@@ -85,7 +99,33 @@ pub fn forwarded(text: &str, formatted: bool) -> Result<Draft, Error> {
     Ok(Draft { forwarded: true, extensions, ..Draft::text(EventKind::Message, Seq(0), not_empty(text)?) })
 }
 
-fn not_empty(text: &str) -> Result<&str, Error> {
+/// Returns the draft that forwards an item of the conversation `from`. The server copies its files.
+pub fn forwarded_item(from: ConversationId, item: &TimelineItem) -> Result<Draft, Error> {
+    let invalid = |why: &str| Error::InvalidArgument(why.to_owned());
+    let text = item.text().ok_or_else(|| invalid("only messages can be forwarded"))?;
+    if item.files.is_empty() {
+        return forwarded(text, item.formatted);
+    }
+    let seq = item.seq.ok_or_else(|| invalid("the message is being sent: wait until it is posted"))?;
+    let extensions = Extensions::default().with_format(item.formatted);
+    let draft = Draft { forwarded: true, extensions, ..Draft::text(EventKind::Message, Seq(0), text) };
+    Ok(attach(draft, text, item.files.clone())?.with_source(from, seq))
+}
+
+fn attach(draft: Draft, caption: &str, files: Vec<Attachment>) -> Result<Draft, Error> {
+    let named: Vec<FileRef> = files.iter().map(|one| one.file).collect();
+    let has_repeats = (0..named.len()).any(|index| named[..index].contains(&named[index]));
+    if !(1..=limits::FILES_PER_POST).contains(&named.len()) || has_repeats {
+        return Err(Error::InvalidArgument(format!("a message has 1 to {} different files", limits::FILES_PER_POST)));
+    }
+    let Some(files) = files.into_iter().map(Attachment::checked).collect::<Option<Vec<_>>>() else {
+        return Err(Error::InvalidArgument("the description of a file is wrong or too long".to_owned()));
+    };
+    let (body, extensions) = (files::body(caption, &files).encode_body().into(), draft.extensions.with_files(&named));
+    Ok(Draft { content_type: ContentType::Files, body, extensions, ..draft })
+}
+
+pub(crate) fn not_empty(text: &str) -> Result<&str, Error> {
     if text.is_empty() { Err(Error::InvalidArgument("the text is empty".to_owned())) } else { Ok(text) }
 }
 

@@ -191,6 +191,7 @@ pub fn describe(code: ErrorCode) -> String {
         ErrorCode::Unavailable => "the server cannot be reached",
         ErrorCode::BodyTooLarge => "too long",
         ErrorCode::TooManyMembers => "the group is full",
+        ErrorCode::FileMissing => "the file is lost or damaged: attach it again",
         ErrorCode::Cancelled => "cancelled",
         ErrorCode::RateLimited => "too many requests: wait a moment",
         ErrorCode::OutboxFull => "the outbox is full: wait until some messages are sent",

@@ -12,10 +12,12 @@ const ATTEMPTS: u32 = 5;
 /// The longest wait of a rate limit after which the client repeats the call by itself. The pages of
 /// an export have such waits. After a failed log-in, the user must know of the wait.
 const SHORT_MS: u32 = 1_000;
+/// The only call whose body is not JSON.
+pub(crate) const AVATAR_PATH: &str = "/v1/account/avatar";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpRequest {
-    /// `GET`, `POST` or `DELETE`.
+    /// `GET`, `POST`, `PUT` or `DELETE`.
     pub method: &'static str,
     pub path: String,
     /// The access token.
@@ -23,6 +25,13 @@ pub struct HttpRequest {
     /// The idempotency key, for `POST`.
     pub key: String,
     pub body: Option<Bytes>,
+}
+
+impl HttpRequest {
+    /// Returns the media type of the body.
+    pub fn content_type(&self) -> &'static str {
+        if self.path == AVATAR_PATH { "image/jpeg" } else { "application/json" }
+    }
 }
 
 #[derive(Debug, Clone)]

@@ -21,6 +21,7 @@
 //! | [`consent`] | requests, invitations, blocks and reports |
 //! | [`settings`], [`join`] | changes of settings, and join links |
 //! | [`feed`] | lists that an app receives as changes |
+//! | [`files`] | uploads, and checks of received files |
 //! | [`search`], [`mention`] | messages by their words, and the accounts that a text mentions |
 //! | [`mod@format`] | the styles, links and mentions of a text |
 //! | [`receipts`], [`presence`], [`preference`] | small states of which the newest value wins |
@@ -37,6 +38,7 @@ pub mod error;
 pub mod event_stream;
 pub mod failover;
 pub mod feed;
+pub mod files;
 pub mod format;
 pub mod heartbeat;
 pub mod http;

@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     fn info(account: u64, handle: &str, name: &str) -> AccountInfo {
-        AccountInfo { account: AccountId(account), handle: handle.to_owned(), name: name.to_owned() }
+        AccountInfo { account: AccountId(account), handle: handle.to_owned(), name: name.to_owned(), avatar: None }
     }
 
     #[test]

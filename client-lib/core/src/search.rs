@@ -3,7 +3,7 @@
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
 use rove_protocol::message::Event;
 
-use crate::timeline::{Content, Source, TimelineItem, fold};
+use crate::timeline::{Source, TimelineItem, fold};
 
 /// A search for messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,10 +51,7 @@ pub struct Found {
 /// Returns the text of a message for the index: its newest version, or `None` if it was deleted.
 /// `references` are the events that refer to the message, ascending by seq.
 pub fn text_of(message: &Event, references: &[Event]) -> Option<String> {
-    match shown(AccountId(0), message, references)?.content {
-        Content::Text(text) => Some(text),
-        _ => None,
-    }
+    shown(AccountId(0), message, references)?.searchable()
 }
 
 /// Returns a message as the account `me` sees it.

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use rove_protocol::file::GroupPicture;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body, ChangeSettings, Field, JoinLink, Right, Settings};
@@ -24,6 +25,8 @@ pub enum SettingChange {
     Title(String),
     /// An empty text removes the topic.
     Topic(String),
+    /// An uploaded picture. `None` removes it. In a timeline, the key is all zeros.
+    Picture(Option<GroupPicture>),
     /// The lowest role that has a right. `None` restores the default.
     Right(Right, Option<Role>),
     Pin(Seq),
@@ -52,6 +55,7 @@ impl SettingChange {
         match Setting(*id) {
             Setting::Title => text().map(Self::Title),
             Setting::Topic => text().map(Self::Topic),
+            Setting::Picture => Some(Self::Picture(GroupPicture::decode_body(value.clone()).ok())),
             Setting::Pin => Seq::from_bytes(value).map(Self::Pin),
             Setting::Unpin => Seq::from_bytes(value).map(Self::Unpin),
             Setting::Keep => Some(Self::Keep(u64::from_bytes(value))),
@@ -71,6 +75,7 @@ impl SettingChange {
         match self {
             Self::Title(title) => text(Setting::Title, title, "the title", limits::TITLE),
             Self::Topic(topic) => text(Setting::Topic, topic, "the topic", limits::TOPIC),
+            Self::Picture(picture) => Ok(optional(Setting::Picture, picture.as_ref())),
             Self::Right(_, Some(role)) if !role.may_post() => invalid("only members, admins and owners have rights"),
             Self::Right(right, role) => Ok(optional(right.setting(), role.as_ref())),
             Self::Pin(seq) => Ok(Setting::Pin.to(seq)),
@@ -114,6 +119,8 @@ impl fmt::Display for SettingChange {
             Self::Title(title) => write!(f, "renamed the group to \"{title}\""),
             Self::Topic(topic) if topic.is_empty() => f.write_str("removed the topic"),
             Self::Topic(topic) => write!(f, "changed the topic to \"{topic}\""),
+            Self::Picture(Some(_)) => f.write_str("changed the picture"),
+            Self::Picture(None) => f.write_str("removed the picture"),
             Self::Right(right, Some(role)) => write!(f, "allowed {} to {}", holders(*role), action(*right)),
             Self::Right(right, None) => write!(f, "reset the right to {}", action(*right)),
             Self::Pin(_) => f.write_str("pinned a message"),
@@ -155,6 +162,8 @@ pub fn describe_seconds(seconds: u64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use rove_protocol::file::{FileKey, FileRef};
+
     use super::*;
 
     const ROOM: ConversationId = ConversationId([7; 16]);
@@ -166,6 +175,11 @@ mod tests {
             (SettingChange::Topic(String::new()), "removed the topic"),
             (SettingChange::Right(Right::Post, Some(Role::Admin)), "allowed only admins to post"),
             (SettingChange::Right(Right::Add, None), "reset the right to add members"),
+            (
+                SettingChange::Picture(Some(GroupPicture { file: FileRef::default(), key: FileKey([1; 32]) })),
+                "changed the picture",
+            ),
+            (SettingChange::Picture(None), "removed the picture"),
             (SettingChange::Pin(Seq(300)), "pinned a message"),
             (SettingChange::Unpin(Seq(300)), "unpinned a message"),
             (SettingChange::Keep(Some(86_400)), "made new messages disappear after 1 day"),

@@ -9,12 +9,14 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
+use rove_protocol::file;
 use rove_protocol::ids::{AccountId, MessageId, PostTag, Seq};
 use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged, SettingsChanged};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension, Role, UnavailableReason};
 use rove_protocol::wire::List;
 
 use crate::error::Error;
+use crate::files::{self, Attachment, AvatarId, Progress};
 use crate::format::Span;
 use crate::outbox::Pending;
 pub use crate::outbox::{Delivery, LocalId};
@@ -28,6 +30,7 @@ pub const REACTIONS: usize = 1_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Content {
     /// A message, in its newest version and with its marks. [`TimelineItem::spans`] is for display.
+    /// If the message has [`TimelineItem::files`], this is their caption, and may be empty.
     Text(String),
     Deleted,
     /// A message of a blocked account in a group. It shows again when the block ends.
@@ -127,6 +130,7 @@ pub struct TimelineItem {
     /// The author's name, or the handle of an account without a name. Empty until the server has
     /// sent it.
     pub author_name: String,
+    pub author_avatar: Option<AvatarId>,
     /// Whether this account is the author, on any of its devices.
     pub mine: bool,
     /// The event that it replies to; 0 if none.
@@ -157,6 +161,10 @@ pub struct TimelineItem {
     pub thread: Option<Seq>,
     /// The replies, if the message is the root of a thread.
     pub replies: Option<Replies>,
+    /// The files of a message, with clean names.
+    pub files: Vec<Attachment>,
+    /// Present while an own message waits for the upload of its files.
+    pub upload: Option<Progress>,
 }
 
 /// The replies in the thread of a message.
@@ -181,6 +189,7 @@ impl TimelineItem {
             time_ms: 0,
             author,
             author_name: String::new(),
+            author_avatar: None,
             mine: false,
             refers_to: Seq(0),
             content,
@@ -197,11 +206,18 @@ impl TimelineItem {
             expires_ms: None,
             thread: None,
             replies: None,
+            files: Vec::new(),
+            upload: None,
         }
     }
 
-    /// Adds the mentions and the extensions of a message.
+    /// Adds the mentions, the extensions and the files of a message.
     fn extended(mut self, me: AccountId, mentions: Vec<AccountId>, extensions: &Extensions) -> Self {
+        if let Content::Other { content_type: ContentType::Files, body, .. } = &self.content
+            && let Some((caption, files)) = files::attachments(body, extensions).filter(|_| are_known(extensions))
+        {
+            (self.content, self.files) = (Content::Text(caption), files);
+        }
         self.formatted = extensions.is_formatted();
         self.everyone = extensions.has(PostExtension::Everyone);
         self.mentions_me = !self.mine && (self.everyone || mentions.contains(&me));
@@ -222,6 +238,7 @@ impl TimelineItem {
         self.mentions.clear();
         self.reactions.clear();
         self.spans.clear();
+        self.files.clear();
     }
 
     pub fn text(&self) -> Option<&str> {
@@ -229,6 +246,18 @@ impl TimelineItem {
             Content::Text(text) => Some(text),
             _ => None,
         }
+    }
+
+    /// Describes a message for lists and quotes: by its text, or for example as "Photo: the lake".
+    pub fn summary(&self) -> Option<String> {
+        let text = self.text()?;
+        Some(if self.files.is_empty() { text.to_owned() } else { files::body(text, &self.files).summary() })
+    }
+
+    /// Returns what a search finds in a message: its text, and the names of its files.
+    pub fn searchable(&self) -> Option<String> {
+        let names = self.files.iter().map(|file| file.info.name.as_str());
+        Some(std::iter::once(self.text()?).chain(names).filter(|text| !text.is_empty()).collect::<Vec<_>>().join("\n"))
     }
 }
 
@@ -281,7 +310,11 @@ pub fn has_expired(event: &Event, now_ms: u64) -> bool {
 
 /// Returns whether this version knows all critical extensions of an event (ROVE-2.5-5).
 pub fn is_understood(event: &Event) -> bool {
-    event.extensions.iter().all(|extension| extension.id % 2 == 0 || PostExtension(extension.id).name().is_some())
+    are_known(&event.extensions)
+}
+
+fn are_known(extensions: &Extensions) -> bool {
+    extensions.iter().all(|extension| extension.id % 2 == 0 || PostExtension(extension.id).name().is_some())
 }
 
 fn not_understood(event: &Event) -> Content {
@@ -320,9 +353,10 @@ pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
     for event in changes.into_values().filter(counts) {
         let Some(target) = lines.get_mut(&event.refers_to) else { continue };
         if is_understood(event) || event.kind == EventKind::Deletion {
-            apply(target, event.kind, event.author, &event.body);
+            apply(target, event.kind, event.author, event.content_type, &event.body);
         } else if event.kind == EventKind::Edit && may_edit(target, event.author) {
             (target.content, target.edited) = (not_understood(event), true);
+            target.files.clear();
         }
     }
     // Nothing reminds the user of messages that were sent during a block.
@@ -342,7 +376,7 @@ pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
         } else if !matches!(pending.delivery, Delivery::Refused(_))
             && let Some(target) = lines.get_mut(&pending.draft.refers_to)
         {
-            apply(target, pending.draft.kind, source.me, &pending.draft.body);
+            apply(target, pending.draft.kind, source.me, pending.draft.content_type, &pending.draft.body);
         }
     }
     lines.into_values().chain(tail).collect()
@@ -380,7 +414,7 @@ fn pending_line(pending: &Pending<'_>, me: AccountId) -> TimelineItem {
         delivery: pending.delivery,
         ..TimelineItem::new(id, pending.seq, me, content(draft.kind, draft.content_type, &draft.body))
     }
-    .extended(me, draft.mentions.clone(), &draft.extensions)
+    .extended(me, draft.mentions.clone(), &draft.sent_extensions())
 }
 
 /// Returns the content of an event. If it cannot be decoded, that is [`Content::Other`].
@@ -427,15 +461,20 @@ fn may_edit(target: &TimelineItem, author: AccountId) -> bool {
     author == target.author && (target.edited || target.text().is_some())
 }
 
+/// Returns the text of an edit. If it repeats files, only their caption counts.
+pub(crate) fn edited_text(content_type: ContentType, body: &Bytes) -> Option<String> {
+    file::text_of(if content_type == ContentType::Files { content_type } else { ContentType::Text }, body)
+}
+
 /// Applies an edit, deletion or reaction to an item. A deletion is final.
-fn apply(target: &mut TimelineItem, kind: EventKind, author: AccountId, body: &Bytes) {
+fn apply(target: &mut TimelineItem, kind: EventKind, author: AccountId, content_type: ContentType, body: &Bytes) {
     if target.content == Content::Deleted {
         return;
     }
     let text = || std::str::from_utf8(body).ok().map(str::to_owned);
     match kind {
         EventKind::Edit if may_edit(target, author) => {
-            if let Some(text) = text() {
+            if let Some(text) = edited_text(content_type, body) {
                 target.content = Content::Text(text);
                 target.edited = true;
             }

@@ -5,9 +5,11 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rove_protocol::file::GroupPicture;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, Seq};
-use rove_protocol::message::{self, Event, Right, Settings, Status, UnreadMention};
-use rove_protocol::registry::{ConversationKind, ErrorCode, NotifyLevel, PresenceStatus, Role};
+use rove_protocol::message::{self, AvatarId, Body as _, Event, Right, Settings, Status, UnreadMention};
+use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, NotifyLevel, PresenceStatus, Role, Setting};
+use rove_protocol::wire::Reader;
 
 use crate::consent::Standing;
 use crate::timeline::TimelineItem;
@@ -69,17 +71,19 @@ pub struct AccountInfo {
     pub handle: String,
     /// The display name; may be empty.
     pub name: String,
+    /// See [`avatar_path`](crate::files::avatar_path).
+    pub avatar: Option<AvatarId>,
 }
 
 impl From<message::AccountInfo> for AccountInfo {
     fn from(message::AccountInfo { account, handle, name }: message::AccountInfo) -> Self {
-        if handle.is_empty() { Self::deleted(account) } else { Self { account, handle, name } }
+        if handle.is_empty() { Self::deleted(account) } else { Self { account, handle, name, avatar: None } }
     }
 }
 
 impl AccountInfo {
     pub(crate) fn deleted(account: AccountId) -> Self {
-        Self { account, handle: String::new(), name: DELETED_ACCOUNT.to_owned() }
+        Self { account, handle: String::new(), name: DELETED_ACCOUNT.to_owned(), avatar: None }
     }
 
     /// Returns whether the server has erased the account. It then has the name [`DELETED_ACCOUNT`]
@@ -107,10 +111,10 @@ pub struct Profile {
 impl Profile {
     /// Returns the profiles in a response.
     pub fn all(profiles: message::Profiles) -> impl Iterator<Item = Self> {
-        profiles.into_bot_flags().map(|(message::Profile { account, handle, name, status }, is_bot)| Self {
-            info: message::AccountInfo { account, handle, name }.into(),
+        profiles.into_extras().map(|(message::Profile { account, handle, name, status }, extras)| Self {
+            info: AccountInfo { avatar: extras.avatar, ..message::AccountInfo { account, handle, name }.into() },
             status,
-            is_bot,
+            is_bot: extras.is_bot,
         })
     }
 }
@@ -167,6 +171,11 @@ pub struct ConversationSummary {
 }
 
 impl ConversationSummary {
+    /// Returns the picture of a group. [`file_path`](crate::files::file_path) finds it at seq 0.
+    pub fn picture(&self) -> Option<GroupPicture> {
+        GroupPicture::decode_body(self.settings.get(Setting::Picture)?.clone()).ok()
+    }
+
     /// Returns whether this account has a right. Use it to disable buttons: the server decides.
     pub fn can(&self, right: Right) -> bool {
         let is_excluded = matches!(self.standing, Standing::Blocked(_)) || (self.is_notes && right == Right::Add);
@@ -193,9 +202,16 @@ pub struct StoredEvent {
 }
 
 impl StoredEvent {
-    /// Returns the body, if it is text.
+    /// Returns the body if it is text, or the caption of files.
     pub fn text(&self) -> Option<&str> {
-        std::str::from_utf8(&self.event.body).ok()
+        let mut text = &self.event.body[..];
+        if self.event.content_type == ContentType::Files {
+            // The caption is the first field.
+            let mut reader = Reader::new(self.event.body.clone());
+            let length = reader.length().ok()?;
+            text = text.get(text.len() - reader.remaining()..)?.get(..length)?;
+        }
+        std::str::from_utf8(text).ok()
     }
 }
 

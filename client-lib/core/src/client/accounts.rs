@@ -18,9 +18,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{Action, Answer, CallId, Client};
 use crate::error::Error;
-use crate::http::{Attempts, HttpFailure, HttpRequest, invalid_answer, parse};
+use crate::files::{AvatarId, Format, PREVIEW_PIXELS, check_picture};
+use crate::http::{AVATAR_PATH, Attempts, HttpFailure, HttpRequest, invalid_answer, parse};
 use crate::store::AccountRow;
-use crate::types::{DeviceInfo, ExportPage};
+use crate::types::{AccountInfo, DeviceInfo, ExportPage};
 
 /// The purpose of a call. It decides how the answer is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,6 +36,9 @@ enum Purpose {
     RecoveryCodes,
     Export,
     DeleteAccount,
+    TransferToken,
+    /// A new avatar (true), or its removal.
+    Avatar(bool),
     /// A call whose answer has no content.
     Plain,
     /// A command that needs a token for a call of its own.
@@ -161,6 +165,17 @@ struct TokensJson {
 }
 
 #[derive(Deserialize)]
+struct TransferTokenJson {
+    token: String,
+    expires_in: u64,
+}
+
+#[derive(Deserialize)]
+struct AvatarJson {
+    avatar: String,
+}
+
+#[derive(Deserialize)]
 struct PasswordResetJson {
     handle: String,
 }
@@ -259,6 +274,34 @@ impl Client {
         }
         let path = after.map_or_else(|| "/v1/export".to_owned(), |after| format!("/v1/export?after={after}"));
         self.http(call, Purpose::Export, "GET", path, None);
+    }
+
+    pub(super) fn transfer_token(&mut self, call: CallId) {
+        self.http(call, Purpose::TransferToken, "POST", "/v1/transfer-token".to_owned(), None);
+    }
+
+    pub(super) fn set_avatar(&mut self, call: CallId, jpeg: Option<Bytes>) {
+        match &jpeg {
+            None => self.http(call, Purpose::Avatar(false), "DELETE", AVATAR_PATH.to_owned(), None),
+            Some(bytes) if bytes.len() > limits::AVATAR => {
+                self.done(call, Err(Error::TooLong { what: "the avatar", limit: limits::AVATAR }));
+            }
+            Some(bytes) if matches!(check_picture(bytes, PREVIEW_PIXELS), Ok((Format::Jpeg, ..))) => {
+                self.http(call, Purpose::Avatar(true), "PUT", AVATAR_PATH.to_owned(), jpeg);
+            }
+            Some(_) => {
+                let why = "an avatar must be a JPEG of at most a million pixels";
+                self.done(call, Err(Error::InvalidArgument(why.to_owned())));
+            }
+        }
+    }
+
+    /// Shows the new avatar at once. The server's report of the change may come later.
+    fn avatar_changed(&mut self, avatar: Option<AvatarId>) {
+        match self.names.get(&self.account.account) {
+            Some(info) => self.store_name(AccountInfo { avatar, ..info.clone() }),
+            None => self.request_name(self.account.account),
+        }
     }
 
     pub(super) fn log_out(&mut self, call: CallId) {
@@ -405,6 +448,15 @@ impl Client {
             Purpose::DeleteAccount => {
                 self.connections.is_logging_out = true;
                 Ok(Answer::EraseAt(parse::<DeletedJson>(body)?.erase_at_ms))
+            }
+            Purpose::TransferToken => {
+                let TransferTokenJson { token, expires_in } = parse(body)?;
+                Ok(Answer::TransferToken { token, expires_in_s: expires_in })
+            }
+            Purpose::Avatar(is_set) => {
+                let avatar = if *is_set { parse::<AvatarJson>(body)?.avatar.parse().ok() } else { None };
+                self.avatar_changed(avatar);
+                Ok(Answer::Done)
             }
             Purpose::Export => export_page(body).map(Answer::Exported),
             Purpose::Plain | Purpose::Token => Ok(Answer::Done),

@@ -160,7 +160,7 @@ impl Client {
 
     /// Prepares an item for the app: adds names and spans, and hides what blocked accounts wrote.
     pub(super) fn shown(&self, id: ConversationId, item: TimelineItem) -> TimelineItem {
-        let mut item = self.with_spans(id, self.with_author_name(item));
+        let mut item = self.with_spans(id, self.with_author_name(self.with_progress(id, item)));
         item.reactions.retain(|(account, _)| !self.hides(id, *account));
         let content = match item.content {
             // An open timeline still has the texts that were erased in the store.

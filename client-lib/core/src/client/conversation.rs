@@ -10,6 +10,7 @@ use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKin
 
 use super::{Action, CallId, Client, ConnectionId, Note};
 use crate::consent::Standing;
+use crate::files;
 use crate::outbox::{Effects, Outbox, Outcome};
 use crate::receipts::Receipts;
 use crate::store::{Change, ConversationRow};
@@ -70,7 +71,8 @@ impl Conversation {
         match change.kind {
             EventKind::Edit if !timeline::is_understood(change) => return,
             EventKind::Edit if last.kind != EventKind::Deletion && change.content_type != ContentType::Erased => {
-                last.body = change.body.clone();
+                let Some(text) = timeline::edited_text(change.content_type, &change.body) else { return };
+                last.body = files::with_text(last.content_type, &last.body, text).1;
             }
             EventKind::Deletion => (last.kind, last.body) = (EventKind::Deletion, Bytes::new()),
             _ => return,
@@ -120,7 +122,7 @@ impl Conversation {
     }
 
     fn has_unsent(&self) -> bool {
-        self.outbox.queued() > 0 || (self.row.role != Role::None && self.row.read > self.row.read_sent)
+        self.outbox.needs_stream() || (self.row.role != Role::None && self.row.read > self.row.read_sent)
     }
 
     pub(super) fn is_settled(&self) -> bool {
@@ -219,6 +221,7 @@ impl Client {
     }
 
     pub(super) fn outbox_effects(&mut self, id: ConversationId, effects: Effects) {
+        self.files.outbox_changed(id, &effects.resolved);
         for change in effects.changes {
             self.writes.push(Change::Outbox { conversation: id, change });
         }

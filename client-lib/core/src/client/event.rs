@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostTag, Seq, WriterId};
 use rove_protocol::message::Notify;
 use rove_protocol::registry::{ErrorCode, Method};
@@ -14,6 +15,7 @@ use super::reading::{Query, Rows};
 use super::trace::TraceEvent;
 use crate::error::Error;
 use crate::feed::timeline::End;
+use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId, TransferRequest};
 use crate::http::{HttpFailure, HttpRequest};
 use crate::outbox::{Cancel, Draft, Outcome};
 use crate::preference::Flag;
@@ -100,6 +102,16 @@ pub enum Event {
         call: CallId,
         answer: Result<Bytes, HttpFailure>,
     },
+    /// The shell has sent this many bytes of a request's body. A shell that cannot tell leaves this
+    /// event out.
+    TransferProgress {
+        id: TransferId,
+        sent: u64,
+    },
+    Transferred {
+        id: TransferId,
+        result: Result<TransferAnswer, TransferFailure>,
+    },
     /// The time of [`Client::next_wake_ms`](super::Client::next_wake_ms) has come.
     Woke,
 }
@@ -117,6 +129,7 @@ pub enum Command {
     /// Send a goodbye and close the client. Answered when everything is in the store.
     Close,
     /// Wait until the server has acknowledged all posts and read positions, or there is no session.
+    /// Posts that wait for their files do not count.
     Settle,
     /// End all connections, and stop using the store. Answered when the store may be closed. Later
     /// commands wait.
@@ -191,6 +204,13 @@ pub enum Command {
     Revoke(DeviceId),
     /// Get a new access token. The server no longer accepts this one.
     Renew(String),
+    /// Get a token that opens only files, and lasts for days.
+    TransferToken,
+    /// Set the account's avatar to a JPEG, or remove it.
+    SetAvatar(Option<Bytes>),
+    /// Upload a small sealed file without a post, for the picture of a group. The shell deletes the
+    /// file after the answer.
+    Upload(ConversationId, FileRef),
     /// Store the nodes of the cluster, best first.
     SetNodes(Vec<String>),
 }
@@ -207,6 +227,10 @@ pub enum Answer {
     Devices(Vec<DeviceInfo>),
     Exported(ExportPage),
     Token(String),
+    TransferToken {
+        token: String,
+        expires_in_s: u64,
+    },
     /// The handle of an account.
     Handle(String),
     /// When the server erases the account, in milliseconds of the Unix epoch.
@@ -278,6 +302,14 @@ pub enum Action {
         call: CallId,
         request: HttpRequest,
     },
+    /// Send a request of an upload. [`Event::Transferred`] follows.
+    Transfer {
+        id: TransferId,
+        request: TransferRequest,
+    },
+    /// Drop a request and its connection. No event has to follow.
+    AbortTransfer(TransferId),
+    File(FileAction),
     Done {
         call: CallId,
         result: Result<Answer, Error>,

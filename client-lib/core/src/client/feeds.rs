@@ -15,7 +15,7 @@ use crate::feed::timeline::{End, LINES, Loading, Page, Timeline};
 use crate::feed::{Change, Feed};
 use crate::preference::{Flag, Preference};
 use crate::settings::notes_id;
-use crate::timeline::{self, TimelineItem, UnavailableRange};
+use crate::timeline::{self, ItemId, TimelineItem, UnavailableRange};
 use crate::types::{AccountInfo, ConversationSummary, NotifyPreference, Person};
 
 /// The id of a feed. The shell uses each number once.
@@ -88,6 +88,10 @@ impl Feeds {
 
     pub(super) fn unavailable(&mut self, id: ConversationId, range: UnavailableRange) {
         self.timelines_of(id).for_each(|timeline| timeline.unavailable(range));
+    }
+
+    pub(super) fn item_changed(&mut self, id: ConversationId, item: ItemId) {
+        self.timelines_of(id).for_each(|timeline| timeline.post_changed(item));
     }
 
     /// Clears the timelines of a conversation, because its log was rebuilt.
@@ -315,7 +319,12 @@ impl Client {
 
     /// Returns the names of an account. They are empty until the server has sent them.
     pub fn account_info(&self, account: AccountId) -> AccountInfo {
-        self.names.get(&account).cloned().unwrap_or(AccountInfo { account, handle: String::new(), name: String::new() })
+        self.names.get(&account).cloned().unwrap_or(AccountInfo {
+            account,
+            handle: String::new(),
+            name: String::new(),
+            avatar: None,
+        })
     }
 
     pub fn summary(&self, conv: &Conversation, wall_ms: u64) -> ConversationSummary {
@@ -377,7 +386,8 @@ impl Client {
             None if item.mine => self.account.handle.clone(),
             None => String::new(),
         };
-        TimelineItem { author_name, ..item }
+        let author_avatar = self.names.get(&item.author).and_then(|info| info.avatar);
+        TimelineItem { author_name, author_avatar, ..item }
     }
 
     /// Returns which other members have read, received or typed something since the last call.

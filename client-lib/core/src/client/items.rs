@@ -3,14 +3,17 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::Event;
-use rove_protocol::registry::{ErrorCode, EventKind};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 
 use super::{Action, Answer, CallId, Client, Command};
+use crate::compose::not_empty;
 use crate::error::{Error, describe_wait};
+use crate::files;
 use crate::outbox::{Cancel, Delivery, Draft, Effects, Outcome, Pending};
 use crate::preference::Flag;
 use crate::timeline::{ItemId, LocalId, thread_of};
@@ -18,7 +21,7 @@ use crate::timeline::{ItemId, LocalId, thread_of};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ItemChange {
     Reply(Draft),
-    /// Replace the text. The mentions are replaced only if the message is not posted yet.
+    /// Replace the text, or the caption of files. The mentions are replaced only if the message is not posted yet.
     Edit(Draft),
     Delete,
     /// React to it. An empty text removes this account's reactions.
@@ -54,6 +57,9 @@ impl OwnMessages {
     }
 }
 
+/// Edits that wait until their message is loaded, with the tags of their commands.
+pub(super) type Edits = BTreeMap<CallId, (Draft, Option<PostTag>)>;
+
 enum Place {
     Log(Seq),
     Outbox(LocalId, Delivery),
@@ -65,6 +71,16 @@ fn refused(why: &str) -> Error {
 
 fn not_found(item: ItemId) -> Error {
     Error::NotFound(format!("message {item} in this conversation; load it with the timeline first"))
+}
+
+/// Returns `edit` with the body that gives its text to a message of this type and body.
+fn edited(edit: Draft, content_type: ContentType, body: &Bytes) -> Result<Draft, Error> {
+    if content_type != ContentType::Files {
+        not_empty(&edit.caption())?;
+        return Ok(edit);
+    }
+    let (content_type, body) = files::with_text(content_type, body, edit.caption());
+    Ok(Draft { content_type, body, ..edit })
 }
 
 impl Client {
@@ -169,8 +185,12 @@ impl Client {
 
     /// Returns the author and the thread of an item that is in an open feed.
     pub fn author_and_thread(&self, id: ConversationId, seq: Seq) -> Option<(AccountId, Option<Seq>)> {
+        self.shown_event(id, seq).map(|event| (event.author, thread_of(event)))
+    }
+
+    fn shown_event(&self, id: ConversationId, seq: Seq) -> Option<&Event> {
         let mut timelines = self.feeds.timelines.values().filter(|(of, _)| *of == id);
-        timelines.find_map(|(_, timeline)| timeline.event_at(seq)).map(|event| (event.author, thread_of(event)))
+        timelines.find_map(|(_, timeline)| timeline.event_at(seq))
     }
 
     /// Remembers the seq of an own message. If several have the same tag, the first one counts.
@@ -211,7 +231,7 @@ impl Client {
             (Place::Log(refers_to), ItemChange::Reply(draft)) => self.post(call, id, Draft { refers_to, ..draft }),
             (Place::Log(refers_to), ItemChange::Edit(draft)) => {
                 let (mentions, extensions) = (Vec::new(), Extensions::default());
-                self.post(call, id, Draft { kind: EventKind::Edit, refers_to, mentions, extensions, ..draft });
+                self.edit(call, id, Draft { kind: EventKind::Edit, refers_to, mentions, extensions, ..draft });
             }
             (Place::Log(seq), ItemChange::Delete) => self.post(call, id, Draft::text(EventKind::Deletion, seq, "")),
             (Place::Log(seq), ItemChange::React(text)) => {
@@ -235,6 +255,43 @@ impl Client {
         }
     }
 
+    /// Queues an edit. It must repeat the files of its message, so the message is loaded first,
+    /// unless it is in memory or out of reach.
+    fn edit(&mut self, call: CallId, id: ConversationId, draft: Draft) {
+        let (seq, conv) = (draft.refers_to, self.conversations.get(&id));
+        let posts = conv.map(|conv| conv.outbox.pending()).unwrap_or_default();
+        if let Some(post) = posts.iter().find(|post| post.seq == Some(seq)) {
+            let edit = Draft { extensions: Extensions::default().with_files(&post.draft.files()), ..draft };
+            let edit = edited(edit, post.draft.content_type, &post.draft.body);
+            return self.post_if_valid(call, id, edit);
+        }
+        let last = conv.and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
+        let message = last.or(self.shown_event(id, seq)).cloned();
+        if message.is_none() && (self.reads_store(id, seq) || self.has_related() == Some(true)) {
+            self.edits.insert(call, (draft, self.tag));
+            return self.load_message(call, id, seq);
+        }
+        self.post_edit(call, id, draft, message.as_ref());
+    }
+
+    pub(super) fn post_edit(&mut self, call: CallId, id: ConversationId, draft: Draft, message: Option<&Event>) {
+        let edit = match message {
+            Some(message) => {
+                let extensions = Extensions::default().with_files(&message.extensions.files().unwrap_or_default());
+                edited(Draft { extensions, ..draft }, message.content_type, &message.body)
+            }
+            None => edited(draft, ContentType::Text, &Bytes::new()),
+        };
+        self.post_if_valid(call, id, edit);
+    }
+
+    fn post_if_valid(&mut self, call: CallId, id: ConversationId, draft: Result<Draft, Error>) {
+        match draft {
+            Ok(draft) => self.post(call, id, draft),
+            Err(error) => self.done(call, Err(error)),
+        }
+    }
+
     /// Queues a refused post again, as the newest one. The refused post is shown until the new one
     /// is stored.
     fn retry(&mut self, call: CallId, id: ConversationId, refused: LocalId) {
@@ -254,7 +311,7 @@ impl Client {
         }
     }
 
-    fn cancel_post(&mut self, id: ConversationId, local: LocalId) -> Cancel {
+    pub(super) fn cancel_post(&mut self, id: ConversationId, local: LocalId) -> Cancel {
         let mut effects = Effects::default();
         let cancelled = self.conv(id).outbox.cancel(local, &mut effects);
         self.outbox_effects(id, effects);
@@ -276,12 +333,16 @@ impl Client {
 
     /// Replaces the text of a post that was never sent.
     fn rewrite(&mut self, call: CallId, id: ConversationId, (local, item): (LocalId, ItemId), mut draft: Draft) {
-        if draft.body.len() > limits::BODY {
-            return self.done(call, Err(Error::TooLong { what: "the message", limit: limits::BODY }));
-        }
         let pending = self.conversations.get(&id).map(|conv| conv.outbox.pending()).unwrap_or_default();
         if let Some(old) = pending.iter().find(|pending| pending.local == local) {
             draft.mentions = self.mentions_after_edit(old.draft, &draft);
+            draft = match edited(draft, old.draft.content_type, &old.draft.body) {
+                Ok(draft) => draft,
+                Err(error) => return self.done(call, Err(error)),
+            };
+        }
+        if draft.body.len() > limits::BODY {
+            return self.done(call, Err(Error::TooLong { what: "the message", limit: limits::BODY }));
         }
         let mut effects = Effects::default();
         let conv = self.conv(id);

@@ -102,13 +102,13 @@ impl Client {
     }
 
     /// Returns whether the server can send related events. `None` without a session.
-    fn has_related(&self) -> Option<bool> {
+    pub(super) fn has_related(&self) -> Option<bool> {
         Some(self.session()?.welcome.as_ref()?.minor >= WITH_RELATED)
     }
 
     /// Returns whether to read a seq from the store. A device that is behind prefers the server,
     /// which may have newer edits.
-    fn reads_store(&self, id: ConversationId, seq: Seq) -> bool {
+    pub(super) fn reads_store(&self, id: ConversationId, seq: Seq) -> bool {
         self.conversations.get(&id).map(|conv| conv.row.held).is_some_and(|held| {
             held.floor < seq && seq <= held.cursor && (held.is_up_to_date() || self.has_related() != Some(true))
         })
@@ -237,6 +237,11 @@ impl Client {
         events: &[Event],
         references: &[Event],
     ) {
+        if let Some((draft, tag)) = self.edits.remove(&call) {
+            self.tag = tag;
+            self.post_edit(call, id, draft, events.iter().find(|event| event.seq == seq));
+            return self.tag = None;
+        }
         let (me, now_ms) = (self.account.account, self.expiry_time_ms());
         let mut items = Vec::new();
         if let Some(event) = events.iter().find(|event| event.seq == seq && !timeline::has_expired(event, now_ms)) {

@@ -148,6 +148,9 @@ impl Client {
             match DatagramDown::decode(frame)? {
                 Some(DatagramDown::HeartbeatAck(ack)) => {
                     let took_ms = self.liveness.beats.as_mut().and_then(|beats| beats.answered(ack.number, now_ms));
+                    if let Some(took_ms) = took_ms {
+                        self.files.uploads.round_trip(took_ms);
+                    }
                     if took_ms.is_some_and(|took_ms| took_ms < TRY_OTHERS_MS) {
                         self.liveness.prompt_ms = now_ms;
                     }

@@ -63,8 +63,7 @@ impl Client {
     /// Returns the mentions of a queued message after an edit. A reply keeps the author that it
     /// answers, who is not in its text.
     pub(super) fn mentions_after_edit(&self, old: &Draft, new: &Draft) -> Vec<AccountId> {
-        let named =
-            mention::handles(&format::spans(&String::from_utf8_lossy(&old.body), old.extensions.is_formatted()));
+        let named = mention::handles(&format::spans(&old.caption(), old.extensions.is_formatted()));
         let stays =
             |account: &&AccountId| !new.mentions.contains(account) && !named.contains(&self.handle_of(**account));
         new.mentions.iter().chain(old.mentions.iter().filter(stays)).copied().take(limits::MENTIONS).collect()

@@ -31,6 +31,7 @@
 //! | `expiry` | disappearing messages |
 //! | `conversation` | how events, posts and receipts change a conversation |
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
+//! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `consent` | requests, invitations and blocks |
 //! | `preferences` | preferences that have to be sent |
 //! | `flags` | the archive, favourites, and the mark "unread" |
@@ -50,6 +51,7 @@ mod event;
 mod expiry;
 mod fallback;
 mod feeds;
+mod files;
 mod flags;
 mod history;
 mod inbox;
@@ -176,6 +178,8 @@ pub struct Client {
     requests: Requests,
     wanted: Streams,
     own_messages: items::OwnMessages,
+    edits: items::Edits,
+    files: files::Files,
     /// Unanswered calls of [`Command::Settle`].
     settling: Vec<CallId>,
     subscriptions: Subscriptions,
@@ -238,6 +242,8 @@ impl Client {
             requests: Requests::default(),
             wanted: Streams::default(),
             own_messages: items::OwnMessages::default(),
+            edits: items::Edits::new(),
+            files: files::Files::default(),
             settling: Vec::new(),
             subscriptions: Subscriptions::default(),
             fetches: Fetches::default(),
@@ -269,6 +275,7 @@ impl Client {
             client.conv(id).outbox.restore_number(writer, last);
         }
         for row in loaded.outbox {
+            client.files.keep(row.conversation, &row.item, false);
             client.conv(row.conversation).outbox.restore_item(row.item, row.refused);
         }
         let all: Vec<ConversationId> = client.conversations.keys().copied().collect();
@@ -294,6 +301,11 @@ impl Client {
             Event::Stored(result) => self.stored(result),
             Event::Read { call, rows } => self.read(call, rows),
             Event::HttpAnswered { call, answer } => self.http_answered(call, answer),
+            Event::TransferProgress { id, sent } => self.files.uploads.sent(id, sent, now.clock_ms),
+            Event::Transferred { id, result } => {
+                let random = self.random();
+                self.files.uploads.answered(id, result, now.clock_ms, random);
+            }
             Event::Woke => {}
         }
         self.wake_ms = u64::MAX;
@@ -313,6 +325,7 @@ impl Client {
         self.advance_liveness();
         self.advance_connections();
         self.advance_expiry();
+        self.advance_files();
         self.advance_subscriptions();
         self.advance_preferences();
         self.advance_fetches();
@@ -385,6 +398,9 @@ impl Client {
             Command::Devices => return self.devices(call),
             Command::Revoke(device) => return self.revoke(call, device),
             Command::Renew(access) => return self.renew(call, access),
+            Command::TransferToken => return self.transfer_token(call),
+            Command::SetAvatar(jpeg) => return self.set_avatar(call, jpeg),
+            Command::Upload(id, file) => return self.upload(call, id, file),
             Command::SetNodes(nodes) => {
                 self.writes.push(Change::Nodes(nodes));
                 return self.done_when_stored(call, Answer::Done);
@@ -404,6 +420,7 @@ impl Client {
             Command::NetworkChanged => {
                 self.traced(TraceEvent::NetworkChanged);
                 self.leave_network();
+                self.files.uploads.interrupt();
                 self.probe();
                 self.time_answer();
                 self.hurry();
@@ -472,6 +489,11 @@ impl Client {
     }
 
     fn done(&mut self, call: CallId, result: Result<Answer, Error>) {
+        if call == files::RENEW {
+            self.files.uploads.renewed();
+            return self.wake_at(self.now.clock_ms);
+        }
+        self.edits.remove(&call);
         self.actions.push_back(Action::Done { call, result });
     }
 

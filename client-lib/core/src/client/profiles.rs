@@ -1,4 +1,4 @@
-//! The names and the status of accounts.
+//! The names, the avatar and the status of accounts.
 //!
 //! The server reports changes of watched accounts. Other names are loaded again when they are
 //! needed and old. Names are in the store. A status is only in memory, like presence.
@@ -18,6 +18,9 @@ use crate::types::{AccountInfo, Profile};
 /// How long a name is used before it is requested again. With 1 h, a group of 100 active members
 /// causes less than two requests a minute.
 const NAME_FRESH_MS: u64 = 3_600_000;
+
+/// The first minor version of the protocol in which every server has `GetProfiles`.
+const WITH_PROFILES: u16 = 2;
 
 #[derive(Debug, Default)]
 pub(super) struct Profiles {
@@ -60,8 +63,7 @@ impl Client {
 
     /// Requests an account's names, unless they are known and fresh.
     pub(super) fn request_name(&mut self, account: AccountId) {
-        let is_fresh = self.profiles.fresh_until_ms.get(&account).is_some_and(|until_ms| self.now.clock_ms < *until_ms);
-        if account.0 == 0 || is_fresh || self.is_left_out(account) {
+        if account.0 == 0 || self.is_fresh(account) || self.is_left_out(account) {
             return;
         }
         self.nameless.insert(account);
@@ -69,6 +71,27 @@ impl Client {
             // The old name is good enough if the request fails.
             self.profiles.fresh_until_ms.insert(account, self.now.clock_ms + NAME_FRESH_MS);
         }
+    }
+
+    pub(super) fn has_profiles(&self) -> bool {
+        self.session()
+            .and_then(|session| session.welcome.as_ref())
+            .is_some_and(|welcome| welcome.minor >= WITH_PROFILES)
+    }
+
+    /// Stores names from an answer that has no avatars, and requests the avatar unless it is fresh.
+    pub(super) fn store_without_avatar(&mut self, info: AccountInfo) {
+        let account = info.account;
+        let is_fresh = self.is_fresh(account) && !self.nameless.contains(&account);
+        let avatar = self.names.get(&account).and_then(|known| known.avatar).filter(|_| !info.is_deleted());
+        self.store_name(AccountInfo { avatar, ..info });
+        if self.has_profiles() && !is_fresh {
+            self.nameless.insert(account);
+        }
+    }
+
+    fn is_fresh(&self, account: AccountId) -> bool {
+        self.profiles.fresh_until_ms.get(&account).is_some_and(|until_ms| self.now.clock_ms < *until_ms)
     }
 
     pub(super) fn store_name(&mut self, info: AccountInfo) {

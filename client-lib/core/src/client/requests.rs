@@ -255,12 +255,15 @@ impl Client {
         if self.requests.0.values().any(|pending| matches!(pending.purpose, Purpose::Names(_))) {
             return;
         }
-        let ids: Vec<AccountId> = self.nameless.iter().copied().take(limits::ACCOUNTS_PER_REQUEST).collect();
+        let limit = if self.has_profiles() { limits::PROFILES_PER_REQUEST } else { limits::ACCOUNTS_PER_REQUEST };
+        let ids: Vec<AccountId> = self.nameless.iter().copied().take(limit).collect();
         let accounts: List<AccountRef> = ids.iter().map(|account| AccountRef { account: *account }).collect();
         for account in &ids {
             self.nameless.remove(account);
         }
-        self.request(Purpose::Names(ids), Method::GetAccounts, GetAccounts { accounts }.encode_body().into());
+        // Only profiles have avatars. Both methods have the same request.
+        let method = if self.has_profiles() { Method::GetProfiles } else { Method::GetAccounts };
+        self.request(Purpose::Names(ids), method, GetAccounts { accounts }.encode_body().into());
     }
 
     pub(super) fn control_frame(&mut self, connection: ConnectionId, frame: ControlDown) -> Result<(), Violation> {
@@ -304,7 +307,11 @@ impl Client {
                 self.done(call, Err(Error::Server { code, message, retry_after_ms: response.retry_after_ms }));
             }
             Purpose::Names(accounts) if code == ErrorCode::None => {
-                self.take_accounts(Accounts::decode_body(response.body)?);
+                if pending.method == Method::GetProfiles {
+                    Profile::all(Profiles::decode_body(response.body)?).for_each(|one| self.store_name(one.info));
+                } else {
+                    self.take_accounts(Accounts::decode_body(response.body)?);
+                }
                 self.note_left_out(accounts);
                 self.list_updated = true;
             }
@@ -362,7 +369,7 @@ impl Client {
 
     fn take_accounts(&mut self, accounts: Accounts) {
         for info in accounts.accounts.into_vec() {
-            self.store_name(AccountInfo::from(info));
+            self.store_without_avatar(AccountInfo::from(info));
         }
     }
 

@@ -186,6 +186,7 @@ impl Client {
         }
         self.writes.bytes -= changes.iter().map(event_bytes).sum::<usize>();
         for change in changes.iter() {
+            self.files_stored(change);
             match change {
                 Change::Conversation(row) => {
                     let conv = self.conversations.get_mut(&row.id);

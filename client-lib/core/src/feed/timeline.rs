@@ -198,6 +198,13 @@ impl Timeline {
         }
     }
 
+    /// Sends an own post again, if the app has it.
+    pub fn post_changed(&mut self, item: ItemId) {
+        if self.pending.values().any(|(id, ..)| *id == item) {
+            self.feed.mark(item);
+        }
+    }
+
     /// Removes all lines, because the log was rebuilt.
     pub fn restart(&mut self) {
         *self = Self { range: Some(NOTHING), restarts: self.restarts + 1, thread: self.thread, ..Self::new(self.me) };

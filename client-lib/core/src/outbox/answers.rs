@@ -97,7 +97,9 @@ impl Outbox {
         if refused.consumed {
             if let Some(index) = index {
                 let code = self.entries[index].item.void.unwrap_or(code);
-                self.resolve(index, Outcome::Refused(code), effects);
+                if code != ErrorCode::FileMissing || !self.upload_again(index, effects) {
+                    self.resolve(index, Outcome::Refused(code), effects);
+                }
             }
             return;
         }
@@ -135,6 +137,7 @@ impl Outbox {
     /// client has every event that the server accepted. Assigned numbers are still used up, in case
     /// the server accepts posts again.
     pub fn refuse_all(&mut self, code: ErrorCode, effects: &mut Effects) {
+        self.entries.extend(self.waiting.drain(..));
         let mut index = 0;
         while index < self.entries.len() {
             let entry = &self.entries[index];

@@ -4,10 +4,15 @@ use std::fmt;
 
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
-use rove_protocol::ids::{AccountId, MessageId, PostNo, PostTag, Seq, WriterId};
+use rove_protocol::file::FileRef;
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::{AccountRef, Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
-use rove_protocol::wire::List;
+use rove_protocol::wire::{List, Reader, Wire};
+
+/// An extension of drafts that is stored and never sent: the conversation and the seq of the message
+/// whose files are forwarded.
+const SOURCE: u32 = u32::MAX;
 
 /// The id of a post in the local store, assigned when the post is queued. Later posts have higher
 /// ids.
@@ -74,6 +79,38 @@ impl Draft {
             && event.mentions.iter().map(|mention| mention.account).eq(self.mentions.iter().copied())
     }
 
+    /// Returns the files that the post names.
+    pub fn files(&self) -> Vec<FileRef> {
+        self.extensions.files().unwrap_or_default()
+    }
+
+    /// Returns whether the server must have files before it accepts the post. An edit only repeats
+    /// the files of its message.
+    pub fn needs_upload(&self) -> bool {
+        self.kind == EventKind::Message && !self.files().is_empty()
+    }
+
+    /// Returns the message from which the server copies the files, if they are forwarded.
+    pub fn source(&self) -> Option<(ConversationId, Seq)> {
+        let mut reader = Reader::new(self.extensions.get(SOURCE)?.clone());
+        Wire::take(&mut reader).ok().zip(Wire::take(&mut reader).ok())
+    }
+
+    pub(crate) fn with_source(self, conversation: ConversationId, seq: Seq) -> Self {
+        let value = [conversation.to_bytes(), seq.to_bytes()].concat();
+        Self { extensions: self.extensions.with(SOURCE, value.into()), ..self }
+    }
+
+    /// Returns the extensions without those that only the store has.
+    pub(crate) fn sent_extensions(&self) -> Extensions {
+        self.extensions.clone().with_flag(PostExtension(SOURCE), false)
+    }
+
+    /// Returns the text, or the caption of the files.
+    pub fn caption(&self) -> String {
+        rove_protocol::file::text_of(self.content_type, &self.body).unwrap_or_default()
+    }
+
     fn mentions(&self) -> List<AccountRef> {
         self.mentions.iter().map(|account| AccountRef { account: *account }).collect()
     }
@@ -100,7 +137,7 @@ pub struct Item {
 impl Item {
     /// Returns the message to send under `number`.
     pub(super) fn post(&self, number: PostNo) -> Post {
-        let mut extensions = self.draft.extensions.clone().with_flag(PostExtension::Forwarded, self.draft.forwarded);
+        let mut extensions = self.draft.sent_extensions().with_flag(PostExtension::Forwarded, self.draft.forwarded);
         if let Some(tag) = self.tag {
             extensions = extensions.with(PostExtension::Tag.0, Bytes::copy_from_slice(&tag.0));
         }

@@ -22,6 +22,8 @@
 //! Numbers have no gaps. If a post is cancelled after it got a number, a *void* is sent instead: it
 //! uses up the number and appends nothing.
 //!
+//! A post with files gets its number only when the server has them. Later posts overtake it.
+//!
 //! # When the store is an old copy
 //!
 //! A phone that is restored from a backup has an old copy of the store. The copy has the same
@@ -89,6 +91,7 @@ mod answers;
 mod item;
 mod sending;
 mod settling;
+mod waiting;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -124,7 +127,8 @@ struct Entry {
     item: Item,
     /// The post was in the store when this run began, and may already be in the log.
     unchecked: bool,
-    /// The number is on disk, so the post may be sent.
+    /// The number is on disk, so the post may be sent. For a post that waits for its files: the post
+    /// is on disk.
     stored: bool,
     /// `item.void` is on disk, so the void may be sent.
     void_stored: bool,
@@ -135,6 +139,8 @@ struct Entry {
     as_it_was: bool,
     /// The app knows that the post was refused. Only the number still has to be used up.
     reported: bool,
+    /// How often the server has missed a file of the post in this run.
+    uploads_again: u8,
 }
 
 impl Entry {
@@ -147,6 +153,7 @@ impl Entry {
             disputed: false,
             as_it_was: false,
             reported: false,
+            uploads_again: 0,
         }
     }
 
@@ -217,6 +224,8 @@ pub struct Outbox {
     window: usize,
     last_numbers: BTreeMap<WriterId, PostNo>,
     entries: VecDeque<Entry>,
+    /// Posts whose files the server may not have yet, ascending by local id.
+    waiting: Vec<Entry>,
     kept: BTreeMap<LocalId, Kept>,
     stream: Option<Stream>,
 }
@@ -231,6 +240,7 @@ impl Outbox {
             window: limits::UNANSWERED_POSTS,
             last_numbers: BTreeMap::new(),
             entries: VecDeque::new(),
+            waiting: Vec::new(),
             kept: BTreeMap::new(),
             stream: None,
         }
@@ -251,13 +261,9 @@ impl Outbox {
             self.kept.insert(item.local, Kept { item: item.clone(), outcome: Outcome::Refused(code) });
         }
         let reported = refused.is_some();
-        self.entries.push_back(Entry {
-            unchecked: true,
-            stored: true,
-            void_stored: true,
-            reported,
-            ..Entry::new(item)
-        });
+        let waits = item.number.is_none() && item.void.is_none() && item.draft.needs_upload();
+        let entry = Entry { unchecked: true, stored: true, void_stored: true, reported, ..Entry::new(item) };
+        if waits { self.waiting.push(entry) } else { self.entries.push_back(entry) }
     }
 
     pub fn restore_number(&mut self, writer: WriterId, last: PostNo) {
@@ -273,7 +279,7 @@ impl Outbox {
         self.writer = writer;
         // No other copy of the store has it.
         self.verified = true;
-        for entry in &mut self.entries {
+        for entry in self.entries.iter_mut().chain(&mut self.waiting) {
             // The number is not on disk, so the post was never sent.
             let unsent = entry.item.number.is_some() && !entry.stored;
             if unsent {
@@ -291,8 +297,7 @@ impl Outbox {
         self.writer
     }
 
-    /// Queues a post. Its local id and its tag must be unique. A post that can be sent at once gets
-    /// its number here, so that one transaction stores both.
+    /// Queues a post. Its local id and its tag must be unique.
     pub fn enqueue(
         &mut self,
         (local, tag): (LocalId, PostTag),
@@ -300,18 +305,34 @@ impl Outbox {
         now_ms: u64,
         effects: &mut Effects,
     ) -> Result<(), OutboxFull> {
-        if self.entries.len() >= self.limit {
+        if self.entries.len() + self.waiting.len() >= self.limit {
             return Err(OutboxFull { limit: self.limit });
         }
         let (tag, writer) = (Some(tag), self.writer);
         let item = Item { local, tag, writer, number: None, draft, created_ms: now_ms, void: None };
-        self.entries.push_back(Entry::new(item));
+        if item.draft.needs_upload() {
+            effects.changes.push(Change::Put(item.clone()));
+            self.waiting.push(Entry::new(item));
+        } else {
+            self.push(Entry::new(item), effects);
+        }
+        Ok(())
+    }
+
+    /// Appends a post. If it can be sent at once, it gets its number here, so that one transaction
+    /// stores both.
+    fn push(&mut self, entry: Entry, effects: &mut Effects) {
+        self.entries.push_back(entry);
         self.number(effects);
         // `number` stores the posts that it numbers.
         if let Some(entry) = self.entries.back().filter(|entry| entry.item.number.is_none()) {
             effects.changes.push(Change::Put(entry.item.clone()));
         }
-        Ok(())
+    }
+
+    /// Returns all posts without a final answer.
+    fn all(&self) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().chain(&self.waiting)
     }
 
     /// Cancels a post, or removes a refused one.
@@ -321,6 +342,7 @@ impl Outbox {
             effects.changes.push(Change::Cancel(local));
             return Cancel::Done;
         }
+        self.stop_waiting(local);
         let Some(index) = self.entries.iter().position(|entry| entry.item.local == local) else {
             return Cancel::TooLate;
         };
@@ -345,7 +367,7 @@ impl Outbox {
         let is_open = |entry: &&mut Entry| {
             entry.item.local == local && entry.item.number.is_none() && entry.item.void.is_none() && !entry.unchecked
         };
-        let Some(entry) = self.entries.iter_mut().find(is_open) else { return false };
+        let Some(entry) = self.entries.iter_mut().chain(&mut self.waiting).find(is_open) else { return false };
         let (old, everyone) = (&mut entry.item.draft, PostExtension::Everyone);
         old.extensions = old.extensions.clone().with_flag(everyone, draft.extensions.has(everyone) && !old.forwarded);
         (old.body, old.mentions) = (draft.body, draft.mentions);
@@ -355,18 +377,18 @@ impl Outbox {
 
     /// Returns the number of posts whose outcome was not reported yet.
     pub fn queued(&self) -> usize {
-        self.entries.iter().filter(|entry| !entry.reported).count()
+        self.all().filter(|entry| !entry.reported).count()
     }
 
     /// Returns whether every post is answered and every number is used up.
     pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
+        self.all().next().is_none()
     }
 
     /// Returns whether a post of an earlier run may already be in the log. The client must then
     /// read the log from its cursor, without skipping a part.
     pub fn is_unchecked(&self) -> bool {
-        self.entries.iter().any(|entry| entry.unchecked)
+        self.all().any(|entry| entry.unchecked)
     }
 
     pub fn in_flight(&self) -> usize {
@@ -377,7 +399,7 @@ impl Outbox {
     /// queued.
     pub fn pending(&self) -> Vec<Pending<'_>> {
         let mut pending: Vec<Pending<'_>> = Vec::new();
-        for entry in self.entries.iter().filter(|entry| !entry.reported && entry.item.void.is_none()) {
+        for entry in self.all().filter(|entry| !entry.reported && entry.item.void.is_none()) {
             let delivery = if entry.item.number.is_some() { Delivery::Sent } else { Delivery::Queued };
             pending.push(item_view(&entry.item, delivery, None));
         }

@@ -36,13 +36,13 @@ impl Outbox {
     pub fn needs_confirmation(&mut self) -> bool {
         let Some(stream) = self.stream.as_mut().filter(|stream| !stream.confirming) else { return false };
         let is_uncertain = |entry: &Entry| entry.unchecked || entry.disputed || entry.item.writer != self.writer;
-        stream.confirming = !self.verified || self.entries.iter().any(is_uncertain);
+        stream.confirming = !self.verified || self.entries.iter().chain(&self.waiting).any(is_uncertain);
         stream.confirming
     }
 
     /// Returns whether posts are queued that an earlier run may have sent.
     pub fn has_old_posts(&self) -> bool {
-        self.entries.iter().any(|entry| entry.unchecked)
+        self.is_unchecked()
     }
 
     /// Ends the stream. Unanswered posts are sent again on the next one.
@@ -103,6 +103,8 @@ impl Outbox {
         if let Some(entry) = self.entries.iter_mut().find(is_it) {
             entry.stored |= item.number.is_some();
             entry.void_stored |= item.void.is_some();
+        } else if let Some(entry) = self.waiting.iter_mut().find(|entry| entry.item.local == item.local) {
+            entry.stored = true;
         }
     }
 

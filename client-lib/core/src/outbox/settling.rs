@@ -15,6 +15,11 @@ impl Outbox {
         self.passed(event.seq, effects);
         let was_assigned = event.post_no <= self.last_numbers.get(&event.writer).copied().unwrap_or_default();
         let foreign = event.writer == self.writer && !was_assigned;
+        if let Some(local) =
+            self.waiting.iter().map(|entry| &entry.item).find(|item| item.is(event)).map(|item| item.local)
+        {
+            self.stop_waiting(local);
+        }
         let found = self.entries.iter().position(|entry| entry.item.is(event));
         if let Some(entry) = found.and_then(|index| self.entries.remove(index)) {
             let local = entry.item.local;
@@ -57,6 +62,9 @@ impl Outbox {
     /// answers decide.
     fn check(&mut self, last: PostNo, effects: &mut Effects) {
         let Some(writer) = self.stream.as_ref().map(|stream| stream.writer) else { return };
+        for entry in &mut self.waiting {
+            entry.unchecked = false;
+        }
         let mut index = 0;
         while let Some(entry) = self.entries.get_mut(index) {
             if entry.item.number.is_none_or(|number| entry.item.writer == writer && number > last) {

@@ -122,10 +122,11 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
         Change::Nodes(nodes) => replace_list(transaction, "nodes", nodes)?,
         Change::NetworksWithoutUdp(networks) => replace_list(transaction, "networks_without_udp", networks)?,
         Change::Name(info) => {
-            transaction.prepare_cached("INSERT OR REPLACE INTO names VALUES (?1, ?2, ?3)")?.execute(params![
+            transaction.prepare_cached("INSERT OR REPLACE INTO names VALUES (?1, ?2, ?3, ?4)")?.execute(params![
                 int(info.account.0),
                 info.handle,
-                info.name
+                info.name,
+                info.avatar.map(|avatar| avatar.0)
             ])?;
         }
     }

@@ -6,7 +6,7 @@ use rove_client_core::consent::Standing;
 use rove_client_core::sync::Held;
 use rove_client_core::unread::{ServerCount, Unread};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
-use rove_protocol::message::{Body as _, Event, KnownEvent, LineStanding, UnreadMention};
+use rove_protocol::message::{AvatarId, Body as _, Event, KnownEvent, LineStanding, UnreadMention};
 use rove_protocol::registry::{self, ConversationKind, Role};
 use rove_protocol::wire::Wire;
 use rusqlite::{Connection, OptionalExtension, Row};
@@ -74,7 +74,7 @@ pub(super) fn load(connection: &Connection) -> rusqlite::Result<Loaded> {
         })?,
         nodes: all(connection, "SELECT address FROM nodes ORDER BY rank", |row| row.get(0))?,
         networks_without_udp: all(connection, "SELECT name FROM networks_without_udp ORDER BY rank", |row| row.get(0))?,
-        names: all(connection, "SELECT account, handle, name FROM names", load_name)?,
+        names: all(connection, "SELECT account, handle, name, avatar FROM names", load_name)?,
         last_local: last_local.unwrap_or(0),
         expiring: expiring.into_iter().collect(),
     })
@@ -100,7 +100,8 @@ fn load_unread(connection: &Connection, me: AccountId) -> rusqlite::Result<BTree
 }
 
 fn load_name(row: &Row<'_>) -> rusqlite::Result<AccountInfo> {
-    Ok(AccountInfo { account: AccountId(uint(row, 0)?), handle: row.get(1)?, name: row.get(2)? })
+    let avatar = row.get::<_, Option<[u8; 8]>>(3)?.map(AvatarId);
+    Ok(AccountInfo { account: AccountId(uint(row, 0)?), handle: row.get(1)?, name: row.get(2)?, avatar })
 }
 
 fn load_conversation(row: &Row<'_>) -> rusqlite::Result<ConversationRow> {

@@ -201,7 +201,10 @@ impl SqliteStore {
         };
         schema::empty(&mut connection)?;
         vacuum(&connection)?;
-        forgotten
+        match std::fs::remove_dir_all(super::files_of(&self.path)) {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Error::Store(error.to_string())),
+            _ => forgotten,
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use rove_client_core::timeline::thread_of;
 use rove_protocol::message::{Body as _, Event};
+use rove_protocol::registry::ContentType;
 use rusqlite::Connection;
 
 use super::search::{self, TEXTS};
@@ -10,7 +11,7 @@ use crate::Error;
 
 /// The version of the tables, stored in `user_version`. A newer database is rejected, and an older
 /// one is migrated step by step.
-const SCHEMA_VERSION: i64 = 12;
+const SCHEMA_VERSION: i64 = 13;
 
 /// The large tables refer to a conversation by a small integer. That saves 16 bytes for each event,
 /// and again in its index.
@@ -122,6 +123,9 @@ DELETE FROM inbox;
 /// Migrates version 11 to 12.
 const NETWORKS: &str = "CREATE TABLE networks_without_udp (rank INTEGER PRIMARY KEY, name TEXT NOT NULL) STRICT;";
 
+/// Migrates version 12 to 13: adds avatars. Earlier versions would send a post before its files.
+const AVATARS: &str = "ALTER TABLE names ADD COLUMN avatar BLOB;";
+
 /// The steps from each version to the next, beginning with version 1.
 const MIGRATIONS: &[&[&str]] = &[
     &[TAGS],
@@ -135,6 +139,7 @@ const MIGRATIONS: &[&[&str]] = &[
     &[SETTINGS],
     &[THREADS],
     &[NETWORKS],
+    &[AVATARS],
 ];
 
 /// Removes the words of a deleted entry at once. Otherwise they stay in the file until the index is
@@ -160,7 +165,7 @@ const TABLES: &[&str] = &[
 pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     let found: i64 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(failed)?;
     let steps = match found {
-        0 => vec![SCHEMA, TEXTS, THREADS, NETWORKS],
+        0 => vec![SCHEMA, TEXTS, THREADS, NETWORKS, AVATARS],
         1..SCHEMA_VERSION => (1..)
             .zip(MIGRATIONS)
             .filter(|(from, _)| *from >= found)
@@ -174,7 +179,10 @@ pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
         transaction.execute_batch(step).map_err(failed)?;
     }
     if steps.contains(&TEXTS) {
-        search::index_all(&transaction).map_err(failed)?;
+        search::index_all(&transaction, |_| true).map_err(failed)?;
+    } else if steps.contains(&AVATARS) {
+        // Earlier versions stored messages with files, and did not index them.
+        search::index_all(&transaction, |event| event.content_type == ContentType::Files).map_err(failed)?;
     }
     if steps.contains(&THREADS) {
         index_extensions(&transaction).map_err(failed)?;
@@ -247,7 +255,7 @@ mod tests {
         .unwrap();
         migrate(&mut old).unwrap();
         migrate(&mut old).unwrap();
-        for table in ["outbox", "nodes", "conversations"] {
+        for table in ["outbox", "nodes", "conversations", "names"] {
             assert_eq!(columns(&old, table), columns(&new, table));
         }
         let tag = |local: i64| -> Option<i64> {

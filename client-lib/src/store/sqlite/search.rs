@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use rove_client_core::search::{Entry, Part, Wanted, shown, text_of};
-use rove_client_core::timeline::Content;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::EventKind;
@@ -112,11 +111,11 @@ fn change(transaction: &Transaction<'_>, row: i64, of: Option<Event>, changes: &
     // There is no message if it arrives later with an older page, or if the change refers to a
     // reaction.
     let item = of.and_then(|message| shown(AccountId(0), &message, changes));
-    match item.map(|item| (item.edited, item.content)) {
-        Some((true, Content::Text(text))) => {
+    match item.map(|item| (item.edited, item.searchable())) {
+        Some((true, Some(text))) => {
             transaction.prepare_cached("UPDATE texts SET text = ?2 WHERE rowid = ?1")?.execute(params![row, text])?;
         }
-        Some((_, Content::Deleted)) => {
+        Some((_, None)) => {
             transaction.prepare_cached("DELETE FROM texts WHERE rowid = ?1")?.execute([row])?;
         }
         _ => {}
@@ -133,13 +132,13 @@ pub(super) fn forget(transaction: &Transaction<'_>, key: i64) -> rusqlite::Resul
     transaction.execute("DELETE FROM texts WHERE rowid >= ?1 AND rowid < ?2", [from, to]).map(|_| ())
 }
 
-/// Builds the index of a store that had none.
-pub(super) fn index_all(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
+/// Indexes the messages that an earlier version has left out.
+pub(super) fn index_all(transaction: &Transaction<'_>, is_missing: fn(&Event) -> bool) -> rusqlite::Result<()> {
     let mut statement = transaction.prepare("SELECT conversation, event FROM events")?;
     let mut rows = statement.query([])?;
     while let Some(found) = rows.next()? {
         let (key, event) = (found.get(0)?, Event::decode_body(blob(found, 1)?));
-        let message = event.ok().filter(|event| event.kind == EventKind::Message);
+        let message = event.ok().filter(|event| event.kind == EventKind::Message && is_missing(event));
         if let Some((row, message)) = message.and_then(|message| Some((row(key, message.seq)?, message))) {
             index(transaction, row, &message, &references(transaction, key, message.seq)?)?;
         }
@@ -208,8 +207,11 @@ impl SqliteStore {
 #[cfg(test)]
 mod tests {
     use rove_client_core::store::Change;
+    use rove_client_core::types::AccountInfo;
     use rove_protocol::extension::Extensions;
+    use rove_protocol::file::{Attachments, FileInfo, FileKey, FileRef};
     use rove_protocol::ids::{DeviceId, MessageId, PostNo, WriterId};
+    use rove_protocol::message::AvatarId;
     use rove_protocol::registry::ContentType;
 
     use super::*;
@@ -326,7 +328,7 @@ mod tests {
                  ALTER TABLE outbox DROP COLUMN extensions;
                  ALTER TABLE conversations DROP COLUMN threads; DROP TABLE expiring;
                  ALTER TABLE conversations DROP COLUMN known_id; DROP TABLE networks_without_udp;
-                 PRAGMA user_version = 4",
+                 ALTER TABLE names DROP COLUMN avatar; PRAGMA user_version = 4",
             )
             .unwrap();
         drop(store);
@@ -344,12 +346,57 @@ mod tests {
         }
         store.write(&[reply]).unwrap();
         let downgrade = "ALTER TABLE outbox DROP COLUMN extensions; ALTER TABLE conversations DROP COLUMN threads;
-                         DROP TABLE expiring; DROP TABLE networks_without_udp; PRAGMA user_version = 10";
+                         DROP TABLE expiring; DROP TABLE networks_without_udp;
+                         ALTER TABLE names DROP COLUMN avatar; PRAGMA user_version = 10";
         store.inner().unwrap().connection.execute_batch(downgrade).unwrap();
         drop(store);
         let (store, loaded) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
         assert_eq!(loaded.expiring, [(5_000, id(1), Seq(3))].into());
         assert_eq!(store.referring(id(1), Seq(1), Seq(1)).unwrap().len(), 1);
+    }
+
+    /// Returns an event whose text is the caption of a file.
+    fn with_file(mut change: Change) -> Change {
+        if let Change::Event { encoded, .. } = &mut change {
+            let event = Event::decode_body(encoded.clone()).unwrap();
+            let info = FileInfo { name: "lease.pdf".into(), key: FileKey([b'K'; 32]), ..FileInfo::default() };
+            let body =
+                Attachments { caption: String::from_utf8(event.body.to_vec()).unwrap(), files: vec![info].into() };
+            let extensions = Extensions::default().with_files(&[FileRef { size: 16, ..FileRef::default() }]);
+            let (content_type, body) = (ContentType::Files, body.encode_body().into());
+            *encoded = Event { content_type, body, extensions, ..event }.encode_body().into();
+        }
+        change
+    }
+
+    #[test]
+    fn files_are_found_by_caption_and_name_until_their_key_is_erased() {
+        let (_folder, store) = store();
+        store.write(&[with_file(event(1, 1, EventKind::Message, 0, "draft"))]).unwrap();
+        store.write(&[with_file(event(1, 2, EventKind::Edit, 1, "signed"))]).unwrap();
+        assert_eq!(
+            (find(&store, &Wanted::new("signed lease")), find(&store, &Wanted::new("draft"))),
+            (vec![(1, 1)], vec![])
+        );
+        store.write(&[Change::Erase { conversation: id(1), seq: Seq(1) }]).unwrap();
+        assert_eq!((find(&store, &Wanted::new("lease")), bodies(&store, 1)), (vec![], vec![Bytes::new(); 2]));
+    }
+
+    #[test]
+    fn a_store_of_version_12_gets_avatars_and_finds_its_files() {
+        let (folder, store) = store();
+        let open = || SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
+        store.write(&[with_file(event(1, 1, EventKind::Message, 0, ""))]).unwrap();
+        let downgrade = "DELETE FROM texts; ALTER TABLE names DROP COLUMN avatar; PRAGMA user_version = 12";
+        store.inner().unwrap().connection.execute_batch(downgrade).unwrap();
+        drop(store);
+        let (store, _) = open();
+        assert_eq!(find(&store, &Wanted::new("lease")), [(1, 1)]);
+        let avatar = Some(AvatarId([7; 8]));
+        let bob = AccountInfo { account: AccountId(2), handle: "bob".into(), name: String::new(), avatar };
+        store.write(&[Change::Name(bob.clone())]).unwrap();
+        drop(store);
+        assert_eq!(open().1.names, [bob]);
     }
 
     #[test]

@@ -305,6 +305,9 @@ impl Device {
             Action::Listen { .. }
             | Action::Read { .. }
             | Action::Http { .. }
+            | Action::Transfer { .. }
+            | Action::AbortTransfer(_)
+            | Action::File(_)
             | Action::Done { .. }
             | Action::Connection(_)
             | Action::Updated(_)

@@ -1,0 +1,309 @@
+//! Connects uploads with the outbox, and tells the shell when a file may go.
+//!
+//! A sealed file lives as long as a row of the stored outbox names it. The shell is told after the
+//! write that removes the last such row, so a crash never leaves a post without its file.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rove_protocol::file::{FileHash, FileRef};
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::registry::{ContentType, EventKind};
+
+use super::{Action, Answer, CallId, Client, ConnectionId};
+use crate::error::Error;
+use crate::files::upload::{ALMOST_DONE, Output, Owner, Step, Uploads};
+use crate::files::{FileAction, Progress};
+use crate::outbox::{self, Effects, Item, LocalId, Outcome, Pending};
+use crate::store::Change;
+use crate::timeline::{ItemId, TimelineItem};
+
+/// The shortest time between two reports of progress: a bar looks smooth with 4 steps a second.
+const PROGRESS_MS: u64 = 250;
+/// How often the chat's round trip is measured while pieces are sent: 4 times for each piece.
+const MEASURE_MS: u64 = 500;
+/// Time-out of [`Command::Upload`](super::Command::Upload): 128 KiB take 30 s on a bad link.
+const UPLOAD_MS: u64 = 60_000;
+/// The id under which uploads request a token. No command has it.
+pub(super) const RENEW: CallId = CallId(u64::MAX - 1);
+
+#[derive(Debug, Default)]
+pub(super) struct Files {
+    pub(super) uploads: Uploads,
+    /// The stored posts that have sealed files.
+    sealed: BTreeMap<LocalId, Sealed>,
+    /// The posts whose files are being uploaded, or are stored and wait for an earlier post.
+    posts: BTreeMap<LocalId, Post>,
+    /// The deadlines of commands that upload a file.
+    calls: BTreeMap<CallId, u64>,
+    /// Conversations whose waiting posts may have changed.
+    changed: BTreeSet<ConversationId>,
+    /// The session whose node gets the requests.
+    session: Option<ConnectionId>,
+    report_at_ms: u64,
+    measure_at_ms: u64,
+}
+
+#[derive(Debug)]
+struct Sealed {
+    conversation: ConversationId,
+    files: Vec<FileRef>,
+    /// True while the server cannot have a part of the files.
+    is_new: bool,
+    /// Present if the post is in the log.
+    seq: Option<Seq>,
+}
+
+#[derive(Debug)]
+struct Post {
+    conversation: ConversationId,
+    item: ItemId,
+    /// As the app knows it.
+    progress: Progress,
+    is_stored: bool,
+}
+
+impl Files {
+    /// Notes the sealed files of a post that is in the store.
+    pub(super) fn keep(&mut self, conversation: ConversationId, item: &Item, is_new: bool) {
+        if item.draft.needs_upload() && item.draft.source().is_none() && !self.sealed.contains_key(&item.local) {
+            let files = item.draft.files();
+            let is_new = is_new && !files.iter().any(|file| self.is_needed(file));
+            self.sealed.insert(item.local, Sealed { conversation, files, is_new, seq: None });
+        }
+    }
+
+    fn is_needed(&self, file: &FileRef) -> bool {
+        self.sealed.values().any(|sealed| sealed.files.contains(file))
+    }
+
+    pub(super) fn outbox_changed(&mut self, id: ConversationId, resolved: &[(LocalId, Outcome)]) {
+        self.changed.insert(id);
+        for (local, outcome) in resolved {
+            if let (Some(sealed), Outcome::Posted { seq, .. }) = (self.sealed.get_mut(local), outcome) {
+                sealed.seq = Some(*seq);
+            }
+        }
+    }
+}
+
+impl Client {
+    /// Returns the sealed files that posts need. When the store is opened, the shell deletes all
+    /// others: a crash has left them.
+    pub fn sealed_files(&self) -> BTreeSet<FileHash> {
+        self.files.sealed.values().flat_map(|sealed| &sealed.files).map(|file| file.sha256).collect()
+    }
+
+    /// Returns the nodes for transfers of files, that of the session first.
+    pub fn download_places(&self) -> Vec<String> {
+        let places = self.places();
+        places.home().map(str::to_owned).into_iter().chain(places.elsewhere()).collect()
+    }
+
+    pub(super) fn upload(&mut self, call: CallId, id: ConversationId, file: FileRef) {
+        self.files.calls.insert(call, self.now.clock_ms + UPLOAD_MS);
+        self.files.uploads.add(Owner::Call(call), id, file, Step::Send);
+    }
+
+    /// Adds the progress to an item that waits for its files.
+    pub(super) fn with_progress(&self, id: ConversationId, item: TimelineItem) -> TimelineItem {
+        let waits =
+            |local: &LocalId| self.conversations.get(&id).is_some_and(|conv| conv.outbox.waits_for_files(*local));
+        let upload = item.local.filter(waits).map(|local| Progress {
+            sent: self.files.posts.get(&local).map_or(0, |post| post.progress.sent),
+            total: item.files.iter().map(|one| one.file.size).sum(),
+        });
+        TimelineItem { upload, ..item }
+    }
+
+    /// Handles a change that is in the store now.
+    pub(super) fn files_stored(&mut self, change: &Change) {
+        let (conversation, seq) = match *change {
+            Change::Outbox { conversation, change: outbox::Change::Put(ref item) } => {
+                self.files.changed.insert(conversation);
+                return self.files.keep(conversation, item, true);
+            }
+            Change::Outbox { change: outbox::Change::Cancel(local) | outbox::Change::Remove(local), .. } => {
+                return self.release_files(local);
+            }
+            Change::Erase { conversation, seq } => {
+                self.cancel_captions(conversation, seq);
+                (conversation, Some(seq))
+            }
+            Change::EraseAuthor { conversation, .. } | Change::Forget(conversation) => (conversation, None),
+            _ => return,
+        };
+        self.actions.push_back(Action::File(FileAction::Evict { conversation, seq }));
+    }
+
+    fn release_files(&mut self, local: LocalId) {
+        let Some(Sealed { conversation, files, is_new, seq }) = self.files.sealed.remove(&local) else { return };
+        for file in files {
+            if self.files.is_needed(&file) {
+                continue;
+            }
+            let sha256 = file.sha256;
+            let action =
+                seq.map_or(FileAction::Discard(sha256), |seq| FileAction::Posted { sha256, conversation, seq });
+            self.actions.push_back(Action::File(action));
+            if seq.is_none() && !is_new {
+                self.files.uploads.add(Owner::Nobody, conversation, file, Step::Delete);
+            }
+        }
+    }
+
+    /// Cancels the queued edits of a message that is gone, because they repeat its keys.
+    fn cancel_captions(&mut self, id: ConversationId, seq: Seq) {
+        let is_caption = |post: &&Pending<'_>| {
+            (post.draft.kind, post.draft.content_type, post.draft.refers_to)
+                == (EventKind::Edit, ContentType::Files, seq)
+        };
+        let pending = self.conversations.get(&id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+        for local in pending.iter().filter(is_caption).map(|post| post.local).collect::<Vec<_>>() {
+            self.cancel_post(id, local);
+        }
+    }
+
+    pub(super) fn advance_files(&mut self) {
+        let is_running = self.sleep.is_awake() && !self.connections.is_ending();
+        let session = self.session_id().filter(|_| is_running);
+        // Requests outlive their session: TCP may still work when QUIC does not.
+        if session != self.files.session && (session.is_some() || !is_running) {
+            self.files.session = session;
+            self.files.uploads.interrupt();
+        }
+        self.end_late_uploads();
+        self.take_outputs();
+        while let Some(id) = self.files.changed.pop_first() {
+            self.follow_outbox(id);
+        }
+        if !self.files.uploads.is_empty() {
+            let places = if session.is_some() { self.download_places() } else { Vec::new() };
+            let (now_ms, random) = (self.now.clock_ms, self.random());
+            let next_ms = self.files.uploads.advance(&places, &self.account.access_token, now_ms, random);
+            self.wake_at(next_ms.unwrap_or(u64::MAX));
+            self.measure_round_trip();
+            self.report_progress();
+        }
+        self.take_outputs();
+    }
+
+    fn end_late_uploads(&mut self) {
+        for (call, deadline_ms) in self.files.calls.clone() {
+            match self.connections.closed {
+                Some(code) => self.end_upload(call, Err(Error::Closed(code))),
+                None if deadline_ms <= self.now.clock_ms => self.end_upload(call, Err(Error::Timeout("the upload"))),
+                None => self.wake_at(deadline_ms),
+            }
+        }
+    }
+
+    fn end_upload(&mut self, call: CallId, result: Result<Answer, Error>) {
+        self.files.uploads.remove(Owner::Call(call));
+        if self.files.calls.remove(&call).is_some() {
+            self.done(call, result);
+        }
+    }
+
+    fn take_outputs(&mut self) {
+        while let Some(output) = self.files.uploads.poll() {
+            match output {
+                Output::Send(id, request) => self.actions.push_back(Action::Transfer { id, request }),
+                Output::Abort(id) => self.actions.push_back(Action::AbortTransfer(id)),
+                Output::Renew(token) => self.renew(RENEW, token),
+                Output::Stored(Owner::Call(call)) => self.end_upload(call, Ok(Answer::Done)),
+                Output::Failed(Owner::Call(call), error) => self.end_upload(call, Err(error)),
+                Output::Stored(Owner::Post(local)) => {
+                    let Some(post) = self.files.posts.get_mut(&local) else { continue };
+                    (post.is_stored, post.progress.sent) = (true, post.progress.total);
+                    self.files.changed.insert(post.conversation);
+                }
+                Output::Failed(Owner::Post(local), error) => {
+                    let Some(Post { conversation, .. }) = self.files.posts.remove(&local) else { continue };
+                    let mut effects = Effects::default();
+                    self.conv(conversation).outbox.upload_failed(local, error.code(), &mut effects);
+                    self.outbox_effects(conversation, effects);
+                    self.updated.insert(conversation);
+                }
+                Output::Stored(Owner::Nobody) | Output::Failed(Owner::Nobody, _) => {}
+            }
+        }
+    }
+
+    /// Starts and stops uploads so that exactly the waiting posts of a conversation have them.
+    /// Queues the posts whose files are stored.
+    fn follow_outbox(&mut self, id: ConversationId) {
+        let (Some(conv), Files { uploads, sealed, posts, .. }) = (self.conversations.get(&id), &mut self.files) else {
+            return;
+        };
+        let waiting: BTreeSet<LocalId> = conv.outbox.uploadable().map(|item| item.local).collect();
+        posts.retain(|local, post| {
+            let stays = post.conversation != id || waiting.contains(local);
+            if !stays {
+                uploads.remove(Owner::Post(*local));
+            }
+            stays
+        });
+        let (mut ready, mut keeps_order) = (Vec::new(), false);
+        for item in conv.outbox.uploadable() {
+            let post = posts.entry(item.local).or_insert_with(|| {
+                let is_new = sealed.get_mut(&item.local).is_some_and(|sealed| std::mem::take(&mut sealed.is_new));
+                let own = if is_new { Step::Send } else { Step::Ask };
+                let step = item.draft.source().map_or(own, |(conversation, seq)| Step::Copy(conversation, seq));
+                let mut progress = Progress::default();
+                for file in item.draft.files() {
+                    uploads.add(Owner::Post(item.local), id, file, step);
+                    progress.total += file.size;
+                }
+                let item = item.tag.map_or(ItemId::Queued(item.local), ItemId::Post);
+                Post { conversation: id, item, progress, is_stored: false }
+            });
+            // Photos appear in the order in which they were sent, but do not wait for a video.
+            keeps_order |= !post.is_stored && post.progress.total <= ALMOST_DONE;
+            if post.is_stored && !keeps_order {
+                ready.push(item.local);
+            }
+        }
+        for local in ready {
+            self.last_local += 1;
+            let (newest, mut effects) = (LocalId(self.last_local), Effects::default());
+            let conv = self.conv(id);
+            conv.outbox.uploaded(local, newest, &mut effects);
+            if let Some(calls) = conv.calls.remove(&local) {
+                conv.calls.insert(newest, calls);
+            }
+            self.outbox_effects(id, effects);
+            self.wake(id);
+            self.updated.insert(id);
+        }
+    }
+
+    fn measure_round_trip(&mut self) {
+        if !self.files.uploads.is_sending() {
+            return;
+        }
+        if self.files.measure_at_ms <= self.now.clock_ms {
+            self.files.measure_at_ms = self.now.clock_ms + MEASURE_MS;
+            self.send_heartbeat_soon();
+        }
+        self.wake_at(self.files.measure_at_ms);
+    }
+
+    fn report_progress(&mut self) {
+        if !self.files.uploads.has_progressed() {
+            return;
+        }
+        if self.now.clock_ms < self.files.report_at_ms {
+            return self.wake_at(self.files.report_at_ms);
+        }
+        self.files.report_at_ms = self.now.clock_ms + PROGRESS_MS;
+        for (owner, progress) in self.files.uploads.take_progress() {
+            if let Owner::Post(local) = owner
+                && let Some(post) = self.files.posts.get_mut(&local).filter(|post| post.progress != progress)
+            {
+                post.progress = progress;
+                self.feeds.item_changed(post.conversation, post.item);
+                self.updated.insert(post.conversation);
+            }
+        }
+    }
+}

@@ -1,0 +1,462 @@
+//! Decides which HTTP request uploads send next.
+//!
+//! 1. Only the server knows how much of a file it has. After any doubt, such as a lost answer, a
+//!    restart or another network, the client asks with `HEAD`. So it stores no progress, and never
+//!    sends acknowledged bytes again.
+//! 2. A file has one request at a time. Each `PUT` or `PATCH` carries one piece.
+//! 3. An answer that brings the file no further is followed by a backoff, whatever it says. So no
+//!    server can make the client spin.
+//! 4. Files that are almost done go first, so that a photo does not wait for a video.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::fmt;
+use std::ops::Range;
+
+use bytes::Bytes;
+use rove_protocol::file::{FileHash, FileRef};
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::registry::ErrorCode;
+
+use super::pace::{self, Pace};
+use crate::client::CallId;
+use crate::error::{Error, describe};
+use crate::http::refused;
+use crate::outbox::LocalId;
+use crate::reconnect::Backoff;
+
+/// Time-out of a request without progress. A busy server lets it wait 10 s for a place, and cuts a
+/// silent body after 30 s.
+const SILENCE_MS: u64 = 45_000;
+/// Bound of the backoff. A new session or network ends the wait, so it may be longer than that of
+/// connections.
+const BACKOFF_CAP_MS: u64 = 30_000;
+/// Attempts at a `DELETE`. The server deletes uploads that nobody posts after a week anyway.
+const DELETE_ATTEMPTS: u32 = 3;
+/// With at most this many bytes left, a file or post is almost done.
+pub(crate) const ALMOST_DONE: u64 = pace::LARGEST;
+
+/// The id of a request. The client uses each number once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TransferId(pub u64);
+
+/// A request of an upload. The shell sends it once, over TCP, without a time-out of its own.
+#[derive(Clone, PartialEq, Eq)]
+pub struct TransferRequest {
+    /// The node, `host:port`. Any other node would do too.
+    pub place: String,
+    pub method: &'static str,
+    pub path: String,
+    /// The access token.
+    pub bearer: String,
+    pub headers: Vec<(&'static str, String)>,
+    pub body: Option<Piece>,
+}
+
+/// Leaves out the token, which must not appear in logs.
+impl fmt::Debug for TransferRequest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}{}", self.method, self.place, self.path)
+    }
+}
+
+/// A part of a sealed file, of at most 4 MiB.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Piece {
+    pub sha256: FileHash,
+    pub range: Range<u64>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TransferAnswer {
+    pub status: u16,
+    /// The header `Upload-Offset`.
+    pub offset: Option<u64>,
+    /// Whether the header `Upload-Complete` is `?1`.
+    pub is_complete: bool,
+    /// The error in JSON, if there is one. The shell reads at most 16 KiB.
+    pub body: Bytes,
+}
+
+/// The reason why a request has no answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TransferFailure {
+    Network,
+    /// The sealed file is missing or too short, for example on a phone that was restored.
+    FileLost,
+}
+
+/// How much of the ciphertext of a post's files was sent, in bytes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Progress {
+    pub sent: u64,
+    pub total: u64,
+}
+
+/// The reason for an upload.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Owner {
+    Call(CallId),
+    Post(LocalId),
+    /// An upload that is being cancelled.
+    Nobody,
+}
+
+/// The next request for a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Step {
+    /// Ask how much the server has.
+    Ask,
+    /// Send the next piece.
+    Send,
+    /// Let the server copy the file from this message.
+    Copy(ConversationId, Seq),
+    Delete,
+    /// None: a majority of the voters has the file.
+    Stored,
+}
+
+#[derive(Debug)]
+pub enum Output {
+    Send(TransferId, TransferRequest),
+    Abort(TransferId),
+    /// The server no longer accepts this token. [`Uploads::renewed`] must follow.
+    Renew(String),
+    /// All files of the owner are stored.
+    Stored(Owner),
+    /// A file can never be stored. The owner's uploads are removed.
+    Failed(Owner, Error),
+}
+
+#[derive(Debug)]
+struct Upload {
+    owner: Owner,
+    conversation: ConversationId,
+    file: FileRef,
+    step: Step,
+    /// What the server has, by its last answer.
+    offset: u64,
+    /// The highest offset so far. Only a higher one is progress.
+    best: u64,
+    /// Answers without progress, and lost ones, since the last progress.
+    failures: u32,
+    backoff: Backoff,
+    not_before_ms: u64,
+    /// Whether the server has found a wrong hash before.
+    was_damaged: bool,
+    flight: Option<Flight>,
+}
+
+/// A request that has no answer yet.
+#[derive(Debug)]
+struct Flight {
+    id: TransferId,
+    bearer: String,
+    /// The length of the body, and how much of it the shell has sent.
+    length: u64,
+    sent: u64,
+    began_ms: u64,
+    deadline_ms: u64,
+}
+
+/// The meaning of an answer.
+enum Verdict {
+    Continue,
+    /// Try again after a backoff, and at least after this many milliseconds.
+    Wait(u32),
+    Renew,
+    Fail(Error),
+}
+
+fn failure(code: ErrorCode) -> Error {
+    Error::Server { code, message: describe(code), retry_after_ms: 0 }
+}
+
+/// Returns the error of a final status. An answer to `HEAD`, or one of a proxy, has no code.
+fn final_error(answer: &TransferAnswer) -> Error {
+    let error = refused(answer.status, &answer.body);
+    match answer.status {
+        // `Cancelled` would remove the post without a trace.
+        _ if ![ErrorCode::None, ErrorCode::Internal, ErrorCode::Cancelled].contains(&error.code()) => error,
+        403 => failure(ErrorCode::Forbidden),
+        404 => failure(ErrorCode::NotFound),
+        413 => failure(ErrorCode::BodyTooLarge),
+        _ => failure(ErrorCode::InvalidArgument),
+    }
+}
+
+impl Upload {
+    fn request(&self, place: &str, bearer: &str, piece: u64) -> TransferRequest {
+        let FileRef { sha256, size } = self.file;
+        let (mut headers, mut body) = (Vec::new(), None);
+        let method = match self.step {
+            Step::Ask | Step::Stored => "HEAD",
+            Step::Delete => "DELETE",
+            Step::Copy(conversation, seq) => {
+                headers.push(("Rove-Copy-From", format!("{conversation}/{}", seq.0)));
+                "PUT"
+            }
+            Step::Send => {
+                let range = self.offset..size.min(self.offset + piece);
+                headers.push(("Upload-Length", size.to_string()));
+                headers.push(("Upload-Complete", if range.end == size { "?1" } else { "?0" }.to_owned()));
+                body = Some(Piece { sha256, range });
+                if self.offset == 0 {
+                    "PUT"
+                } else {
+                    headers.push(("Upload-Offset", self.offset.to_string()));
+                    headers.push(("Content-Type", "application/partial-upload".to_owned()));
+                    "PATCH"
+                }
+            }
+        };
+        let path = format!("/v1/uploads/{}/{sha256}", self.conversation);
+        TransferRequest { place: place.to_owned(), method, path, bearer: bearer.to_owned(), headers, body }
+    }
+
+    fn take(&mut self, answer: &TransferAnswer) -> Verdict {
+        let offset = answer.offset.filter(|offset| *offset <= self.file.size);
+        match (answer.status, self.step, offset) {
+            (200..300, ..) if self.step == Step::Delete || answer.status == 201 || answer.is_complete => {
+                (self.step, self.offset) = (Step::Stored, self.file.size);
+                Verdict::Continue
+            }
+            (200..300 | 409, Step::Ask | Step::Send, Some(offset)) => self.continue_at(offset),
+            (404, Step::Ask, _) => self.continue_at(0),
+            (404, Step::Send, _) if self.offset > 0 => self.continue_at(0),
+            // The bytes may have been damaged on their way. The second time, the sealed file is.
+            (422, ..) if std::mem::replace(&mut self.was_damaged, true) => {
+                Verdict::Fail(failure(ErrorCode::FileMissing))
+            }
+            (422, Step::Send, _) => {
+                self.best = 0;
+                self.continue_at(0)
+            }
+            (400 | 402..=407 | 410..=424, ..) => Verdict::Fail(final_error(answer)),
+            (status, ..) => {
+                self.doubt();
+                if status == 401 {
+                    Verdict::Renew
+                } else {
+                    Verdict::Wait(refused(status, &answer.body).retry_after_ms())
+                }
+            }
+        }
+    }
+
+    fn continue_at(&mut self, offset: u64) -> Verdict {
+        let has_asked = std::mem::replace(&mut self.step, Step::Send) == Step::Ask;
+        self.offset = offset;
+        if offset > self.best {
+            (self.best, self.failures) = (offset, 0);
+            self.backoff.reset();
+        } else if !has_asked {
+            return Verdict::Wait(0);
+        }
+        Verdict::Continue
+    }
+
+    /// Notes that the server may have any part of the last piece.
+    fn doubt(&mut self) {
+        if self.step == Step::Send {
+            self.step = Step::Ask;
+        }
+    }
+
+    fn is_ready(&self) -> bool {
+        self.flight.is_none() && self.step != Step::Stored
+    }
+}
+
+/// All uploads of a client. See the [module](self).
+#[derive(Debug, Default)]
+pub struct Uploads {
+    /// In the order in which they were added.
+    all: Vec<Upload>,
+    pace: Pace,
+    last_id: u64,
+    /// How many requests in a row got no answer. Every second one changes the node.
+    unanswered: usize,
+    /// How many nodes to skip, because they gave no answers.
+    skipped: usize,
+    is_renewing: bool,
+    /// The owners whose progress has changed.
+    progressed: BTreeSet<Owner>,
+    outputs: VecDeque<Output>,
+}
+
+impl Uploads {
+    /// Adds a file. `step` is [`Step::Send`] only if the server cannot have a part of it.
+    pub fn add(&mut self, owner: Owner, conversation: ConversationId, file: FileRef, step: Step) {
+        self.all.push(Upload {
+            owner,
+            conversation,
+            file,
+            step,
+            offset: 0,
+            best: 0,
+            failures: 0,
+            backoff: Backoff::new(BACKOFF_CAP_MS),
+            not_before_ms: 0,
+            was_damaged: false,
+            flight: None,
+        });
+    }
+
+    /// Stops the uploads of an owner. The server keeps what it has.
+    pub fn remove(&mut self, owner: Owner) {
+        let flights = self.all.extract_if(.., |upload| upload.owner == owner).filter_map(|upload| upload.flight);
+        self.outputs.extend(flights.map(|flight| Output::Abort(flight.id)));
+        self.progressed.remove(&owner);
+    }
+
+    /// Aborts all requests and ends all waits, because the network or the node has changed.
+    pub fn interrupt(&mut self) {
+        for upload in &mut self.all {
+            if let Some(flight) = upload.flight.take() {
+                self.outputs.push_back(Output::Abort(flight.id));
+                upload.doubt();
+            }
+            upload.not_before_ms = 0;
+            upload.backoff.reset();
+        }
+        (self.unanswered, self.skipped) = (0, 0);
+        self.pace.moved();
+    }
+
+    /// Sends the requests that are due, and ends those that hang. `places` are the nodes, best
+    /// first, and empty while the client is offline. Returns when to call this again.
+    pub fn advance(&mut self, places: &[String], bearer: &str, now_ms: u64, random: u64) -> Option<u64> {
+        let late: Vec<_> = self.flights().filter(|flight| flight.deadline_ms <= now_ms).map(|late| late.id).collect();
+        for id in late {
+            self.outputs.push_back(Output::Abort(id));
+            self.answered(id, Err(TransferFailure::Network), now_ms, random);
+        }
+        let place = places.get(self.skipped % places.len().max(1)).filter(|_| !self.is_renewing);
+        while let Some(place) = place.filter(|_| self.flights().count() < self.pace.at_once()) {
+            let due = self.all.iter_mut().filter(|upload| upload.is_ready() && upload.not_before_ms <= now_ms);
+            let rank =
+                |upload: &Upload| (upload.owner == Owner::Nobody, upload.file.size - upload.offset > ALMOST_DONE);
+            let Some(upload) = due.min_by_key(|upload| rank(upload)) else { break };
+            self.last_id += 1;
+            let (id, request) = (TransferId(self.last_id), upload.request(place, bearer, self.pace.piece()));
+            let length = request.body.as_ref().map_or(0, |piece| piece.range.end - piece.range.start);
+            let (bearer, deadline_ms) = (bearer.to_owned(), now_ms + SILENCE_MS);
+            upload.flight = Some(Flight { id, bearer, length, sent: 0, began_ms: now_ms, deadline_ms });
+            self.outputs.push_back(Output::Send(id, request));
+        }
+        let waits = self.all.iter().filter(|upload| upload.is_ready()).map(|upload| upload.not_before_ms);
+        self.flights().map(|flight| flight.deadline_ms).chain(waits.filter(|at_ms| *at_ms > now_ms)).min()
+    }
+
+    /// Handles the shell's report that it has sent this much of a request's body.
+    pub fn sent(&mut self, id: TransferId, sent: u64, now_ms: u64) {
+        for upload in &mut self.all {
+            if let Some(flight) = upload.flight.as_mut().filter(|flight| flight.id == id && flight.sent < sent) {
+                (flight.sent, flight.deadline_ms) = (sent.min(flight.length), now_ms + SILENCE_MS);
+                self.progressed.insert(upload.owner);
+            }
+        }
+    }
+
+    /// Handles the end of a request. `random` is any uniformly distributed number.
+    pub fn answered(
+        &mut self,
+        id: TransferId,
+        result: Result<TransferAnswer, TransferFailure>,
+        now_ms: u64,
+        random: u64,
+    ) {
+        let found = self.all.iter_mut().find_map(|one| Some((one.flight.take_if(|flight| flight.id == id)?, one)));
+        let Some((flight, upload)) = found else { return };
+        self.unanswered = if result == Err(TransferFailure::Network) { self.unanswered + 1 } else { 0 };
+        self.skipped += usize::from(self.unanswered > 0 && self.unanswered.is_multiple_of(2));
+        let verdict = match result {
+            Ok(answer) => upload.take(&answer),
+            Err(TransferFailure::FileLost) => Verdict::Fail(failure(ErrorCode::FileMissing)),
+            Err(TransferFailure::Network) => {
+                self.pace.lost();
+                upload.doubt();
+                Verdict::Wait(0)
+            }
+        };
+        let owner = upload.owner;
+        let least_ms = match verdict {
+            Verdict::Continue => None,
+            Verdict::Wait(least_ms) => Some(least_ms),
+            Verdict::Renew => {
+                if !std::mem::replace(&mut self.is_renewing, true) {
+                    self.outputs.push_back(Output::Renew(flight.bearer));
+                }
+                Some(0)
+            }
+            Verdict::Fail(_) if owner == Owner::Nobody => {
+                upload.step = Step::Stored;
+                None
+            }
+            Verdict::Fail(error) => {
+                self.remove(owner);
+                return self.outputs.push_back(Output::Failed(owner, error));
+            }
+        };
+        if let Some(least_ms) = least_ms {
+            upload.failures += 1;
+            upload.backoff.at_least(least_ms.into());
+            upload.not_before_ms = now_ms + upload.backoff.next_ms(random);
+        } else if flight.length > 0 {
+            self.pace.carried(flight.length, now_ms.saturating_sub(flight.began_ms));
+        }
+        if owner == Owner::Nobody {
+            self.all.retain(|one| one.owner != owner || (one.step == Step::Delete && one.failures < DELETE_ATTEMPTS));
+        } else if self.all.iter().all(|one| one.owner != owner || one.step == Step::Stored) {
+            self.remove(owner);
+            self.outputs.push_back(Output::Stored(owner));
+        } else {
+            self.progressed.insert(owner);
+        }
+    }
+
+    /// Handles the end of [`Output::Renew`], with or without a new token.
+    pub fn renewed(&mut self) {
+        self.is_renewing = false;
+    }
+
+    /// Handles a round trip of the chat.
+    pub fn round_trip(&mut self, took_ms: u64) {
+        self.pace.round_trip(took_ms, !self.all.is_empty());
+    }
+
+    pub fn poll(&mut self) -> Option<Output> {
+        self.outputs.pop_front()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// Returns whether a piece is on its way.
+    pub fn is_sending(&self) -> bool {
+        self.flights().any(|flight| flight.length > 0)
+    }
+
+    pub fn has_progressed(&self) -> bool {
+        !self.progressed.is_empty()
+    }
+
+    /// Returns the owners whose progress has changed since the last call.
+    pub fn take_progress(&mut self) -> Vec<(Owner, Progress)> {
+        let progress = |owner| {
+            self.all.iter().filter(|upload| upload.owner == owner).fold(Progress::default(), |sum, upload| Progress {
+                sent: sum.sent + upload.offset + upload.flight.as_ref().map_or(0, |flight| flight.sent),
+                total: sum.total + upload.file.size,
+            })
+        };
+        std::mem::take(&mut self.progressed).into_iter().map(|owner| (owner, progress(owner))).collect()
+    }
+
+    fn flights(&self) -> impl Iterator<Item = &Flight> {
+        self.all.iter().filter_map(|upload| upload.flight.as_ref())
+    }
+}
+
+#[cfg(test)]
+mod tests;
