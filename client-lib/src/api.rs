@@ -47,7 +47,7 @@ pub(crate) async fn once(
 }
 
 async fn exchange(mut http: Http, call: &HttpRequest) -> Result<Bytes, Error> {
-    let mut request = Request::builder().method(call.method).header(header::CONTENT_TYPE, "application/json");
+    let mut request = Request::builder().method(call.method).header(header::CONTENT_TYPE, call.content_type());
     if call.method == "POST" {
         request = request.header("idempotency-key", &call.key);
     }

@@ -114,6 +114,7 @@ impl Client {
     /// - [`Error::Store`] if the disk or the database fails.
     pub async fn open(options: Options) -> Result<Self, Error> {
         let client = Self::open_without_session(options).await?;
+        crate::files::remove_orphans(&client.inner).await;
         client.inner.submit(Command::Start);
         Ok(client)
     }

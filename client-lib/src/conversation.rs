@@ -1,13 +1,14 @@
 //! A conversation that the app has open.
 
 mod compose;
+mod files;
 mod threads;
 
 use std::fmt;
 use std::sync::Arc;
 
 use rove_client_core::client::{self as core, Answer, Command, ItemChange, Shows};
-use rove_client_core::compose::{PostOptions, forwarded};
+use rove_client_core::compose::{Message, PostOptions, forwarded};
 use rove_client_core::outbox::{Cancel, Outcome};
 use rove_client_core::timeline::{ItemId, TimelineItem};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
@@ -102,8 +103,8 @@ impl Conversation {
         queued.await
     }
 
-    /// Replaces the text of an own message. If the message was not sent yet, it is sent with the
-    /// new text. A formatted message stays formatted.
+    /// Replaces the text or the caption of an own message. If the message was not sent yet, it is
+    /// sent with the new text. A formatted message stays formatted.
     ///
     /// # Errors
     /// The errors of [`Conversation::post`], and:
@@ -113,7 +114,10 @@ impl Conversation {
     pub async fn edit(&self, item: impl Into<ItemId>, text: &str) -> Result<PostHandle, Error> {
         let (id, item) = (self.id, item.into());
         let options = self.client.inner.client().edit_options(id, item);
-        self.compose(text, options, move |draft| Command::Change(id, item, ItemChange::Edit(draft))).await
+        self.compose(Message::edit(text, options)?, options, move |draft| {
+            Command::Change(id, item, ItemChange::Edit(draft))
+        })
+        .await
     }
 
     /// Deletes an own message for all members. If it is not posted yet, it is

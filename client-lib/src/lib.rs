@@ -6,6 +6,8 @@
 //! - [`Client`] is one device of one account. Sign up, log in, or open an existing store.
 //! - [`Conversation`] posts, edits and reads messages. A post is stored before it is sent, so
 //!   posting also works offline.
+//! - [`Attachment`] is a picture or a file for [`Conversation::send_files`]. It is encrypted on the
+//!   device.
 //! - [`Feed`] is a list of conversations or messages that an app receives as changes.
 //! - [`Notifications`] reports changed conversations without an online session, and
 //!   [`read_notification`] turns a push into the messages to show.
@@ -33,6 +35,7 @@ mod api;
 mod client;
 mod conversation;
 mod feed;
+mod files;
 mod group;
 mod inner;
 mod net;
@@ -51,9 +54,11 @@ mod tests;
 struct Guide;
 
 pub use address::{DEFAULT_PORT, ServerAddress, Trust};
+pub use bytes::Bytes;
 pub use client::Client;
 pub use conversation::{Conversation, PostHandle};
 pub use feed::Feed;
+pub use files::{AttachedFile, Attachment, MediaDetails, Pixels, Preview, preview_page, thumbhash};
 pub use notices::{ConversationNotice, Notice, Notifications};
 pub use notification::{Notification, NotificationAccess, NotificationSource, NotifiedMessage, read_notification};
 pub use options::{Options, SharedEndpoint, StoreLocation};
@@ -62,6 +67,7 @@ pub use rove_client_core::compose::PostOptions;
 pub use rove_client_core::consent::{Report, Standing};
 pub use rove_client_core::error::{Error, ErrorKind, describe, describe_wait};
 pub use rove_client_core::feed::Change;
+pub use rove_client_core::files::{AvatarId, Format, Progress, clean_name};
 pub use rove_client_core::format::{Span, SpanKind, Style, spans};
 pub use rove_client_core::join::{GroupLink, Joined, LinkOptions};
 pub use rove_client_core::outbox::{Cancel, Outcome};
@@ -74,6 +80,7 @@ pub use rove_client_core::types::{
     AccountInfo, Carrier, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DELETED_ACCOUNT,
     DeviceInfo, ExportPage, NotifyPreference, Person, PresenceInfo, PresenceMap, Profile, StoredEvent, Version,
 };
+pub use rove_protocol::file::{FileInfo, FileKind};
 pub use rove_protocol::ids;
 pub use rove_protocol::message::{Event, JoinLink, Right, SetPrivacy as Privacy, Settings, Status, UnreadMention};
 pub use rove_protocol::registry;

@@ -8,6 +8,7 @@
 //! then starts again on the same connection.
 
 mod http;
+mod lines;
 mod name;
 mod tcp;
 
@@ -24,9 +25,10 @@ use rove_protocol::transport::TransportError;
 use socket2::{Domain, Protocol, Type};
 use tokio_rustls::rustls::AlertDescription;
 
-pub(crate) use self::http::{Body, Http};
+pub(crate) use self::http::{Body, Http, Payload};
+use self::lines::Lines;
 pub(crate) use self::name::network_name;
-use self::tcp::Tcp;
+pub(crate) use self::tcp::Tcp;
 use crate::socket::Socket;
 use crate::{Error, ServerAddress, SharedEndpoint, Trust};
 
@@ -47,6 +49,7 @@ pub(crate) struct Network {
     answered: Mutex<Option<SocketAddr>>,
     early: Counts,
     pub(crate) tcp: Tcp,
+    pub(crate) lines: Lines,
 }
 
 #[derive(Debug, Default)]
@@ -138,6 +141,7 @@ impl Network {
             answered: Mutex::default(),
             early: Counts::default(),
             tcp: Tcp::new(),
+            lines: Lines::new(),
         })
     }
 
@@ -153,12 +157,14 @@ impl Network {
             answered: Mutex::default(),
             early: Counts::default(),
             tcp: Tcp::new(),
+            lines: Lines::new(),
         })
     }
 
     /// Moves the connections to `socket` or to a new socket. Returns false if the socket is shared,
     /// because it then stays.
     pub(crate) fn rebind(&self, socket: Option<UdpSocket>) -> Result<bool, Error> {
+        self.lines.drop_all();
         if self.shared {
             return match socket {
                 None => Ok(false),
@@ -179,6 +185,7 @@ impl Network {
 
     /// Closes the socket when all connections are drained, or after `patience`.
     pub(crate) async fn pause(&self, patience: Duration) {
+        self.lines.drop_all();
         _ = tokio::time::timeout(patience, self.wait_idle()).await;
         if !self.shared {
             *self.endpoint.lock() = None;

@@ -93,7 +93,7 @@ struct EndJson {
 
 impl From<AccountJson> for AccountInfo {
     fn from(json: AccountJson) -> Self {
-        Self { account: AccountId(json.account), handle: json.handle, name: json.name }
+        Self { account: AccountId(json.account), handle: json.handle, name: json.name, avatar: None }
     }
 }
 

@@ -11,13 +11,18 @@ use rove_client_core::reconnect::CAP_MS;
 
 use crate::SecretStore;
 
+/// 256 MiB: the previews of 4,000 pictures, or 300 photos.
+const CACHE_BYTES: u64 = 256 << 20;
+
 /// The place of a client's store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StoreLocation {
     /// A SQLite database, which is created if it does not exist. Only its owner can read it. The
-    /// files `FILE.writer` and `FILE.lock` are beside it.
+    /// files `FILE.writer` and `FILE.lock` are beside it. So is the folder `FILE.files`, which has
+    /// encrypted attachments and does not belong in a backup.
     File(PathBuf),
     /// In memory, for tests and for replaying logs. All data is lost when the client ends.
+    /// Encrypted attachments are in a temporary folder until then.
     Memory,
 }
 
@@ -74,6 +79,9 @@ pub struct Options {
     /// The number of events to load when a conversation is new on this device.
     /// [`Feed::older`](crate::Feed::older) loads older ones.
     pub initial_events: u64,
+    /// Limit of the cache of downloaded files, in bytes. Of a file that is larger than a quarter of
+    /// it, only the preview is kept.
+    pub cache_bytes: u64,
 }
 
 impl Options {
@@ -91,6 +99,7 @@ impl Options {
             max_backoff: Duration::from_millis(CAP_MS),
             quic_retry: Duration::from_millis(QUIC_RETRY_MS),
             initial_events: INITIAL_EVENTS,
+            cache_bytes: CACHE_BYTES,
         }
     }
 }

@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-/// Returns 16 bytes that cannot be guessed.
+/// Returns bytes that cannot be guessed.
 #[allow(clippy::disallowed_methods, reason = "I/O code may use random numbers")]
-pub(crate) fn random_bytes() -> [u8; 16] {
+pub(crate) fn random_bytes<const N: usize>() -> [u8; N] {
     rand::random()
 }
 

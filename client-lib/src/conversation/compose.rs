@@ -21,18 +21,17 @@ impl Conversation {
     /// The errors of [`Conversation::reply`].
     pub async fn post_with(&self, text: &str, options: PostOptions) -> Result<PostHandle, Error> {
         let id = self.id;
-        self.compose(text, options, move |draft| options.command(id, draft)).await
+        self.compose(Message::new(text, options)?, options, move |draft| options.command(id, draft)).await
     }
 
-    /// Queues a text with the accounts that it mentions. If there is a connection, the client first
-    /// looks up unknown accounts at the server. Later messages wait until then.
+    /// Queues a message with the accounts that it mentions. If there is a connection, the client
+    /// first looks up unknown accounts at the server. Later messages wait until then.
     pub(super) async fn compose(
         &self,
-        text: &str,
+        message: Message,
         options: PostOptions,
         command: impl FnOnce(Draft) -> Command + Send + 'static,
     ) -> Result<PostHandle, Error> {
-        let message = Message::new(text, options)?;
         let (this, inner) = (self.clone(), &self.client.inner);
         let turn = inner.turn(self.id).await;
         let unknown = inner.client().unknown_handles(&message);

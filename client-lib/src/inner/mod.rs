@@ -19,10 +19,11 @@ use rove_client_core::carriers::Carriers;
 use rove_client_core::client::{
     Action, Answer, CallId, Client as Core, Command, ConnectionId, Event, Note, Now, Options as CoreOptions, StreamId,
 };
-use rove_client_core::http::HttpFailure;
+use rove_client_core::files::{TransferId, TransferRequest};
+use rove_client_core::http::{HttpFailure, HttpRequest};
 use rove_client_core::outbox::Outcome;
 use rove_client_core::store::Loaded;
-use rove_client_core::types::{ClientStats, ConnectionState, PresenceInfo, PresenceMap, Version};
+use rove_client_core::types::{Carrier, ClientStats, ConnectionState, PresenceInfo, PresenceMap, Version};
 use rove_protocol::ids::ConversationId;
 use rove_protocol::message::Body;
 use rove_protocol::registry::{ErrorCode, Method};
@@ -30,10 +31,12 @@ use rove_protocol::transport::Connection as _;
 use rove_quic::Connection;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, OwnedMutexGuard, oneshot, watch};
-use tokio_util::sync::CancellationToken;
+use tokio::task::JoinHandle;
+use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
 use crate::api;
+use crate::files::{self, Folder};
 use crate::net::{Network, network_name};
 use crate::store::Store;
 use crate::system::{instant, wall_ms};
@@ -45,6 +48,7 @@ type OutcomeSender = oneshot::Sender<Result<Outcome, Error>>;
 pub(crate) struct Inner {
     state: Mutex<State>,
     pub(crate) store: Store,
+    pub(crate) folder: Folder,
     pub(crate) network: Network,
     pub(crate) server: ServerAddress,
     pub(crate) connection: watch::Sender<ConnectionState>,
@@ -58,7 +62,7 @@ pub(crate) struct Inner {
     /// Wakes the timer task because the core needs an earlier wake-up.
     earlier: Notify,
     /// Cancelled when the app closes or drops the client.
-    stop: CancellationToken,
+    pub(crate) stop: CancellationToken,
     tasks: TaskTracker,
     pub(crate) runtime: Handle,
     /// Held while the client pauses or resumes.
@@ -77,6 +81,8 @@ struct State {
     updates: HashMap<ConversationId, watch::Sender<Version>>,
     connections: HashMap<ConnectionId, ConnectionHandle>,
     streams: HashMap<StreamId, StreamHandle>,
+    /// The requests of uploads. Removing one aborts it.
+    transfers: HashMap<TransferId, DropGuard>,
     /// The connection of the current or the last session.
     session: Option<Connection>,
     rebinds: u64,
@@ -121,6 +127,7 @@ impl Inner {
             updates: HashMap::new(),
             connections: HashMap::new(),
             streams: HashMap::new(),
+            transfers: HashMap::new(),
             session: None,
             rebinds: 0,
             wake_ms: None,
@@ -128,6 +135,7 @@ impl Inner {
         let inner = Arc::new(Self {
             state: Mutex::new(state),
             store,
+            folder: Folder::new(&options.store, options.cache_bytes),
             network,
             server,
             connection: watch::Sender::new(ConnectionState::Connecting),
@@ -166,8 +174,18 @@ impl Inner {
         self.tasks.spawn_on(task, &self.runtime);
     }
 
+    /// Runs `work` on a thread for blocking work. The client waits for it when it ends.
+    pub(crate) fn spawn_blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Arc<Self>) -> T + Send + 'static,
+    ) -> JoinHandle<T> {
+        let inner = self.clone();
+        self.tasks.spawn_blocking_on(move || work(&inner), &self.runtime)
+    }
+
     fn stop(&self) {
         self.stop.cancel();
+        self.network.lines.drop_all();
         // The timer task may still wait for a wake-up that the core no longer needs.
         self.earlier.notify_one();
     }
@@ -188,8 +206,11 @@ impl Inner {
         self.tasks.close();
         self.tasks.wait().await;
         // The app may keep handles of the closed client and open the store again.
-        let store = self.store.clone();
-        _ = tokio::task::spawn_blocking(move || store.pause()).await;
+        let close = |inner: &Arc<Self>| {
+            inner.folder.close();
+            inner.store.pause();
+        };
+        _ = self.spawn_blocking(close).await;
     }
 
     /// Runs a future to its end, even if the caller drops the returned one.
@@ -417,18 +438,10 @@ impl Inner {
             Action::Read { call, conversation, query } => {
                 return self.on_disk(move |store| Event::Read { call, rows: store.read(conversation, query) });
             }
-            Action::Http { call, request } => {
-                let (inner, first) = (self.clone(), state.core.likely_carrier());
-                self.spawn(async move {
-                    let answer = tokio::select! {
-                        answer = api::once(&inner.network, &inner.server, &request, first) => answer,
-                        () = inner.stop.cancelled() => {
-                            Err(HttpFailure { error: Error::Closed(ErrorCode::None), was_reached: false })
-                        }
-                    };
-                    inner.handle(Event::HttpAnswered { call, answer });
-                });
-            }
+            Action::Http { call, request } => self.call_api(call, request, state.core.likely_carrier()),
+            Action::Transfer { id, request } => _ = state.transfers.insert(id, self.transfer(id, request)),
+            Action::AbortTransfer(id) => _ = state.transfers.remove(&id),
+            Action::File(action) => files::act(self, action),
             Action::Done { call, result } => {
                 if result.is_err() {
                     state.outcomes.remove(&call);
@@ -470,13 +483,39 @@ impl Inner {
         None
     }
 
+    fn call_api(self: &Arc<Self>, call: CallId, request: HttpRequest, first: Carrier) {
+        let inner = self.clone();
+        self.spawn(async move {
+            let answer = tokio::select! {
+                answer = api::once(&inner.network, &inner.server, &request, first) => answer,
+                () = inner.stop.cancelled() => {
+                    Err(HttpFailure { error: Error::Closed(ErrorCode::None), was_reached: false })
+                }
+            };
+            inner.handle(Event::HttpAnswered { call, answer });
+        });
+    }
+
+    /// Starts a request of an upload. It runs until the guard is dropped.
+    fn transfer(self: &Arc<Self>, id: TransferId, request: TransferRequest) -> DropGuard {
+        let (inner, abort) = (self.clone(), self.stop.child_token());
+        let guard = abort.clone().drop_guard();
+        self.spawn(async move {
+            if let Some(result) = abort.run_until_cancelled(files::upload(&inner, id, request)).await {
+                let mut state = inner.state.lock();
+                state.transfers.remove(&id);
+                inner.handle_with(state, Event::Transferred { id, result });
+            }
+        });
+        guard
+    }
+
     /// Runs an operation of the store. Returns its result if the store does not block.
     fn on_disk(self: &Arc<Self>, work: impl FnOnce(&Store) -> Event + Send + 'static) -> Option<Event> {
         if !self.store.is_blocking() {
             return Some(work(&self.store));
         }
-        let inner = self.clone();
-        self.tasks.spawn_blocking_on(move || inner.handle(work(&inner.store)), &self.runtime);
+        self.spawn_blocking(move |inner| inner.handle(work(&inner.store)));
         None
     }
 }

@@ -2,14 +2,18 @@
 //!
 //! The two kinds race only until one is connected. So a request is sent once, on the winner.
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Either, Fuse, select};
-use http::{Request, StatusCode, header};
-use http_body_util::{BodyExt as _, Full};
+use http::{Request, Response, header};
+use http_body_util::BodyExt as _;
+use hyper::body::{Frame, SizeHint};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
@@ -18,13 +22,15 @@ use rove_client_core::http::{invalid_answer, refused};
 use rove_client_core::types::Carrier;
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::transport::TransportError;
+use tokio::net::TcpStream;
+use tokio_rustls::client::TlsStream;
 
 use super::{Network, confirmed, lost, resolve};
 use crate::address::authority;
 use crate::{Error, ServerAddress};
 
 /// Time-out for a connection to any node: several retransmissions on a bad mobile network.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time-out for one of several nodes. It leaves time for an answer to the first packet and to its
 /// first retransmission, 1 s later.
 const NEXT_NODE_AFTER: Duration = Duration::from_secs(3);
@@ -34,6 +40,8 @@ const REFUSED_PAUSE: Duration = Duration::from_millis(250);
 const MAX_HEADER: usize = 16 * 1024;
 /// Limit for the size of an answer that is read at once: a list of a few hundred devices.
 const MAX_ANSWER: usize = 256 * 1024;
+/// The bytes of a request between two reports of its progress: one TLS record.
+const CHUNK: usize = 16 * 1024;
 /// The subject of the error after a time-out.
 const CONNECTING: &str = "connecting to the server";
 
@@ -48,7 +56,50 @@ pub(crate) struct Http {
 
 enum Requests {
     Quic { requests: h3::client::SendRequest<h3_quinn::OpenStreams, Bytes>, _closing: Closing },
-    Tcp(http1::SendRequest<Full<Bytes>>),
+    Tcp(http1::SendRequest<Payload>),
+}
+
+/// The body of a request.
+pub(crate) struct Payload {
+    bytes: Bytes,
+    sent: usize,
+    report: Box<dyn Fn(u64) + Send + Sync>,
+}
+
+impl Payload {
+    /// Over TCP, `report` receives the number of bytes that the connection has taken so far.
+    pub(crate) fn reporting(bytes: Bytes, report: impl Fn(u64) + Send + Sync + 'static) -> Self {
+        Self { bytes, sent: 0, report: Box::new(report) }
+    }
+}
+
+impl From<Bytes> for Payload {
+    fn from(bytes: Bytes) -> Self {
+        Self::reporting(bytes, |_| {})
+    }
+}
+
+impl hyper::body::Body for Payload {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        if self.is_end_stream() {
+            return Poll::Ready(None);
+        }
+        let chunk = self.bytes.slice(self.sent..self.bytes.len().min(self.sent + CHUNK));
+        self.sent += chunk.len();
+        (self.report)(self.sent as u64);
+        Poll::Ready(Some(Ok(Frame::data(chunk))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.sent == self.bytes.len()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        SizeHint::with_exact((self.bytes.len() - self.sent) as u64)
+    }
 }
 
 /// The body of an answer.
@@ -106,10 +157,7 @@ impl Network {
     }
 
     async fn connect_http1(&self, server: &ServerAddress, addresses: Vec<SocketAddr>) -> Result<Http, Error> {
-        let (stream, _) = self.tcp.connect(server, addresses).await?;
-        let handshake = http1::Builder::new().max_buf_size(MAX_HEADER).handshake(TokioIo::new(stream));
-        let (requests, driver) = handshake.await.map_err(lost)?;
-        Ok(Http::new(Requests::Tcp(requests), driver.map(drop).boxed(), server))
+        Http::over_tcp(self.tcp.connect(server, addresses).await?.0, server).await
     }
 }
 
@@ -125,7 +173,7 @@ async fn resolve_all(server: &ServerAddress) -> Result<Vec<SocketAddr>, Error> {
 }
 
 /// Limits the time of `work`, from its first poll on. Boxed, because handshakes are large futures.
-fn within<'a, T>(
+pub(super) fn within<'a, T>(
     limit: Duration,
     work: impl Future<Output = Result<T, Error>> + Send + 'a,
 ) -> BoxFuture<'a, Result<T, Error>> {
@@ -173,6 +221,12 @@ impl Http {
         Self { requests, driver: Mutex::new(driver.fuse()), authority: authority(&server.host, server.port) }
     }
 
+    pub(crate) async fn over_tcp(stream: TlsStream<TcpStream>, server: &ServerAddress) -> Result<Self, Error> {
+        let handshake = http1::Builder::new().max_buf_size(MAX_HEADER).handshake(TokioIo::new(stream));
+        let (requests, driver) = handshake.await.map_err(lost)?;
+        Ok(Self::new(Requests::Tcp(requests), driver.map(drop).boxed(), server))
+    }
+
     /// Sends a request for `path`. Returns the body of the answer if its status means success.
     pub(crate) async fn ask(
         &mut self,
@@ -180,13 +234,26 @@ impl Http {
         path: &str,
         body: Bytes,
     ) -> Result<Body, Error> {
+        let answer = self.send(request, path, body.into()).await?;
+        let (status, mut body) = (answer.status(), answer.into_body());
+        if status.is_success() { Ok(body) } else { Err(refused(status.as_u16(), &self.read_all(&mut body).await?)) }
+    }
+
+    /// Sends a request for `path`. Returns the answer, whatever its status is.
+    pub(crate) async fn send(
+        &mut self,
+        request: http::request::Builder,
+        path: &str,
+        body: Payload,
+    ) -> Result<Response<Body>, Error> {
+        let has_host = request.headers_ref().is_some_and(|headers| headers.contains_key(header::HOST));
         let request = match self.requests {
             Requests::Quic { .. } => request.uri(format!("https://{}{path}", self.authority)),
+            Requests::Tcp(_) if has_host => request.uri(path),
             Requests::Tcp(_) => request.uri(path).header(header::HOST, &self.authority),
         };
         let request = request.body(()).map_err(|error| Error::InvalidArgument(error.to_string()))?;
-        let (status, mut body) = drive(self.driver.get_mut(), self.requests.send(request, body)).await?;
-        if status.is_success() { Ok(body) } else { Err(refused(status.as_u16(), &self.read_all(&mut body).await?)) }
+        drive(self.driver.get_mut(), self.requests.send(request, body)).await
     }
 
     /// Returns the next bytes of a body, or `None` at its end. Cancel-safe.
@@ -207,23 +274,22 @@ impl Http {
 }
 
 impl Requests {
-    async fn send(&mut self, request: Request<()>, body: Bytes) -> Result<(StatusCode, Body), Error> {
+    async fn send(&mut self, request: Request<()>, body: Payload) -> Result<Response<Body>, Error> {
         match self {
             Self::Quic { requests, .. } => {
                 let mut stream = requests.send_request(request).await.map_err(lost)?;
                 // A server may answer without reading the whole request (RFC 9114, section 4.1).
                 // Its answer counts, not a failure to send.
-                if !body.is_empty() {
-                    let _ = stream.send_data(body).await;
+                if !body.bytes.is_empty() {
+                    let _ = stream.send_data(body.bytes).await;
                 }
                 let _ = stream.finish().await;
-                let status = stream.recv_response().await.map_err(lost)?.status();
-                Ok((status, Body::Quic(Box::new(stream))))
+                let response = stream.recv_response().await.map_err(lost)?;
+                Ok(response.map(|()| Body::Quic(Box::new(stream))))
             }
             Self::Tcp(requests) => {
                 requests.ready().await.map_err(lost)?;
-                let response = requests.send_request(request.map(|()| Full::new(body))).await.map_err(lost)?;
-                Ok((response.status(), Body::Tcp(response.into_body())))
+                Ok(requests.send_request(request.map(|()| body)).await.map_err(lost)?.map(Body::Tcp))
             }
         }
     }

@@ -1,4 +1,4 @@
-//! TLS over TCP, for networks that block UDP. A node has the same port number for both.
+//! TLS over TCP, for files and for networks that block UDP. A node has one port number for both.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -25,7 +25,7 @@ pub(crate) struct Tcp {
 }
 
 impl Tcp {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let websockets = TaskTracker::new();
         // A closed tracker still takes new futures, and can be awaited whenever it is empty.
         websockets.close();
@@ -33,7 +33,7 @@ impl Tcp {
     }
 
     /// Returns the first TLS connection to one of `addresses`. No time limit.
-    pub(super) async fn connect(
+    pub(crate) async fn connect(
         &self,
         server: &ServerAddress,
         addresses: Vec<SocketAddr>,

@@ -10,7 +10,7 @@ mod secrets;
 mod sidecar;
 mod sqlite;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rove_client_core::client::{Query, Rows};
@@ -28,6 +28,11 @@ pub(crate) use sidecar::open_private;
 pub(crate) enum Store {
     Sqlite(Arc<sqlite::SqliteStore>),
     Memory(Arc<memory::MemoryStore>),
+}
+
+/// Returns the folder for the files of the database at `path`.
+pub(crate) fn files_of(path: &Path) -> PathBuf {
+    sidecar::beside(path, "files")
 }
 
 /// Adds the path of the database to an error of the disk, unless the text names it already.

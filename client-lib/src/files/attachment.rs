@@ -1,0 +1,282 @@
+//! A file that the app wants to send, and how it becomes ciphertext.
+
+use std::fs::File;
+use std::io::{self, Cursor, Read};
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use rove_client_core::files::{Format, clean_name};
+use rove_protocol::file::{FileInfo, FileKind, segments};
+use rove_protocol::limits;
+use tokio_util::sync::CancellationToken;
+
+use super::folder::Folder;
+use super::{AttachedFile, Preview, cut};
+use crate::Error;
+
+/// Enough of a file to recognise its format.
+const FIRST_BYTES: u64 = 64;
+/// The media type of a file whose format is not known.
+const UNKNOWN_TYPE: &str = "application/octet-stream";
+
+/// A file for [`Conversation::send_files`](crate::Conversation::send_files), which reads it.
+///
+/// The first bytes of the file decide its kind, never its name. With the feature `previews`, a
+/// picture is encoded anew: upright, without its location, and with a preview. Without this
+/// feature, the app does that and gives [details](Attachment::with_details); a picture without
+/// details is sent [as a file](Attachment::as_file).
+#[derive(Debug, Clone)]
+pub struct Attachment {
+    source: Source,
+    name: String,
+    details: Option<MediaDetails>,
+    url: String,
+    description: String,
+}
+
+#[derive(Debug, Clone)]
+enum Source {
+    Path(PathBuf),
+    Bytes(Bytes),
+}
+
+/// What an app knows about a picture, a video or a sound. Zero or empty means unknown.
+#[derive(Debug, Clone, Default)]
+pub struct MediaDetails {
+    /// With `None`, the first bytes decide.
+    pub kind: Option<FileKind>,
+    /// For example `video/mp4`. If it is empty, the first bytes decide.
+    pub media_type: String,
+    /// In pixels.
+    pub width: u32,
+    /// In pixels.
+    pub height: u32,
+    /// The length of a video or a sound.
+    pub duration_ms: u32,
+    /// A JPEG of at most 60,000 bytes and a million pixels.
+    pub preview: Bytes,
+    /// The [thumbhash](crate::thumbhash) of a picture or a video, or the waveform of a sound with
+    /// one byte for each bar.
+    pub sketch: Bytes,
+}
+
+impl Attachment {
+    fn new(source: Source, name: &str) -> Self {
+        Self { source, name: clean_name(name), details: None, url: String::new(), description: String::new() }
+    }
+
+    /// Attaches a file of this device. Readers learn its name, but not its folder.
+    pub fn from_path(path: impl Into<PathBuf>) -> Self {
+        let path = path.into();
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        Self::new(Source::Path(path), &name)
+    }
+
+    /// Attaches bytes, for example from the clipboard.
+    pub fn from_bytes(name: &str, bytes: impl Into<Bytes>) -> Self {
+        Self::new(Source::Bytes(bytes.into()), name)
+    }
+
+    /// Attaches the preview of a web page. A long title or description is shortened.
+    pub fn link(url: &str, title: &str, description: &str, details: MediaDetails) -> Self {
+        Self {
+            source: Source::Bytes(Bytes::new()),
+            name: cut(title, limits::FILE_NAME),
+            details: Some(MediaDetails { kind: Some(FileKind::Link), media_type: "text/html".to_owned(), ..details }),
+            url: url.to_owned(),
+            description: cut(description, limits::LINK_DESCRIPTION),
+        }
+    }
+
+    /// Sets the name that readers see.
+    #[must_use]
+    pub fn named(self, name: &str) -> Self {
+        Self { name: clean_name(name), ..self }
+    }
+
+    /// Sends the bytes unchanged, and without a preview. A photo keeps its location.
+    #[must_use]
+    pub fn as_file(self) -> Self {
+        self.with_details(MediaDetails { kind: Some(FileKind::File), ..MediaDetails::default() })
+    }
+
+    /// Sends the bytes unchanged, with details that the app has found itself.
+    #[must_use]
+    pub fn with_details(self, details: MediaDetails) -> Self {
+        Self { details: Some(details), ..self }
+    }
+
+    /// Returns the name of the file, or the title of the web page.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the summary of the web page.
+    pub fn description(&self) -> &str {
+        &self.description
+    }
+
+    /// Returns the preview of the web page, or the one of [`Attachment::with_details`].
+    pub fn preview(&self) -> Option<Preview> {
+        Preview::checked(self.details.as_ref()?.preview.clone())
+    }
+
+    fn unreadable(&self, error: &io::Error) -> Error {
+        let name = match &self.source {
+            Source::Path(path) => path.display().to_string(),
+            Source::Bytes(_) => self.name.clone(),
+        };
+        Error::InvalidArgument(format!("{name} cannot be read: {error}"))
+    }
+
+    /// Opens the source, and recognises its format.
+    fn open(&self) -> io::Result<(Box<dyn Read>, Option<Format>)> {
+        let mut source: Box<dyn Read> = match &self.source {
+            Source::Bytes(bytes) => Box::new(Cursor::new(bytes.clone())),
+            // A device or a pipe may block or never end.
+            Source::Path(path) if !path.metadata()?.is_file() => return Err(io::Error::other("it is not a file")),
+            Source::Path(path) => Box::new(File::open(path)?),
+        };
+        let mut first = Vec::new();
+        source.by_ref().take(FIRST_BYTES).read_to_end(&mut first)?;
+        let format = Format::of(&first);
+        Ok((Box::new(Cursor::new(first).chain(source)), format))
+    }
+
+    /// Replaces a picture by its new encoding.
+    #[cfg(feature = "previews")]
+    fn encoded_anew(self) -> Result<Self, Error> {
+        use super::picture::{LARGEST, prepare};
+        let (source, format) = self.open().map_err(|error| self.unreadable(&error))?;
+        let (None, Some(format)) = (&self.details, format.filter(|format| format.is_picture())) else {
+            return Ok(self);
+        };
+        let mut bytes = Vec::new();
+        source.take(LARGEST as u64 + 1).read_to_end(&mut bytes).map_err(|error| self.unreadable(&error))?;
+        let (bytes, details) = prepare(bytes.into())?;
+        let mut name = PathBuf::from(self.name);
+        if details.media_type != format.media_type() {
+            name.set_extension(details.media_type.trim_start_matches("image/"));
+        }
+        Ok(Self::from_bytes(&name.to_string_lossy(), bytes).with_details(details))
+    }
+
+    /// Encrypts the file into the folder. Blocks, and fails soon after `stop` is cancelled.
+    pub(super) fn seal(self, folder: &Folder, stop: &CancellationToken) -> Result<AttachedFile, Error> {
+        #[cfg(feature = "previews")]
+        let this = self.encoded_anew()?;
+        #[cfg(not(feature = "previews"))]
+        let this = self;
+        let (source, format) = this.open().map_err(|error| this.unreadable(&error))?;
+        let mut info = this.info(format)?;
+        let preview = this.details.map(|details| details.preview).unwrap_or_default();
+        let plain = Stoppable { source: preview.as_ref().chain(source), stop };
+        let (file, key) =
+            folder.seal(plain).map_err(|error| Error::Store(format!("{} was not encrypted: {error}", info.name)))?;
+        info.key = key;
+        info.size = segments::plain_size(file.size).unwrap_or(0).saturating_sub(info.preview_size.into());
+        Ok(AttachedFile { file, info })
+    }
+
+    /// Describes the file, still without its key and its size.
+    fn info(&self, format: Option<Format>) -> Result<FileInfo, Error> {
+        let details = self.details.clone().unwrap_or_default();
+        if !details.preview.is_empty() && (details.preview.len() > limits::PREVIEW || self.preview().is_none()) {
+            let rule = format!("a preview must be a JPEG of at most {} bytes and a million pixels", limits::PREVIEW);
+            return Err(Error::InvalidArgument(rule));
+        }
+        let kind = details.kind.unwrap_or(match format {
+            Some(Format::Mp4 | Format::WebM) => FileKind::Video,
+            Some(Format::M4a | Format::Ogg) => FileKind::Audio,
+            Some(_) if self.details.is_some() => FileKind::Picture,
+            _ => FileKind::File,
+        });
+        let found_type = || format.map_or(UNKNOWN_TYPE, |format| format.media_type()).to_owned();
+        Ok(FileInfo {
+            kind,
+            name: self.name.clone(),
+            media_type: Some(details.media_type).filter(|given| !given.is_empty()).unwrap_or_else(found_type),
+            preview_size: u32::try_from(details.preview.len()).unwrap_or(u32::MAX),
+            width: details.width,
+            height: details.height,
+            duration_ms: details.duration_ms,
+            sketch: details.sketch,
+            url: self.url.clone(),
+            description: self.description.clone(),
+            ..FileInfo::default()
+        })
+    }
+}
+
+struct Stoppable<'a, R> {
+    source: R,
+    stop: &'a CancellationToken,
+}
+
+impl<R: Read> Read for Stoppable<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.stop.is_cancelled() { Err(io::Error::other("the client is closed")) } else { self.source.read(buffer) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::cipher;
+    use super::*;
+    use crate::StoreLocation;
+
+    /// Returns the description of a file, and its plaintext.
+    fn sealed(attachment: Attachment) -> Result<(FileInfo, Vec<u8>), Error> {
+        let folder = Folder::new(&StoreLocation::Memory, 0);
+        let AttachedFile { file, info } = attachment.seal(&folder, &CancellationToken::new())?;
+        let bytes = folder.read_outgoing(file.sha256, 0..file.size).unwrap();
+        let plain = cipher::open(&info.key, file.size, 0, &bytes).unwrap();
+        assert_eq!(plain.len() as u64, info.plain_size());
+        Ok((info, plain))
+    }
+
+    #[test]
+    fn the_first_bytes_decide_the_kind_and_not_the_name() {
+        let svg = "<svg onload='alert(1)'/>";
+        let (info, plain) = sealed(Attachment::from_bytes("../../\u{1b}[2Jcat\u{202e}.png", svg)).unwrap();
+        assert_eq!((info.kind, info.media_type.as_str(), &plain[..]), (FileKind::File, UNKNOWN_TYPE, svg.as_bytes()));
+        assert!(!info.name.contains(['/', '\u{1b}', '\u{202e}']), "{:?}", info.name);
+        let (info, _) = sealed(Attachment::from_bytes("a.txt", &b"OggS\0\x02\0\0\0\0\0\0\0\0\0\0"[..])).unwrap();
+        assert_eq!(info.kind, FileKind::Audio);
+    }
+
+    #[test]
+    fn folders_devices_and_false_previews_are_refused() {
+        let details = MediaDetails { preview: "<svg/>".into(), ..MediaDetails::default() };
+        let paths = ["/", "/dev/zero", "/no/such/file"].map(Attachment::from_path);
+        for attachment in paths.into_iter().chain([Attachment::from_bytes("a", "").with_details(details)]) {
+            assert!(matches!(sealed(attachment), Err(Error::InvalidArgument(_))));
+        }
+    }
+
+    #[test]
+    fn the_encryption_ends_when_nobody_waits_for_it() {
+        let (folder, stop) = (Folder::new(&StoreLocation::Memory, 0), CancellationToken::new());
+        stop.cancel();
+        assert!(Attachment::from_bytes("a", "text").seal(&folder, &stop).is_err());
+    }
+
+    #[test]
+    fn a_long_title_is_cut_between_characters() {
+        let link = Attachment::link("https://example.org", &"ä".repeat(200), "short", MediaDetails::default());
+        assert_eq!((link.name(), link.description()), ("ä".repeat(127).as_str(), "short"));
+    }
+
+    #[cfg(feature = "previews")]
+    #[test]
+    fn a_picture_follows_its_preview_and_is_unchanged_only_as_a_file() {
+        let photo = super::super::picture::tests::photo(64, 32);
+        let attachment = Attachment::from_bytes("lake.jpg", photo.clone());
+        let (info, plain) = sealed(attachment.clone()).unwrap();
+        let (preview, original) = plain.split_at(info.preview_size as usize);
+        assert_eq!((info.kind, info.name.as_str(), info.width, info.height), (FileKind::Picture, "lake.jpg", 32, 64));
+        assert!(Preview::checked(preview.to_vec().into()).is_some() && original != photo);
+        let (info, plain) = sealed(attachment.as_file()).unwrap();
+        assert_eq!((info.kind, info.media_type.as_str(), &plain[..]), (FileKind::File, "image/jpeg", &photo[..]));
+    }
+}

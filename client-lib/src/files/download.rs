@@ -1,0 +1,346 @@
+//! Reads files of messages: from the folder if it has them, else from a node.
+//!
+//! A file is read in blocks of whole segments. No byte is used or cached before its segment is
+//! verified. If a connection breaks or the network changes, a range request continues at the byte
+//! where the last one ended.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Request, StatusCode, header};
+use ring::digest::{SHA256, digest};
+use rove_client_core::client::Command;
+use rove_client_core::files::{AvatarId, avatar_path, file_path};
+use rove_client_core::http::{invalid_answer, refused};
+use rove_protocol::file::{FileKey, FileRef, segments};
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::limits;
+use rove_protocol::registry::ErrorCode;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use super::cipher::{self, SEALED_SEGMENT};
+use super::folder::{Partial, cached_name};
+use super::{AttachedFile, blocking, in_folder};
+use crate::inner::Inner;
+use crate::net::Payload;
+use crate::{ConnectionState, Error, ItemId};
+
+/// The bytes of one request, which are in memory at once: 4 MiB, as for a piece of an upload.
+const BLOCK: u64 = 64 * SEALED_SEGMENT as u64;
+/// A request fails after this time without a byte. A node may wait 10 s for a free place.
+const STALL: Duration = Duration::from_secs(15);
+/// A download fails after this time without a byte: longer than a ride in a lift.
+const PATIENCE: Duration = Duration::from_secs(90);
+/// The pause after a failure. It grows with each failure in a row, up to [`LONGEST_PAUSE`].
+const PAUSE: Duration = Duration::from_millis(200);
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+/// How many names are tried for a file in a folder that has files of the same name.
+const NAMES: u32 = 10_000;
+
+/// Receives the number of bytes that have arrived.
+type Progress<'a> = &'a mut (dyn FnMut(u64) + Send);
+
+/// An encrypted file of a conversation.
+pub(crate) struct Download {
+    pub(crate) inner: Arc<Inner>,
+    pub(crate) conversation: ConversationId,
+    /// The message. `None` for the picture of the group.
+    pub(crate) item: Option<ItemId>,
+    pub(crate) file: FileRef,
+    pub(crate) key: FileKey,
+}
+
+fn damaged() -> Error {
+    Error::InvalidArgument("the file is damaged, or its message has a wrong key; ask for it again".to_owned())
+}
+
+impl Download {
+    /// Returns a range of the plaintext, which is cut at its end.
+    pub(crate) async fn read(&self, range: Range<u64>) -> Result<Bytes, Error> {
+        let (mut reading, mut bytes) = (self.begin(range)?, Vec::new());
+        while let Some(block) = self.next(&mut reading, &mut |_| {}).await? {
+            bytes.extend_from_slice(&block);
+        }
+        Ok(bytes.into())
+    }
+
+    /// Returns the part of the ciphertext that is still to be read for a range of the plaintext.
+    fn begin(&self, range: Range<u64>) -> Result<segments::Span, Error> {
+        Ok(segments::covering(segments::plain_size(self.file.size).ok_or_else(damaged)?, range))
+    }
+
+    /// Returns the next plaintext of `rest`, and removes it from `rest`.
+    async fn next(&self, rest: &mut segments::Span, progress: Progress<'_>) -> Result<Option<Bytes>, Error> {
+        if rest.length == 0 {
+            return Ok(None);
+        }
+        let block = rest.sealed.start..rest.sealed.end.min(rest.sealed.start.saturating_add(BLOCK));
+        let plain = Bytes::from(self.block(block, progress).await?);
+        rest.sealed.start += segments::sealed_size(plain.len() as u64);
+        let mut plain = plain.slice(std::mem::take(&mut rest.skip).min(plain.len())..);
+        plain.truncate(usize::try_from(rest.length).unwrap_or(usize::MAX));
+        rest.length -= plain.len() as u64;
+        Ok(Some(plain))
+    }
+
+    /// Returns the plaintext of the first segments of `block`, at least of one.
+    async fn block(&self, block: Range<u64>, progress: Progress<'_>) -> Result<Vec<u8>, Error> {
+        let (FileRef { sha256, size }, key, offset) = (self.file, self.key, block.start);
+        let open = move |sealed: &[u8]| cipher::open(&key, size, offset, sealed);
+        let range = block.clone();
+        let own =
+            move |inner: &Arc<Inner>| Ok(inner.folder.read_outgoing(sha256, range).ok().and_then(|own| open(&own)));
+        if let Some(plain) = in_folder(&self.inner, own).await? {
+            return Ok(plain);
+        }
+        // Only now: an own message may have been posted since the download began.
+        let seq = self.item.map_or(Ok(Seq(0)), |item| self.inner.client().posted_seq(self.conversation, item))?;
+        let name = cached_name(self.conversation, seq, sha256);
+        let (cached, range) = (name.clone(), block.clone());
+        let look = move |inner: &Arc<Inner>| {
+            let sealed = inner.folder.read_cached(&cached, range);
+            let plain = open(&sealed);
+            if plain.is_none() {
+                inner.folder.forget(&cached);
+            }
+            Ok(plain.filter(|plain| !plain.is_empty()))
+        };
+        if let Some(plain) = in_folder(&self.inner, look).await? {
+            return Ok(plain);
+        }
+        let sealed =
+            fetch(&self.inner, &file_path(self.conversation, seq, &sha256), Wanted::Range(block), progress).await?;
+        let verify = move |inner: &Arc<Inner>| {
+            let plain = open(&sealed).ok_or_else(damaged)?;
+            inner.folder.write_cached(&name, size, offset, &sealed);
+            Ok(plain)
+        };
+        in_folder(&self.inner, verify).await
+    }
+}
+
+/// Writes the original of a file to `to`, which is a file or a folder. Returns the file's path.
+pub(crate) async fn save(
+    download: &Download,
+    attached: &AttachedFile,
+    to: PathBuf,
+    mut progress: impl FnMut(u64, u64) + Send,
+) -> Result<PathBuf, Error> {
+    let unwritable = |to: &Path, error: io::Error| Error::Store(format!("{} cannot be written: {error}", to.display()));
+    let create = move || {
+        let partial = Partial::create(if to.is_dir() { &to } else { to.parent().unwrap_or(&to) });
+        Ok((partial.map_err(|error| unwritable(&to, error))?, to))
+    };
+    let (mut partial, mut to) = blocking(create).await?;
+    let mut rest = download.begin(attached.original_range())?;
+    let total = rest.length;
+    let mut reported = 0;
+    loop {
+        let done = total - rest.length;
+        // Ciphertext is a little longer than its plaintext, so the estimate may run ahead.
+        let mut report = |received: u64| {
+            reported = reported.max((done + received).min(total));
+            progress(reported, total);
+        };
+        report(0);
+        let Some(block) = download.next(&mut rest, &mut report).await? else { break };
+        let write = move || partial.write_all(&block).map_err(|error| unwritable(&to, error)).map(|()| (partial, to));
+        (partial, to) = blocking(write).await?;
+    }
+    let name = attached.info.name.clone();
+    blocking(move || finish(&partial, &to, &name).map_err(|error| unwritable(&to, error))).await
+}
+
+/// Gives a complete file its final name. In a folder, no other file is replaced.
+fn finish(partial: &Partial, to: &Path, name: &str) -> io::Result<PathBuf> {
+    let complete = partial.synced()?;
+    if !to.is_dir() {
+        return fs::rename(complete, to).map(|()| to.to_owned());
+    }
+    for path in (1..=NAMES).map(|number| to.join(numbered(name, number))) {
+        // Unlike a rename, a link fails if the name exists. Some file systems have no links.
+        let placed = fs::hard_link(complete, &path)
+            .or_else(|_| File::create_new(&path).map(drop).and_then(|()| fs::rename(complete, &path)));
+        match placed {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            placed => return placed.map(|()| path),
+        }
+    }
+    Err(io::ErrorKind::AlreadyExists.into())
+}
+
+/// Returns a safe name for the `number`th file that is called `name`: `a.jpg`, `a (2).jpg`, …
+fn numbered(name: &str, number: u32) -> String {
+    let name = rove_client_core::files::clean_name(name);
+    if number == 1 {
+        return name;
+    }
+    let dot = name.rfind('.').filter(|dot| name.len() - dot < limits::FILE_NAME / 2).unwrap_or(name.len());
+    let end = format!(" ({number}){}", &name[dot..]);
+    super::cut(&name[..dot], limits::FILE_NAME - end.len()) + &end
+}
+
+/// Returns the avatar of an account, from the cache or from a node.
+pub(crate) async fn avatar(inner: &Arc<Inner>, account: AccountId, id: AvatarId) -> Result<Bytes, Error> {
+    let is_authentic = move |jpeg: &[u8]| digest(&SHA256, jpeg).as_ref().starts_with(&id.0);
+    let name = format!("avatar-{account}-{id}");
+    let cached = name.clone();
+    let look = move |inner: &Arc<Inner>| {
+        let jpeg = inner.folder.read_cached(&cached, 0..limits::AVATAR as u64);
+        if !jpeg.is_empty() && !is_authentic(&jpeg) {
+            inner.folder.forget(&cached);
+        }
+        Ok(Some(jpeg).filter(|jpeg| is_authentic(jpeg)))
+    };
+    if let Some(jpeg) = in_folder(inner, look).await? {
+        return Ok(jpeg.into());
+    }
+    let jpeg = fetch(inner, &avatar_path(account, id), Wanted::All(limits::AVATAR), &mut |_| {}).await?;
+    let verify = move |inner: &Arc<Inner>| {
+        if !is_authentic(&jpeg) {
+            return Err(invalid_answer("an avatar"));
+        }
+        inner.folder.write_cached(&name, jpeg.len() as u64, 0, &jpeg);
+        Ok(jpeg.into())
+    };
+    in_folder(inner, verify).await
+}
+
+enum Wanted {
+    /// Exactly these bytes.
+    Range(Range<u64>),
+    /// The whole body, with at most this many bytes.
+    All(usize),
+}
+
+/// Gets bytes from the nodes, across failures and changes of network.
+async fn fetch(inner: &Arc<Inner>, path: &str, wanted: Wanted, progress: Progress<'_>) -> Result<Vec<u8>, Error> {
+    let (mut bytes, mut failures, mut has_renewed) = (Vec::new(), 0, false);
+    let mut deadline = Instant::now() + PATIENCE;
+    loop {
+        let queued = Instant::now();
+        let permit = inner.network.lines.downloads.acquire().await;
+        // The time behind other downloads does not count, unless they wait for a session too.
+        if matches!(*inner.connection.borrow(), ConnectionState::Connected { .. }) {
+            deadline += queued.elapsed();
+        }
+        // A session means that the network works, and that the app has not paused the client.
+        timeout_at(deadline, inner.wait_connected()).await.map_err(|_| Error::Timeout("a download"))??;
+        let (places, token) = {
+            let core = inner.client();
+            (core.download_places(), core.account().access_token.clone())
+        };
+        let place = places.iter().cycle().nth(failures as usize).cloned().unwrap_or_default();
+        let (had, dropped) = (bytes.len(), inner.network.lines.dropped());
+        let request = get(inner, &place, path, &token, &wanted, &mut bytes, progress);
+        let error = match dropped.run_until_cancelled(Box::pin(request)).await {
+            Some(Ok(())) => return Ok(bytes),
+            Some(Err(error)) => Some(error),
+            None => None,
+        };
+        drop(permit);
+        if matches!(wanted, Wanted::All(_)) {
+            bytes.clear();
+        } else if bytes.len() > had {
+            (deadline, failures, has_renewed) = (Instant::now() + PATIENCE, 0, false);
+        }
+        match error {
+            None if inner.stop.is_cancelled() => return Err(Error::Closed(ErrorCode::None)),
+            None => {}
+            Some(Error::Server { code: ErrorCode::Unauthenticated, .. }) if !has_renewed => {
+                inner.call(Command::Renew(token)).await?;
+                has_renewed = true;
+            }
+            Some(error) => {
+                failures += 1;
+                let pause =
+                    LONGEST_PAUSE.min(PAUSE * failures).max(Duration::from_millis(error.retry_after_ms().into()));
+                if !is_temporary(&error) || Instant::now() + pause > deadline {
+                    return Err(error);
+                }
+                dropped.run_until_cancelled(sleep(pause)).await;
+            }
+        }
+    }
+}
+
+fn is_temporary(error: &Error) -> bool {
+    use ErrorCode as Code;
+    matches!(
+        error,
+        Error::Transport(_)
+            | Error::Timeout(_)
+            | Error::Server { code: Code::Busy | Code::Unavailable | Code::RateLimited | Code::Timeout, .. }
+    )
+}
+
+/// Sends one request, and appends its body to `bytes`.
+async fn get(
+    inner: &Inner,
+    place: &str,
+    path: &str,
+    token: &str,
+    wanted: &Wanted,
+    bytes: &mut Vec<u8>,
+    progress: Progress<'_>,
+) -> Result<(), Error> {
+    let mut request = Request::builder().header(header::AUTHORIZATION, format!("Bearer {token}"));
+    let (status, lengths) = match wanted {
+        Wanted::Range(range) => {
+            let length = usize::try_from(range.end - range.start).unwrap_or(usize::MAX);
+            if bytes.len() == length {
+                return Ok(());
+            }
+            request =
+                request.header(header::RANGE, format!("bytes={}-{}", range.start + bytes.len() as u64, range.end - 1));
+            (StatusCode::PARTIAL_CONTENT, length..=length)
+        }
+        Wanted::All(limit) => (StatusCode::OK, 0..=*limit),
+    };
+    let stalled = |_| Error::Timeout("a download");
+    let mut line = inner.network.line(&inner.server, place).await?;
+    let answer = line.http.send(request, path, Payload::from(Bytes::new()));
+    let (head, mut body) = timeout(STALL, answer).await.map_err(stalled)??.into_parts();
+    if head.status != status {
+        let reason = timeout(STALL, line.http.read_all(&mut body)).await.map_err(stalled)??;
+        return Err(refused(head.status.as_u16(), &reason));
+    }
+    while let Some(chunk) = timeout(STALL, line.http.read(&mut body)).await.map_err(stalled)?? {
+        if bytes.len() + chunk.len() > *lengths.end() {
+            return Err(invalid_answer("an oversized file"));
+        }
+        bytes.extend_from_slice(&chunk);
+        progress(bytes.len() as u64);
+    }
+    inner.network.lines.keep(line);
+    if lengths.contains(&bytes.len()) { Ok(()) } else { Err(invalid_answer("a short file")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_saved_file_stays_in_its_folder_and_replaces_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let save = |name: &str, content: &str| {
+            let mut partial = Partial::create(folder.path()).unwrap();
+            partial.write_all(content.as_bytes()).unwrap();
+            finish(&partial, folder.path(), name).unwrap()
+        };
+        let long = format!("{}.txt", "ä".repeat(200));
+        let names = ["a.jpg", "../../a", "/etc/passwd", "..", "", "C:\\a", ".bashrc", "a\0\n\u{202e}b", &long];
+        for name in names {
+            let (first, second) = (save(name, "first"), save(name, "second"));
+            assert_eq!((first.parent(), second.parent()), (Some(folder.path()), Some(folder.path())), "{name}");
+            assert_eq!(fs::read_to_string(first).unwrap() + &fs::read_to_string(second).unwrap(), "firstsecond");
+        }
+        assert!(folder.path().join("a (2).jpg").exists());
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2 * names.len(), "no partial file is left");
+    }
+}

@@ -1,0 +1,264 @@
+//! Decodes and encodes pictures. Every picture is hostile until its header has been checked.
+
+use std::io::Cursor;
+
+use bytes::Bytes;
+use image::codecs::jpeg::JpegEncoder;
+use image::codecs::png::PngEncoder;
+use image::metadata::Orientation;
+use image::{DynamicImage, ImageDecoder, ImageEncoder, ImageError, ImageFormat, ImageReader, Limits, RgbImage};
+use rove_client_core::files::{PICTURE_PIXELS, PREVIEW_PIXELS};
+use rove_protocol::file::FileKind;
+use rove_protocol::limits;
+
+use super::preview::{SKETCH_SIDE, on_white, thumbhash};
+use super::{MediaDetails, Pixels, Preview};
+use crate::Error;
+
+/// The largest file of a picture, which must fit into memory: twice a PNG of a large camera.
+pub(super) const LARGEST: usize = 128 << 20;
+/// The most pixels of the picture of a web page, which a stranger chooses. Most have one million.
+const PAGE_PIXELS: u64 = 10_000_000;
+/// The longest side of a photo that is sent: enough for the screen of a desktop.
+const PHOTO_SIDE: u32 = 2_560;
+/// JPEG quality of a photo. Higher values make the file larger without a visible gain.
+const PHOTO_QUALITY: u8 = 85;
+/// The longest side of a preview: a bubble on a phone with two pixels to a point.
+const PREVIEW_SIDE: u32 = 640;
+/// The side of an avatar, which fills the width of a profile page.
+const AVATAR_SIDE: u32 = 512;
+/// JPEG quality of previews and avatars.
+const SMALL_QUALITY: u8 = 75;
+
+/// A picture that is upright, and its colour profile.
+struct Decoded {
+    image: DynamicImage,
+    format: ImageFormat,
+    profile: Option<Vec<u8>>,
+}
+
+fn unreadable(reason: impl std::fmt::Display) -> Error {
+    Error::InvalidArgument(format!("the picture cannot be read ({reason}); it can only be sent as a file"))
+}
+
+/// Decodes a picture of at most `pixels` pixels. The first bytes decide its format.
+fn decode(bytes: &[u8], pixels: u64) -> Result<Decoded, Error> {
+    if bytes.len() > LARGEST {
+        return Err(unreadable(format_args!("it has more than {} MiB", LARGEST >> 20)));
+    }
+    let format = image::guess_format(bytes).map_err(unreadable)?;
+    let mut reader = ImageReader::with_format(Cursor::new(bytes), format);
+    let mut limits = Limits::default();
+    // Four channels of 16 bits. This also bounds the buffers that a decoder allocates by itself.
+    limits.max_alloc = Some(pixels * 8);
+    reader.limits(limits);
+    let mut decoder = reader.into_decoder().map_err(unreadable)?;
+    let (width, height) = decoder.dimensions();
+    if !(1..=pixels).contains(&(u64::from(width) * u64::from(height))) {
+        return Err(unreadable(format_args!("it has {width} × {height} pixels")));
+    }
+    let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
+    // The result is RGB, so a profile for grey or CMYK would be wrong.
+    let profile = decoder.icc_profile().ok().flatten().filter(|profile| profile.get(16..20) == Some(b"RGB "));
+    let mut image = DynamicImage::from_decoder(decoder).map_err(unreadable)?;
+    image.apply_orientation(orientation);
+    Ok(Decoded { image, format, profile })
+}
+
+/// Scales a picture down until it fits. A smaller one stays as it is.
+fn fitted(image: &DynamicImage, width: u32, height: u32) -> DynamicImage {
+    if image.width() <= width && image.height() <= height { image.clone() } else { image.thumbnail(width, height) }
+}
+
+fn opaque(image: DynamicImage) -> RgbImage {
+    if !image.color().has_alpha() {
+        return image.into_rgb8();
+    }
+    RgbImage::from_raw(image.width(), image.height(), on_white(&image.into_rgba8())).unwrap_or_default()
+}
+
+fn encode(image: &DynamicImage, mut encoder: impl ImageEncoder, profile: Option<Vec<u8>>) -> Result<(), ImageError> {
+    if let Some(profile) = profile {
+        encoder.set_icc_profile(profile).map_err(ImageError::Unsupported)?;
+    }
+    image.write_with_encoder(encoder)
+}
+
+fn jpeg(image: DynamicImage, quality: u8, profile: Option<Vec<u8>>) -> Result<Bytes, Error> {
+    let mut bytes = Vec::new();
+    encode(&opaque(image).into(), JpegEncoder::new_with_quality(&mut bytes, quality), profile).map_err(unreadable)?;
+    Ok(bytes.into())
+}
+
+/// Returns a JPEG of at most `limit` bytes, with sides of at most `side`.
+fn small_jpeg(image: &DynamicImage, side: u32, limit: usize) -> Result<Bytes, Error> {
+    let mut image = fitted(image, side, side);
+    loop {
+        let bytes = jpeg(image.clone(), SMALL_QUALITY, None)?;
+        if bytes.len() <= limit {
+            return Ok(bytes);
+        }
+        // About half of the pixels. This ends, because a JPEG of one pixel has less than 1 KB.
+        let side = image.width().max(image.height()) * 7 / 10;
+        image = fitted(&image, side, side);
+    }
+}
+
+fn details(image: &DynamicImage, media_type: &str) -> Result<MediaDetails, Error> {
+    let small = fitted(image, PREVIEW_SIDE, PREVIEW_SIDE);
+    let tiny = fitted(&small, SKETCH_SIDE, SKETCH_SIDE).into_rgba8();
+    Ok(MediaDetails {
+        kind: Some(FileKind::Picture),
+        media_type: media_type.to_owned(),
+        width: image.width(),
+        height: image.height(),
+        duration_ms: 0,
+        preview: small_jpeg(&small, PREVIEW_SIDE, limits::PREVIEW)?,
+        sketch: thumbhash(tiny.width(), tiny.height(), &tiny)?,
+    })
+}
+
+/// Encodes a picture anew: upright, and without metadata such as its location. Returns the new
+/// bytes and their details.
+///
+/// A photo becomes a JPEG. A PNG keeps all its pixels, because it is often a screenshot with text.
+/// A GIF stays as it is, because it may be animated, and cameras do not write this format.
+pub(super) fn prepare(bytes: Bytes) -> Result<(Bytes, MediaDetails), Error> {
+    let Decoded { image, format, profile } = decode(&bytes, PICTURE_PIXELS)?;
+    if format == ImageFormat::Gif {
+        return Ok((bytes, details(&image, "image/gif")?));
+    }
+    if format == ImageFormat::Png || image.color().has_alpha() {
+        let mut png = Vec::new();
+        encode(&image, PngEncoder::new(&mut png), profile).map_err(unreadable)?;
+        return Ok((png.into(), details(&image, "image/png")?));
+    }
+    let photo = fitted(&image, PHOTO_SIDE, PHOTO_SIDE);
+    let details = details(&photo, "image/jpeg")?;
+    Ok((jpeg(photo, PHOTO_QUALITY, profile)?, details))
+}
+
+/// Returns the preview of the picture of a web page.
+pub(super) fn describe(bytes: &[u8]) -> Result<MediaDetails, Error> {
+    details(&decode(bytes, PAGE_PIXELS)?.image, "")
+}
+
+/// Returns the middle of a picture as a square JPEG, for an account or a group.
+pub(super) fn avatar(bytes: &[u8]) -> Result<Bytes, Error> {
+    let image = decode(bytes, PICTURE_PIXELS)?.image;
+    let side = image.width().min(image.height());
+    let square = image.crop_imm((image.width() - side) / 2, (image.height() - side) / 2, side, side);
+    small_jpeg(&square, AVATAR_SIDE, limits::AVATAR)
+}
+
+impl Preview {
+    /// Decodes the preview, and scales it down until it fits. This takes a few milliseconds.
+    ///
+    /// # Errors
+    /// [`Error::InvalidArgument`] if the JPEG is damaged.
+    pub fn pixels(&self, max_width: u32, max_height: u32) -> Result<Pixels, Error> {
+        let image = decode(&self.jpeg, PREVIEW_PIXELS)?.image;
+        let rgb = opaque(fitted(&image, max_width.max(1), max_height.max(1)));
+        Ok(Pixels { width: rgb.width(), height: rgb.height(), rgb: rgb.into_raw() })
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use image::{Rgb, Rgba, RgbaImage};
+
+    use super::*;
+
+    const PLACE: &[u8] = b"52.5163N 13.3777E";
+
+    /// Returns a JPEG whose left half is red and whose right half is blue. Its EXIF data has
+    /// [`PLACE`], and says that it must be turned by 90 degrees.
+    pub(in crate::files) fn photo(width: u32, height: u32) -> Bytes {
+        let colour = |x, _| if x < width / 2 { Rgb([255, 0, 0]) } else { Rgb([0, 0, 255]) };
+        let exif = [b"MM\0\x2a\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0\x06\0\0\0\0\0\0", PLACE].concat();
+        let mut bytes = Vec::new();
+        let mut encoder = JpegEncoder::new(&mut bytes);
+        encoder.set_exif_metadata(exif).unwrap();
+        encode(&RgbImage::from_fn(width, height, colour).into(), encoder, None).unwrap();
+        bytes.into()
+    }
+
+    fn png(image: impl Into<DynamicImage>) -> Bytes {
+        let mut bytes = Vec::new();
+        encode(&image.into(), PngEncoder::new(&mut bytes), None).unwrap();
+        bytes.into()
+    }
+
+    fn has_place(bytes: &[u8]) -> bool {
+        bytes.windows(PLACE.len()).any(|window| window == PLACE)
+    }
+
+    #[test]
+    fn a_photo_is_turned_upright_and_loses_its_location() {
+        let original = photo(64, 32);
+        assert!(has_place(&original));
+        let (sent, details) = prepare(original.clone()).unwrap();
+        assert!(!has_place(&sent) && !has_place(&details.preview) && !has_place(&avatar(&original).unwrap()));
+        assert_eq!((details.width, details.height, details.media_type.as_str()), (32, 64, "image/jpeg"));
+        for jpeg in [sent, details.preview] {
+            let pixels = Preview::checked(jpeg).unwrap().pixels(100, 16).unwrap();
+            assert_eq!((pixels.width, pixels.height), (8, 16));
+            let (top, bottom) = (&pixels.rgb[..3], &pixels.rgb[pixels.rgb.len() - 3..]);
+            assert!(top[0] > 200 && top[2] < 50 && bottom[0] < 50 && bottom[2] > 200, "{top:?} {bottom:?}");
+        }
+        let sketch = Pixels::from_thumbhash(&details.sketch).unwrap();
+        assert!(sketch.height > sketch.width);
+    }
+
+    #[test]
+    fn a_png_keeps_its_pixels_and_its_preview_is_white_where_it_is_clear() {
+        let image = RgbaImage::from_pixel(3_000, 1, Rgba([9, 9, 9, 0]));
+        let (sent, details) = prepare(png(image.clone())).unwrap();
+        assert_eq!(decode(&sent, PICTURE_PIXELS).unwrap().image.into_rgba8(), image);
+        let pixels = Preview::checked(details.preview).unwrap().pixels(10, 10).unwrap();
+        assert!(pixels.rgb.iter().all(|&value| value > 250));
+    }
+
+    #[test]
+    fn noise_is_scaled_down_until_its_jpeg_fits() {
+        let mut state = 1_u32;
+        let noise = RgbImage::from_fn(128, 128, |_, _| {
+            state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+            let [red, green, blue, _] = state.to_be_bytes();
+            Rgb([red, green, blue])
+        });
+        let small = small_jpeg(&noise.into(), 128, 3_000).unwrap();
+        assert!(small.len() <= 3_000 && Preview::checked(small).unwrap().width < 128);
+    }
+
+    #[test]
+    fn bombs_are_refused_by_their_header() {
+        let mut jpeg = photo(16, 16).to_vec();
+        let frame = jpeg.windows(2).position(|marker| marker == [0xFF, 0xC0]).unwrap();
+        jpeg[frame + 5..frame + 9].fill(0xFF);
+        let gif = b"GIF89a\xFF\xFF\xFF\xFF\x80\0\0\0\0\0\xFF\xFF\xFF,\0\0\0\0\x01\0\x01\0\0\x02\x02\x44\x01\0;";
+        for bomb in [&jpeg[..], gif] {
+            let error = prepare(Bytes::copy_from_slice(bomb)).unwrap_err().to_string();
+            assert!(error.contains("65535 × 65535"), "{error}");
+        }
+        // An app can make a `Preview` by itself, so the decoder does not trust its fields.
+        jpeg[frame + 5..frame + 9].copy_from_slice(&[0x04, 0, 0x04, 0]);
+        let error = Preview { jpeg: jpeg.into(), width: 1, height: 1 }.pixels(10, 10).unwrap_err().to_string();
+        assert!(error.contains("1024 × 1024"), "{error}");
+    }
+
+    #[test]
+    fn other_types_and_damaged_pictures_do_nothing() {
+        for bytes in [&b"<svg onload='alert(1)'/>"[..], b"", b"BM\0\0", b"\xFF\xD8\xFF", b"RIFF\0\0\0\0WEBPVP8 "] {
+            assert!(describe(bytes).is_err() && avatar(bytes).is_err());
+        }
+        for whole in [photo(16, 8), png(RgbImage::new(4, 4))] {
+            for position in 0..whole.len() {
+                let mut damaged = whole.to_vec();
+                damaged[position] ^= 0x81;
+                // Some of them still decode. None may panic.
+                _ = (decode(&damaged, 10_000), decode(&whole[..position], 10_000), Preview::checked(damaged.into()));
+            }
+        }
+    }
+}
