@@ -21,10 +21,10 @@ use super::io::{FrameReader, LinkError, begin, close, skip};
 use super::peer::Peer;
 use super::queue::{Class, Counters, Queue};
 use super::registry::{self, CloseCode, FrameType, StreamType};
-use super::{CallError, Shared, snapshot};
+use super::{CallError, Shared, files, snapshot};
 
 /// As for the control stream: calls are few and small, and a caller waits for each.
-const CALL_PRIORITY: i32 = 2;
+pub(super) const CALL_PRIORITY: i32 = 2;
 
 /// A connection in use, for the tasks that send.
 #[derive(Debug)]
@@ -36,6 +36,7 @@ pub(super) struct Link {
     pub(super) by_lower: bool,
     pub(super) formation: Mutex<Bytes>,
     pub(super) snapshots: Semaphore,
+    pub(super) lanes: files::Lanes,
     queues: [Queue; Class::ALL.len()],
     calls: Semaphore,
 }
@@ -47,13 +48,18 @@ impl Link {
 
     pub(super) async fn call(&self, question: Bytes) -> Result<Bytes, CallError> {
         let _permit = self.calls.try_acquire().map_err(|_| CallError::Busy)?;
+        self.exchange(StreamType::CALL, question, registry::CALL_BYTES).await
+    }
+
+    /// Sends a request on a new stream, and waits for an answer of at most `limit` bytes.
+    pub(super) async fn exchange(&self, stream: StreamType, question: Bytes, limit: usize) -> Result<Bytes, CallError> {
         let asking = async {
             let (mut send, recv) = self.connection.open_bi().await?;
-            begin(&mut send, StreamType::CALL, CALL_PRIORITY).await?;
+            begin(&mut send, stream, CALL_PRIORITY).await?;
             send.write_chunk(Call { question }.to_frame()).await?;
             // Fails only if the stream was reset, which the read below reports.
             let _ = send.finish();
-            let mut recv = FrameReader::new(recv, registry::CALL_BYTES + registry::FRAME_OVERHEAD);
+            let mut recv = FrameReader::new(recv, limit + registry::FRAME_OVERHEAD);
             let reply: Option<CallReply> = recv.expect().await?;
             Ok::<_, LinkError>(reply)
         };
@@ -82,6 +88,7 @@ impl Running {
             by_lower: dialled == lower,
             hello,
             snapshots: Semaphore::new(registry::SNAPSHOTS_AT_ONCE),
+            lanes: files::Lanes::default(),
             queues: Class::ALL.map(|class| Queue::new(class, peer.counters(class).clone())),
             calls: Semaphore::new(registry::CALLS_AT_ONCE),
         });
@@ -234,7 +241,7 @@ fn deliver(context: &TaskContext, class: Class, frame_type: FrameType, body: Byt
     Ok(())
 }
 
-/// Accepts calls and snapshots. The limit of streams also limits their number.
+/// Accepts calls, snapshots and requests about files. The limit of streams limits their number.
 async fn accept_bi(context: TaskContext) -> Result<(), LinkError> {
     let snapshots = Arc::new(Semaphore::new(2 * registry::SNAPSHOTS_AT_ONCE));
     let mut serving = JoinSet::new();
@@ -264,6 +271,7 @@ async fn serve(
     let served = match reader.stream_type().await {
         Ok(Some(StreamType::CALL)) => serve_call(&context, peer, send, reader).await,
         Ok(Some(StreamType::SNAPSHOT)) => snapshot::receive(peer, &**sink, send, reader, &snapshots).await,
+        Ok(Some(StreamType::FILES)) => files::serve(&**sink, send, reader).await,
         Ok(Some(other)) => skip_stream(other, &mut reader),
         Ok(None) => Ok(()),
         Err(error) => Err(error),

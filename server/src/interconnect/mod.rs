@@ -16,7 +16,7 @@
 //! 2. `peer` dials, and `listener` accepts connections. Both nodes of a pair dial; `peer` keeps one
 //!    of two connections.
 //! 3. `hello` exchanges the identities of both nodes and checks them.
-//! 4. `link` runs the connection. `snapshot` sends the large transfers.
+//! 4. `link` runs the connection. `snapshot` and `files` carry the large transfers.
 //!
 //! Rules:
 //!
@@ -29,6 +29,7 @@
 //!
 //! `docs/cluster-protocol.md` describes the bytes.
 
+mod files;
 mod frame;
 mod hello;
 mod io;
@@ -68,6 +69,7 @@ use self::peer::{Peer, PeerTask};
 use self::refusal::FailureLog;
 use self::trust::Trust;
 
+pub use files::FileLane;
 pub use hello::PeerHello;
 pub use queue::{Class, ClassStatus};
 pub use snapshot::{SnapshotError, SnapshotHeader, SnapshotProgress, SnapshotReceiver, SnapshotSent, SnapshotSource};
@@ -195,6 +197,10 @@ pub trait PeerSink: Send + Sync {
 
     /// Answers a request with at most 64 KiB. The future is dropped when the peer stops waiting.
     fn call(&self, from: NodeId, question: Bytes) -> BoxFuture<'static, Bytes>;
+
+    /// Answers a request about files with at most [`registry::FILE_CHUNK_BYTES`]. The future is
+    /// dropped when the peer stops waiting.
+    fn files(&self, question: Bytes) -> BoxFuture<'static, Bytes>;
 
     /// Accepts a snapshot. The receiver reports which chunks it already has.
     ///
@@ -477,6 +483,13 @@ impl Interconnect {
         }
         let link = self.0.peer(to).and_then(|peer| peer.link()).ok_or(CallError::Unlinked)?;
         link.call(question).await
+    }
+
+    /// Sends a request about files to a node. Waits for a place in its lane, and then up to 5 s for
+    /// the answer. A node of an earlier release ends the request without an answer.
+    pub async fn call_about_files(&self, to: NodeId, lane: FileLane, question: Bytes) -> Result<Bytes, CallError> {
+        let link = self.0.peer(to).and_then(|peer| peer.link()).ok_or(CallError::Unlinked)?;
+        files::call(&link, lane, question).await
     }
 
     /// Sends a snapshot, at the pace of the receiver. Dropping the future interrupts the transfer;

@@ -60,6 +60,8 @@ numbers! {
         CALL = 9, "call";
         /// Bidirectional: one snapshot.
         SNAPSHOT = 11, "snapshot";
+        /// Bidirectional: one request about files, and its answer.
+        FILES = 12, "files";
     }
 }
 
@@ -146,6 +148,8 @@ pub const PRESENCE_BYTES: usize = 64 * 1_024;
 pub const CALL_BYTES: usize = 64 * 1_024;
 /// Limit of a snapshot chunk: the size of one read and one write of the store.
 pub const CHUNK_BYTES: usize = 256 * 1_024;
+/// Limit of an answer about files: the size of one read and one write of a file.
+pub const FILE_CHUNK_BYTES: usize = 256 * 1_024;
 /// Limit of a snapshot's metadata: Raft's metadata, and the boundaries of the ranges.
 pub const SNAPSHOT_META_BYTES: usize = 64 * 1_024;
 /// Limit of the reason for which a snapshot is rejected.
@@ -181,21 +185,24 @@ pub const CALLS_AT_ONCE: usize = 32;
 /// Limit of snapshots that are sent to one peer at a time. The disk is the bottleneck, but one
 /// partition must not block all others.
 pub const SNAPSHOTS_AT_ONCE: usize = 2;
+/// Limit of pending requests about files to one peer, in each of the three lanes. 16 chunks are 4
+/// MiB, which fill a link of 1 Gbit/s at a round trip of 30 ms.
+pub const FILE_CALLS_AT_ONCE: usize = 16;
 /// Limit of unidirectional streams that a peer may open: one for each class, and as many for later
 /// versions.
 pub const UNI_STREAMS: u32 = 8;
-/// Limit of bidirectional streams that a peer may open: control, calls, snapshots, and as many
-/// snapshots that are just ending.
+/// Limit of bidirectional streams that a peer may open: control, calls, snapshots and requests
+/// about files, and as many of the last two that are just ending.
 #[allow(clippy::cast_possible_truncation, reason = "a few dozen")]
-pub const BIDI_STREAMS: u32 = 1 + CALLS_AT_ONCE as u32 + 2 * SNAPSHOTS_AT_ONCE as u32;
+pub const BIDI_STREAMS: u32 = (1 + CALLS_AT_ONCE + 2 * (SNAPSHOTS_AT_ONCE + 3 * FILE_CALLS_AT_ONCE)) as u32;
 /// The receive window of a stream. 1 MiB allows 1 GB/s at a round trip of 1 ms, and 10 MiB/s at 100
 /// ms. Readers empty it at once.
 pub const STREAM_WINDOW: u32 = 1_024 * 1_024;
 /// The receive window of a connection, and the limit of unacknowledged data.
 ///
-/// It has room for the full windows of all classes and snapshots, and for the largest call on every
-/// other stream. So an unread snapshot does not block other streams (F26). A peer that reads slowly
-/// costs at most this much memory.
+/// It has room for the full windows of all classes and snapshots, for all chunks of files, and for
+/// the largest calls. So an unread snapshot does not block other streams (F26). A peer that reads
+/// slowly costs at most this much memory.
 pub const CONNECTION_WINDOW: u32 = 16 * 1_024 * 1_024;
 
 // --- Times ---
@@ -253,7 +260,8 @@ mod tests {
         let classes = u64::from(UNI_STREAMS) / 2 * u64::from(STREAM_WINDOW);
         let snapshots = 2 * SNAPSHOTS_AT_ONCE as u64 * u64::from(STREAM_WINDOW);
         let calls = (CALLS_AT_ONCE + 1) as u64 * (CALL_BYTES + FRAME_OVERHEAD) as u64;
-        assert!(classes + snapshots + calls <= u64::from(CONNECTION_WINDOW));
+        let files = (FILE_CALLS_AT_ONCE * (FILE_CHUNK_BYTES + FRAME_OVERHEAD)) as u64;
+        assert!(classes + snapshots + calls + files <= u64::from(CONNECTION_WINDOW));
     }
 
     #[test]

@@ -190,6 +190,27 @@ async fn unanswered_calls_are_limited_in_number_and_time() {
     two.stop().await;
 }
 
+#[tokio::test]
+async fn requests_about_files_wait_for_a_place_in_their_own_lane() {
+    let fixture = Fixture::new(2);
+    let (one, two) = (fixture.start(1), fixture.start(2));
+    one.sink.up(2).await;
+    let ask = |lane, question: Vec<u8>| one.cluster.call_about_files(NodeId(2), lane, question.into());
+    // These are never answered, and take all places of their lane.
+    let copies = futures::future::join_all((0..1_000).map(|_| ask(FileLane::Copy, Vec::new())));
+    let reads = futures::future::join_all((0..40).map(|byte| ask(FileLane::Read, vec![byte])));
+    let chunks = tokio::select! {
+        biased;
+        _ = copies => panic!("the reads have waited for the copies"),
+        chunks = soon("the chunks", reads) => chunks,
+    };
+    for (byte, chunk) in (0..).zip(chunks) {
+        assert!(chunk.unwrap() == vec![byte; registry::FILE_CHUNK_BYTES]);
+    }
+    one.stop().await;
+    two.stop().await;
+}
+
 fn resets(answers: &[Result<Bytes, CallError>]) -> usize {
     answers.iter().filter(|answer| matches!(answer, Err(CallError::Lost(_)))).count()
 }

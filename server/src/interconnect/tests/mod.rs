@@ -173,6 +173,14 @@ impl RecordingSink {
 }
 
 impl PeerSink for RecordingSink {
+    /// Answers with a full chunk of the request's first byte. An empty request gets no answer.
+    fn files(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
+        match question.first() {
+            Some(byte) => Box::pin(std::future::ready(vec![*byte; registry::FILE_CHUNK_BYTES].into())),
+            None => Box::pin(std::future::pending()),
+        }
+    }
+
     fn raft(&self, from: NodeId, messages: Vec<(PartitionId, PeerMessage)>) {
         self.record(Received::Raft(from.0, messages));
     }
