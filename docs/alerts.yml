@@ -63,6 +63,22 @@ groups:
           summary: "the disk of {{ $labels.instance }} is almost full: the node rejects messages and leads no partition"
           action: Free some space outside of data_dir. The node recovers when the free space is 1.25 times disk_reserve.
 
+      - alert: RoveFilesMissing
+        # A new node may copy for hours. That is no problem while the number falls.
+        expr: rove_media_missing_files > 0 and delta(rove_media_missing_files[15m]) >= 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks {{ $value }} files, and does not get them from other nodes"
+          action: Start the other nodes, free disk space, or restore the files from a backup. The log of the node says which.
+
+      - alert: RoveFilesDamaged
+        expr: increase(rove_media_damaged_files_total[6h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found files with a wrong hash"
+          action: The node copies them from other nodes. Check its disk, and run rove-server media check.
+
       - alert: RoveStateRestoring
         expr: rove_partitions_restoring > 0
         labels: {severity: warning}

@@ -11,6 +11,7 @@
 //! - [`cluster`] manages the cluster membership, the health of the nodes, leaders and drains.
 //!   [`interconnect`] is the transport between nodes.
 //! - [`storage`] keeps the Raft log, the conversation state and the directory on disk.
+//!   [`media`] keeps the files of messages, and copies them between nodes.
 //! - [`admin`] answers the operator's commands on this machine.
 //! - [`oidc`] checks the ID tokens of an OpenID provider.
 //! - [`tls`] loads the certificate for clients. [`release`] describes how releases differ within
@@ -27,6 +28,7 @@ mod expiry;
 pub mod http;
 pub mod interconnect;
 mod limits;
+pub mod media;
 pub mod oidc;
 mod output;
 mod panics;

@@ -16,6 +16,7 @@
 //!   decides which nodes lead and serve.
 //! - [`fanout`] decides which sessions receive an event, [`presence`] which accounts are online,
 //!   and [`push`] which members get a push notification.
+//! - [`media`] decides where files are kept.
 
 pub mod apply_version;
 pub mod cluster;
@@ -23,6 +24,7 @@ pub mod command;
 pub mod conversation;
 pub mod directory;
 pub mod fanout;
+pub mod media;
 pub mod node;
 pub mod partition;
 pub mod presence;

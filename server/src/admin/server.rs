@@ -28,6 +28,7 @@ use crate::cluster::change::{Change, ChangeRefused};
 use crate::cluster::{DrainProgress, Drainer};
 use crate::cluster::{Nodes, TransferError};
 use crate::http::{self, Api};
+use crate::media::{Media, MediaStatus};
 use crate::push::{Push, Tested};
 
 /// The parts of the node that the handlers use.
@@ -37,6 +38,7 @@ pub struct Admin {
     pub drainer: Arc<Drainer>,
     pub roster: Option<Arc<Roster>>,
     pub push: Option<Arc<Push>>,
+    pub media: Media,
     pub reload: Arc<dyn Reload>,
     pub api: Api,
 }
@@ -114,6 +116,8 @@ fn router(admin: Admin) -> Router {
         .route("/v1/reload", post(reload))
         .route("/v1/settings", get(settings))
         .route("/v1/settings/{key}", put(set))
+        .route("/v1/media", get(media))
+        .route("/v1/media/check", post(check_media))
         .route("/v1/push", get(push))
         .route("/v1/push/test", post(test_push))
         .merge(bots::router())
@@ -140,6 +144,15 @@ async fn log_change(request: extract::Request, next: Next) -> Response {
 
 pub(super) fn failure(status: StatusCode, error: impl Into<String>) -> Response {
     (status, Json(Failure { error: error.into() })).into_response()
+}
+
+async fn media(State(admin): State<Admin>) -> Json<MediaStatus> {
+    Json(admin.media.status())
+}
+
+async fn check_media(State(admin): State<Admin>) -> Json<MediaStatus> {
+    admin.media.begin_check();
+    Json(admin.media.status())
 }
 
 async fn settings(State(admin): State<Admin>) -> Json<Settings> {

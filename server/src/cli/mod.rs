@@ -1,4 +1,5 @@
-//! The command line: `rove-server init`, `pki`, `serve`, `dev`, `reload`, `admin` and `cluster`.
+//! The command line: `rove-server init`, `pki`, `serve`, `dev`, `reload`, `admin`, `media` and
+//! `cluster`.
 //!
 //! Results go to standard output, where programs can read them. Progress, hints and errors go to
 //! standard error.
@@ -18,6 +19,7 @@ mod cluster;
 mod dev;
 mod import;
 mod init;
+mod media;
 mod pki;
 mod reload;
 mod report;
@@ -65,6 +67,8 @@ enum Command {
     Reload(reload::ReloadArgs),
     /// Manage accounts, reports, invitations and settings of a running node
     Admin(admin::AdminArgs),
+    /// Show and check the pictures and files of a running node
+    Media(media::MediaArgs),
     /// Show the cluster, move a leader, drain, add, replace or remove a node
     Cluster(cluster::ClusterArgs),
 }
@@ -139,6 +143,8 @@ enum CliError {
     Reload(#[from] reload::ReloadCliError),
     #[error(transparent)]
     Admin(#[from] admin::AdminCliError),
+    #[error(transparent)]
+    Media(#[from] media::MediaCliError),
 }
 
 impl CliError {
@@ -149,9 +155,16 @@ impl CliError {
             | Self::Run(RunError::Tls(_) | RunError::Push(_) | RunError::Oidc(_) | RunError::WebDir { .. })
             | Self::Admin(admin::AdminCliError::Config(_))
             | Self::Reload(ReloadCliError::Config(_) | ReloadCliError::Refused(_))
+            | Self::Media(media::MediaCliError::Config(_))
             | Self::Cluster(cluster::ClusterCliError::Config(_)) => 2,
             Self::Run(RunError::NotAdmitted(FormationError::Removed { .. })) => 3,
-            Self::Run(_) | Self::Init(_) | Self::Pki(_) | Self::Cluster(_) | Self::Reload(_) | Self::Admin(_) => 1,
+            Self::Run(_)
+            | Self::Init(_)
+            | Self::Pki(_)
+            | Self::Cluster(_)
+            | Self::Reload(_)
+            | Self::Admin(_)
+            | Self::Media(_) => 1,
         }
     }
 }
@@ -173,6 +186,7 @@ pub fn main_as(release: Release) -> ExitCode {
         Command::Dev(args) => dev::run(&args),
         Command::Reload(args) => reload::command(&args).map_err(CliError::from),
         Command::Admin(args) => admin::command(&args).map_err(CliError::from),
+        Command::Media(args) => media::command(&args).map_err(CliError::from),
         Command::Cluster(args) => cluster::run(&args).map_err(CliError::from),
     };
     match done {

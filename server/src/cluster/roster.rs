@@ -35,6 +35,7 @@ use super::report::Report;
 use crate::cluster::Drainer;
 use crate::engine::Node;
 use crate::interconnect::{Interconnect, NotAllowed, PeerAddress};
+use crate::media::Media;
 use crate::storage::formation::FormationFile;
 
 /// The interval of log messages while this node waits for others.
@@ -360,7 +361,13 @@ impl Roster {
 
     /// Runs until `stop` is cancelled. Adopts the maps of the directory, drains this node if it is
     /// to leave, and ends the removal of nodes that have left every Raft group.
-    pub async fn watch(self: Arc<Self>, nodes: Arc<Nodes>, drainer: Arc<Drainer>, stop: CancellationToken) {
+    pub async fn watch(
+        self: Arc<Self>,
+        nodes: Arc<Nodes>,
+        media: Media,
+        drainer: Arc<Drainer>,
+        stop: CancellationToken,
+    ) {
         let node = nodes.node();
         let mut member_map = node.member_map();
         member_map.mark_changed();
@@ -381,7 +388,7 @@ impl Roster {
                 }
                 _ = check.tick() => {
                     self.drain_if_leaving(&drainer);
-                    self.end_leaving(&nodes, &mut left_at).await;
+                    self.end_leaving(&nodes, &media, &mut left_at).await;
                 }
             }
         }
@@ -405,7 +412,8 @@ impl Roster {
     ///
     /// The other nodes must have applied the new groups first. Otherwise they could still need the
     /// vote of the removed node. `left_at` has the log indexes from the previous check for this.
-    async fn end_leaving(&self, nodes: &Nodes, left_at: &mut Option<Vec<u64>>) {
+    /// They must also have copied their new files, while the leaving node is still a source.
+    async fn end_leaving(&self, nodes: &Nodes, media: &Media, left_at: &mut Option<Vec<u64>>) {
         let (node, earlier) = (nodes.node(), left_at.take());
         let next = self.formation.lock().map().and_then(|map| Some((map.without_leaving()?, map.clone())));
         let Some((next, map)) = next else { return };
@@ -425,7 +433,9 @@ impl Roster {
             |report: Report| report.partitions.iter().zip(&*indexes).all(|(replica, index)| replica.applied >= *index);
         let remaining =
             nodes.seen().into_iter().filter(|seen| next.present(seen.node).is_some() && seen.age < DOWN_AFTER);
-        if remaining.filter_map(|seen| seen.report).all(knows)
+        let (others, reports): (Vec<_>, Vec<_>) = remaining.filter_map(|seen| Some((seen.node, seen.report?))).unzip();
+        if reports.into_iter().all(knows)
+            && media.have_settled(others).await
             && let Err(error) = self.propose(node, next).await
         {
             tracing::debug!(%error, "the end of a node's removal has to wait");

@@ -121,6 +121,9 @@ impl MembersStatus {
         for node in learning.chunk_by(|one, other| one == other) {
             let _ = write!(text, "; node {} is catching up in {}", node[0], node.len());
         }
+        if settled == self.groups.len() && self.nodes.iter().any(|node| node.standing == "leaving") {
+            text.push_str("; waiting until the remaining nodes have all files");
+        }
         text
     }
 

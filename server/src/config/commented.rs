@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use super::{Accounts, Config, DEFAULT_CLUSTER_PORT};
+use super::{Accounts, Config, DEFAULT_CLUSTER_PORT, MediaSection};
 use crate::engine::KEPT_FOR_PEERS;
 
 const ADMIN: &str = r#"# The admin interface for other machines, over HTTPS. Each request must name the token in
@@ -34,6 +34,50 @@ const PUSH: &str = r#"# Push notifications. Use the same settings on every node.
 #   enabled = true
 
 "#;
+
+fn media(defaults: &MediaSection) -> String {
+    format!(
+        r#"# Pictures and files; see docs/files.md. To change a key, also remove the # before [media].
+# [media]
+
+# The directory of the files, which may be on another disk. If empty: media in data_dir. Uploads
+# stop when less than 10 times disk_reserve is free there.
+# dir = ""
+
+# Limits in MiB: of one file, of the posted files of an account, and of its unposted uploads. Use
+# the same values on every node.
+# max_file_mib = {max_file_mib}
+# account_mib = {account_mib}
+# unposted_mib = {unposted_mib}
+
+# Limits of the transfers that run at the same time on this node: of an account, and in total.
+# uploads_per_account = {uploads}
+# downloads_per_account = {downloads}
+# transfers = {transfers}
+
+# Megabytes per second that the node writes or checks. More delays messages on the same disk.
+# write_mb_per_s = {write_mb_per_s}
+
+# Seconds after which an upload that is not posted is deleted: a week.
+# keep_unposted_s = {keep_unposted_s}
+
+# Seconds between two searches for missing files (a day), and two checks of a file's hash (30 days).
+# repair_every_s = {repair_every_s}
+# hash_every_s = {hash_every_s}
+
+"#,
+        max_file_mib = defaults.max_file_mib,
+        account_mib = defaults.account_mib,
+        unposted_mib = defaults.unposted_mib,
+        uploads = defaults.uploads_per_account,
+        downloads = defaults.downloads_per_account,
+        transfers = defaults.transfers,
+        write_mb_per_s = defaults.write_mb_per_s,
+        keep_unposted_s = defaults.keep_unposted_s,
+        repair_every_s = defaults.repair_every_s,
+        hash_every_s = defaults.hash_every_s,
+    )
+}
 
 /// Returns a configuration with a description of every key. Keys with a default value are commented
 /// out, so that a later version can improve the default.
@@ -162,7 +206,7 @@ tls_key = "key.pem"
 # Days until a deleted account and its messages are erased. Until then, the deletion can be undone.
 # erase_after_days = {erase_after_days}
 
-# Log-in with ID tokens of an OpenID provider. With sign_up = true, everybody who can log in at the
+{media}# Log-in with ID tokens of an OpenID provider. With sign_up = true, everybody who can log in at the
 # provider gets an account, whatever [accounts] says.
 #   [oidc]
 #   issuer = "https://id.example"
@@ -187,6 +231,7 @@ tls_key = "key.pem"
 "#,
         cluster_port = DEFAULT_CLUSTER_PORT,
         keep_log = KEPT_FOR_PEERS,
+        media = media(&defaults.media),
         node_id = defaults.node_id,
         partitions = defaults.partitions,
         flush_s = defaults.flush_s,
@@ -221,7 +266,7 @@ mod tests {
             let rest = line.strip_prefix("# ")?;
             let name = rest.split(" =").next()?;
             let is_key = rest.contains(" = ") && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');
-            (is_key || rest == "[accounts]").then(|| rest.to_owned())
+            (is_key || rest == "[accounts]" || rest == "[media]").then(|| rest.to_owned())
         };
         text.lines().map(|line| key(line).unwrap_or_else(|| line.to_owned()) + "\n").collect()
     }
@@ -234,8 +279,9 @@ mod tests {
         let all = uncommented(&text).replace("advertise = \"chat.example:7683\"", "advertise = \"\"");
         assert_eq!(load(&all).unwrap(), Config::default());
         let written: toml::Table = toml::from_str(&all).unwrap();
-        assert_eq!(written.len(), 28, "every key is written");
+        assert_eq!(written.len(), 29, "every key is written");
         assert_eq!(written["accounts"].as_table().unwrap().len(), 8);
+        assert_eq!(written["media"].as_table().unwrap().len(), 11);
     }
 
     #[test]

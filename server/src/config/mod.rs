@@ -10,6 +10,7 @@ mod cluster;
 mod commented;
 mod edit;
 mod environment;
+mod media;
 
 use std::net::{Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -31,6 +32,7 @@ pub use cluster::{ClusterSection, DEFAULT_CLUSTER_PORT, PeerEntry};
 pub use commented::commented;
 pub(crate) use edit::set_value;
 pub use environment::{Environment, keys};
+pub use media::MediaSection;
 
 /// The default port for clients, on UDP and TCP. IANA has not assigned it.
 pub const DEFAULT_PORT: u16 = 7_683;
@@ -139,6 +141,7 @@ pub struct Config {
     pub log_format: LogFormat,
     pub log_level: String,
     pub accounts: Accounts,
+    pub media: MediaSection,
     /// The admin interface for other machines; `None` disables it.
     pub admin: Option<AdminSection>,
     /// Log-in through an OpenID provider; `None` disables it.
@@ -197,6 +200,7 @@ impl Default for Config {
             log_format: LogFormat::Text,
             log_level: "info".to_owned(),
             accounts: Accounts::default(),
+            media: MediaSection::default(),
             admin: None,
             oidc: None,
             push: None,
@@ -277,6 +281,7 @@ impl Config {
         if !self.web_dir.as_os_str().is_empty() {
             self.web_dir = dir.join(&self.web_dir);
         }
+        self.media.resolve(dir);
         if let Some(admin) = &mut self.admin {
             admin.token_file = dir.join(&admin.token_file);
         }
@@ -365,6 +370,7 @@ impl Config {
             cluster.check(self.node())?;
         }
         self.check_oidc()?;
+        self.media.check()?;
         self.accounts.check()
     }
 
@@ -469,6 +475,7 @@ pub(crate) mod tests {
             ("disk_reserve = 1048577", "disk_reserve"),
             ("disk_reserve = -1", "disk_reserve"),
             ("log_format = \"xml\"", "log_format"),
+            ("[media]\nwrite_mb_per_s = 0", "media.write_mb_per_s"),
             ("[accounts]\nrate_limit = true", "rate_limit"),
             ("[accounts]\naccess_token_minutes = 0", "accounts.access_token_minutes"),
             ("[accounts]\nrefresh_token_days = 99999", "accounts.refresh_token_days"),

@@ -129,6 +129,7 @@ impl DirectoryWriter {
     fn install(&mut self, staged: StagedDirectory, install: &Install) -> Result<(), DirectoryError> {
         self.directory.install(staged, install)?;
         self.count_revocation();
+        self.sink.replaced();
         let rows = self.directory.rows();
         let mut effects: Vec<DirectoryEffect> = rows.members()?.map(DirectoryEffect::Members).into_iter().collect();
         effects.push(DirectoryEffect::ApplyVersion(rows.meta()?.apply_version));

@@ -35,6 +35,9 @@ pub trait DirectorySink: Send + Sync + 'static {
     /// Returns the devices that are connected. After a snapshot has replaced the directory,
     /// [`DirectorySink::device_revoked`] is called for those that were revoked in the meantime.
     fn devices(&self) -> Vec<DeviceId>;
+
+    /// Reports that a snapshot has replaced the directory.
+    fn replaced(&self) {}
 }
 
 #[derive(Clone)]
@@ -60,6 +63,29 @@ impl<A: EffectSink, B: EffectSink> EffectSink for (Arc<A>, Arc<B>) {
     fn reset(&self, partition: PartitionId, last_hi: u64) {
         self.0.reset(partition, last_hi);
         self.1.reset(partition, last_hi);
+    }
+}
+
+/// Calls one sink after the other.
+impl<A: DirectorySink, B: DirectorySink> DirectorySink for (Arc<A>, Arc<B>) {
+    fn device_revoked(&self, device: DeviceId) {
+        self.0.device_revoked(device);
+        self.1.device_revoked(device);
+    }
+    fn profile_changed(&self, account: AccountId) {
+        self.0.profile_changed(account);
+        self.1.profile_changed(account);
+    }
+    fn avatar_changed(&self, account: AccountId, old: Option<FileRef>, new: Option<FileRef>) {
+        self.0.avatar_changed(account, old, new);
+        self.1.avatar_changed(account, old, new);
+    }
+    fn devices(&self) -> Vec<DeviceId> {
+        [self.0.devices(), self.1.devices()].concat()
+    }
+    fn replaced(&self) {
+        self.0.replaced();
+        self.1.replaced();
     }
 }
 

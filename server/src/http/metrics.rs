@@ -27,6 +27,7 @@ use prometheus_client::registry::{Registry, Unit};
 use crate::cluster::{Nodes, Seen};
 use crate::edge::EdgeStats;
 use crate::engine::{Node, Role};
+use crate::media::Media;
 use crate::push::Push;
 use push::PushCollector;
 use scrapes::Scrapes;
@@ -47,7 +48,7 @@ pub(super) struct Metrics {
 }
 
 impl Metrics {
-    pub(super) fn new(nodes: Arc<Nodes>, edge: Arc<EdgeStats>, push: Option<Arc<Push>>) -> Self {
+    pub(super) fn new(nodes: Arc<Nodes>, edge: Arc<EdgeStats>, media: Media, push: Option<Arc<Push>>) -> Self {
         let mut registry = Registry::with_prefix("rove");
         let requests = Family::default();
         registry.register("http_requests", "Requests to the HTTP API, by route and status", requests.clone());
@@ -64,6 +65,7 @@ impl Metrics {
         registry.register_collector(Box::new(NodeCollector(nodes.node().clone())));
         registry.register_collector(Box::new(EdgeCollector(edge)));
         registry.register_collector(Box::new(ClusterCollector(nodes)));
+        registry.register_collector(Box::new(MediaCollector(media)));
         if let Some(push) = push {
             registry.register_collector(Box::new(PushCollector(push)));
         }
@@ -71,10 +73,13 @@ impl Metrics {
     }
 
     /// Counts a response. Unknown paths share one label, so that clients cannot create labels.
-    pub(super) fn count(&self, route: Option<String>, status: StatusCode, took: Duration) {
+    /// `took` is `None` for an upload, whose duration depends on its client.
+    pub(super) fn count(&self, route: Option<String>, status: StatusCode, took: Option<Duration>) {
         let labels = RequestLabels { route: route.unwrap_or_else(|| "none".to_owned()), status: status.as_u16() };
         self.requests.get_or_create(&labels).inc();
-        self.duration.observe(took.as_secs_f64());
+        if let Some(took) = took {
+            self.duration.observe(took.as_secs_f64());
+        }
     }
 
     pub(super) async fn encode(&self, hashes: usize) -> Result<Bytes, fmt::Error> {
@@ -85,6 +90,20 @@ impl Metrics {
             Ok(text)
         };
         self.scrapes.next(text).await
+    }
+}
+
+#[derive(Debug)]
+struct MediaCollector(Media);
+
+impl Collector for MediaCollector {
+    fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let (mut out, status) = (Figures(encoder), self.0.status());
+        out.gauge("media_files", "Posted files on the disk of this node", status.files)?;
+        out.gauge("media_bytes", "Size of the posted files on the disk of this node", status.bytes)?;
+        out.gauge("media_missing_files", "Files that this node should have, but has not", status.missing)?;
+        out.total("media_copied_files", "Posted files that were copied from other nodes", status.copied)?;
+        out.total("media_damaged_files", "Files that were found with a wrong hash", status.damaged)
     }
 }
 

@@ -16,6 +16,7 @@ use crate::config::{ClusterSection, Config};
 use crate::edge::{Hub, HubConfig, Refusals};
 use crate::engine::{EffectSink, Node, NodeConfig, NodeRunner, Opened, ReplicaRuntime, Sinks, StartError, inbox};
 use crate::interconnect::{self, Interconnect, InterconnectConfig, InterconnectRunner};
+use crate::media::Changes;
 use crate::push::News;
 use crate::storage::formation::FormationFile;
 use crate::storage::private::make_private;
@@ -30,6 +31,8 @@ pub(super) struct Joined {
     pub(super) hub: Arc<Hub>,
     /// Notes for push notifications, if they are configured.
     pub(super) news: Option<Arc<News>>,
+    /// The changes that concern files.
+    pub(super) changes: Arc<Changes>,
     pub(super) node: Node,
     pub(super) runner: NodeRunner,
     /// The connections to the other nodes; `None` on a single node.
@@ -71,11 +74,13 @@ pub(super) async fn join(config: &Config, refusals: Arc<Refusals>) -> Result<Joi
         refusals,
     });
     let news = config.push.is_some().then(|| Arc::new(News::new(config.partitions)));
+    let changes = Arc::<Changes>::default();
+    let directory = Arc::new((hub.clone(), changes.clone()));
     let effects: Arc<dyn EffectSink> = match &news {
-        Some(news) => Arc::new((hub.clone(), news.clone())),
-        None => hub.clone(),
+        Some(news) => Arc::new((directory.clone(), news.clone())),
+        None => directory.clone(),
     };
-    let sinks = Sinks { effects, directory: hub.clone() };
+    let sinks = Sinks { effects, directory };
     let node_config = NodeConfig {
         partitions: config.partitions,
         flush_every: Duration::from_secs(config.flush_s),
@@ -85,10 +90,10 @@ pub(super) async fn join(config: &Config, refusals: Arc<Refusals>) -> Result<Joi
     };
     let Some(section) = &config.cluster else {
         let (node, runner) = Node::start(node_config, sinks)?;
-        return Ok(Joined { hub, news, node, runner, cluster: None });
+        return Ok(Joined { hub, news, changes, node, runner, cluster: None });
     };
-    let joined = join_cluster(config, section, node_config, sinks, hub).await?;
-    Ok(Joined { news, ..joined })
+    let (node, runner, cluster) = join_cluster(config, section, node_config, sinks, &hub).await?;
+    Ok(Joined { hub, news, changes, node, runner, cluster: Some(cluster) })
 }
 
 async fn join_cluster(
@@ -96,8 +101,8 @@ async fn join_cluster(
     section: &ClusterSection,
     node_config: NodeConfig,
     sinks: Sinks,
-    hub: Arc<Hub>,
-) -> Result<Joined, RunError> {
+    hub: &Arc<Hub>,
+) -> Result<(Node, NodeRunner, JoinedCluster), RunError> {
     let members: Vec<NodeId> = section.peers.iter().map(|peer| NodeId(peer.node)).collect();
     let mut opened = Opened::open(NodeConfig { members, keep_for_peers: section.keep_log, ..node_config })?;
     let (file, record) = FormationFile::open(&config.data_dir)?;
@@ -152,8 +157,7 @@ async fn join_cluster(
     hub.join_peers(peers.clone());
     let (node, node_runner) = opened.start(&map, sinks, peers, mail, replicas.handle())?;
     roster.running(node.clone());
-    let cluster = Some(JoinedCluster { transport, members, runner, replicas });
-    Ok(Joined { hub, news: None, node, runner: node_runner, cluster })
+    Ok((node, node_runner, JoinedCluster { transport, members, runner, replicas }))
 }
 
 /// Returns the error of a node that cannot take part. Quarantines a data directory that went back

@@ -42,6 +42,7 @@ use crate::erasure;
 use crate::expiry::Expiry;
 use crate::http::{self, Api, ApiConfig, ApiSlot, Files, NotificationLimits, TcpTls, TrustedProxies, Web};
 use crate::interconnect::{Interconnect, InterconnectError};
+use crate::media::Media;
 use crate::oidc::Issuer;
 use crate::push::{News, Push};
 use crate::storage::formation::FormationFileError;
@@ -158,7 +159,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
             // Nothing is started that needs a drain.
             () = signals.next() => return Ok(()),
         };
-        let Joined { hub, news, node, runner, cluster } = joined;
+        let Joined { hub, news, changes, node, runner, cluster } = joined;
         let (transport, connected) = match cluster {
             Some(cluster) => (Some(cluster.transport), Some((cluster.members, cluster.runner, cluster.replicas))),
             None => (None, None),
@@ -166,10 +167,24 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         let roster = connected.as_ref().map(|(members, ..)| members.roster().clone());
         let push = gateways.zip(news);
         let clients = Clients { quic, sessions, udp, https, served, web };
-        let parts = Parts { hub, push, node, transport, roster, clients, remote, hangup, shutdown };
+        let disk_reserve = Arc::new(AtomicU64::new(config.disk_reserve << 20));
+        let media = Media::new(node.clone(), transport.clone(), changes, config, disk_reserve.clone());
+        let parts = Parts {
+            hub,
+            push,
+            node,
+            media: media.clone(),
+            disk_reserve,
+            transport,
+            roster,
+            clients,
+            remote,
+            hangup,
+            shutdown,
+        };
         let running = Running::start(config, start, parts)?;
         if let Some((members, ..)) = &connected {
-            members.running(running.nodes.clone());
+            members.running(running.nodes.clone(), media);
         }
         let result = running.until_stopped(runner, signals).await;
         if let Some((_, cluster, _replicas)) = connected {
@@ -187,6 +202,9 @@ struct Parts {
     hub: Arc<Hub>,
     push: Option<(rove_push::Gateways, Arc<News>)>,
     node: Node,
+    media: Media,
+    /// `disk_reserve` in bytes.
+    disk_reserve: Arc<AtomicU64>,
     transport: Option<Interconnect>,
     roster: Option<Arc<Roster>>,
     clients: Clients,
@@ -309,7 +327,8 @@ struct Running {
 
 impl Running {
     fn start(config: &Config, start: Start, parts: Parts) -> Result<Self, RunError> {
-        let Parts { hub, push, node, transport, roster, clients, remote, hangup, shutdown } = parts;
+        let Parts { hub, push, node, media, disk_reserve, transport, roster, clients, remote, hangup, shutdown } =
+            parts;
         let Clients { quic, sessions, udp, https, served, web } = clients;
         let quic_address = udp.local_addr().map_err(system("the UDP socket has no address"))?;
         let about = about(config, quic_address, &served.current().pin());
@@ -323,7 +342,7 @@ impl Running {
             .unzip();
         let issuer = config.oidc.clone().map(Issuer::new).transpose().map_err(RunError::Oidc)?;
         let has_plain_page = web.plain && !web.files.is_empty();
-        let api = Api::new(nodes.clone(), hub.clone(), push.clone(), issuer, web, api_config(config));
+        let api = Api::new(nodes.clone(), hub.clone(), media.clone(), push.clone(), issuer, web, api_config(config));
         let api = api.map_err(|_| RunError::Randomness)?;
         let router = http::router(api.clone());
         let secret = config.data_dir.join(ENDPOINT_SECRET);
@@ -353,12 +372,13 @@ impl Running {
         let expiring = expiry.clone().watch(shutdown.clone());
         let data_dir = config.data_dir.clone();
         let space = move || space_of(&data_dir);
-        let disk_reserve = Arc::new(AtomicU64::new(config.disk_reserve << 20));
         let duties = carry_out_duties(nodes.clone(), disk_reserve.clone(), space, shutdown.clone());
         let drainer = Arc::new(Drainer::new(nodes.clone(), drain));
         let raising = raise(node.clone(), roster.clone(), shutdown.clone());
         let erasing = erasure::watch(node.clone(), config.erase_within(), shutdown.clone());
-        let members = roster.clone().map(|roster| roster.watch(nodes.clone(), drainer.clone(), shutdown.clone()));
+        let repairing = media.clone().watch(shutdown.clone());
+        let members =
+            roster.clone().map(|roster| roster.watch(nodes.clone(), media.clone(), drainer.clone(), shutdown.clone()));
         let Start { ready_file, announce, log, read_config, source } = start;
         let listening = Arc::new(Listening {
             quic: quic_address,
@@ -391,6 +411,7 @@ impl Running {
                 erasing,
                 raising,
                 reloading,
+                repairing,
                 futures::future::OptionFuture::from(members),
                 futures::future::OptionFuture::from(pushing)
             );
@@ -400,6 +421,7 @@ impl Running {
             drainer: drainer.clone(),
             roster: roster.clone(),
             push,
+            media,
             reload: reloader,
             api,
         };

@@ -5,10 +5,13 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use rove_core::cluster::formation::Boot;
+use rove_core::media::Question;
 use rove_core::node::Event;
 use rove_core::partition::forwarding::{Forward, ForwardAck};
 use rove_core::raft::PeerMessage;
 use rove_protocol::ids::{NodeId, PartitionId};
+use tokio::runtime::Handle;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::cluster::{Nodes, Roster, confirmation};
 use crate::edge::{Hub, PresencePeers};
@@ -16,6 +19,7 @@ use crate::engine::{PeerInbox, Peers};
 use crate::interconnect::{
     Interconnect, NotAllowed, PeerHello, PeerSink, SnapshotError, SnapshotHeader, SnapshotReceiver, SnapshotSource,
 };
+use crate::media::Media;
 use crate::storage::formation::FormationFile;
 use crate::storage::runs::RunRecord;
 
@@ -27,11 +31,13 @@ pub(super) struct Members {
     runs: Arc<RunRecord>,
     /// Set when this node serves. Until then, queries about its health get an empty answer.
     nodes: OnceLock<Arc<Nodes>>,
+    /// Set at the same time, with the runtime that serves clients.
+    media: OnceLock<(Media, Handle)>,
 }
 
 impl Members {
     pub(super) fn new(inbox: PeerInbox, roster: Arc<Roster>, hub: Arc<Hub>, runs: Arc<RunRecord>) -> Arc<Self> {
-        Arc::new(Self { inbox, roster, hub, runs, nodes: OnceLock::new() })
+        Arc::new(Self { inbox, roster, hub, runs, nodes: OnceLock::new(), media: OnceLock::new() })
     }
 
     pub(super) fn roster(&self) -> &Arc<Roster> {
@@ -39,8 +45,9 @@ impl Members {
     }
 
     /// Starts answering queries of the peers.
-    pub(super) fn running(&self, nodes: Arc<Nodes>) {
+    pub(super) fn running(&self, nodes: Arc<Nodes>, media: Media) {
         // Cannot fail: it is called once.
+        let _ = self.media.set((media, Handle::current()));
         let _ = self.nodes.set(nodes);
     }
 }
@@ -97,6 +104,15 @@ impl PeerSink for Members {
             Some(nodes) => nodes.clone().answer(&question),
             None => Box::pin(std::future::ready(Bytes::new())),
         }
+    }
+
+    fn files(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
+        let (Some((media, runtime)), Some(question)) = (self.media.get(), Question::decode(&question)) else {
+            return Box::pin(std::future::ready(Bytes::new()));
+        };
+        // The transport shares its thread with the replicas, which must not wait for files.
+        let answer = AbortOnDropHandle::new(runtime.spawn(media.clone().answer(question)));
+        Box::pin(async { answer.await.unwrap_or_default() })
     }
 
     fn snapshot(

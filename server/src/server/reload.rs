@@ -275,7 +275,7 @@ mod tests {
         for key in crate::config::tests::every_key() {
             let column = if AT_ONCE.contains(&key.as_str()) { 1 } else { 2 };
             let named = match key.split_once('.') {
-                Some((table @ ("accounts" | "oidc" | "push"), _)) => format!("`[{table}]`"),
+                Some((table @ ("accounts" | "media" | "oidc" | "push"), _)) => format!("`[{table}]`"),
                 _ => format!("`{key}`"),
             };
             let columns: Vec<usize> = (1..=2).filter(|at| rows.iter().any(|row| row[*at].contains(&named))).collect();

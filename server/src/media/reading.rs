@@ -1,0 +1,94 @@
+//! Reads posted files for downloads, from this node or from others.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use futures::StreamExt as _;
+use futures::stream::{self, BoxStream};
+use rove_core::media::{Question, Scope, Upload};
+use rove_protocol::file::FileRef;
+use rove_protocol::ids::NodeId;
+
+use super::disk::Hasher;
+use super::{Media, MediaError};
+
+/// A download in progress.
+struct Reader {
+    media: Media,
+    upload: Upload,
+    /// The bytes that are not read yet.
+    left: Range<u64>,
+    /// The node that had the last chunk.
+    source: NodeId,
+    /// Present if the whole file is read.
+    hasher: Option<Hasher>,
+}
+
+impl Media {
+    /// Returns a range of a posted file, in chunks that are read on demand. If the source fails,
+    /// the stream continues with another node.
+    ///
+    /// A whole file is hashed on the way. If it is damaged, an error replaces its last chunk, and
+    /// the source repairs it.
+    pub async fn read(
+        &self,
+        scope: Scope,
+        file: FileRef,
+        range: Range<u64>,
+    ) -> Result<BoxStream<'static, Result<Bytes, MediaError>>, MediaError> {
+        let left = range.start..range.end.min(file.size);
+        let hasher = (left == (0..file.size)).then(Hasher::default);
+        let upload = Upload::copy_of(scope, file);
+        let mut reader = Reader { media: self.clone(), upload, left, source: self.me(), hasher };
+        // An error is of more use before the head of the response is sent.
+        let first = reader.next().await?;
+        let rest =
+            stream::try_unfold(
+                reader,
+                |mut reader| async move { Ok(reader.next().await?.map(|chunk| (chunk, reader))) },
+            );
+        Ok(stream::iter(first.map(Ok)).chain(rest).boxed())
+    }
+}
+
+impl Reader {
+    async fn next(&mut self) -> Result<Option<Bytes>, MediaError> {
+        if self.left.is_empty() {
+            return Ok(None);
+        }
+        let mut chunk = self.read_from(self.source).await;
+        if chunk.is_empty() {
+            chunk = self.read_elsewhere().await?;
+        }
+        self.left.start += chunk.len() as u64;
+        if let Some(hasher) = &mut self.hasher {
+            hasher.update(&chunk);
+        }
+        let Upload { scope, file, .. } = self.upload;
+        if self.hasher.take_if(|_| self.left.is_empty()).is_some_and(|hasher| hasher.finish() != file.sha256) {
+            self.media.call(self.source, Question::Suspect { scope, file }).await;
+            return Err(MediaError::Unavailable);
+        }
+        Ok(Some(chunk))
+    }
+
+    async fn read_from(&self, node: NodeId) -> Bytes {
+        self.media.read_from(node, self.upload, self.left.start, self.left.end - self.left.start).await
+    }
+
+    /// Finds another source, and reads the next chunk from it.
+    async fn read_elsewhere(&mut self) -> Result<Bytes, MediaError> {
+        let Upload { scope, file, .. } = self.upload;
+        self.media.notice_missing(scope, file);
+        let (nodes, has) = (self.media.nodes(), Question::Has { scope, file });
+        let survey = self.media.survey(scope, nodes, has, |survey| survey.sources().next().is_some()).await;
+        for source in survey.sources() {
+            let chunk = self.read_from(source).await;
+            if !chunk.is_empty() {
+                self.source = source;
+                return Ok(chunk);
+            }
+        }
+        Err(if survey.is_nowhere() { MediaError::NotFound } else { MediaError::Unavailable })
+    }
+}

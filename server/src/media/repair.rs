@@ -1,0 +1,235 @@
+//! Makes the disk of this node match the rows: for one file, and for all files.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures::{StreamExt as _, stream};
+use rove_core::media::{Holding, Question, RepairStep, Scope, Survey, Upload, repair_step};
+use rove_protocol::file::{FileHash, FileRef};
+use rove_protocol::ids::PartitionId;
+
+use super::changes::Job;
+use super::disk::{Disk, Found};
+use super::{Media, MediaError};
+
+/// Files that a repair copies at the same time. Small files mostly wait for round trips and syncs.
+const COPIES_AT_ONCE: usize = 4;
+/// How long a file without a row is left alone after it was held. 60 s: its post is applied or
+/// rejected within a few elections.
+const HELD_FOR: Duration = Duration::from_secs(60);
+
+impl Media {
+    /// Does a job. After an error, a repair of all files must follow.
+    pub(super) async fn work(&self, job: Job) -> Result<(), MediaError> {
+        match job {
+            Job::Posted(upload) => {
+                let Upload { scope, file, account } = upload;
+                let votes = self.votes(scope) || self.voters(scope).is_empty();
+                let end = move |disk: &Disk| {
+                    if votes && !disk.has(scope, file)? {
+                        disk.adopt(upload)?;
+                    }
+                    disk.delete_upload(scope, account, file.sha256)
+                };
+                self.change(scope, file.sha256, end).await?;
+                self.settle(scope, file.sha256).await
+            }
+            Job::Freed(scope, sha256) => self.settle(scope, sha256).await,
+            Job::Missed(scope, file) => {
+                let is_lost = move |disk: &Disk| {
+                    Ok(!disk.has(scope, file)? && disk.look(Upload::copy_of(scope, file))? == Holding::Nothing)
+                };
+                // Other files may be lost too.
+                if self.on_disk(is_lost).await? && self.row(scope, file.sha256).await?.is_some() {
+                    self.0.changes.repair_wanted.notify_one();
+                }
+                Ok(())
+            }
+            Job::Hash(scope, sha256) => self.hash(scope, sha256).await,
+        }
+    }
+
+    /// Notes that a download has not found a file here.
+    pub(super) fn notice_missing(&self, scope: Scope, file: FileRef) {
+        if self.votes(scope) {
+            self.0.changes.push(Job::Missed(scope, file));
+        }
+    }
+
+    /// Keeps, copies or deletes one file, as its row demands.
+    async fn settle(&self, scope: Scope, sha256: FileHash) -> Result<(), MediaError> {
+        let mut has_caught_up = false;
+        loop {
+            // An incomplete state lacks rows, and a replica that has just started knows no voters.
+            if self.0.node.is_restoring() || self.voters(scope).is_empty() {
+                return Err(MediaError::Unavailable);
+            }
+            let row = self.row(scope, sha256).await?;
+            let is_here = self.on_disk(move |disk| row.map_or(Ok(false), |file| disk.has(scope, file))).await?;
+            match (repair_step(row.is_some(), self.votes(scope), is_here), row) {
+                (RepairStep::Keep, _) => return self.delete_copy(scope, sha256).await,
+                (RepairStep::Copy, Some(file)) => {
+                    let copied = self.copy(scope, file).await;
+                    // The message may have been deleted in the meantime.
+                    if self.row(scope, sha256).await?.is_some() {
+                        return copied;
+                    }
+                }
+                _ if !has_caught_up => {
+                    self.0.node.catch_up(self.partition(scope)).await?;
+                    has_caught_up = true;
+                }
+                (RepairStep::Release, Some(file)) => {
+                    let has = Question::Has { scope, file };
+                    if !self.survey(scope, self.voters(scope), has, Survey::is_on_all_voters).await.is_on_all_voters() {
+                        return Err(MediaError::Unavailable);
+                    }
+                    break;
+                }
+                _ => break,
+            }
+        }
+        self.change(scope, sha256, move |disk| disk.delete(scope, sha256)).await?;
+        self.delete_copy(scope, sha256).await
+    }
+
+    async fn delete_copy(&self, scope: Scope, sha256: FileHash) -> Result<(), MediaError> {
+        self.change(scope, sha256, move |disk| disk.delete_upload(scope, Upload::NO_ACCOUNT, sha256)).await
+    }
+
+    /// Copies a posted file from another node. [`MediaError::NotFound`] means that no node that can
+    /// be reached has it.
+    async fn copy(&self, scope: Scope, file: FileRef) -> Result<(), MediaError> {
+        let copy = Upload::copy_of(scope, file);
+        if self.look(copy).await? != Holding::Complete {
+            let survey = self.survey(scope, self.nodes(), Question::Has { scope, file }, |_| false).await;
+            let mut sources: Vec<_> = survey.sources().collect();
+            // Spreads the load over the sources.
+            let first = usize::from(file.sha256.0[0]).checked_rem(sources.len()).ok_or(MediaError::NotFound)?;
+            sources.rotate_left(first);
+            let mut fetched = Err(MediaError::NotFound);
+            for source in sources {
+                fetched = self.fetch(copy, source, Holding::Complete).await;
+                match fetched {
+                    Ok(()) => break,
+                    Err(MediaError::WrongHash) => drop(self.call(source, Question::Suspect { scope, file }).await),
+                    Err(_) => {}
+                }
+            }
+            fetched?;
+            self.0.copied.fetch_add(1, Ordering::Relaxed);
+        }
+        let keep = move |disk: &Disk| {
+            disk.hold(copy)?;
+            disk.delete_upload(scope, copy.account, file.sha256)?;
+            disk.has(scope, file)
+        };
+        if self.change(scope, file.sha256, keep).await? { Ok(()) } else { Err(MediaError::Interrupted) }
+    }
+
+    /// Compares all rows with the disk. Returns false if work is left for another attempt.
+    pub(super) async fn repair(&self) -> Result<bool, MediaError> {
+        let _repairing = self.0.repairing.lock().await;
+        let voters = self.all_voters();
+        if voters.is_empty() || self.0.node.is_restoring() {
+            return Ok(false);
+        }
+        let voting = (0..).map(PartitionId).zip(&voters).filter(|(_, voters)| voters.contains(&self.me()));
+        let voting: Vec<PartitionId> = voting.map(|(partition, _)| partition).collect();
+        // Counts first, so that the metric shows at once how much is left to copy.
+        let mut missing = 0;
+        for partition in &voting {
+            let mut after = None;
+            while let Some(files) = self.next_missing(*partition, &mut after).await? {
+                missing += files.len() as u64;
+            }
+        }
+        self.0.missing.store(missing, Ordering::Relaxed);
+        let (lost, failed) = if missing > 0 { self.copy_missing(voting).await? } else { (0, 0) };
+        self.0.missing.store(lost + failed, Ordering::Relaxed);
+        if lost + failed > 0 {
+            tracing::warn!(on_no_node = lost, not_copied = failed, "files are missing; the node tries again");
+        }
+        *self.0.settled.lock() = (failed == 0).then_some(voters);
+        let is_swept = self.sweep().await?;
+        let keep = self.config().keep_unposted();
+        self.on_disk(move |disk| disk.expire_uploads(keep)).await?;
+        Ok(lost + failed == 0 && is_swept)
+    }
+
+    /// Returns the files of the next page of rows that are not on the disk. `None` after the last
+    /// page.
+    async fn next_missing(
+        &self,
+        partition: PartitionId,
+        after: &mut Option<(Scope, FileRef)>,
+    ) -> Result<Option<Vec<(Scope, FileRef)>>, MediaError> {
+        let mut files = self.rows(partition, *after).await?;
+        let Some(last) = files.last() else { return Ok(None) };
+        *after = Some(*last);
+        self.on_disk(move |disk| {
+            files.retain(|(scope, file)| !disk.has(*scope, *file).unwrap_or(false));
+            Ok(Some(files))
+        })
+        .await
+    }
+
+    /// Copies the missing files of these partitions. Returns how many no node has, and how many
+    /// could not be copied for another reason.
+    async fn copy_missing(&self, partitions: Vec<PartitionId>) -> Result<(u64, u64), MediaError> {
+        let (mut lost, mut failed) = (0, 0);
+        for partition in partitions {
+            let mut after = None;
+            while let Some(files) = self.next_missing(partition, &mut after).await? {
+                let copies: Vec<_> = files.into_iter().map(|(scope, file)| self.settle(scope, file.sha256)).collect();
+                let mut copies = stream::iter(copies).buffer_unordered(COPIES_AT_ONCE);
+                while let Some(copied) = copies.next().await {
+                    match copied {
+                        Ok(()) => {
+                            let missing = self.0.missing.load(Ordering::Relaxed);
+                            self.0.missing.store(missing.saturating_sub(1), Ordering::Relaxed);
+                        }
+                        Err(MediaError::NotFound) => lost += 1,
+                        Err(_) => failed += 1,
+                    }
+                }
+            }
+        }
+        Ok((lost, failed))
+    }
+
+    /// Deletes the files that this node need not keep, and counts the others. Returns false if some
+    /// cannot be deleted yet.
+    async fn sweep(&self) -> Result<bool, MediaError> {
+        let (mut files, mut bytes, mut is_swept) = (0, 0, true);
+        for shelf in self.on_disk(Disk::shelves).await? {
+            for found in self.on_disk(move |disk| disk.files_in(&shelf)).await? {
+                let is_kept = self.sweep_file(found).await;
+                is_swept &= is_kept.is_ok();
+                if is_kept != Ok(false) && !found.is_damaged {
+                    (files, bytes) = (files + 1, bytes + found.file.size);
+                }
+            }
+        }
+        self.0.disk.set_usage(files, bytes);
+        Ok(is_swept)
+    }
+
+    /// Deletes a file unless it must be kept. Returns whether it is kept.
+    async fn sweep_file(&self, found: Found) -> Result<bool, MediaError> {
+        let Found { scope, file, is_damaged, age } = found;
+        match self.row(scope, file.sha256).await? {
+            Some(_) if self.votes(scope) => return Ok(true),
+            Some(_) => {}
+            None if age < HELD_FOR.min(self.config().keep_unposted()) => return Err(MediaError::Unavailable),
+            // The node may have been started with an empty or a wrong data directory by mistake.
+            None if !self.is_known(scope).await? => return Ok(true),
+            None => {}
+        }
+        self.settle(scope, file.sha256).await?;
+        if is_damaged && !self.votes(scope) {
+            self.change(scope, file.sha256, move |disk| disk.delete(scope, file.sha256)).await?;
+        }
+        self.on_disk(move |disk| disk.has(scope, file)).await
+    }
+}

@@ -1,0 +1,146 @@
+//! The background work on files: when the node repairs, and when it hashes.
+
+use std::sync::atomic::Ordering;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use futures::{StreamExt as _, stream};
+use rove_core::media::{Scope, is_due_for_hashing};
+use rove_protocol::file::FileHash;
+use rove_protocol::ids::NodeId;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::disk::{Disk, Hasher};
+use super::{CHUNK, Media, MediaError};
+use crate::interconnect::Interconnect;
+
+/// Jobs that run at the same time. 16: deletions do not wait behind a few large copies.
+const JOBS_AT_ONCE: usize = 16;
+/// How often the node looks for new voters and for an emptied directory.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// The first and the longest time before an unfinished repair is repeated. The time doubles.
+const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(600));
+/// After a repair, the node rests as long as the repair took, but within these limits. So requests
+/// for a lost file cannot keep the node busy.
+const REST: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(60));
+
+impl Media {
+    /// Does the background work until `stop` is cancelled.
+    pub async fn watch(self, stop: CancellationToken) {
+        stop.run_until_cancelled(async {
+            if self.0.node.ready().await {
+                tokio::join!(self.do_jobs(), self.keep_repairing(), self.look_around(), self.keep_hashing());
+            }
+        })
+        .await;
+    }
+
+    /// Makes the node hash all its files now, and repair what is damaged or missing.
+    pub fn begin_check(&self) {
+        if !self.0.checking.swap(true, Ordering::AcqRel) {
+            self.0.check_wanted.notify_one();
+        }
+    }
+
+    async fn do_jobs(&self) {
+        let changes = &self.0.changes;
+        let jobs = stream::unfold((), |()| async move { Some((changes.next().await, ())) });
+        let work = |job| async move {
+            if let Err(error) = self.work(job).await {
+                tracing::debug!(?job, %error, "the work on a file is left to the next repair");
+                changes.repair_wanted.notify_one();
+            }
+        };
+        jobs.for_each_concurrent(JOBS_AT_ONCE, work).await;
+    }
+
+    async fn keep_repairing(&self) {
+        let (every, mut retry) = (self.config().repair_every(), RETRY.0);
+        loop {
+            let began = Instant::now();
+            let is_done = self.repair().await == Ok(true);
+            sleep(began.elapsed().clamp(REST.0, REST.1)).await;
+            let wait = if is_done { every } else { retry.min(every) };
+            retry = if is_done { RETRY.0 } else { (retry * 2).min(RETRY.1) };
+            if timeout(wait, self.0.changes.repair_wanted.notified()).await.is_ok() {
+                retry = RETRY.0;
+            }
+        }
+    }
+
+    /// Asks for a repair when the voters change, when the directory is new or was emptied, and when
+    /// a node returns that may have missing files.
+    async fn look_around(&self) {
+        let (mut voters, mut peers) = (self.all_voters(), self.connected());
+        loop {
+            let (voters_before, peers_before) = (voters, peers);
+            (voters, peers) = (self.all_voters(), self.connected());
+            let has_new_source = peers != peers_before && self.0.missing.load(Ordering::Relaxed) > 0;
+            // Other work reports the errors of the disk. This would do so every second.
+            let is_new = |disk: &Disk| {
+                Ok(matches!(disk.hashed_until(), Ok(None)) && disk.set_hashed_until(SystemTime::now()).is_ok())
+            };
+            if self.on_disk(is_new).await == Ok(true) || voters != voters_before || has_new_source {
+                self.0.changes.repair_wanted.notify_one();
+            }
+            sleep(LOOK_EVERY).await;
+        }
+    }
+
+    fn connected(&self) -> Vec<NodeId> {
+        let peers = self.0.transport.iter().flat_map(Interconnect::peers);
+        peers.filter(|peer| peer.connected).map(|peer| peer.node).collect()
+    }
+
+    async fn keep_hashing(&self) {
+        let period = self.config().repair_every().min(Duration::from_secs(self.config().hash_every_s));
+        loop {
+            // Counts from the last run, also across restarts.
+            let until = self.on_disk(Disk::hashed_until).await.ok().flatten();
+            let waited = until.and_then(|until| until.elapsed().ok()).unwrap_or_default();
+            let is_check = timeout(period.saturating_sub(waited), self.0.check_wanted.notified()).await.is_ok();
+            let hashed = self.hash_since(if is_check { UNIX_EPOCH } else { until.unwrap_or(UNIX_EPOCH) }).await;
+            if is_check {
+                // The status shows the result.
+                let _ = self.repair().await;
+                self.0.checking.store(false, Ordering::Release);
+            }
+            if hashed.is_err() {
+                sleep(period.min(REST.1)).await;
+            }
+        }
+    }
+
+    /// Hashes the files whose turn has come since `from`.
+    async fn hash_since(&self, from: SystemTime) -> Result<(), MediaError> {
+        let (now, every_s) = (SystemTime::now(), self.config().hash_every_s);
+        let seconds = |time: SystemTime| time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        for shelf in self.on_disk(Disk::shelves).await? {
+            for found in self.on_disk(move |disk| disk.files_in(&shelf)).await? {
+                if is_due_for_hashing(found.file.sha256, seconds(from), seconds(now), every_s) {
+                    self.hash(found.scope, found.file.sha256).await?;
+                }
+            }
+        }
+        self.on_disk(move |disk| disk.set_hashed_until(now)).await
+    }
+
+    /// Hashes a posted file. If it is damaged or cannot be read, sets it aside for the repair.
+    pub(super) async fn hash(&self, scope: Scope, sha256: FileHash) -> Result<(), MediaError> {
+        // No other hashing and no copy replaces the file in the meantime.
+        let _copying = self.0.copying.lock(scope, sha256).await;
+        let Some(mut file) = self.on_disk(move |disk| disk.open(scope, sha256)).await? else { return Ok(()) };
+        let (mut hasher, mut more) = (Hasher::default(), Ok(true));
+        while matches!(more, Ok(true)) {
+            self.0.pace.wait(CHUNK).await;
+            (more, hasher, file) = self.on_disk(move |_| Ok((hasher.read_from(&file), hasher, file))).await?;
+        }
+        if more.is_err() || hasher.finish() != sha256 {
+            tracing::warn!(?scope, %sha256, "a file is damaged, and is copied from another node; check the disk");
+            self.change(scope, sha256, move |disk| disk.set_aside(scope, sha256)).await?;
+            self.0.damaged.fetch_add(1, Ordering::Relaxed);
+            self.0.changes.repair_wanted.notify_one();
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,98 @@
+//! Runs work on the disk: outside the runtime, one change of a file at a time, at a limited rate.
+
+use std::collections::HashMap;
+use std::io;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rove_core::media::Scope;
+use rove_protocol::file::FileHash;
+use tokio::sync::OwnedMutexGuard;
+use tokio::time::Instant;
+
+use super::disk::Disk;
+use super::{Media, MediaError, disk_failed};
+
+/// Limit of threads that wait for the disk. 32 keep a fast disk busy.
+pub(super) const DISK_THREADS: usize = 32;
+
+impl Media {
+    /// Runs `work` on a thread that may block. It runs to its end even if the future is dropped.
+    pub(super) async fn on_disk<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Disk) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, MediaError> {
+        let permit = self.0.disk_threads.clone().acquire_owned().await.map_err(|_| MediaError::Unavailable)?;
+        let shared = self.0.clone();
+        let done = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            work(&shared.disk).map_err(|error| disk_failed(&shared.disk, &error))
+        });
+        done.await.unwrap_or(Err(MediaError::Unavailable))
+    }
+
+    /// Runs `work` like [`Media::on_disk`], while nothing else changes this file or its uploads.
+    pub(super) async fn change<T: Send + 'static>(
+        &self,
+        scope: Scope,
+        sha256: FileHash,
+        work: impl FnOnce(&Disk) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, MediaError> {
+        let guard = self.0.writing.lock(scope, sha256).await;
+        self.on_disk(move |disk| {
+            let _guard = guard;
+            work(disk)
+        })
+        .await
+    }
+}
+
+type Lock = tokio::sync::Mutex<()>;
+
+/// A lock for each file. Only locks that are held or awaited take memory.
+#[derive(Default)]
+pub(super) struct Locks(Mutex<HashMap<(Scope, FileHash), Weak<Lock>>>);
+
+impl Locks {
+    pub(super) async fn lock(&self, scope: Scope, sha256: FileHash) -> OwnedMutexGuard<()> {
+        self.get(scope, sha256).lock_owned().await
+    }
+
+    fn get(&self, scope: Scope, sha256: FileHash) -> Arc<Lock> {
+        let mut locks = self.0.lock();
+        locks.retain(|_, lock| lock.strong_count() > 0);
+        let entry = locks.entry((scope, sha256)).or_default();
+        let lock = entry.upgrade().unwrap_or_default();
+        *entry = Arc::downgrade(&lock);
+        lock
+    }
+}
+
+/// Limits the bytes per second that all transfers together write. Faster writes would delay the
+/// syncs of the Raft log on the same disk.
+pub(super) struct Pace {
+    mb_per_s: u64,
+    /// The time at which the bytes so far are paid for.
+    next: Mutex<Instant>,
+}
+
+impl Pace {
+    pub(super) fn new(mb_per_s: u64) -> Self {
+        Self { mb_per_s: mb_per_s.max(1), next: Mutex::new(Instant::now()) }
+    }
+
+    /// Waits until it is the turn of `bytes`. Callers are served in order.
+    pub(super) async fn wait(&self, bytes: usize) {
+        let now = Instant::now();
+        let turn = {
+            let mut next = self.next.lock();
+            let turn = now.max(*next);
+            *next = turn + Duration::from_micros(bytes as u64 / self.mb_per_s);
+            turn
+        };
+        if turn > now {
+            tokio::time::sleep_until(turn).await;
+        }
+    }
+}
