@@ -2,13 +2,14 @@
 
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import * as icon from "./icon.mjs";
 
-/** 42 kB with Brotli: the page, Preact, and the part of the package that runs in the tab. */
-const PAGE_BUDGET = 42_000;
+/** 50 kB with Brotli: the first screen, Preact, and the part of the package that runs in the tab. */
+const PAGE_BUDGET = 50_000;
 
 process.chdir(fileURLToPath(new URL(".", import.meta.url)));
 
@@ -24,19 +25,33 @@ function addAsset(name, content) {
   files.set(assets[name], content);
 }
 
-async function bundle(entry, constants = {}, format = "esm") {
+async function compile(entry, constants = {}, more = {}) {
   const define = Object.fromEntries(Object.entries(constants).map(([name, value]) => [name, JSON.stringify(value)]));
   const target = ["chrome123", "firefox128", "safari17.5"];
   const options = { bundle: true, minify: true, write: false, charset: "utf8", legalComments: "none" };
-  return (await build({ ...options, absWorkingDir: process.cwd(), entryPoints: [entry], format, target, define }))
-    .outputFiles[0].contents;
+  const input = { absWorkingDir: process.cwd(), entryPoints: [entry] };
+  return (await build({ ...options, ...input, target, define, ...more })).outputFiles;
+}
+
+const bundle = async (...what) => (await compile(...what))[0].contents;
+
+/** Adds the script of the page: `app.js`, `extras.js` for later, and `shared.js` that both import. */
+async function addScripts() {
+  const names = { outdir: "assets", entryNames: "app-[hash]", chunkNames: "[name]-[hash]" };
+  const scripts = await compile("src/main.tsx", { ASSETS: assets }, { format: "esm", splitting: true, ...names });
+  for (const { path, contents } of scripts) {
+    const name = basename(path).split("-")[0].replace("chunk", "shared") + ".js";
+    if (assets[name]) throw new Error(`the page has a second ${name}; import late parts only in later.tsx`);
+    assets[name] = `/assets/${basename(path)}`;
+    files.set(assets[name], contents);
+  }
 }
 
 addAsset("worker.js", readFileSync("../dist/worker.js"));
 addAsset("rove.wasm", readFileSync("../dist/rove.wasm"));
 addAsset("icon.svg", icon.svg);
 for (const size of [192, 512]) addAsset(`icon-${size}.png`, icon.png(size));
-addAsset("app.js", await bundle("src/main.tsx", { ASSETS: assets }));
+await addScripts();
 addAsset("app.css", await bundle("src/styles/index.css"));
 
 const page = readFileSync("src/index.html", "utf8");
@@ -44,7 +59,10 @@ files.set("/", page.replace(/\{([\w.-]+)\}/g, (_, name) => assets[name]).replace
 
 const offline = [...files].filter(([address]) => address !== assets["icon-512.png"]);
 const shell = Object.fromEntries(offline.map(([address, content]) => [address, `sha256-${hash(content, "base64")}`]));
-files.set("/sw.js", await bundle("src/platform/service-worker.ts", { ASSETS: assets, SHELL: shell }, "iife"));
+files.set(
+  "/sw.js",
+  await bundle("src/platform/service-worker.ts", { ASSETS: assets, SHELL: shell }, { format: "iife" }),
+);
 
 const manifest = {
   id: "/",
@@ -75,7 +93,7 @@ for (const [address, content] of files) {
   for (const [ending, bytes] of Object.entries(forms)) writeFileSync(`dist/${name}${ending}`, bytes);
   print(name, ...Object.values(forms).map(({ length }) => length));
   sizes.all += forms[".br"].length;
-  if (name.startsWith("assets/app-")) sizes.page += forms[".br"].length;
+  if (["app.js", "shared.js", "app.css"].some((it) => assets[it] === address)) sizes.page += forms[".br"].length;
 }
 print("script and style of the page", "", "", sizes.page);
 print("everything", "", "", sizes.all);

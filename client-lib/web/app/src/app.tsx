@@ -1,11 +1,11 @@
 import { useEffect, useErrorBoundary, useLayoutEffect } from "preact/hooks";
 import { ChatPage } from "./chat/page.tsx";
 import { Entry } from "./entry/entry.tsx";
+import { Later } from "./later.tsx";
 import { JoinDialog } from "./list/join.tsx";
 import { NewChat } from "./list/new-chat.tsx";
 import { Sidebar } from "./list/sidebar.tsx";
 import { renewPush } from "./platform/push.ts";
-import { Settings } from "./settings/settings.tsx";
 import { followConversations } from "./state/conversations.ts";
 import { describe } from "./state/errors.ts";
 import { pendingLink, route } from "./state/route.ts";
@@ -55,7 +55,13 @@ function Workspace() {
   return (
     <div class="workspace" data-open={!!conversation || isSettings} data-connection={connection.value.status}>
       <Sidebar />
-      {conversation ? <ChatPage key={conversation} id={conversation} /> : isSettings ? <Settings /> : <Welcome />}
+      {conversation ? (
+        <ChatPage key={conversation} id={conversation} />
+      ) : isSettings ? (
+        <Later show={({ Settings }) => <Settings />} />
+      ) : (
+        <Welcome />
+      )}
     </div>
   );
 }

@@ -1,7 +1,9 @@
 import { render } from "preact";
 import { configure } from "rove-client";
 import { App } from "./app.tsx";
+import { loadExtras } from "./later.tsx";
 import { installServiceWorker, scriptUrl } from "./platform/install.ts";
+import { ignore } from "./state/errors.ts";
 import { resumeSession } from "./state/session.ts";
 
 configure({
@@ -9,8 +11,8 @@ configure({
   wasm: ASSETS["rove.wasm"],
 });
 
-// The service worker's downloads must not compete with those of the first start.
-void resumeSession().then(installServiceWorker);
+// These downloads must not compete with those of the first start.
+void resumeSession().then(() => (loadExtras().catch(ignore), installServiceWorker()));
 
 const root = document.getElementById("app")!;
 root.replaceChildren();

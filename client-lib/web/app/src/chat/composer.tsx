@@ -1,6 +1,11 @@
 import type { RefObject } from "preact";
 import { useId, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Account } from "rove-client";
+import type { Account, TimelineItem } from "rove-client";
+import { AttachButton, DropZone, TrayView, pastedFiles } from "../files/attach.tsx";
+import { type Extras, withExtras } from "../later.tsx";
+import { FirstThumbnail } from "../files/thumbnail.tsx";
+import type { Attached } from "../files/tray.ts";
+import { touch } from "../platform/files.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { showMenu, showPopup } from "../ui/menu.tsx";
@@ -19,14 +24,45 @@ const STYLES = [
 
 const MARKS = /\*\*|__|~~|`|^> /m;
 
-/** With a touch screen, Enter starts a new line, and the keyboard opens only on request. */
-const touch = matchMedia("(pointer: coarse)");
-
 export function Composer({ pane }: { pane: Pane }) {
   const chat = useChat();
   const editor = useMemo(() => new Editor(chat, pane), []);
+  const { tray } = editor;
   const field = useRef<HTMLTextAreaElement>(null!);
+  const [recorder, setRecorder] = useState<Pick<Extras, "Recorder">>();
+  function endRecording(file: Attached | undefined, sends: boolean) {
+    setRecorder(undefined);
+    if (file) tray.add([file]);
+    if (file && sends) void editor.submit();
+  }
+  const isEdit = pane.subject.value?.isEdit;
+  return (
+    <>
+      {!isEdit && <DropZone tray={tray} />}
+      <div class="composer">
+        <Context editor={editor} />
+        {!isEdit && <TrayView tray={tray} onChange={() => touch.matches || field.current?.focus()} />}
+        {recorder ? (
+          <recorder.Recorder onEnd={endRecording} />
+        ) : (
+          <Input editor={editor} field={field} onRecord={() => withExtras(setRecorder)} />
+        )}
+      </div>
+    </>
+  );
+}
+
+interface InputProps {
+  editor: Editor;
+  field: RefObject<HTMLTextAreaElement>;
+  onRecord(): void;
+}
+
+function Input({ editor, field, onRecord }: InputProps) {
+  const { chat, pane, tray } = editor;
   const text = editor.text.value;
+  const isEdit = pane.subject.value?.isEdit;
+  const isEmpty = !text && !editor.isCaption;
   useField(field, editor);
 
   /** Replaces a range, by default the selection. */
@@ -64,55 +100,60 @@ export function Composer({ pane }: { pane: Pane }) {
     }
     if (key === "Enter" && !shiftKey && !touch.matches) return () => editor.submit();
     if (key === "Escape" && pane.subject.value) return () => (pane.subject.value = undefined);
-    const item =
-      key === "ArrowUp" && !text && pane.items.findLast((it) => it.isMine && it.position && it.kind === "message");
+    const isMine = (it: TimelineItem) => it.isMine && it.position && it.kind === "message";
+    const item = key === "ArrowUp" && isEmpty && pane.items.value.findLast(isMine);
     return item ? () => (pane.subject.value = { item, isEdit: true }) : undefined;
   }
   function onKeyDown(event: KeyboardEvent) {
     const action = event.isComposing ? undefined : actionOf(event);
     if (action) (event.preventDefault(), action());
   }
+  function onPaste(event: ClipboardEvent) {
+    const files = isEdit ? [] : pastedFiles(event.clipboardData);
+    if (files.length > 0) (event.preventDefault(), tray.add(files));
+    else editor.isVerbatim.value ||= MARKS.test(event.clipboardData?.getData("text") ?? "");
+  }
 
   const styles = STYLES.map((style) => ({ ...style, run: () => surround(style.mark) }));
-  const label = pane.root ? "Reply in thread" : "Message";
+  const label = editor.isCaption ? "Caption" : pane.root ? "Reply in thread" : "Message";
   return (
-    <div class="composer">
+    <div class="input">
       {accounts.length > 0 && <Completions id={listId} accounts={accounts} selected={list.selected} onPick={mention} />}
-      <Context editor={editor} />
-      <div class="input">
+      {!isEdit && <AttachButton tray={tray} />}
+      <IconButton
+        icon="smile"
+        label="Emoji"
+        onClick={(event) => showPopup(event, "Emoji", <EmojiGrid onPick={insert} />)}
+      />
+      <textarea
+        ref={field}
+        rows={1}
+        dir="auto"
+        aria-label={label}
+        placeholder={label}
+        aria-autocomplete="list"
+        aria-controls={accounts.length > 0 ? listId : undefined}
+        aria-activedescendant={accounts.length > 0 ? `${listId}-${list.selected}` : undefined}
+        value={text}
+        onInput={({ currentTarget }) => {
+          editor.type(currentTarget.value);
+          setList({ caret: currentTarget.selectionStart, selected: 0 });
+        }}
+        onPaste={onPaste}
+        onKeyDown={onKeyDown}
+        onBlur={closeList}
+      />
+      <IconButton icon="format" label="Formatting" onClick={(event) => showMenu(event, "Formatting", styles)} />
+      {isEmpty && !isEdit ? (
+        <IconButton icon="microphone" label="Record a voice message" onClick={onRecord} />
+      ) : (
         <IconButton
-          icon="smile"
-          label="Emoji"
-          onClick={(event) => showPopup(event, "Emoji", <EmojiGrid onPick={insert} />)}
-        />
-        <textarea
-          ref={field}
-          rows={1}
-          dir="auto"
-          aria-label={label}
-          placeholder={label}
-          aria-autocomplete="list"
-          aria-controls={accounts.length > 0 ? listId : undefined}
-          aria-activedescendant={accounts.length > 0 ? `${listId}-${list.selected}` : undefined}
-          value={text}
-          onInput={({ currentTarget }) => {
-            editor.type(currentTarget.value);
-            setList({ caret: currentTarget.selectionStart, selected: 0 });
-          }}
-          onPaste={({ clipboardData }) =>
-            (editor.isVerbatim.value ||= MARKS.test(clipboardData?.getData("text") ?? ""))
-          }
-          onKeyDown={onKeyDown}
-          onBlur={closeList}
-        />
-        <IconButton icon="format" label="Formatting" onClick={(event) => showMenu(event, "Formatting", styles)} />
-        <IconButton
-          icon={pane.subject.value?.isEdit ? "check" : "send"}
+          icon={isEdit ? "check" : "send"}
           label="Send"
-          class={text.trim() ? "primary" : ""}
+          class={text.trim() || editor.isCaption ? "primary" : ""}
           onClick={() => (field.current.focus(), editor.submit())}
         />
-      </div>
+      )}
     </div>
   );
 }
@@ -142,15 +183,20 @@ function useField(field: RefObject<HTMLTextAreaElement>, editor: Editor): void {
 }
 
 /** The lines above the field: what it answers or edits, and whether marks count. */
-function Context({ editor: { pane, isVerbatim } }: { editor: Editor }) {
+function Context({ editor: { pane, isVerbatim, isCaption } }: { editor: Editor }) {
   const { item, isEdit } = pane.subject.value ?? {};
   return (
     <>
       {item && (
         <div class="subject">
           <Icon name={isEdit ? "edit" : "reply"} />
+          <FirstThumbnail files={item.files} />
           <span class="grow stack">
-            <bdi>{isEdit ? "Edit message" : `Reply to ${item.isMine ? "yourself" : item.authorName}`}</bdi>
+            <bdi>
+              {isEdit
+                ? `Edit ${isCaption ? "caption" : "message"}`
+                : `Reply to ${item.isMine ? "yourself" : item.authorName}`}
+            </bdi>
             <small>{summarize(item)}</small>
           </span>
           <IconButton icon="close" label="Cancel" onClick={() => (pane.subject.value = undefined)} />

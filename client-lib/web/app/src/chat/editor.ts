@@ -1,7 +1,8 @@
-// The text of a composer: its draft, its edits, and sending it.
+// The content of a composer: its draft, its files, its edits, and sending it.
 
 import { signal } from "@preact/signals";
 import type { TimelineItem } from "rove-client";
+import { Tray } from "../files/tray.ts";
 import { attempt, ignore } from "../state/errors.ts";
 import type { Chat, Pane } from "./model.ts";
 
@@ -15,6 +16,7 @@ export class Editor {
   readonly text = signal("");
   /** True after a paste that contains marks. They would damage a password or a program. */
   readonly isVerbatim = signal(false);
+  readonly tray: Tray;
   /** The text of the next new message. It waits here during an edit. */
   #draft: string;
   #isEditing = false;
@@ -26,10 +28,17 @@ export class Editor {
   ) {
     this.#draft = pane.root ? (threadDrafts.get(this.#key) ?? "") : chat.summary.peek().draft;
     this.text.value = this.#draft;
+    this.tray = Tray.of(this.#key);
   }
 
   get #key(): string {
     return `${this.chat.conversation.id}/${this.pane.root}`;
+  }
+
+  /** True if the message that is written or edited has files. Its text may then be empty. */
+  get isCaption(): boolean {
+    const { item, isEdit } = this.pane.subject.value ?? {};
+    return isEdit ? item!.files.some(({ kind }) => kind !== "link") : this.tray.files.value.length > 0;
   }
 
   type(text: string): void {
@@ -62,20 +71,23 @@ export class Editor {
     const { subject, sent, root } = this.pane;
     const about = subject.value;
     const text = this.text.value.trimEnd();
-    if (!text) return;
+    const { isCaption } = this;
+    if (!text && !isCaption) return;
     subject.value = undefined;
     if (about?.isEdit) {
       if (text !== about.item.text) await attempt(conversation.edit(about.item.id, text));
       return;
     }
     const options = { replyTo: about?.item.id, thread: root, formatted: !this.isVerbatim.value };
-    const sending = attempt(conversation.send(text, options));
+    const sending = isCaption
+      ? this.tray.send(conversation.id, { ...options, caption: text })
+      : attempt(conversation.send(text, options));
     this.type("");
     this.save();
     sent.value++;
     if (await sending) return;
     // The device has not stored the message, so its text must not be lost.
-    this.type(`${text}${this.#draft && "\n"}${this.#draft}`);
+    this.type([text, this.#draft].filter(Boolean).join("\n"));
     subject.value ??= about;
   }
 }

@@ -27,6 +27,7 @@ export function Header() {
   const openMenu = (event: Event) =>
     showMenu(event, "Conversation", [
       { icon: "info", label: "Details and settings", run: showDetails },
+      { icon: "picture", label: "Pictures and files", run: () => chat.go({ panel: "files" }) },
       { icon: "search", label: "Search in this chat", run: search },
       { icon: "clock", label: "Go to date", run: () => show(<DateDialog chat={chat} />) },
       ...conversationActions(summary),

@@ -2,6 +2,8 @@
 
 import { useState } from "preact/hooks";
 import type { Conversation, TimelineItem } from "rove-client";
+import { isLink } from "../files/attachments.tsx";
+import { saveAll } from "../files/transfer.tsx";
 import { report, use } from "../list/actions.tsx";
 import { copy } from "../platform/files.ts";
 import { accountOf } from "../state/accounts.ts";
@@ -20,7 +22,8 @@ import { EmojiGrid, toggleReaction } from "./reactions.tsx";
 export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: TimelineItem): void {
   const { conversation, summary } = chat;
   const { id, isMine, position, thread } = item;
-  const copyText = { icon: "copy", label: "Copy text", run: () => copy(item.text) } as const;
+  const copyText = !!item.text && ({ icon: "copy", label: "Copy text", run: () => copy(item.text) } as const);
+  const files = item.files.filter((file) => !isLink(file));
   if (!position) {
     const cancel = () => attempt(conversation.cancel(id));
     return showMenu(event, "Message", [
@@ -48,8 +51,18 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
     [
       canPost && { icon: "reply", label: "Reply", run: () => (pane.subject.value = { item }) },
       canPost && !pane.root && { icon: "thread", label: "Reply in thread", run: () => chat.go({ thread: position }) },
-      canPost && isMine && { icon: "edit", label: "Edit", run: () => (pane.subject.value = { item, isEdit: true }) },
+      canPost &&
+        isMine && {
+          icon: "edit",
+          label: files.length > 0 ? "Edit caption" : "Edit",
+          run: () => (pane.subject.value = { item, isEdit: true }),
+        },
       { icon: "forward", label: "Forward", run: () => show(<ForwardDialog item={item} />) },
+      files.length > 0 && {
+        icon: "download",
+        label: files.length > 1 ? "Save all" : "Save",
+        run: () => saveAll(files),
+      },
       copyText,
       { icon: "link", label: "Copy link", run: () => copy(address) },
       can.edit && {

@@ -1,7 +1,9 @@
 import { useComputed } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import type { Replies, TimelineItem } from "rove-client";
-import { attempt, describe } from "../state/errors.ts";
+import { Attachments, LinkCard, Upload, isLink } from "../files/attachments.tsx";
+import { FirstThumbnail } from "../files/thumbnail.tsx";
+import { type Explanations, attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { Avatar, IconButton, hueOf } from "../ui/basics.tsx";
 import { count, formatFull, formatMoment, formatTime } from "../ui/format.ts";
@@ -56,7 +58,9 @@ function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
       tabIndex={-1}
       onKeyDown={(event) => event.key === "Enter" && event.target === event.currentTarget && openMenu(event)}
     >
-      {chat.isGroup && !isMine && <div class="gutter">{showsAuthor && <Avatar id={author} name={authorName} />}</div>}
+      {chat.isGroup && !isMine && (
+        <div class="gutter">{showsAuthor && <Avatar id={author} name={authorName} avatar={item.authorAvatar} />}</div>
+      )}
       <div class="content">
         <div class="bubble" onContextMenu={onContextMenu}>
           <bdi class={showsAuthor ? "author" : "unseen"} data-hue={hueOf(author)}>
@@ -68,12 +72,9 @@ function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
             </small>
           )}
           {isText && !!item.replyTo && item.replyTo !== pane.root && <Quote position={item.replyTo} near={answered} />}
-          <div class="body">
-            <div class="text" dir="auto" data-emoji={ONLY_EMOJI.test(item.text)}>
-              {isText ? <RichText spans={item.spans} /> : <i>{summarize(item)}</i>}
-            </div>
-            <Facts item={item} key={position} />
-          </div>
+          {item.files.length > 0 && <Attachments item={item} pane={pane} />}
+          <Body item={item} />
+          {item.upload && <Upload item={item} />}
           {isText && <Tools item={item} pane={pane} openMenu={openMenu} />}
         </div>
         {item.reactions.length > 0 && <Reactions item={item} />}
@@ -81,6 +82,25 @@ function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
         {item.delivery === "refused" && <Refusal item={item} />}
       </div>
     </article>
+  );
+}
+
+/** The text or the caption, the previews of its links, and the time. */
+function Body({ item }: { item: TimelineItem }) {
+  const links = item.files.filter(isLink);
+  const text = (item.text || item.files.length === 0) && (
+    <div class="text" dir="auto" data-emoji={ONLY_EMOJI.test(item.text)}>
+      {item.kind === "message" ? <RichText spans={item.spans} /> : <i>{summarize(item)}</i>}
+    </div>
+  );
+  return (
+    <div class="body">
+      {text}
+      {links.map((file) => (
+        <LinkCard key={file.id} file={file} />
+      ))}
+      <Facts item={item} key={item.position} />
+    </div>
   );
 }
 
@@ -114,7 +134,7 @@ const RECEIPTS = { Sending: "clock", Sent: "check", Delivered: "checks", Read: "
 /** The time and the small signs of a message. */
 function Facts({ item }: { item: TimelineItem }) {
   const chat = useChat();
-  const { position = 0, timeMs, expiresMs } = item;
+  const { position = 0, timeMs, expiresMs, upload } = item;
   const isPinned = useComputed(() => chat.summary.value.settings.pins.includes(position)).value;
   const receipt = useComputed(() => {
     if (!position) return "Sending";
@@ -128,7 +148,11 @@ function Facts({ item }: { item: TimelineItem }) {
       {!!expiresMs && <Icon name="clock" label={`Disappears ${formatFull(expiresMs)}`} />}
       {item.isAutomatic && <span>automatic</span>}
       {item.isEdited && item.kind === "message" && <span>edited</span>}
-      <time title={formatFull(timeMs)}>{formatTime(timeMs)}</time>
+      {upload ? (
+        <span>{Math.floor((100 * upload.sent) / (upload.total || 1))}% sent</span>
+      ) : (
+        <time title={formatFull(timeMs)}>{formatTime(timeMs)}</time>
+      )}
       {showsReceipt && <Icon name={RECEIPTS[receipt.value]} label={receipt.value} />}
     </span>
   );
@@ -139,9 +163,12 @@ function Quote({ position, near }: { position: number; near?: TimelineItem }) {
   const { value: far } = useLoad(() => (near ? undefined : chat.conversation.message(position)), [!near]);
   const quoted = near ?? far;
   return (
-    <button class="quote stack" onClick={() => chat.go({ at: position, thread: quoted?.thread })}>
-      <bdi>{quoted?.isMine ? "You" : (quoted?.authorName ?? "Reply to")}</bdi>
-      <span>{quoted ? summarize(quoted) : "An earlier message"}</span>
+    <button class="quote" onClick={() => chat.go({ at: position, thread: quoted?.thread })}>
+      {quoted && <FirstThumbnail files={quoted.files} />}
+      <span class="stack">
+        <bdi>{quoted?.isMine ? "You" : (quoted?.authorName ?? "Reply to")}</bdi>
+        <span>{quoted ? summarize(quoted) : "An earlier message"}</span>
+      </span>
     </button>
   );
 }
@@ -158,12 +185,17 @@ function ThreadLink({ root, replies }: { root: number; replies: Replies }) {
   );
 }
 
+const FILE_REFUSALS: Explanations = {
+  forbidden: "You may not send files here now. In a new chat, the other person must accept it first.",
+  bodyTooLarge: "A file is larger than this server allows.",
+  limitExceeded: "Your storage on this server is full. Delete old messages with files to make room.",
+  fileMissing: "The file is no longer on this device. Attach it again.",
+};
+
 function Refusal({ item }: { item: TimelineItem }) {
   const { conversation } = useChat();
-  const reason = describe(
-    { code: item.refused, message: "the server has refused it" },
-    { forbidden: "You may not write here now." },
-  );
+  const special = item.files.length > 0 ? FILE_REFUSALS : { forbidden: "You may not write here now." };
+  const reason = describe({ code: item.refused, message: "the server has refused it" }, special);
   return (
     <p class="refusal" role="alert">
       <Icon name="alert" /> Not sent. {reason}

@@ -78,7 +78,7 @@ export class Pane {
   readonly subject = signal<{ item: TimelineItem; isEdit?: boolean }>();
   /** Counts the messages that the composer has sent. The timeline then shows its end. */
   readonly sent = signal(0);
-  items: readonly TimelineItem[] = [];
+  readonly items = signal<readonly TimelineItem[]>([]);
 
   /** `root` is the position of the thread's first message. */
   constructor(readonly root?: number) {}

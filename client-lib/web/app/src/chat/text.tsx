@@ -21,6 +21,7 @@ export function summarize(item: TimelineItem): string {
   const author = item.isMine ? "You" : item.authorName || "Somebody";
   switch (item.kind) {
     case "message":
+      if (item.files.some(({ kind }) => kind !== "link")) return item.summary;
       return item.spans.map(({ text }) => text).join("");
     case "deleted":
       return "This message was deleted";

@@ -40,7 +40,7 @@ export function Timeline({ pane }: { pane: Pane }) {
       ? conversation.timelineAt(origin.position)
       : conversation.timeline(Math.min(FIRST + unread, MOST));
   }, [origin]);
-  pane.items = items;
+  pane.items.value = items;
 
   const element = useRef<HTMLDivElement>(null);
   const viewport = useMemo(() => new Viewport(chat, pane), []);

@@ -48,7 +48,7 @@ export class Viewport {
 
   /** Returns whether the feed has the place of a position, even if no item is there. */
   covers(position: number): boolean {
-    const positions = this.pane.items.flatMap((item) => item.position ?? []);
+    const positions = this.pane.items.peek().flatMap((item) => item.position ?? []);
     return positions[0]! <= position && position <= positions.at(-1)!;
   }
 
@@ -63,7 +63,7 @@ export class Viewport {
       if (line) this.#scroller.show(line);
       return !!line;
     }
-    const item = this.covers(target) && this.pane.items.find(({ position = 0 }) => position >= target);
+    const item = this.covers(target) && this.pane.items.peek().find(({ position = 0 }) => position >= target);
     const row = item && element.querySelector<HTMLElement>(`[data-item="${CSS.escape(item.id)}"]`);
     if (!row) return false;
     this.#scroller.show(row);
@@ -90,7 +90,7 @@ export class Viewport {
 
   #markRead(): void {
     const visible = new Set(this.#scroller.visibleRows().map((row) => row.dataset.item));
-    const item = this.pane.items.findLast(({ id, position }) => position && visible.has(id));
+    const item = this.pane.items.peek().findLast(({ id, position }) => position && visible.has(id));
     if (!item || item.position! <= this.#marked) return;
     this.#marked = item.position!;
     const { conversation } = this.chat;

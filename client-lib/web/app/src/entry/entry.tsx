@@ -4,7 +4,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import { Client, type RoveError } from "rove-client";
 import { attempt } from "../state/errors.ts";
 import { pendingLink } from "../state/route.ts";
-import { begin, farewell, resumed } from "../state/session.ts";
+import { begin, farewell } from "../state/session.ts";
 import { Logo } from "../ui/basics.tsx";
 import { Field, Form, PasswordField } from "../ui/form.tsx";
 
@@ -61,7 +61,6 @@ function plain(handle: string): string {
 }
 
 async function logIn({ handle = "", password = "" }): Promise<void> {
-  await resumed;
   begin(await Client.logIn(location.origin, plain(handle), password, { deviceName: deviceName() }));
 }
 
@@ -78,7 +77,6 @@ function LogIn() {
 function SignUp() {
   const [needsInvitation, setNeedsInvitation] = useState(false);
   async function signUp({ handle = "", password = "", name = "", invitation = "" }) {
-    await resumed;
     try {
       const options = { deviceName: deviceName(), invitation: invitation.trim() || undefined };
       const client = await Client.signUp(location.origin, plain(handle), password, options);
@@ -114,7 +112,6 @@ function SignUp() {
 
 function Reset() {
   async function reset({ code = "", password = "" }) {
-    await resumed;
     await logIn({ handle: await Client.resetPassword(location.origin, code, password), password });
   }
   const wrong = "This code is wrong, or was already used.";

@@ -2,6 +2,7 @@
 
 import type { Account, NotifyLevel, Right, Role } from "rove-client";
 import { type Chat, useChat } from "../chat/model.ts";
+import { PictureButton } from "../files/picture-button.tsx";
 import { block, report } from "../list/actions.tsx";
 import { titleOf } from "../state/conversations.ts";
 import { attempt } from "../state/errors.ts";
@@ -46,7 +47,17 @@ export function Details() {
   return (
     <div class="details">
       <div class="profile">
-        <ConversationAvatar summary={summary} />
+        {isMember && can.edit ? (
+          <PictureButton
+            label="Change group picture"
+            hasPicture={!!summary.avatar}
+            save={(picture) => conversation.setPicture(picture)}
+          >
+            <ConversationAvatar summary={summary} />
+          </PictureButton>
+        ) : (
+          <ConversationAvatar summary={summary} />
+        )}
         <h3 dir="auto">{titleOf(summary)}</h3>
         {peer ? <About account={peer} /> : settings.topic && <p dir="auto">{settings.topic}</p>}
         {isMember && can.edit && (
@@ -54,6 +65,9 @@ export function Details() {
             Edit name and topic
           </button>
         )}
+      </div>
+      <div class="section">
+        <LineButton icon="picture" label="Pictures and files" onClick={() => chat.go({ panel: "files" })} />
       </div>
       <Preferences />
       {isMember && <Members />}

@@ -5,22 +5,29 @@ import { Composer } from "../chat/composer.tsx";
 import { Pane, useChat } from "../chat/model.ts";
 import { summarize } from "../chat/text.tsx";
 import { Timeline } from "../chat/timeline.tsx";
+import { Later } from "../later.tsx";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { addressOf, goUp, route } from "../state/route.ts";
 import { Empty, IconButton, PageTitle, type Parent } from "../ui/basics.tsx";
 import { formatMoment } from "../ui/format.ts";
 import type { ComponentChild } from "preact";
-import { Details } from "./details.tsx";
 
 export function Panel() {
   const { thread, panel } = route.value;
   if (thread) return <Thread key={thread} root={thread} />;
   if (panel === "pins") return <Pins />;
+  if (panel === "files") {
+    return (
+      <Frame key={panel} title="Pictures and files">
+        <Later show={({ Gallery }) => <Gallery />} />
+      </Frame>
+    );
+  }
   if (panel !== "details") return null;
   return (
     <Frame title="Details">
-      <Details />
+      <Later show={({ Details }) => <Details />} />
     </Frame>
   );
 }

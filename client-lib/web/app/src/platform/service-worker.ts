@@ -1,8 +1,9 @@
-// Starts the page without a network, and shows push notifications.
+// Starts the page without a network, streams decrypted files, and shows push notifications.
 //
 // One version of this file belongs to one version of the page. A new version waits until all tabs
 // are closed or the user accepts it, so files of two versions never meet.
 
+import { serveFile } from "rove-client/service-worker";
 import { PUSH_CACHE, READER_TOKEN } from "./shared.ts";
 
 /** The files of this version, with their hashes for `integrity`. `build.mjs` inserts them. */
@@ -67,6 +68,8 @@ self.addEventListener("activate", (event) => {
 });
 
 self.addEventListener("fetch", (event) => {
+  const file = serveFile(event.request);
+  if (file) return event.respondWith(file);
   const { origin, pathname } = new URL(event.request.url);
   const path = pathname === "/j" ? "/" : pathname;
   if (origin !== location.origin || event.request.method !== "GET" || !SHELL[path]) return;

@@ -1,6 +1,7 @@
 // The settings of the account and of this browser.
 
 import type { Privacy } from "rove-client";
+import { PictureButton } from "../files/picture-button.tsx";
 import { DURATIONS } from "../list/actions.tsx";
 import { disablePush, enablePush, isPushOn, pushKey } from "../platform/push.ts";
 import { theme } from "../platform/theme.ts";
@@ -46,7 +47,7 @@ export function Settings() {
 }
 
 function Profile() {
-  const { id, name, handle } = accountOf(client.account);
+  const { id, name, handle, avatar } = accountOf(client.account);
   const { value: profile, reload } = useLoad(() => client.profile(id), []);
   const status = profile?.status;
 
@@ -54,6 +55,7 @@ function Profile() {
     await client.setName(text.trim());
     accountOf(id, 0);
   }
+  const savePicture = (picture?: Blob) => client.setAvatar(picture).then(() => accountOf(id, 0));
   const editName = () =>
     show(
       <FormDialog title="Your name" submit="Save" action={saveName}>
@@ -77,7 +79,9 @@ function Profile() {
 
   return (
     <div class="profile">
-      <Avatar id={id} name={name} />
+      <PictureButton label="Change your picture" hasPicture={!!avatar} save={savePicture}>
+        <Avatar id={id} name={name} avatar={avatar} />
+      </PictureButton>
       <h3 dir="auto">{name || client.handle}</h3>
       <p>@{handle || client.handle}</p>
       {status && (

@@ -9,6 +9,7 @@ const GENERAL: Explanations = {
   offline: "There is no connection. Try again when you are online.",
   forbidden: "You do not have permission to do this.",
   bodyTooLarge: "The message is too long.",
+  fileMissing: "The file is no longer available.",
   storeFailed: "The browser's storage is full or not available.",
 };
 
@@ -29,7 +30,9 @@ export async function attempt(action: Promise<unknown>, success?: string, specia
     if (success) toast(success);
     return true;
   } catch (error) {
-    if (!["closed", "loggedOut"].includes((error as RoveError).kind)) toast(describe(error, special));
+    const { kind, name } = error as Omit<RoveError, "name"> & Error;
+    // An `AbortError` means that the user has cancelled the action.
+    if (!["closed", "loggedOut"].includes(kind) && name !== "AbortError") toast(describe(error, special));
     return false;
   }
 }

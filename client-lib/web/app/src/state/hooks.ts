@@ -1,4 +1,4 @@
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { Feed } from "rove-client";
 import { attempt } from "./errors.ts";
 import { connection } from "./session.ts";
@@ -48,4 +48,12 @@ export function useLoad<T>(load: () => Promise<T> | undefined, inputs: unknown[]
   const mayRetry = !!state.error && connection.value.status === "connected";
   useLayoutEffect(() => void (mayRetry && reload()), [mayRetry]);
   return { ...state, reload };
+}
+
+/** Loads a picture, and returns an address for it that works as long as the component. */
+export function useBlobUrl(load: () => Promise<Blob | undefined> | undefined, inputs: unknown[]): string | undefined {
+  const { value } = useLoad(load, inputs);
+  const url = useMemo(() => value && URL.createObjectURL(value), [value]);
+  useLayoutEffect(() => () => url && URL.revokeObjectURL(url), [url]);
+  return url;
 }

@@ -29,18 +29,8 @@ document.addEventListener("visibilitychange", () => (isVisible.value = !document
 // Another tab has logged in.
 onLogIn(() => phase.value === "loggedOut" && void resumeSession());
 
-/**
- * Completes when the last attempt to open the store has ended. A log-in must wait for it: a failed
- * attempt closes its engine, which would interrupt the log-in.
- */
-export let resumed = Promise.resolve();
-
 /** Opens the store, if it has an account. */
-export function resumeSession(): Promise<void> {
-  return (resumed = resumed.then(openStore));
-}
-
-async function openStore(): Promise<void> {
+export async function resumeSession(): Promise<void> {
   try {
     begin(await Client.open());
   } catch (error) {

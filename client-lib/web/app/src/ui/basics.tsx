@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Account, ConversationSummary } from "rove-client";
+import { avatarUrl } from "../state/avatars.ts";
 import { Icon, type IconName } from "./icon.tsx";
 
 export interface Parent {
@@ -19,6 +20,7 @@ interface ButtonProps {
   onClick(event: MouseEvent): void;
   class?: string;
   tabIndex?: number;
+  "aria-disabled"?: boolean;
 }
 
 export function IconButton({ icon, label, count, class: extra = "", ...rest }: ButtonProps & { count?: number }) {
@@ -52,32 +54,45 @@ export function hueOf(id: string): number {
 interface AvatarProps {
   id: string;
   name: string;
+  /** The id of the picture. Until it is loaded, the initials stand in its place. */
+  avatar?: string;
   icon?: IconName;
   isGroup?: boolean;
   isOnline?: boolean;
 }
 
-export function Avatar({ id, name, icon, isGroup, isOnline }: AvatarProps) {
+export function Avatar({ id, name, avatar, icon, isGroup, isOnline }: AvatarProps) {
   const initials = (name.match(/(?<![\p{L}\p{M}\p{N}'])[\p{L}\p{N}]/gu) ?? []).slice(0, isGroup ? 1 : 2).join("");
+  const url = avatar && avatarUrl(avatar);
+  const sign = icon ? <Icon name={icon} /> : <span aria-hidden="true" data-initials={initials} />;
   return (
     <span class="avatar" data-hue={hueOf(id)} data-group={isGroup}>
-      {icon ? <Icon name={icon} /> : <span aria-hidden="true" data-initials={initials} />}
+      {url ? <img src={url} alt="" draggable={false} /> : sign}
       {isOnline && <span class="online" role="img" aria-label="online" />}
     </span>
   );
 }
 
 export function ConversationAvatar({ summary, isOnline }: { summary: ConversationSummary; isOnline?: boolean }) {
-  const { id, peer, title, isNotes, kind } = summary;
+  const { id, peer, title, isNotes, kind, avatar } = summary;
   const icon = isNotes ? "notes" : undefined;
-  return <Avatar id={peer?.id ?? id} name={title} icon={icon} isGroup={kind !== "direct"} isOnline={isOnline} />;
+  return (
+    <Avatar
+      id={peer?.id ?? id}
+      name={title}
+      avatar={avatar}
+      icon={icon}
+      isGroup={kind !== "direct"}
+      isOnline={isOnline}
+    />
+  );
 }
 
 /** An account with its handle, because names are not unique. */
 export function Person({ account, detail, isOnline }: { account: Account; detail?: string; isOnline?: boolean }) {
   return (
     <>
-      <Avatar id={account.id} name={account.name} isOnline={isOnline} />
+      <Avatar id={account.id} name={account.name} avatar={account.avatar} isOnline={isOnline} />
       <span class="grow stack">
         <bdi>{account.name || "…"}</bdi>
         <small>{[account.handle && `@${account.handle}`, detail].filter(Boolean).join(" · ")}</small>

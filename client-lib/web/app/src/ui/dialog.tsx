@@ -32,6 +32,7 @@ export function Overlays() {
 interface ModalProps extends Parent {
   label: string;
   class: string;
+  onKeyDown?(event: KeyboardEvent): void;
   onOpen?(dialog: HTMLDialogElement): void;
 }
 

@@ -38,6 +38,20 @@ export function formatDuration(seconds: number): string {
   return seconds >= 60 ? count(Math.round(seconds / 60), "minute") : count(seconds, "second");
 }
 
+/** Returns the length of a recording, such as "0:07" or "1:02:03". */
+export function formatLength(lengthMs: number): string {
+  const seconds = Math.round(lengthMs / 1000);
+  const parts = [seconds / 3_600, (seconds / 60) % 60, seconds % 60].map((it) => `${Math.floor(it)}`.padStart(2, "0"));
+  return parts.join(":").replace(/^(00:)?0?/, "");
+}
+
+export function formatSize(bytes: number): string {
+  const units = ["B", "kB", "MB", "GB", "TB"];
+  let value = Math.round(bytes);
+  for (; value >= 999.5 && units.length > 1; units.shift()) value /= 1000;
+  return `${+value.toFixed(value < 100 ? 1 : 0)} ${units[0]}`;
+}
+
 export function count(number: number, one: string, many = `${one}s`): string {
   return `${number} ${number === 1 ? one : many}`;
 }

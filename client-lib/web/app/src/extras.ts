@@ -1,0 +1,9 @@
+// The parts of the page that the first screen does not need. Only `later.tsx` imports this file.
+// A file that is named here must not be imported elsewhere, or it loads at the start.
+
+export { showCamera } from "./files/camera.tsx";
+export { Gallery } from "./files/gallery.tsx";
+export { Recorder } from "./files/recorder.tsx";
+export { showViewer } from "./files/viewer.tsx";
+export { Details } from "./panel/details.tsx";
+export { Settings } from "./settings/settings.tsx";
