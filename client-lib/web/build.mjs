@@ -20,8 +20,10 @@ for (const name of ["LICENSE-APACHE", "LICENSE-MIT"]) copyFileSync(`../../${name
 
 const common = { bundle: true, format: "esm", target: "es2022" };
 const banner = { js: "/*! Contains @moq/qmux and @moq/web-socket-stream (MIT OR Apache-2.0). */" };
+const thumbhash = { js: "/*! Contains thumbhash (MIT, Copyright (c) 2023 Evan Wallace). */" };
 await Promise.all([
-  build({ ...common, entryPoints: ["src/index.ts"], outfile: "dist/browser.js" }),
+  build({ ...common, entryPoints: ["src/index.ts"], outfile: "dist/browser.js", banner: thumbhash }),
+  build({ ...common, entryPoints: ["src/browser/service-worker.ts"], outfile: "dist/service-worker.js" }),
   build({ ...common, entryPoints: ["src/browser/worker.ts"], outfile: "dist/worker.js", banner, minify: true }),
   build({
     ...common,

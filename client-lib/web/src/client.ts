@@ -1,7 +1,10 @@
+import * as platform from "#platform";
 import { Caller } from "./caller.ts";
 import { Conversation } from "./conversation.ts";
 import { RoveError, toFailure } from "./error.ts";
 import { Feed } from "./feed.ts";
+import { FileReader, readPicture } from "./files/reader.ts";
+import { prepare, prepareAvatar } from "./files/sender.ts";
 import { type Options, openPort } from "./open.ts";
 import type { Args } from "./port.ts";
 import type * as T from "./types.ts";
@@ -223,6 +226,57 @@ export class Client {
     return this.#caller.call("search", { limit: 50, ...options, text });
   }
 
+  /**
+   * Scales a picture and makes a preview, as `Conversation.sendFiles` does. An app can show the
+   * preview while the user writes a caption, and then send the result without a delay.
+   */
+  async prepare(file: Blob | T.OutgoingFile): Promise<T.OutgoingFile> {
+    const { data, name, ...described } = await prepare(this.#caller, file);
+    return { data, name, described };
+  }
+
+  /**
+   * Loads the preview of a file: a JPEG that is safe to show. The last 1,000 previews and avatars
+   * need no connection. Like the next calls, it works as soon as an own message is queued, and
+   * fails with the kind `notFound` when the message is deleted.
+   */
+  preview(file: T.FileInfo): Promise<Blob> {
+    return readPicture(this.#caller, file.id);
+  }
+
+  /**
+   * Loads a file. It goes on after an interruption of up to a minute. The type of the result comes
+   * from the first bytes, as in `FileUrl`.
+   */
+  download(file: T.FileInfo, progress: T.Progress = {}): Promise<Blob> {
+    return new FileReader(this.#caller, file).blob(progress);
+  }
+
+  /** Reads a file, or its bytes from `start` up to `end`, without keeping it in memory. */
+  stream(file: T.FileInfo, range: { start?: number; end?: number } = {}): ReadableStream<Uint8Array> {
+    return new FileReader(this.#caller, file).stream(range.start, range.end);
+  }
+
+  /**
+   * Returns a URL of a file. If the page's service worker calls `serveFile`, the browser loads only
+   * the parts that it needs. Otherwise the file is downloaded first.
+   */
+  async fileUrl(file: T.FileInfo, progress: T.Progress = {}): Promise<T.FileUrl> {
+    const streaming = await platform.streamingUrl(new FileReader(this.#caller, file), progress);
+    if (streaming) return streaming;
+    const blob = await this.download(file, progress);
+    const url = URL.createObjectURL(blob);
+    return { url, type: blob.type, release: () => URL.revokeObjectURL(url) };
+  }
+
+  /**
+   * Gives a file to the downloads of the browser. With `serveFile`, this returns at once, and the
+   * page must stay open until the browser has the file. In Node, use `stream`.
+   */
+  save(file: T.FileInfo, progress: T.Progress = {}): Promise<void> {
+    return platform.save(new FileReader(this.#caller, file), progress);
+  }
+
   /** Splits a text into spans, for the preview of a composer. Marks count only with `formatted`. */
   spans(text: string, formatted = true): Promise<T.TextSpan[]> {
     return this.#caller.call("spans", { text, formatted });
@@ -246,6 +300,20 @@ export class Client {
   /** Sets the display name, which every account can see. An empty name removes it. */
   setName(text: string): Promise<void> {
     return this.#caller.call("setName", { text });
+  }
+
+  /**
+   * Sets the avatar, which every account can see, or removes it. A browser takes the middle square
+   * of any picture. Node needs a JPEG of at most 128 KiB and 1 million pixels.
+   */
+  async setAvatar(picture?: Blob): Promise<void> {
+    const jpeg = picture && new Uint8Array(await (await prepareAvatar(this.#caller, picture)).arrayBuffer());
+    return this.#caller.call("setAvatar", { jpeg });
+  }
+
+  /** Loads the `avatar` of an account or a conversation: a JPEG that is safe to show. */
+  avatar(id: string): Promise<Blob> {
+    return readPicture(this.#caller, id);
   }
 
   /** Sets the status, for the accounts that see this one's presence. An empty text removes it. */

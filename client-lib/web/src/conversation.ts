@@ -1,6 +1,7 @@
 import type { Caller } from "./caller.ts";
 import { closed } from "./error.ts";
 import { Feed, only } from "./feed.ts";
+import { callWithFiles, prepare, prepareAvatar } from "./files/sender.ts";
 import type { Args } from "./port.ts";
 import type {
   Cancelled,
@@ -8,9 +9,11 @@ import type {
   LinkOptions,
   Member,
   MemberPage,
+  OutgoingFile,
   Person,
   Right,
   Role,
+  SendFilesOptions,
   SendOptions,
   TimelineItem,
 } from "./types.ts";
@@ -103,12 +106,33 @@ export class Conversation {
     return this.#post("send", { ...options, text });
   }
 
-  /** Sends a copy of a message, marked as forwarded. It names no author, and mentions nobody. */
-  forward({ text, isFormatted }: Pick<TimelineItem, "text" | "isFormatted">): Promise<Post> {
-    return this.#post("forward", { text, formatted: isFormatted });
+  /**
+   * Sends a message with 1 to 16 files. When this returns, they are encrypted and stored on this
+   * device, and the item is in the timeline. It shows the upload, which later messages overtake.
+   *
+   * A browser scales pictures down, encodes them anew without their location, and makes previews.
+   */
+  async sendFiles(files: readonly (Blob | OutgoingFile)[], options: SendFilesOptions = {}): Promise<Post> {
+    const { caption = "", signal, onProgress, ...rest } = options;
+    const args = this.#args({ ...rest, text: caption, tag: newTag() });
+    const prepared = [];
+    // One at a time, because a decoded picture needs up to 200 MB.
+    for (const file of files) {
+      signal?.throwIfAborted();
+      prepared.push(await prepare(this.#caller, file));
+    }
+    return this.#queued(await callWithFiles(this.#caller, ["send", args], prepared, { signal, onProgress }), true);
   }
 
-  /** Replaces the text of an own message. */
+  /**
+   * Sends a copy of a message, marked as forwarded. It names no author, and mentions nobody. A
+   * message with files must be posted; the server copies them.
+   */
+  forward(item: Pick<TimelineItem, "text" | "isFormatted"> & Partial<Pick<TimelineItem, "files">>): Promise<Post> {
+    return this.#post("forward", { text: item.text, formatted: item.isFormatted, id: item.files?.[0]?.id });
+  }
+
+  /** Replaces the text of an own message, or the caption of its files. */
   edit(item: string, text: string): Promise<Post> {
     return this.#post("edit", { item, text });
   }
@@ -191,6 +215,15 @@ export class Conversation {
     return this.#call("setTitle", { text });
   }
 
+  /**
+   * Sets the picture of the group, or removes it; see `Client.setAvatar`. Needs the right `edit`.
+   */
+  async setPicture(picture?: Blob): Promise<void> {
+    if (!picture) return this.#call("setPicture");
+    const file = { data: await prepareAvatar(this.#caller, picture), kind: "picture", name: "", type: "" } as const;
+    return callWithFiles(this.#caller, ["setPicture", this.#args({})], [file]);
+  }
+
   /** Sets the topic, at most 512 bytes. Needs the right `edit`. */
   setTopic(text: string): Promise<void> {
     return this.#call("setTopic", { text });
@@ -249,22 +282,29 @@ export class Conversation {
   }
 
   #feed<T>(shows: Args): Feed<T> {
+    return new Feed(this.#caller, this.#args(shows), this.#feeds);
+  }
+
+  #args(args: Args): Args {
     if (this.#isClosed) throw closed("the conversation");
-    return new Feed(this.#caller, { ...shows, conversation: this.id }, this.#feeds);
+    return { ...args, conversation: this.id };
   }
 
   async #call<T = void>(name: string, args: Args = {}): Promise<T> {
-    if (this.#isClosed) throw closed("the conversation");
-    return this.#caller.call<T>(name, { ...args, conversation: this.id });
+    return this.#caller.call<T>(name, this.#args(args));
   }
 
-  /**
-   * The tag is chosen here, so that a new engine recognises a post that the last one has stored.
-   */
   async #post(name: string, args: Args): Promise<Post> {
-    const tag = crypto.getRandomValues(new Uint8Array(16));
-    const item = await this.#call<string>(name, { ...args, tag });
-    const isMessage = ["send", "forward", "retry"].includes(name);
+    const item = await this.#call<string>(name, { ...args, tag: newTag() });
+    return this.#queued(item, ["send", "forward", "retry"].includes(name));
+  }
+
+  #queued(item: string, isMessage: boolean): Post {
     return { item, posted: () => this.#caller.call("posted", { conversation: this.id, item, isMessage }) };
   }
+}
+
+/** The tag is chosen here, so that a new engine recognises a post that the last one has stored. */
+function newTag(): Uint8Array {
+  return crypto.getRandomValues(new Uint8Array(16));
 }

@@ -56,12 +56,56 @@ export interface HttpRequest {
   readonly server: string;
   readonly headers: Record<string, string>;
   readonly body?: Uint8Array;
+  /** Raises the limit of the answer's length. */
+  readonly expectedBytes?: number;
 }
 
 export interface HttpAnswer {
   readonly status: number;
+  readonly headers: Headers;
   readonly body: Uint8Array;
 }
+
+/** Where a request for a file goes. Any of the origins can answer it. */
+export interface Target {
+  readonly origins: readonly string[];
+  readonly path: string;
+  readonly server: string;
+  readonly bearer: string;
+}
+
+/** One request of an upload. Its body is a piece of a file in the vault. `Transferred` follows. */
+export interface Transfer {
+  readonly transfer: number;
+  readonly target: Target;
+  readonly method: string;
+  readonly headers: Record<string, string>;
+  readonly piece?: { readonly sha256: string; readonly start: number; readonly end: number };
+}
+
+/** It has no `status` if the request has failed. */
+export interface Transferred {
+  readonly type: "transferred";
+  readonly transfer: number;
+  readonly status?: number;
+  readonly offset?: number;
+  readonly isComplete?: boolean;
+  readonly body?: Uint8Array;
+  /** True if the vault does not have the piece. */
+  readonly isFileLost?: boolean;
+}
+
+export type FileAction =
+  | ({ type: "transfer" } & Transfer)
+  | { type: "abortTransfer"; transfer: number }
+  /** Deletes a file from the vault. */
+  | { type: "discardFile"; sha256: string }
+  /** Deletes all other files from the vault. */
+  | { type: "keepFiles"; hashes: string[] }
+  /** Deletes the downloads whose paths begin with `prefix` from the cache. */
+  | { type: "evictFiles"; prefix: string }
+  /** Ends all work on files, and deletes them: the device has logged out. */
+  | { type: "forgetFiles" };
 
 /** A change of the store. Keys are ordered byte by byte, as IndexedDB orders binary keys. */
 export type StoreChange =
@@ -94,6 +138,8 @@ export interface Host {
   readonly store: Store;
   /** Carries out an action. Its results go to `Engine.handle`, at once or later. */
   network(action: NetworkAction): void;
+  /** Carries out an action. Its result goes to `Engine.handle`. */
+  files(action: FileAction): void;
   /** Makes one request, and limits its time. It rejects if there is no answer. */
   http(request: HttpRequest): Promise<HttpAnswer>;
 }
@@ -111,6 +157,7 @@ type Action =
   | { type: "write"; id: number; changes: StoreChange[]; durable: boolean }
   | ({ type: "scan"; id: number } & Scan)
   | ({ type: "http"; id: number } & HttpRequest)
+  | { type: "files"; action: FileAction }
   | { type: "wake"; atMs: number };
 
 interface Exports {
@@ -121,6 +168,43 @@ interface Exports {
   rove_step(): number;
   /** Returns the address of the output. */
   rove_output(): number;
+  /** Adds the input to the hash. */
+  rove_hash(): void;
+  /** Makes the hash the output, in hex, and returns its length. */
+  rove_digest(): number;
+}
+
+/** Hashes a file in pieces, which WebCrypto cannot. Each hash has its own instance of the wasm. */
+export class Sha256 {
+  private constructor(private readonly wasm: Exports) {}
+
+  static async create(module: WebAssembly.Module): Promise<Sha256> {
+    return new Sha256((await WebAssembly.instantiate(module)).exports as unknown as Exports);
+  }
+
+  update(bytes: Uint8Array): void {
+    putInput(this.wasm, [bytes]);
+    this.wasm.rove_hash();
+  }
+
+  /** Returns the hash in hex. */
+  finish(): string {
+    return new TextDecoder().decode(outputOf(this.wasm, this.wasm.rove_digest()));
+  }
+}
+
+function putInput(wasm: Exports, pieces: ArrayLike<number>[]): void {
+  let at = wasm.rove_input(pieces.reduce((sum, piece) => sum + piece.length, 0)) >>> 0;
+  // Each call may grow the memory, which replaces its buffer.
+  const memory = new Uint8Array(wasm.memory.buffer);
+  for (const piece of pieces) {
+    memory.set(piece, at);
+    at += piece.length;
+  }
+}
+
+function outputOf(wasm: Exports, length: number): Uint8Array {
+  return new Uint8Array(wasm.memory.buffer, wasm.rove_output() >>> 0, length);
 }
 
 /** The longest delay of `setTimeout`. */
@@ -161,7 +245,7 @@ export class Engine {
     this.#step({ type: "release", tab });
   }
 
-  handle(event: NetworkEvent): void {
+  handle(event: NetworkEvent | Transferred): void {
     this.#step(event);
   }
 
@@ -208,16 +292,8 @@ export class Engine {
   }
 
   #exchange(pieces: ArrayLike<number>[]): Action[] {
-    const wasm = this.#wasm;
-    let at = wasm.rove_input(pieces.reduce((sum, piece) => sum + piece.length, 0)) >>> 0;
-    // Each call may grow the memory, which replaces its buffer.
-    const memory = new Uint8Array(wasm.memory.buffer);
-    for (const piece of pieces) {
-      memory.set(piece, at);
-      at += piece.length;
-    }
-    const length = wasm.rove_step();
-    return decode(new Uint8Array(wasm.memory.buffer, wasm.rove_output() >>> 0, length)) as Action[];
+    putInput(this.#wasm, pieces);
+    return decode(outputOf(this.#wasm, this.#wasm.rove_step())) as Action[];
   }
 
   #act(action: Action): void {
@@ -236,6 +312,8 @@ export class Engine {
           const { status, body } = await this.#host.http(action);
           return { status, body };
         });
+      case "files":
+        return this.#host.files(action.action);
       case "wake":
         clearTimeout(this.#timer);
         this.#timer = setTimeout(

@@ -8,6 +8,7 @@
  * - `notFound`: there is no such account, conversation or message, or this account may not see it.
  * - `storeBusy`: another program has the store open.
  * - `storeFailed`: the store is full or damaged, or a newer version of the app has used it.
+ * - `damaged`: a file cannot be decrypted, or a picture is invalid or too large to decode.
  * - `closed`: the app has closed the client, the conversation or the feed.
  * - `interrupted`: the tab that ran the client was closed during a call that is not safe to repeat.
  *   The call may have taken effect.
@@ -21,6 +22,7 @@ export type ErrorKind =
   | "notFound"
   | "storeBusy"
   | "storeFailed"
+  | "damaged"
   | "closed"
   | "interrupted"
   | "internal";
@@ -59,6 +61,7 @@ export type ErrorCode =
   | "rateLimited"
   | "writerTaken"
   | "outboxFull"
+  | "fileMissing"
   | "unknown";
 
 /** An error as plain data, which can be sent between tabs. */
@@ -90,6 +93,10 @@ export class RoveError extends Error implements Failure {
 export function toFailure(thrown: unknown): Failure {
   const { kind = "internal", message = String(thrown), code, retryAfterMs } = Object(thrown) as Partial<Failure>;
   return { kind, message, code: typeof code === "string" ? code : "none", retryAfterMs: retryAfterMs ?? 0 };
+}
+
+export function damaged(message: string): RoveError {
+  return new RoveError({ kind: "damaged", message });
 }
 
 /** Returns the error for a call of an object that the app has closed. */

@@ -6,6 +6,7 @@
 
 import Session from "@moq/qmux";
 import type { NetworkAction, NetworkEvent } from "./engine.ts";
+import { concat } from "./files/segments.ts";
 
 export const SESSION_PATH = "/v1/session";
 export const SUBPROTOCOL = "qmux-02.rove-1";
@@ -42,16 +43,16 @@ export function overWebSocket(socket: WebSocket): WebTransport {
 }
 
 /** Reads the body of an HTTP answer. It rejects if the body is too large. */
-export async function readBody(body: ReadableStream<Uint8Array> | null): Promise<Uint8Array> {
+export async function readBody(body: ReadableStream<Uint8Array> | null, expectedBytes = 0): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [];
   let length = 0;
   const write = (piece: Uint8Array) => {
     length += piece.length;
-    if (length > MAX_ANSWER) throw new Error("the server's answer is too large");
+    if (length > Math.max(MAX_ANSWER, expectedBytes)) throw new Error("the server's answer is too large");
     pieces.push(piece);
   };
   await body?.pipeTo(new WritableStream({ write }));
-  return new Uint8Array(await new Blob(pieces as BlobPart[]).arrayBuffer());
+  return concat(pieces);
 }
 
 /** The connections of one engine. */

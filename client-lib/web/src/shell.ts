@@ -2,8 +2,10 @@
 
 import { Engine, type Host, type Store } from "./engine.ts";
 import { RoveError } from "./error.ts";
+import { FileService, type FileStorage } from "./files/service.ts";
 import { type Dial, HTTP_TIMEOUT_MS, Network } from "./network.ts";
 import type { Options } from "./open.ts";
+import type { Args } from "./port.ts";
 import type { Carrier } from "./types.ts";
 
 /** A store that one engine uses alone, until it is closed. */
@@ -20,7 +22,11 @@ export interface Io {
 }
 
 export interface Shell {
-  readonly engine: Engine;
+  /** Makes a call of `Port` for a tab. */
+  call(tab: string, name: string, args: Args): Promise<unknown>;
+  /** Frees all that belongs to a tab that has gone. */
+  release(tab: string): void;
+  networkChanged(): void;
   /** Closes the engine, then its connections and its store. */
   close(): Promise<void>;
 }
@@ -28,15 +34,17 @@ export interface Shell {
 /** Starts an engine, which then owns the store. */
 export async function startShell(
   module: WebAssembly.Module,
-  store: OpenStore,
+  { store, ...storage }: { readonly store: OpenStore } & FileStorage,
   io: Io,
   options: Options,
 ): Promise<Shell> {
   const network = new Network(io.dial, (event) => engine.handle(event));
+  const files = new FileService(module, storage, io, () => engine);
   const requests = new Set<AbortController>();
   const host: Host = {
     store,
     network: (action) => network.act(action),
+    files: (action) => files.act(action),
     http(request) {
       const controller = new AbortController();
       const timer = setTimeout(() => controller.abort(), HTTP_TIMEOUT_MS);
@@ -65,9 +73,15 @@ export async function startShell(
     await engine.close();
     network.close();
     for (const request of requests) request.abort();
+    await files.close();
     await store.close();
   };
-  return { engine, close };
+  return {
+    call: (tab, name, args) => files.call(tab, name, args),
+    release: (tab) => (engine.release(tab), files.release(tab)),
+    networkChanged: () => engine.handle({ type: "networkChanged" }),
+    close,
+  };
 }
 
 /** Returns the error for a store that cannot be opened. */

@@ -14,6 +14,8 @@ export interface Account {
   readonly name: string;
   /** True for an erased account. Its name is then "Deleted account". */
   readonly isDeleted: boolean;
+  /** The argument for `Client.avatar`. It changes with the picture. */
+  readonly avatar?: string;
 }
 
 /** A short text about what an account is doing, such as "on holiday". */
@@ -193,6 +195,8 @@ export interface ConversationSummary {
   readonly title: string;
   /** The other account of a direct conversation. */
   readonly peer?: Account;
+  /** The picture of the group, or the avatar of `peer`, for `Client.avatar`. */
+  readonly avatar?: string;
   readonly standing: Standing;
   /** The account that has sent the request or invitation, until this account accepts. */
   readonly askedBy?: Account;
@@ -291,6 +295,12 @@ export interface TimelineItem {
   readonly text: string;
   /** The text of a message to show: without marks, and with styles, links and mentions. */
   readonly spans: readonly TextSpan[];
+  /** One line for a list or a quote: the text, or for example "Photo: the lake". */
+  readonly summary: string;
+  /** The files of a message. Its text is their caption, and may be empty. */
+  readonly files: readonly FileInfo[];
+  /** The bytes that the server has stored, while the files of an own message are uploaded. */
+  readonly upload?: { readonly sent: number; readonly total: number };
   /** The position in the conversation. An own message has none until it is posted. */
   readonly position?: number;
   /** When the server accepted the item. For an unsent message, when it was queued. */
@@ -298,6 +308,8 @@ export interface TimelineItem {
   readonly author: string;
   /** Empty until the server has sent it; then the item changes. */
   readonly authorName: string;
+  /** The argument for `Client.avatar`. */
+  readonly authorAvatar?: string;
   /** True if this account is the author, on any device. */
   readonly isMine: boolean;
   /** The position of the message to which this one replies. */
@@ -338,6 +350,76 @@ export interface SendOptions {
   readonly automatic?: boolean;
   /** The message disappears after this time, or earlier by a setting of the conversation. */
   readonly keepSeconds?: number;
+}
+
+/** How to present a file. A `link` is the preview of a web page, and has no original. */
+export type FileKind = "file" | "picture" | "video" | "voice" | "audio" | "link";
+
+/** A file of a message. All but `id` is what the sender claims. */
+export interface FileInfo {
+  /** Stays the same from the moment the message is queued. */
+  readonly id: string;
+  readonly kind: FileKind;
+  /** A name that is safe to save under, or the title of a web page. */
+  readonly name: string;
+  /** Never use it to decide how to open the file: `FileUrl` and `Blob` have the checked type. */
+  readonly type: string;
+  /** The bytes of the original. */
+  readonly size: number;
+  readonly hasPreview: boolean;
+  /** 0 if it is unknown, like `height` and `durationMs`. */
+  readonly width: number;
+  readonly height: number;
+  readonly durationMs: number;
+  /**
+   * The ThumbHash of a picture, or the waveform of a sound with a byte for each bar. May be empty.
+   */
+  readonly sketch: Uint8Array;
+  /** The address of a web page, with `https:` or `http:`. */
+  readonly url?: string;
+  /** The summary of a web page. */
+  readonly description?: string;
+}
+
+/** A file to send. A plain `Blob` means `{ data }`. */
+export interface OutgoingFile {
+  readonly data: Blob;
+  /** By default, the name of the `File`. */
+  readonly name?: string;
+  /** If true, a picture or video is sent unchanged, with its location and without a preview. */
+  readonly asFile?: boolean;
+  /** Marks a voice message. The waveform has a byte for each bar; a long one is shortened. */
+  readonly voice?: { readonly durationMs: number; readonly waveform?: Uint8Array };
+  /** If present, the file is sent as it is, with this description. `Client.prepare` makes one. */
+  readonly described?: FileDescription;
+}
+
+/** What the readers learn about a file. `preview` is a JPEG of at most 60,000 bytes. */
+export type FileDescription = { readonly kind: FileKind; readonly preview?: Blob } & Partial<
+  Pick<FileInfo, "type" | "width" | "height" | "durationMs" | "sketch" | "url" | "description">
+>;
+
+/** Watches or cancels a call that takes time. A cancelled call rejects with the signal's reason. */
+export interface Progress {
+  readonly signal?: AbortSignal;
+  /** Both numbers are bytes. */
+  readonly onProgress?: (done: number, total: number) => void;
+}
+
+/** The options of a message with files. The progress is that of the encryption, not the upload. */
+export interface SendFilesOptions extends SendOptions, Progress {
+  readonly caption?: string;
+}
+
+/** An address of a file for `<img>`, `<video>` or `<audio>`. It works until this page is closed. */
+export interface FileUrl {
+  readonly url: string;
+  /**
+   * The type by the first bytes. With `application/octet-stream`, do not show the file: save it.
+   */
+  readonly type: string;
+  /** Ends the URL, and frees its memory. */
+  release(): void;
 }
 
 /**

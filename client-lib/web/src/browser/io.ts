@@ -21,10 +21,10 @@ export const io: Io = {
     return overWebSocket(socket);
   },
 
-  async http({ url, method, headers, body }, signal) {
+  async http({ url, method, headers, body, expectedBytes }, signal) {
     const request = { method, headers, body: body as BodyInit | undefined, signal };
     const response = await fetch(url, { ...request, credentials: "omit", redirect: "error", cache: "no-store" });
-    return { status: response.status, body: await readBody(response.body) };
+    return { status: response.status, headers: response.headers, body: await readBody(response.body, expectedBytes) };
   },
 };
 

@@ -6,10 +6,16 @@ import type { Port } from "../port.ts";
 import { type Announcement, namesOf } from "./messages.ts";
 import { Tab } from "./tab.ts";
 
+export { toAvatar, withPreview } from "./pictures.ts";
+export { save, streamingUrl } from "./urls.ts";
+
 const LOG_INS = ["signUp", "logIn", "logInWithIdToken"];
 
 /** Tells this page's own announcements from those of other pages. */
 const page = `${Math.random()}`;
+
+/** The end of the last turn, by the name of the store. */
+const turns = new Map<string, Promise<void>>();
 
 let compiled: Promise<WebAssembly.Module> | undefined;
 let trustedUrl: string | undefined;
@@ -21,15 +27,30 @@ export async function openPort(options: Options, files: Files): Promise<Port> {
       message: "Web Locks are missing; serve the page by HTTPS or from localhost",
     });
   }
-  const tab = await Tab.open({ compile: () => compile(files), startWorker: () => startWorker(files) }, options);
+  const entered = await takeTurn(namesOf(options).database);
+  const program = { compile: () => compile(files), startWorker: () => startWorker(files) };
+  const tab = await Tab.open(program, options).catch((error) => (entered(), Promise.reject(error)));
   return {
     async call(name, args) {
       const result = await tab.call(name, args);
+      entered();
       if (LOG_INS.includes(name)) loggedIn(options);
       return result;
     },
-    close: () => tab.close(),
+    close: () => tab.close().finally(entered),
   };
+}
+
+/**
+ * Waits until the earlier ports of a store have a client, or are closed. A port that fails closes
+ * its engine, and that would interrupt a log-in. Returns a function that ends the turn.
+ */
+async function takeTurn(store: string): Promise<() => void> {
+  const earlier = turns.get(store);
+  let end!: () => void;
+  turns.set(store, new Promise((resolve) => (end = resolve)));
+  await earlier;
+  return end;
 }
 
 export function onLogIn(listener: () => void, options: Options): () => void {

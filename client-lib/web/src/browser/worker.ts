@@ -1,6 +1,7 @@
 // The worker. While its tab leads, it runs the engine for all tabs.
 
 import { toFailure } from "../error.ts";
+import { StoreVault } from "../files/vault.ts";
 import { type Shell, startShell } from "../shell.ts";
 import { io } from "./io.ts";
 import { type Answer, type Call, type FromWorker, type ToWorker, namesOf } from "./messages.ts";
@@ -17,7 +18,7 @@ onmessage = async ({ data }: MessageEvent<ToWorker>) => {
     case "call":
       return tell(await answer(data));
     case "networkChanged":
-      return shell?.engine.handle(data);
+      return shell?.networkChanged();
     case "close":
       await shell?.close();
       return tell({ type: "closed" });
@@ -27,7 +28,7 @@ onmessage = async ({ data }: MessageEvent<ToWorker>) => {
 async function start({ module, options }: Extract<ToWorker, { type: "start" }>): Promise<void> {
   const names = namesOf(options);
   const store = await IndexedStore.open(names.database);
-  const { engine } = (shell = await startShell(module, store, io, options));
+  shell = await startShell(module, { store, vault: new StoreVault(store), cache: store }, io, options);
 
   const followers = new Map<string, BroadcastChannel>();
   const admit = (tab: string) => {
@@ -37,7 +38,7 @@ async function start({ module, options }: Extract<ToWorker, { type: "start" }>):
     void navigator.locks.request(names.tab(tab), () => {
       followers.delete(tab);
       channel.close();
-      engine.release(tab);
+      shell?.release(tab);
     });
   };
   new BroadcastChannel(names.engine(store.epoch)).onmessage = async ({ data: call }: MessageEvent<Call>) => {
@@ -50,7 +51,7 @@ async function start({ module, options }: Extract<ToWorker, { type: "start" }>):
 
 async function answer({ tab, id, name, args }: Call): Promise<Answer> {
   try {
-    return { type: "answer", id, value: await shell!.engine.call(tab, name, args) };
+    return { type: "answer", id, value: await shell!.call(tab, name, args) };
   } catch (error) {
     return { type: "answer", id, failure: toFailure(error) };
   }

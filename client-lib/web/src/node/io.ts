@@ -30,7 +30,7 @@ export const io: Io = {
     return overWebSocket(webSocket as unknown as WebSocket);
   },
 
-  async http({ url, method, headers, body, server }, signal) {
+  async http({ url, method, headers, body, server, expectedBytes }, signal) {
     const { host, pathname, search } = new URL(url);
     const socket = await connect(new URL(url), server, signal);
     const options = { method, path: pathname + search, headers: { ...headers, host }, signal };
@@ -43,7 +43,8 @@ export const io: Io = {
       );
       return {
         status: response.statusCode ?? 0,
-        body: await readBody(Readable.toWeb(response) as ReadableStream),
+        headers: new Headers(response.headers as Record<string, string>),
+        body: await readBody(Readable.toWeb(response) as ReadableStream, expectedBytes),
       };
     } finally {
       socket.destroy();

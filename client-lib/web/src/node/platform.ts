@@ -1,10 +1,17 @@
 // The library in Node. Each client has its own engine, in the thread of the app.
 
 import { readFile } from "node:fs/promises";
+import { resolve } from "node:path";
+import { RoveError } from "../error.ts";
+import type { FileReader } from "../files/reader.ts";
+import type { Prepared } from "../files/sender.ts";
+import { StoreVault } from "../files/vault.ts";
 import type { Files, Options } from "../open.ts";
 import type { Port } from "../port.ts";
 import { startShell } from "../shell.ts";
+import type { FileUrl, Progress } from "../types.ts";
 import { FileStore } from "./file-store.ts";
+import { FileVault } from "./file-vault.ts";
 import { io } from "./io.ts";
 import { MemoryStore } from "./memory-store.ts";
 
@@ -13,10 +20,24 @@ let compiled: WebAssembly.Module | undefined;
 export async function openPort(options: Options, files: Files): Promise<Port> {
   compiled ??= await WebAssembly.compile(await readFile(files.wasm ?? new URL("./rove.wasm", import.meta.url)));
   const store = options.store === undefined ? new MemoryStore() : await FileStore.open(options.store);
-  const { engine, close } = await startShell(compiled, store, io, options);
-  return { call: (name, args) => engine.call("node", name, args), close };
+  const cache = new MemoryStore();
+  const vault = options.store === undefined ? new StoreVault(cache) : new FileVault(resolve(options.store, "outgoing"));
+  const { call, close } = await startShell(compiled, { store, vault, cache }, io, options);
+  return { call: (name, args) => call("node", name, args), close };
 }
 
 export function onLogIn(): () => void {
   return () => {};
+}
+
+// Node has no decoders of pictures, no service worker and no list of downloads.
+
+export const withPreview = async (file: Prepared): Promise<Prepared> => file;
+
+export const toAvatar = async (picture: Blob): Promise<Blob> => picture;
+
+export const streamingUrl = async (_file: FileReader, _progress: Progress): Promise<FileUrl | undefined> => undefined;
+
+export async function save(_file: FileReader, _progress: Progress): Promise<void> {
+  throw new RoveError({ kind: "invalidInput", message: "only a browser saves files; write `stream` to a file" });
 }

@@ -47,7 +47,8 @@ class ChangingPort implements Port {
     const host: Host = {
       store: { write, scan: (scan) => this.#store.scan(scan) },
       network: () => {},
-      http: async () => ({ status: 200, body: new TextEncoder().encode(JSON.stringify(SIGNED_IN)) }),
+      files: () => {},
+      http: async () => ({ status: 200, headers: new Headers(), body: Buffer.from(JSON.stringify(SIGNED_IN)) }),
     };
     return Engine.start(module, host, { carriers: ["websocket"] });
   }

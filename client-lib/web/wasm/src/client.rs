@@ -9,6 +9,7 @@ use rove_client_core::client::{
     Action, Answer, CallId, Client as Core, Command, ConnectionId, Event, Options, StreamId,
 };
 use rove_client_core::error::Error;
+use rove_client_core::files::TransferId;
 use rove_client_core::http::{HttpFailure, HttpRequest, invalid_answer, refused};
 use rove_client_core::outbox::Outcome;
 use rove_client_core::store::Loaded;
@@ -22,6 +23,7 @@ use crate::failure::{Failure, Result};
 use crate::feeds::Held;
 use crate::io::{Expected, Io, Lane, Slot, until};
 use crate::origin::Origin;
+use crate::transfers::{self, files};
 use crate::value::{Value, record};
 use crate::{letters, store};
 
@@ -168,6 +170,7 @@ impl Client {
             "sent" => Event::Sent { stream: stream()? },
             "ended" => Event::StreamEnded { stream: stream()?, code },
             "datagram" => Event::Datagram { connection: connection()?, bytes: input.get("bytes")? },
+            "transferred" => Event::Transferred { id: TransferId(id("transfer")?), result: transfers::result(input)? },
             "networkChanged" => Event::Command { call: CallId(self.io.next_id()), command: Command::NetworkChanged },
             _ => return Err(Failure::argument("type")),
         });
@@ -178,15 +181,15 @@ impl Client {
         let mut core = self.core.borrow_mut();
         core.handle(event, self.io.now());
         while let Some(action) = core.poll_action() {
-            if let Some(action) = self.carry_out(action) {
+            if let Some(action) = self.carry_out(action, &core) {
                 self.io.act(action);
             }
         }
         self.io.changed();
     }
 
-    /// Returns the action for the network, if it is one.
-    fn carry_out(self: &Rc<Self>, action: Action) -> Option<Value> {
+    /// Returns the action for the network or for files, if it is one.
+    fn carry_out(self: &Rc<Self>, action: Action, core: &Core) -> Option<Value> {
         let base = self.base;
         match action {
             Action::Connect { connection, place, carrier, .. } => {
@@ -220,6 +223,13 @@ impl Client {
             Action::Listen { stream, on } => {
                 return Some(record! { "type": "listen", "stream": base + stream.0, "on": on });
             }
+            Action::Transfer { id, request } => {
+                return Some(self.transfer(base + id.0, request, core.download_places()));
+            }
+            Action::AbortTransfer(id) => {
+                return Some(files(record! { "type": "abortTransfer", "transfer": base + id.0 }));
+            }
+            Action::File(action) => return Some(transfers::file_action(&action)),
             Action::Write(_) | Action::Read { .. } | Action::Http { .. } => self.io.spawn(self.clone().operate(action)),
             Action::Done { call, result } => self.answers.resolve(call.0, result),
             Action::Ended { call, outcome } => {
@@ -257,22 +267,29 @@ impl Client {
         });
     }
 
+    /// Returns the URLs to try. The app's own comes first: a browser may trust only that one.
+    pub(crate) fn origins(&self, mut places: Vec<String>) -> Vec<String> {
+        places.retain(|place| *place != self.origin.place);
+        places.truncate(OTHER_NODES);
+        places.insert(0, self.origin.place.clone());
+        places.iter().map(|place| self.origin.of(place)).collect()
+    }
+
     /// Asks the nodes in turn until one answers. The idempotency key makes a repeat harmless.
     async fn http(&self, request: &HttpRequest) -> Ended<Bytes> {
         let mut places = self.core().places().elsewhere();
         places.splice(..0, self.core().places().home().map(str::to_owned));
-        places.retain(|place| *place != self.origin.place);
         let mut reason = String::new();
-        for place in [&self.origin.place].into_iter().chain(places.iter().take(OTHER_NODES)) {
+        for origin in self.origins(places) {
             let headers = record! {
-                "content-type": request.body.is_some().then_some("application/json"),
+                "content-type": request.body.is_some().then_some(request.content_type()),
                 "idempotency-key": (request.method == "POST").then_some(&request.key),
                 "authorization": request.bearer.as_ref().map(|bearer| ["Bearer ", bearer].concat()),
             };
             let action = record! {
                 "type": "http",
                 "method": request.method,
-                "url": self.origin.of(place) + &request.path,
+                "url": origin + &request.path,
                 "server": &self.origin.server,
                 "headers": headers,
                 "body": request.body.clone(),

@@ -5,10 +5,14 @@
 
 use std::cell::RefCell;
 
+use rove_protocol::file::FileHash;
+use sha2::{Digest as _, Sha256};
+
 use crate::Engine;
 
 thread_local! {
     static ENGINE: RefCell<Engine> = RefCell::default();
+    static HASH: RefCell<Sha256> = RefCell::default();
     /// The input before a step, and the output after it.
     static BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
@@ -24,6 +28,19 @@ extern "C" fn rove_input(length: usize) -> *mut u8 {
 #[unsafe(no_mangle)]
 extern "C" fn rove_step() -> usize {
     BUFFER.set(ENGINE.with_borrow_mut(|engine| engine.step(BUFFER.take())));
+    BUFFER.with_borrow(Vec::len)
+}
+
+/// Adds the input to the hash.
+#[unsafe(no_mangle)]
+extern "C" fn rove_hash() {
+    HASH.with_borrow_mut(|hash| hash.update(BUFFER.take()));
+}
+
+/// Makes the hash the output, in hex, and returns its length.
+#[unsafe(no_mangle)]
+extern "C" fn rove_digest() -> usize {
+    BUFFER.set(FileHash(HASH.take().finalize().into()).to_string().into_bytes());
     BUFFER.with_borrow(Vec::len)
 }
 

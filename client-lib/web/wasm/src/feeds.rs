@@ -246,7 +246,9 @@ fn changes(client: &Client, held: &Handle) -> Option<Value> {
             splices(changes, |summary| show::summary(client, summary))
         }
         Kind::Feed(feed, Shows::People(_)) => splices(client.core.borrow_mut().people_changes(*feed), Value::from),
-        Kind::Feed(feed, _) => splices(client.core.borrow_mut().timeline_changes(*feed), Value::from),
+        Kind::Feed(feed, Shows::Timeline(id) | Shows::TimelineAt(id, _) | Shows::Thread(id, _)) => {
+            splices(client.core.borrow_mut().timeline_changes(*feed), |item| show::item(*id, item))
+        }
         Kind::Summary(id) => whole(list(show::summary_of(client, *id))),
         Kind::Presence(accounts) => whole(show::presence(&client.core(), accounts)),
         Kind::State => whole(list([show::state(client)])),

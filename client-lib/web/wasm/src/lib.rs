@@ -10,6 +10,7 @@
 //! | `value`, `failure` | the values and the errors that cross the boundary |
 //! | `tabs` | which tab has which client; log-in and log-out |
 //! | `client`, `origin` | drives the client core, and names its server |
+//! | `transfers` | the uploads of the core, and its other actions on files |
 //! | `calls` | the calls of the public API |
 //! | `feeds` | the feeds and conversations that tabs hold open |
 //! | `letters` | small tables of Unicode |
@@ -31,6 +32,7 @@ mod store;
 mod tabs;
 #[cfg(test)]
 mod tests;
+mod transfers;
 mod value;
 
 pub use engine::Engine;

@@ -7,14 +7,15 @@ use rove_client_core::join::GroupLink;
 use rove_client_core::outbox::Cancel;
 use rove_client_core::search::Found;
 use rove_client_core::settings::SettingChange;
-use rove_client_core::timeline::{Content, Delivery, Replies, TimelineItem};
+use rove_client_core::timeline::{Content, Delivery, ItemId, Replies, TimelineItem};
 use rove_client_core::types::{AccountInfo, Carrier, ConnectionState, ConversationSummary, Person, Profile};
+use rove_protocol::file::{FileHash, FileInfo, FileKind};
 use rove_protocol::ids::{AccountId, ConversationId};
-use rove_protocol::message::{Right, Status, UnreadMention};
+use rove_protocol::message::{AvatarId, Right, Status, UnreadMention};
 use rove_protocol::registry::{Audience, ConversationKind, ErrorCode, NotifyLevel, PresenceStatus, Role};
 
 use crate::client::Client;
-use crate::value::{Value, add, list, record};
+use crate::value::{FromValue, Value, add, list, record};
 
 pub(crate) const ROLES: [(&str, Role); 5] = [
     ("none", Role::None),
@@ -34,6 +35,45 @@ pub(crate) const LEVELS: [(&str, NotifyLevel); 4] = [
 pub(crate) const AUDIENCES: [(&str, Audience); 3] =
     [("conversations", Audience::Conversations), ("contacts", Audience::Contacts), ("nobody", Audience::Nobody)];
 const KINDS: [(&str, ConversationKind); 2] = [("direct", ConversationKind::Direct), ("group", ConversationKind::Group)];
+pub(crate) const FILE_KINDS: [(&str, FileKind); 6] = [
+    ("file", FileKind::File),
+    ("picture", FileKind::Picture),
+    ("video", FileKind::Video),
+    ("voice", FileKind::Voice),
+    ("audio", FileKind::Audio),
+    ("link", FileKind::Link),
+];
+
+/// Names a file to an app. It has no key, so it is worthless once the message is deleted.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum FileId {
+    /// A message, and an index of its files.
+    Attachment(ConversationId, ItemId, usize),
+    Avatar(AccountId, AvatarId),
+    GroupPicture(ConversationId, FileHash),
+}
+
+impl From<FileId> for Value {
+    fn from(id: FileId) -> Self {
+        match id {
+            FileId::Attachment(conversation, item, index) => format!("{conversation}/{item}/{index}").into(),
+            FileId::Avatar(account, avatar) => format!("avatar/{account}/{avatar}").into(),
+            FileId::GroupPicture(conversation, hash) => format!("picture/{conversation}/{hash}").into(),
+        }
+    }
+}
+
+impl FromValue<'_> for FileId {
+    fn from_value(value: &Value) -> Option<Self> {
+        let (first, rest) = value.to::<&str>()?.split_once('/')?;
+        let (second, third) = rest.split_once('/')?;
+        Some(match first {
+            "avatar" => Self::Avatar(second.parse().ok()?, third.parse().ok()?),
+            "picture" => Self::GroupPicture(second.parse().ok()?, third.parse().ok()?),
+            _ => Self::Attachment(first.parse().ok()?, second.parse().ok()?, third.parse().ok()?),
+        })
+    }
+}
 
 pub(crate) fn name_of<T: PartialEq + Copy>(value: T, names: &[(&'static str, T)]) -> Option<&'static str> {
     names.iter().find(|(_, named)| *named == value).map(|(name, _)| *name)
@@ -75,10 +115,15 @@ impl From<(AccountId, Role)> for Value {
     }
 }
 
+fn avatar(info: &AccountInfo) -> Option<FileId> {
+    info.avatar.map(|avatar| FileId::Avatar(info.account, avatar))
+}
+
 impl From<AccountInfo> for Value {
     fn from(info: AccountInfo) -> Self {
         let name = info.shown_name().to_owned();
-        record! { "id": info.account, "name": name, "isDeleted": info.is_deleted(), "handle": info.handle }
+        let (avatar, is_deleted) = (avatar(&info), info.is_deleted());
+        record! { "id": info.account, "name": name, "avatar": avatar, "isDeleted": is_deleted, "handle": info.handle }
     }
 }
 
@@ -140,58 +185,81 @@ impl From<Span> for Value {
     }
 }
 
-impl From<TimelineItem> for Value {
-    fn from(item: TimelineItem) -> Self {
-        let (kind, text, members) = match item.content {
-            Content::Text(text) => ("message", Some(text), None),
-            Content::Deleted => ("deleted", None, None),
-            Content::Blocked => ("blocked", None, None),
-            Content::Created { title, members } => ("created", Some(title), Some(members)),
-            Content::MembersChanged(members) => ("membersChanged", None, Some(members)),
-            Content::RolesChanged(members) => ("rolesChanged", None, Some(members)),
-            Content::TitleChanged(title) => ("titleChanged", Some(title), None),
-            Content::SettingsChanged(changes) => ("settingsChanged", Some(SettingChange::describe(&changes)), None),
-            Content::Unavailable { .. } => ("missing", None, None),
-            Content::Other { .. } => ("unknown", None, None),
-        };
-        let (delivery, refused) = match item.delivery {
-            Delivery::Queued => ("queued", None),
-            Delivery::Sent => ("sent", None),
-            Delivery::Posted => ("posted", None),
-            Delivery::Refused(code) => ("refused", Some(code)),
-        };
-        let reactions = item.reactions.iter().map(|(account, text)| record! { "account": *account, "text": text });
-        record! {
-            "id": item.id,
-            "kind": kind,
-            "text": text.unwrap_or_default(),
-            "spans": list(item.spans),
-            "position": item.seq,
-            "timeMs": item.time_ms,
-            "author": item.author,
-            "authorName": item.author_name,
-            "isMine": item.mine,
-            "replyTo": positive(item.refers_to.0),
-            "isEdited": item.edited,
-            "isForwarded": item.forwarded,
-            "isFormatted": item.formatted,
-            "isAutomatic": item.automatic,
-            "mentionsMe": item.mentions_me,
-            "reactions": list(reactions),
-            "members": list(members.unwrap_or_default()),
-            "delivery": delivery,
-            "refused": refused,
-            "expiresMs": item.expires_ms,
-            "thread": item.thread,
-            "replies": item.replies,
-        }
+pub(crate) fn item(conversation: ConversationId, item: TimelineItem) -> Value {
+    let summary = item.summary().unwrap_or_default();
+    let id = |index| FileId::Attachment(conversation, item.id, index);
+    let files = list(item.files.into_iter().enumerate().map(|(index, one)| file(id(index), one.info)));
+    let (kind, text, members) = match item.content {
+        Content::Text(text) => ("message", Some(text), None),
+        Content::Deleted => ("deleted", None, None),
+        Content::Blocked => ("blocked", None, None),
+        Content::Created { title, members } => ("created", Some(title), Some(members)),
+        Content::MembersChanged(members) => ("membersChanged", None, Some(members)),
+        Content::RolesChanged(members) => ("rolesChanged", None, Some(members)),
+        Content::TitleChanged(title) => ("titleChanged", Some(title), None),
+        Content::SettingsChanged(changes) => ("settingsChanged", Some(SettingChange::describe(&changes)), None),
+        Content::Unavailable { .. } => ("missing", None, None),
+        Content::Other { .. } => ("unknown", None, None),
+    };
+    let (delivery, refused) = match item.delivery {
+        Delivery::Queued => ("queued", None),
+        Delivery::Sent => ("sent", None),
+        Delivery::Posted => ("posted", None),
+        Delivery::Refused(code) => ("refused", Some(code)),
+    };
+    let reactions = item.reactions.iter().map(|(account, text)| record! { "account": *account, "text": text });
+    record! {
+        "id": item.id,
+        "kind": kind,
+        "text": text.unwrap_or_default(),
+        "spans": list(item.spans),
+        "summary": summary,
+        "files": files,
+        "upload": item.upload.map(|upload| record! { "sent": upload.sent, "total": upload.total }),
+        "position": item.seq,
+        "timeMs": item.time_ms,
+        "author": item.author,
+        "authorName": item.author_name,
+        "authorAvatar": item.author_avatar.map(|avatar| FileId::Avatar(item.author, avatar)),
+        "isMine": item.mine,
+        "replyTo": positive(item.refers_to.0),
+        "isEdited": item.edited,
+        "isForwarded": item.forwarded,
+        "isFormatted": item.formatted,
+        "isAutomatic": item.automatic,
+        "mentionsMe": item.mentions_me,
+        "reactions": list(reactions),
+        "members": list(members.unwrap_or_default()),
+        "delivery": delivery,
+        "refused": refused,
+        "expiresMs": item.expires_ms,
+        "thread": item.thread,
+        "replies": item.replies,
+    }
+}
+
+fn file(id: FileId, info: FileInfo) -> Value {
+    let is_link = info.kind == FileKind::Link;
+    record! {
+        "id": id,
+        "kind": name_of(info.kind, &FILE_KINDS).unwrap_or("file"),
+        "name": info.name,
+        "type": info.media_type,
+        "size": info.size,
+        "hasPreview": info.preview_size > 0,
+        "width": info.width,
+        "height": info.height,
+        "durationMs": info.duration_ms,
+        "sketch": info.sketch,
+        "url": is_link.then_some(info.url),
+        "description": is_link.then_some(info.description),
     }
 }
 
 impl From<Found> for Value {
     fn from(Found { conversation, item, excerpt }: Found) -> Self {
         let excerpt = list(excerpt.iter().map(|part| record! { "text": &part.text, "isMatch": part.is_match }));
-        record! { "conversation": conversation, "cursor": item.message_id.to_string(), "item": item, "excerpt": excerpt }
+        record! { "conversation": conversation, "cursor": item.message_id.to_string(), "item": self::item(conversation, item), "excerpt": excerpt }
     }
 }
 
@@ -208,7 +276,6 @@ impl From<Answer> for Value {
             Answer::EraseAt(time_ms) => time_ms.into(),
             Answer::Codes(codes) => list(&codes),
             Answer::End(is_at_end) => is_at_end.into(),
-            Answer::Timeline(items) => list(items),
             _ => Self::Nothing,
         }
     }
@@ -257,6 +324,7 @@ pub(crate) fn summary(client: &Client, summary: ConversationSummary) -> Value {
         Standing::Blocked(_) => "blocked",
         Standing::Asked => "asked",
     };
+    let picture = summary.picture().map(|picture| FileId::GroupPicture(summary.id, picture.file.sha256));
     let mut can = Vec::new();
     for (name, right) in RIGHTS {
         add(&mut can, name, summary.can(right));
@@ -267,6 +335,7 @@ pub(crate) fn summary(client: &Client, summary: ConversationSummary) -> Value {
         "role": summary.role,
         "can": Value::Record(can),
         "settings": settings(client, &summary),
+        "avatar": summary.peer.as_ref().map_or(picture, avatar),
         "title": summary.peer.as_ref().map_or(summary.title, |peer| peer.shown_name().to_owned()),
         "peer": summary.peer,
         "standing": standing,
@@ -276,7 +345,7 @@ pub(crate) fn summary(client: &Client, summary: ConversationSummary) -> Value {
         "read": summary.read,
         "notify": name_of(summary.notify.level, &LEVELS).unwrap_or("unknown"),
         "notifyUntilMs": summary.notify.until_ms,
-        "last": summary.last,
+        "last": summary.last.map(|last| item(summary.id, last)),
         "queued": summary.queued,
         "draft": summary.draft,
         "memberCount": summary.member_count,

@@ -22,7 +22,8 @@ use crate::client::Client;
 use crate::failure::{Failure, Result};
 use crate::io::{Io, Lane, Turn};
 use crate::origin::Origin;
-use crate::value::{Value, record};
+use crate::transfers::files;
+use crate::value::{Value, list, record};
 use crate::{feeds, show, store};
 
 /// How long queued posts may take when the engine closes. They need one round trip.
@@ -176,6 +177,7 @@ impl Tabs {
 
     fn start(&self, client: Rc<Client>) -> Rc<Client> {
         self.current.replace(Some(client.clone()));
+        self.io.act(files(record! { "type": "keepFiles", "hashes": list(client.core().sealed_files()) }));
         client.submit(Command::Start);
         client
     }
@@ -265,6 +267,7 @@ impl Tabs {
             client.end().await;
             self.current.take();
         }
+        self.io.act(files(record! { "type": "forgetFiles" }));
         Ok(store::reset(&self.io, writer).await?)
     }
 

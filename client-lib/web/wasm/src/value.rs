@@ -7,6 +7,7 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 use rove_client_core::timeline::ItemId;
+use rove_protocol::file::FileHash;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Seq};
 use rove_protocol::wire::{Reader, put_varint};
 
@@ -157,6 +158,7 @@ from_value! {
     DeviceId: Value::Text(text) => text.parse().ok();
     MessageId: Value::Text(text) => text.parse().ok();
     ItemId: Value::Text(text) => text.parse().ok();
+    FileHash: Value::Text(text) => text.parse().ok();
     Bytes: Value::Bytes(bytes) => Some(bytes.clone());
     [u8; 16]: Value::Bytes(bytes) => bytes[..].try_into().ok();
     [u8; 32]: Value::Bytes(bytes) => bytes[..].try_into().ok();
@@ -203,6 +205,7 @@ into_value! {
     ConversationId: id => id.to_string().into();
     DeviceId: id => id.to_string().into();
     ItemId: id => id.to_string().into();
+    FileHash: hash => hash.to_string().into();
     Bytes: bytes => Self::Bytes(bytes);
 }
 

@@ -19,7 +19,7 @@ use rove_protocol::registry::{Method, NotifyLevel, ReportReason, RequestAnswer, 
 use super::Call;
 use crate::client::{decoded, request};
 use crate::failure::{Failure, Result};
-use crate::show::{AUDIENCES, LEVELS, RIGHTS, ROLES, name_of};
+use crate::show::{self, AUDIENCES, LEVELS, RIGHTS, ROLES, name_of};
 use crate::value::{Value, list, record};
 
 const FLAGS: [(&str, Flag); 3] =
@@ -147,7 +147,11 @@ impl Call<'_> {
     /// Returns the result of the call for the answer to its command.
     pub(super) fn result(&self, answer: Answer) -> Result<Value> {
         Ok(match (self.name, answer) {
-            ("message", Answer::Timeline(mut items)) => items.pop().into(),
+            (name, Answer::Timeline(items)) => {
+                let id = self.conversation()?;
+                let mut items = items.into_iter().map(|item| show::item(id, item));
+                if name == "message" { items.next_back().into() } else { list(items) }
+            }
             ("devices", Answer::Devices(devices)) => {
                 let this = self.client.core().account().device;
                 list(

@@ -3,10 +3,12 @@
 //! | module | calls |
 //! |---|---|
 //! | `commands` | those that are one command of the core |
+//! | `files` | those about files and avatars |
 //! | `lookups` | those that read the client first, or take several steps |
 //! | `posts` | those that queue a post, or wait for one |
 
 mod commands;
+mod files;
 mod lookups;
 mod posts;
 
@@ -35,6 +37,9 @@ impl Call<'_> {
             return Ok(value);
         }
         if let Some(value) = self.lookups().await? {
+            return Ok(value);
+        }
+        if let Some(value) = self.files().await? {
             return Ok(value);
         }
         let command = self.command(self.item().await?)?;

@@ -6,7 +6,7 @@
 //! finds it by its tag. If it finds nothing, the post was never sent, and is queued now.
 
 use rove_client_core::client::{Answer, Command, ItemChange};
-use rove_client_core::compose::{LOOK_UP_MS, Message, PostOptions, forwarded};
+use rove_client_core::compose::{LOOK_UP_MS, Message, PostOptions, forwarded, forwarded_item};
 use rove_client_core::error::{Error, describe};
 use rove_client_core::outbox::{Delivery, Draft, Outcome};
 use rove_client_core::timeline::{ItemId, thread_of};
@@ -17,6 +17,7 @@ use super::Call;
 use crate::engine::MAX_CALLS;
 use crate::failure::{Failure, Result};
 use crate::io::Lane;
+use crate::show::FileId;
 use crate::store;
 use crate::value::Value;
 
@@ -25,6 +26,7 @@ impl Call<'_> {
     pub(super) async fn posts(&self) -> Result<Option<Value>> {
         Ok(Some(match self.name {
             "send" | "forward" | "edit" | "delete" | "react" | "retry" => self.post().await?.into(),
+            "findPost" => self.find_post().await?.into(),
             "posted" => self.posted().await?.into(),
             _ => return Ok(None),
         }))
@@ -32,19 +34,30 @@ impl Call<'_> {
 
     /// Returns the argument `item`.
     pub(super) async fn item(&self) -> Result<Option<ItemId>> {
-        self.known(self.args.get("item")?).await
+        self.item_named("item").await
+    }
+
+    async fn item_named(&self, name: &str) -> Result<Option<ItemId>> {
+        let Some(item) = self.args.get(name)? else { return Ok(None) };
+        self.known(self.conversation()?, item).await.map(Some)
     }
 
     /// Returns an id of the same item that the core knows. The core knows the tags only of those
     /// own messages that it has shown, but a tab may have one from a search or an earlier engine.
-    async fn known(&self, item: Option<ItemId>) -> Result<Option<ItemId>> {
-        let Some(ItemId::Post(tag)) = item else { return Ok(item) };
-        let id = self.conversation()?;
+    pub(super) async fn known(&self, id: ConversationId, item: ItemId) -> Result<ItemId> {
+        let ItemId::Post(tag) = item else { return Ok(item) };
         if self.is_known(id, tag) {
             return Ok(item);
         }
         let me = self.client.core().account().account;
-        Ok(store::find_own(&self.client.io, me, id, tag).await?.map(ItemId::Event).or(item))
+        Ok(store::find_own(&self.client.io, me, id, tag).await?.map_or(item, ItemId::Event))
+    }
+
+    /// Returns the post with the argument `tag`, if an engine has stored it.
+    async fn find_post(&self) -> Result<Option<ItemId>> {
+        let (id, tag) = (self.conversation()?, PostTag(self.args.get("tag")?));
+        let own = ItemId::Post(tag);
+        Ok((self.known(id, own).await? != own || self.is_known(id, tag)).then_some(own))
     }
 
     fn is_known(&self, id: ConversationId, tag: PostTag) -> bool {
@@ -54,8 +67,9 @@ impl Call<'_> {
     async fn post(&self) -> Result<ItemId> {
         let (client, id, tag) = (self.client, self.conversation()?, PostTag(self.args.get("tag")?));
         let turn = client.io.turn(Lane::Posts(id)).await;
-        let own = ItemId::Post(tag);
-        if self.args.flag("again") && (self.known(Some(own)).await? != Some(own) || self.is_known(id, tag)) {
+        if self.args.flag("again")
+            && let Some(own) = self.find_post().await?
+        {
             return Ok(own);
         }
         let command = Command::Tagged(tag, Box::new(self.post_command(id).await?));
@@ -81,10 +95,16 @@ impl Call<'_> {
     async fn post_command(&self, id: ConversationId) -> Result<Command> {
         let args = self.args;
         let change = match self.name {
-            "forward" => return Ok(Command::Post(id, forwarded(args.get("text")?, args.flag("formatted"))?)),
+            "forward" => {
+                let draft = match args.get("id")? {
+                    Some(FileId::Attachment(from, item, _)) => forwarded_item(from, &self.message(from, item).await?),
+                    _ => forwarded(args.get("text")?, args.flag("formatted")),
+                };
+                return Ok(Command::Post(id, draft?));
+            }
             "send" => {
                 let options = PostOptions {
-                    reply_to: self.known(args.get("replyTo")?).await?,
+                    reply_to: self.item_named("replyTo").await?,
                     quiet_reply: args.flag("quietReply"),
                     thread: args.get("thread")?,
                     formatted: args.flag("formatted"),
@@ -106,7 +126,12 @@ impl Call<'_> {
 
     /// Takes the steps of [`rove_client_core::compose`].
     async fn compose(&self, id: ConversationId, options: PostOptions) -> Result<Draft> {
-        let (client, message) = (self.client, Message::new(self.args.get("text")?, options)?);
+        let (client, text) = (self.client, self.args.get("text")?);
+        let message = match self.args.field("files") {
+            _ if self.name == "edit" => Message::edit(text, options),
+            Value::Nothing => Message::new(text, options),
+            _ => Message::with_files(text, self.attachments()?, options),
+        }?;
         let unknown = client.core().unknown_handles(&message);
         client.io.timeout(LOOK_UP_MS, self.find_accounts(unknown)).await;
         let answered = self.author_and_thread(id, options.reply_to).await;
@@ -164,7 +189,7 @@ impl Call<'_> {
         if let Some(Delivery::Refused(code)) = delivery() {
             return Ok(Err(code));
         }
-        let item = self.known(Some(item)).await?.unwrap_or(item);
+        let item = self.known(id, item).await?;
         Ok(self.client.core().posted_seq(id, item).map_err(|_| ErrorCode::Cancelled))
     }
 }

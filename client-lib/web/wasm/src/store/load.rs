@@ -4,6 +4,7 @@ use rove_client_core::error::Error;
 use rove_client_core::store::{Loaded, OutboxRow};
 use rove_client_core::types::AccountInfo;
 use rove_protocol::error::DecodeError;
+use rove_protocol::message::AvatarId;
 use rove_protocol::wire::{Reader, Wire as _};
 
 use super::read::events;
@@ -65,7 +66,10 @@ fn add(loaded: &mut Loaded, row: Row) -> std::result::Result<(), DecodeError> {
         }
         Some(Table::Inbox) => loaded.inbox.push((take(reader)?, take(reader)?)),
         Some(Table::Name) => {
-            loaded.names.push(AccountInfo { account: take(reader)?, handle: take(reader)?, name: take(reader)? });
+            let (account, handle, name) = (take(reader)?, take(reader)?, take(reader)?);
+            // Rows from before avatars end here.
+            let avatar = if reader.remaining() > 0 { take::<Option<_>>(reader)?.map(AvatarId) } else { None };
+            loaded.names.push(AccountInfo { account, handle, name, avatar });
         }
         Some(Table::Expiring) => _ = loaded.expiring.insert((take(reader)?, take(reader)?, take(reader)?)),
         _ => {}

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use rove_client_core::client::{Query, Rows};
 use rove_client_core::search::{Found, Part, Wanted, shown};
+use rove_client_core::timeline::line;
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::EventKind;
@@ -42,7 +43,7 @@ pub(crate) async fn search(
                 if all.get(wanted.limit - 1).is_some_and(|oldest| event.message_id < oldest.item.message_id) {
                     continue 'conversations;
                 }
-                let matches = || std::str::from_utf8(&event.body).is_ok_and(|text| excerpt(text, &prefixes).is_some());
+                let matches = || searchable(event).is_some_and(|text| excerpt(&text, &prefixes).is_some());
                 if event.kind == EventKind::Edit && matches() {
                     edited.push(event.refers_to);
                 }
@@ -60,6 +61,11 @@ pub(crate) async fn search(
     Ok(all)
 }
 
+/// Returns the text of a message or an edit, with the names of its files.
+fn searchable(event: &Event) -> Option<String> {
+    line(&Event { kind: EventKind::Message, ..event.clone() }, AccountId(0)).searchable()
+}
+
 /// Returns the message if its newest version matches.
 async fn verify(
     io: &Io,
@@ -75,7 +81,7 @@ async fn verify(
         }
     }
     let item = shown(me, message, &references);
-    Ok(item.and_then(|item| Some(Found { conversation, excerpt: excerpt(item.text()?, prefixes)?, item })))
+    Ok(item.and_then(|item| Some(Found { conversation, excerpt: excerpt(&item.searchable()?, prefixes)?, item })))
 }
 
 /// The place of a word in its text, and its letters without case and accents.

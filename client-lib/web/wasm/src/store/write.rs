@@ -95,7 +95,8 @@ impl Transaction {
                 self.put(&Table::Inbox.key().number(partition.0.into()), row![*partition, *id]);
             }
             Change::Name(info) => {
-                self.put(&Table::Name.key().number(info.account.0), row![info.account, info.handle, info.name]);
+                let row = row![info.account, info.handle, info.name, info.avatar.map(|avatar| avatar.0)];
+                self.put(&Table::Name.key().number(info.account.0), row);
             }
             // These have to read first.
             Change::Erase { .. } | Change::EraseAuthor { .. } => {}

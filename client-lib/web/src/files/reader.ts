@@ -1,0 +1,118 @@
+// Reads files in a tab, piece by piece. The engine's side downloads and decrypts each piece, so
+// keys and tokens stay there, and a file of a deleted message cannot be read any further.
+
+import type { Caller } from "../caller.ts";
+import { type RoveError, damaged } from "../error.ts";
+import type { FileInfo, Progress } from "../types.ts";
+import { formatOf } from "./formats.ts";
+import { type Bytes, SEGMENT } from "./segments.ts";
+
+/** 256 KiB: enough for the header of a picture, and 2 s at 1 Mbit/s. */
+const FIRST_PIECE = 4 * SEGMENT;
+/** 4 MiB: a round trip between pieces then costs little. */
+const MAX_PIECE = 64 * SEGMENT;
+/** A piece should take about this long, so that progress shows and a failure loses little. */
+const PIECE_MS = 1_000;
+/** The pauses before further attempts: together about a ride in a lift. */
+const PAUSES_MS = [250, 1_000, 2_000, 4_000, 8_000, 15_000, 30_000];
+/** Small pictures give up sooner, because an app shows something else in their place. */
+const PICTURE_REPEATS = 2;
+
+/** The original of one file. */
+export class FileReader {
+  #pieceSize = FIRST_PIECE;
+  /** Kept from `type` for the first read. */
+  #head: Bytes | undefined;
+
+  constructor(
+    private readonly caller: Caller,
+    readonly file: FileInfo,
+  ) {}
+
+  /** Returns the type by the first bytes. */
+  async type(signal?: AbortSignal): Promise<string> {
+    this.#head = await this.piece(0, this.file.size, signal);
+    return (await formatOf(this.caller, this.#head)).type;
+  }
+
+  /** Returns the first bytes of a range: at least one, unless the range is empty. */
+  async piece(start: number, end: number, signal?: AbortSignal): Promise<Bytes> {
+    const head = this.#head;
+    this.#head = undefined;
+    if (head && start === 0) return head.slice(0, end);
+    const attempt = async () => {
+      const [size, begunMs] = [this.#pieceSize, performance.now()];
+      // After a failure, the link may be slow.
+      this.#pieceSize = SEGMENT;
+      const range = { start, end: Math.min(end, start + size) };
+      const bytes = await this.caller.call<Bytes>("readFile", { id: this.file.id, ...range });
+      const factor = performance.now() - begunMs < PIECE_MS ? 2 : 0.5;
+      this.#pieceSize = Math.min(Math.max(size * factor, SEGMENT), MAX_PIECE);
+      return bytes;
+    };
+    const bytes = await persist(attempt, PAUSES_MS.length, signal);
+    if (bytes.length === 0 && start < end) throw damaged("the file is shorter than its description");
+    return bytes;
+  }
+
+  stream(start = 0, end = Infinity): ReadableStream<Bytes> {
+    const cancelled = new AbortController();
+    end = Math.min(end, this.file.size);
+    return new ReadableStream({
+      pull: async (controller) => {
+        if (start >= end) return controller.close();
+        const bytes = await this.piece(start, end, cancelled.signal);
+        start += bytes.length;
+        controller.enqueue(bytes);
+      },
+      cancel: () => cancelled.abort(),
+    });
+  }
+
+  async blob({ signal, onProgress }: Progress): Promise<Blob> {
+    const type = await this.type(signal);
+    const { size } = this.file;
+    // A browser can move a Blob to its disk, but not an array.
+    const parts: Blob[] = [];
+    for (let done = 0; done < size;) {
+      const bytes = await this.piece(done, size, signal);
+      parts.push(new Blob([bytes]));
+      done += bytes.length;
+      onProgress?.(done, size);
+    }
+    return new Blob(parts, { type });
+  }
+}
+
+/** Loads the preview of a file, or an avatar. */
+export async function readPicture(caller: Caller, id: string): Promise<Blob> {
+  const bytes = await persist(() => caller.call<Bytes>("readPicture", { id }), PICTURE_REPEATS);
+  return new Blob([bytes], { type: "image/jpeg" });
+}
+
+/** Repeats `attempt` up to `repeats` times while it fails for a reason that passes. */
+async function persist<T>(attempt: () => Promise<T>, repeats: number, signal?: AbortSignal): Promise<T> {
+  for (let failures = 0; ; failures += 1) {
+    try {
+      return await unlessAborted(attempt, signal);
+    } catch (error) {
+      const { kind, code, retryAfterMs } = error as RoveError;
+      const passes = kind === "offline" || ["busy", "unavailable", "rateLimited"].includes(code);
+      if (!passes || failures === repeats) throw error;
+      const pauseMs = Math.max(PAUSES_MS[failures]!, retryAfterMs);
+      await unlessAborted(() => new Promise((resolve) => setTimeout(resolve, pauseMs)), signal);
+    }
+  }
+}
+
+/** Rejects as soon as the signal aborts. The work goes on. */
+function unlessAborted<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const abort = () => reject(signal?.reason);
+    signal?.addEventListener("abort", abort);
+    void work()
+      .then(resolve, reject)
+      .finally(() => signal?.removeEventListener("abort", abort));
+  });
+}

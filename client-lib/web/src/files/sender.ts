@@ -1,0 +1,90 @@
+// Sends files from a tab: describes them, has them encrypted, and names them in a call.
+//
+// The tab hands over one piece at a time, so it can show progress and give up. An engine knows only
+// the files that it has encrypted itself. After an interruption the tab begins again, with new
+// keys.
+
+import * as platform from "#platform";
+import type { Caller } from "../caller.ts";
+import { type RoveError, damaged } from "../error.ts";
+import type { Args } from "../port.ts";
+import type { FileDescription, OutgoingFile, Progress } from "../types.ts";
+import { UNSAFE, formatOf } from "./formats.ts";
+import { PIECE_SEGMENTS, SEGMENT } from "./segments.ts";
+
+/** The protocol's limit of a waveform. */
+const MAX_BARS = 128;
+
+/** A file as it is encrypted, and its description for the readers. */
+export type Prepared = FileDescription & { readonly data: Blob; readonly name: string; readonly type: string };
+
+export async function prepare(caller: Caller, given: Blob | OutgoingFile): Promise<Prepared> {
+  const { data, name, asFile, voice, described }: OutgoingFile = given instanceof Blob ? { data: given } : given;
+  const format = await formatOf(caller, data);
+  const type = format.type === UNSAFE ? data.type || UNSAFE : format.type;
+  const file = { data, name: name ?? (data as Partial<File>).name ?? "", type };
+  if (described) return { ...file, ...described };
+  if (voice) return { ...file, kind: "voice", durationMs: Math.round(voice.durationMs), sketch: bars(voice.waveform) };
+  if (asFile || format.type === UNSAFE) return { ...file, kind: "file" };
+  const kind = format.width ? "picture" : type.startsWith("video/") ? "video" : "audio";
+  return platform.withPreview({ ...file, ...format, kind });
+}
+
+/** Returns the JPEG for an avatar or the picture of a group. */
+export async function prepareAvatar(caller: Caller, picture: Blob): Promise<Blob> {
+  const { width } = await formatOf(caller, picture);
+  const jpeg = width && (await platform.toAvatar(picture).catch(() => {}));
+  if (!jpeg) throw damaged("this is no JPEG, PNG, WebP or GIF of at most 50 million pixels");
+  return jpeg;
+}
+
+/** Encrypts files, and makes a call with them as its argument `files`. */
+export async function callWithFiles<T>(
+  caller: Caller,
+  [name, args]: readonly [string, Args],
+  files: readonly Prepared[],
+  progress: Progress = {},
+): Promise<T> {
+  for (;;) {
+    const seals = files.map(() => crypto.randomUUID());
+    try {
+      await sealAll(caller, files, seals, progress);
+      const described = files.map(({ data, preview, ...details }, index) => {
+        return { ...details, seal: seals[index], size: data.size, previewSize: preview?.size };
+      });
+      return await caller.once<T>(name, { ...args, files: described });
+    } catch (error) {
+      caller.tell("discardSeals", { seals });
+      if ((error as RoveError).kind !== "interrupted") throw error;
+    }
+    const stored = args.tag && (await caller.call<T | undefined>("findPost", args));
+    if (stored) return stored as T;
+  }
+}
+
+async function sealAll(caller: Caller, files: readonly Prepared[], seals: string[], { signal, onProgress }: Progress) {
+  const plains = files.map(({ preview, data }) => (preview ? new Blob([preview, data]) : data));
+  const total = plains.reduce((sum, { size }) => sum + size, 0);
+  let done = 0;
+  for (const [index, plain] of plains.entries()) {
+    // An empty file has one piece.
+    for (let start = 0; start < Math.max(plain.size, 1); start += PIECE_SEGMENTS * SEGMENT) {
+      signal?.throwIfAborted();
+      const piece = plain.slice(start, start + PIECE_SEGMENTS * SEGMENT);
+      await caller.once("seal", { seal: seals[index], size: plain.size, start, piece });
+      done += piece.size;
+      onProgress?.(done, total);
+    }
+  }
+  signal?.throwIfAborted();
+}
+
+/** Shortens a waveform. Each bar is the highest of those that it replaces. */
+function bars(waveform: Uint8Array = new Uint8Array()): Uint8Array {
+  const shown = new Uint8Array(Math.min(waveform.length, MAX_BARS));
+  waveform.forEach((height, index) => {
+    const at = Math.floor((index * shown.length) / waveform.length);
+    shown[at] = Math.max(shown[at]!, height);
+  });
+  return shown;
+}

@@ -1,0 +1,159 @@
+// The work on files beside the engine: the calls of tabs that carry contents, and the engine's
+// actions on files. The engine says where a file is and what its key is, but sees no contents.
+
+import type { Engine, FileAction, Store, Target } from "../engine.ts";
+import { RoveError, damaged } from "../error.ts";
+import type { Args } from "../port.ts";
+import type { Io } from "../shell.ts";
+import { Cache } from "./cache.ts";
+import { type Piece, Sealer } from "./sealer.ts";
+import { type Bytes, Cipher } from "./segments.ts";
+import { Transfers } from "./transfers.ts";
+import type { Vault } from "./vault.ts";
+
+/** Begins the names of the calls that return keys or tokens. Tabs cannot make them. */
+const PRIVATE = "shell.";
+
+/** Where a platform keeps files. */
+export interface FileStorage {
+  readonly vault: Vault;
+  /** Holds the cache. Its writes may overlap. */
+  readonly cache: Store;
+}
+
+/** The answer of `shell.locate`: a part of a file, and how to get it. */
+interface Located {
+  /** Absent while the message is not posted. */
+  readonly path?: string;
+  /** Absent for an avatar, which is not encrypted. */
+  readonly sealed?: {
+    readonly sha256: string;
+    readonly key: Bytes;
+    readonly plainSize: number;
+    /** The index of the first segment, and the range of the ciphertext. */
+    readonly first: number;
+    readonly start: number;
+    readonly end: number;
+    /** The wanted part of the plaintext of these segments. */
+    readonly skip: number;
+    readonly length: number;
+  };
+}
+
+type Ask = <T>(name: string, args: Args) => Promise<T>;
+
+export class FileService {
+  readonly #vault: Vault;
+  readonly #cache: Cache;
+  readonly #sealer: Sealer;
+  readonly #transfers: Transfers;
+  /** The deletions in the vault so far. A new file waits for them, or a sweep could delete it. */
+  #deleted: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    module: WebAssembly.Module,
+    { vault, cache }: FileStorage,
+    io: Io,
+    private readonly engine: () => Engine,
+  ) {
+    this.#vault = vault;
+    this.#cache = new Cache(cache);
+    this.#sealer = new Sealer(vault, module);
+    this.#transfers = new Transfers(io, vault);
+  }
+
+  /** Makes a call of `Port`. Those without contents go straight to the engine. */
+  async call(tab: string, name: string, args: Args): Promise<unknown> {
+    const ask: Ask = (name, args) => this.engine().call(tab, name, args) as Promise<never>;
+    switch (name) {
+      case "seal":
+        return this.#deleted.then(() => this.#sealer.add(tab, args as unknown as Piece));
+      case "discardSeals":
+        return this.#delete(() => this.#sealer.discard((_, id) => (args.seals as string[]).includes(id)));
+      case "readFile":
+        return this.#read(ask, args, false);
+      case "readPicture":
+        return this.#readPicture(ask, args);
+    }
+    if (name.startsWith(PRIVATE)) throw new RoveError({ kind: "invalidInput", message: `there is no call ${name}` });
+    return args.files ? this.#withFiles(ask, name, args) : ask(name, args);
+  }
+
+  act(action: FileAction): void {
+    switch (action.type) {
+      case "transfer":
+        return void this.#transfers.upload(action).then((event) => this.engine().handle(event));
+      case "abortTransfer":
+        return this.#transfers.abortUpload(action.transfer);
+      case "discardFile":
+        return this.#delete(() => this.#vault.delete(action.sha256));
+      case "keepFiles":
+        return this.#delete(() => this.#vault.keepOnly(action.hashes));
+      case "evictFiles":
+        return this.#cache.evict(action.prefix);
+      case "forgetFiles":
+        this.#transfers.abortAll();
+        this.#cache.evict("");
+        return this.#delete(() => this.#sealer.discard(() => true).then(() => this.#vault.keepOnly([])));
+    }
+  }
+
+  /** Deletes the files that a tab was encrypting when it went. */
+  release(tab: string): void {
+    this.#delete(() => this.#sealer.discard((owner) => owner === tab));
+  }
+
+  async close(): Promise<void> {
+    this.#transfers.abortAll();
+    this.#delete(() => this.#sealer.discard(() => true));
+    await Promise.all([this.#deleted, this.#cache.settled()]);
+  }
+
+  /** After a failure, the sweep of the next start deletes the file. */
+  #delete(work: () => Promise<void>): void {
+    this.#deleted = this.#deleted.then(work).catch(() => {});
+  }
+
+  /** Makes a call that names encrypted files. Only those of a queued message stay in the vault. */
+  async #withFiles(ask: Ask, name: string, args: Args): Promise<unknown> {
+    const files = (args.files as { seal: string }[]).map((file) => ({ ...file, ...this.#sealer.take(file.seal) }));
+    let areNeeded = name === "send";
+    try {
+      return await ask(name, { ...args, files });
+    } catch (error) {
+      // The engine may have stored the message before it has stopped. The next one finds out.
+      areNeeded &&= (error as RoveError).kind === "interrupted";
+      throw error;
+    } finally {
+      if (!areNeeded) for (const { sha256 } of files) this.act({ type: "discardFile", sha256 });
+    }
+  }
+
+  /** Returns a preview or an avatar, if it is a small JPEG. */
+  async #readPicture(ask: Ask, args: Args): Promise<Bytes> {
+    const bytes = await this.#read(ask, args, true);
+    if (await ask("isSmallJpeg", { bytes })) return bytes;
+    throw damaged("the picture is no JPEG of at most 1 million pixels");
+  }
+
+  async #read(ask: Ask, args: Args, isCached: boolean): Promise<Bytes> {
+    const { path, sealed } = await ask<Located>(`${PRIVATE}locate`, { ...args, isPicture: isCached });
+    const own = sealed && (await this.#vault.read(sealed.sha256, sealed.start, sealed.end));
+    const kept = own ?? (isCached && path ? await this.#cache.get(path) : undefined);
+    const bytes = kept ?? (await this.#download(ask, path, sealed && [sealed.start, sealed.end]));
+    const plain = sealed ? await new Cipher(sealed.key, sealed.plainSize).open(sealed.first, bytes) : bytes;
+    if (isCached && path && !kept) this.#cache.put(path, bytes);
+    return sealed ? plain.slice(sealed.skip, sealed.skip + sealed.length) : plain;
+  }
+
+  async #download(ask: Ask, path?: string, range?: readonly [number, number], rejected?: string): Promise<Bytes> {
+    // The message may have been posted since it was located. Then the next attempt has a path.
+    if (!path) throw new RoveError({ kind: "refused", code: "unavailable", message: "the file is not sent yet" });
+    const target = await ask<Target>(`${PRIVATE}target`, { path, rejected });
+    const { status, body } = await this.#transfers.download(target, range);
+    if (status === 401 && !rejected) return this.#download(ask, path, range, target.bearer);
+    if (status >= 300) await ask(`${PRIVATE}refuse`, { status, body });
+    if (range && body.length !== range[1] - range[0]) throw damaged("the file has another length than it should");
+    return body as Bytes;
+  }
+}
