@@ -1,6 +1,7 @@
 //! Serves HTTP/3 on connections that the edge has accepted.
 
 mod bounded;
+mod frames;
 #[cfg(test)]
 mod tests;
 mod webtransport;
@@ -8,6 +9,8 @@ mod webtransport;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ::h3::error::Code;
+use ::h3::quic::RecvStream;
 use ::h3::server::RequestStream;
 use axum::Router;
 use axum::body::Body;
@@ -23,7 +26,8 @@ use crate::edge::{Carried, ServeHttp};
 use tower::ServiceExt as _;
 
 use self::bounded::Bounded;
-use super::{BODY, FIELDS_READ, IDLE, LINGER, RECEIVE, request};
+use super::{FIELDS_READ, IDLE, LINGER, RECEIVE};
+use crate::limits::table::SLOWEST;
 
 /// Limit of concurrent requests on one connection. A client that opens and resets streams frees
 /// them at once, but its requests count until their work has stopped.
@@ -32,12 +36,13 @@ const REQUESTS: usize = 32;
 /// ids, which then take about 150 KiB.
 const HEADLESS: usize = 8_192;
 /// Time limit for the client to read the next part of a response. There is no limit for the whole
-/// response, because a notification stream is long.
-const SEND: Duration = Duration::from_secs(30);
+/// response, because a notification stream or a file is long.
+const SEND: Duration = SLOWEST.within;
 /// Number of empty reads in a row that mean the end of a body. See [`next_part`].
 const PAUSES: usize = 3;
 
 type Stream = RequestStream<bounded::BidiStream, Bytes>;
+type Sending = RequestStream<h3_quinn::SendStream<Bytes>, Bytes>;
 type Http = ::h3::server::Connection<Bounded, Bytes>;
 
 /// How the task of a request has ended.
@@ -169,55 +174,55 @@ async fn drain(h3: &mut Http, requests: &mut JoinSet<Outcome>, connection: &quin
 /// Errors are the client's: it is gone, or it violated HTTP/3.
 async fn answer(
     request: Request<()>,
-    mut stream: Stream,
+    stream: Stream,
     router: Router,
     connection: quinn::Connection,
     unread: Duration,
 ) -> Option<Box<Stream>> {
-    let body = if !webtransport::is_requested(&request) {
-        let Ok(body) = tokio::time::timeout(RECEIVE, receive(&request, &mut stream)).await else {
-            stream.stop_stream(::h3::error::Code::H3_REQUEST_CANCELLED);
-            return None;
-        };
-        body.ok()?
-    } else if request.uri().path() == rove_quic::SESSION_PATH {
+    let is_connect = webtransport::is_requested(&request);
+    if is_connect && request.uri().path() == rove_quic::SESSION_PATH {
         return Some(Box::new(stream));
-    } else {
-        // The body of a CONNECT request has no end. The router refuses the request.
-        Bytes::new()
+    }
+    let (mut sending, receiving) = stream.split();
+    let receiving = Receiving(receiving);
+    // The body of a CONNECT request has no end. The router refuses the request.
+    let body = if is_connect { Body::empty() } else { receiving.into_body() };
+    let response = respond(request.map(|()| body), router, &connection).await?;
+    let sent = tokio::select! {
+        sent = send(&mut sending, response, unread) => sent,
+        _ = connection.closed() => None,
     };
-    let response = respond(request.map(|()| Body::from(body)), router, &connection).await?;
-    tokio::select! {
-        // Ignored: the client is gone or does not read.
-        _ = send(&mut stream, response, unread) => {}
-        _ = connection.closed() => {}
+    if sent.is_none() {
+        // Otherwise the drop would end the stream as if the response were complete.
+        sending.stop_stream(Code::H3_REQUEST_CANCELLED);
     }
     None
 }
 
-/// Reads the body of a request. Reads only as much of a large one as the router needs to reject it,
-/// and nothing if the head already shows that it is too large.
-async fn receive(head: &Request<()>, stream: &mut Stream) -> Result<Bytes, ::h3::error::StreamError> {
-    if request::refusal(head.uri(), head.headers()).is_some() {
-        stream.stop_sending(::h3::error::Code::H3_NO_ERROR);
-        return Ok(Bytes::new());
+/// The half of a stream with the request. Its drop asks the client to send no more.
+struct Receiving(RequestStream<bounded::RecvStream, Bytes>);
+
+impl Receiving {
+    fn into_body(self) -> Body {
+        Body::from_stream(futures::stream::try_unfold(self, |mut receiving| async move {
+            next_part(&mut receiving.0).await.map(|part| Some((part?, receiving)))
+        }))
     }
-    let mut body = Vec::new();
-    while let Some(part) = next_part(stream).await? {
-        body.extend_from_slice(&part);
-        if body.len() > BODY {
-            stream.stop_sending(::h3::error::Code::H3_NO_ERROR);
-            break;
-        }
+}
+
+impl Drop for Receiving {
+    fn drop(&mut self) {
+        self.0.stop_sending(Code::H3_NO_ERROR);
     }
-    Ok(body.into())
 }
 
 /// Returns the next part of a request's body, or `None` at its end.
 ///
 /// h3 0.0.8 reports an empty DATA frame as the end of the body. So the body has ended only if the
 /// next reads return nothing either.
-async fn next_part(stream: &mut Stream) -> Result<Option<Bytes>, ::h3::error::StreamError> {
+async fn next_part<S: RecvStream>(
+    stream: &mut RequestStream<S, Bytes>,
+) -> Result<Option<Bytes>, ::h3::error::StreamError> {
     for _ in 0..PAUSES {
         if let Some(mut part) = stream.recv_data().await? {
             return Ok(Some(part.copy_to_bytes(part.remaining())));
@@ -235,14 +240,15 @@ async fn respond(mut request: Request<Body>, router: Router, connection: &quinn:
     }
 }
 
-/// Sends a response. Returns `None` if the client does not read a part of it within `unread`.
-async fn send(stream: &mut Stream, response: Response<Body>, unread: Duration) -> Option<()> {
+/// Sends a response. Returns `None` if its body fails, or if the client does not read a part of it
+/// within `unread`.
+async fn send(stream: &mut Sending, response: Response<Body>, unread: Duration) -> Option<()> {
     let (parts, mut body) = response.into_parts();
     let head = Response::from_parts(parts, ());
     let empty = head.status() == StatusCode::NO_CONTENT;
     within_limit(stream.send_response(head), unread).await?;
-    while let Some(Ok(frame)) = body.frame().await {
-        if let Ok(data) = frame.into_data()
+    while let Some(frame) = body.frame().await {
+        if let Ok(data) = frame.ok()?.into_data()
             && !data.is_empty()
             && !empty
         {

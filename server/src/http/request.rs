@@ -1,4 +1,5 @@
-//! Reads a whole request before its handler runs, and rejects requests that are too large.
+//! Reads a whole request before its handler runs, and rejects requests that are too large. Only
+//! the bodies of uploads are streamed (`files`).
 //!
 //! A response that is sent before the end of a request ends an HTTP/2 stream with a reset. Some
 //! clients (curl 7.88) then report an error instead of the response. Therefore the body is read
@@ -22,9 +23,9 @@ const FIELD_OVERHEAD: usize = 32;
 /// Passes a request on with its whole body in memory.
 pub(super) async fn receive(request: Request, next: Next) -> Response {
     let (head, mut body) = request.into_parts();
-    let error = match refusal(&head.uri, &head.headers) {
-        Some(error) => error,
-        None => match tokio::time::timeout(RECEIVE, Limited::new(&mut body, BODY).collect()).await {
+    let error = match check(&head.uri, &head.headers) {
+        Err(error) => error,
+        Ok(()) => match tokio::time::timeout(RECEIVE, Limited::new(&mut body, BODY).collect()).await {
             Ok(Ok(whole)) => return next.run(Request::from_parts(head, Body::from(whole.to_bytes()))).await,
             Ok(Err(error)) if error.is::<LengthLimitError>() => ApiError::body_too_large(),
             Ok(Err(_)) => ApiError::new(ErrorCode::Malformed, "the body ended too early"),
@@ -36,13 +37,11 @@ pub(super) async fn receive(request: Request, next: Next) -> Response {
 
 /// Answers a request whose body was not read completely.
 pub(super) fn answer_early(version: Version, mut response: Response, body: Body) -> Response {
-    if version == Version::HTTP_2 {
+    if version >= Version::HTTP_2 {
         return respond_then_drain(response, body);
     }
-    if version < Version::HTTP_2 {
-        // The rest of this request is not read, so the server cannot find the next one.
-        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
-    }
+    // The rest of this request is not read, so the server cannot find the next one.
+    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     response
 }
 
@@ -50,7 +49,7 @@ pub(super) fn answer_early(version: Version, mut response: Response, body: Body)
 fn respond_then_drain(response: Response, mut rest: Body) -> Response {
     let (mut head, body) = response.into_parts();
     // This tells the client that it has the whole response.
-    if let Some(length) = body.size_hint().exact() {
+    if let Some(length) = body.size_hint().exact().filter(|_| head.status != StatusCode::NO_CONTENT) {
         head.headers.insert(header::CONTENT_LENGTH, length.into());
     }
     let drained = async move {
@@ -63,7 +62,20 @@ fn respond_then_drain(response: Response, mut rest: Body) -> Response {
 }
 
 /// Returns an error if the head is too large, or if it declares a body that is too large.
-pub(super) fn refusal(uri: &Uri, fields: &HeaderMap) -> Option<ApiError> {
+fn check(uri: &Uri, fields: &HeaderMap) -> Result<(), ApiError> {
+    check_head(uri, fields)?;
+    if content_length(fields).is_some_and(|length| length > BODY as u64) {
+        return Err(ApiError::body_too_large());
+    }
+    Ok(())
+}
+
+pub(super) fn content_length(fields: &HeaderMap) -> Option<u64> {
+    fields.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+}
+
+/// Returns an error if the head is too large.
+pub(super) fn check_head(uri: &Uri, fields: &HeaderMap) -> Result<(), ApiError> {
     let path = uri.path_and_query().map_or(0, |path| path.as_str().len());
     let bytes = fields
         .iter()
@@ -74,10 +86,9 @@ pub(super) fn refusal(uri: &Uri, fields: &HeaderMap) -> Option<ApiError> {
              counting {FIELD_OVERHEAD} extra for each field"
         );
         let error = ApiError::new(ErrorCode::LimitExceeded, message);
-        return Some(error.with_status(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE));
+        return Err(error.with_status(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE));
     }
-    let declared = fields.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
-    declared.is_some_and(|length| length > BODY as u64).then(ApiError::body_too_large)
+    Ok(())
 }
 
 #[cfg(test)]
@@ -117,7 +128,8 @@ mod tests {
             let value = HeaderValue::from_str(&"x".repeat(bytes)).unwrap();
             (0..count).map(|number| (format!("x-{number:03}").parse().unwrap(), value.clone())).collect::<HeaderMap>()
         };
-        let status = |fields: &HeaderMap| refusal(&Uri::from_static("/"), fields).map(|error| error.status().as_u16());
+        let status =
+            |fields: &HeaderMap| check(&Uri::from_static("/"), fields).err().map(|error| error.status().as_u16());
         assert_eq!(status(&fields(1, 16_000)), None);
         assert_eq!(status(&fields(1, 17_000)), Some(431));
         assert_eq!(status(&fields(400, 1)), None);
@@ -128,7 +140,7 @@ mod tests {
     fn an_invalid_content_length_is_not_rejected_here() {
         for (length, refused) in [("0", false), ("16384", false), ("16385", true), ("99999999999999999999", false)] {
             let fields = HeaderMap::from_iter([(header::CONTENT_LENGTH, HeaderValue::from_static(length))]);
-            assert_eq!(refusal(&Uri::from_static("/"), &fields).is_some(), refused, "{length}");
+            assert_eq!(check(&Uri::from_static("/"), &fields).is_err(), refused, "{length}");
         }
     }
 }

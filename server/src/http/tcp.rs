@@ -27,6 +27,7 @@ use super::slot::{ConnectionSlot, SlotPatience, TcpPlaces};
 use super::websocket::Upgrade;
 use super::{FIELDS, FIELDS_READ, LINGER};
 use crate::limits::Refusals;
+use crate::limits::table::SLOWEST;
 
 /// Time limits for clients.
 #[derive(Debug, Clone, Copy)]
@@ -45,15 +46,19 @@ const PATIENCE: Patience = Patience {
     head: Duration::from_secs(15),
     idle: Duration::from_secs(30),
     // Unread streams have the same limit with HTTP/3.
-    slot: SlotPatience { unread: Duration::from_secs(30), idle: super::IDLE },
+    slot: SlotPatience { unread: SLOWEST.within, idle: super::IDLE },
 };
 /// Limit of fields read from an HTTP/1.1 request: twice as many as fit into [`FIELDS`]. Each takes
 /// 64 bytes while the head is parsed.
 const FIELD_COUNT: usize = FIELDS as usize / 16;
 /// Limit of concurrent requests on one HTTP/2 connection.
 const STREAMS: u32 = 32;
-/// Flow-control window of an HTTP/2 stream: enough for a whole body.
-const WINDOW: u32 = 64 * 1024;
+/// Flow-control window of an HTTP/2 stream: 10 MB/s at a round trip of 50 ms. Only uploads that
+/// wait for the disk fill it, so the 256 uploads of a node hold at most 128 MiB.
+const WINDOW: u32 = 512 * 1024;
+/// Bytes of a response that wait for their HTTP/2 connection. The kernel has those in flight, so a
+/// larger buffer would not be faster.
+const SEND_BUFFER: usize = 64 * 1024;
 /// Unsent bytes in the kernel, for one connection: a record of TLS. The default is megabytes, which
 /// a client that does not read would occupy, and behind which the answer to a post would wait.
 #[cfg(target_os = "linux")]
@@ -252,6 +257,7 @@ fn http2(patience: Patience) -> http2::Builder<TokioExecutor> {
         .max_concurrent_streams(STREAMS)
         .initial_stream_window_size(WINDOW)
         .initial_connection_window_size(2 * WINDOW)
+        .max_send_buf_size(SEND_BUFFER)
         .max_header_list_size(FIELDS_READ)
         .keep_alive_interval(patience.idle)
         .keep_alive_timeout(patience.head);

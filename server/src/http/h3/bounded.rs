@@ -2,22 +2,24 @@
 //!
 //! h3 0.0.8 buffers a whole HEADERS frame before it checks its size, whatever length the frame
 //! declares. Everything that h3 reads passes through this module, which ends a stream that sends
-//! more than any valid request.
+//! more than any valid request. DATA frames do not count, because an upload has gigabytes. h3 gets
+//! them one at a time, so they wait in the window of QUIC and not in the buffer of h3.
 //!
 //! h3 also keeps each unidirectional stream of WebTransport, even after its end. So this module
 //! closes a connection that opens more unidirectional streams than a client needs.
 
 use std::task::{Context, Poll, ready};
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use h3::error::Code;
 use h3::quic::{self, ConnectionErrorIncoming, StreamErrorIncoming, StreamId, WriteBuf};
 
-use crate::http::{BODY, FIELDS_READ};
+use super::frames::Frames;
+use crate::http::FIELDS_READ;
 
-/// Limit for a request, in bytes: twice its fields and its body, because of frame headers and
-/// fields that compress badly.
-const REQUEST: usize = 2 * (FIELDS_READ as usize + BODY);
+/// Limit for a request without its DATA frames, in bytes: twice its fields, because of fields that
+/// compress badly.
+const REQUEST: usize = 2 * FIELDS_READ as usize;
 /// Limit for one unidirectional stream of the client (settings, QPACK, priorities) during a whole
 /// connection, in bytes.
 const UNIDIRECTIONAL: usize = 256 * 1024;
@@ -38,39 +40,72 @@ impl Bounded {
 
 pub(super) struct BidiStream {
     inner: h3_quinn::BidiStream<Bytes>,
-    left: usize,
+    budget: Budget,
 }
 
 pub(super) struct RecvStream {
     inner: h3_quinn::RecvStream,
-    left: usize,
+    budget: Budget,
 }
 
-fn bounded<R: quic::RecvStream<Buf = Bytes>>(
-    inner: &mut R,
-    left: &mut usize,
-    context: &mut Context<'_>,
-) -> Poll<Result<Option<Bytes>, StreamErrorIncoming>> {
-    let polled = inner.poll_data(context);
-    if let Poll::Ready(Ok(Some(data))) = &polled {
-        let Some(rest) = left.checked_sub(data.remaining()) else {
+/// The bytes that a stream may still send.
+struct Budget {
+    left: usize,
+    /// `None` on a unidirectional stream, where all bytes count.
+    frames: Option<Frames>,
+    /// Bytes from QUIC that h3 has not got yet.
+    rest: Bytes,
+    /// Whether a read from QUIC is pending.
+    waits: bool,
+}
+
+impl Budget {
+    fn request() -> Self {
+        Self { left: REQUEST, frames: Some(Frames::default()), rest: Bytes::new(), waits: false }
+    }
+
+    fn unidirectional() -> Self {
+        Self { left: UNIDIRECTIONAL, frames: None, rest: Bytes::new(), waits: false }
+    }
+
+    fn poll_data<R: quic::RecvStream<Buf = Bytes>>(
+        &mut self,
+        inner: &mut R,
+        context: &mut Context<'_>,
+    ) -> Poll<Result<Option<Bytes>, StreamErrorIncoming>> {
+        while self.rest.is_empty() {
+            let polled = inner.poll_data(context);
+            self.waits = polled.is_pending();
+            let Some(bytes) = ready!(polled)? else { return Poll::Ready(Ok(None)) };
+            self.rest = bytes;
+        }
+        let (length, is_data) = self.frames.as_mut().map_or((self.rest.len(), false), |frames| frames.next(&self.rest));
+        let Some(left) = self.left.checked_sub(if is_data { 0 } else { length }) else {
             let error_code = Code::H3_EXCESSIVE_LOAD.value();
             inner.stop_sending(error_code);
             return Poll::Ready(Err(StreamErrorIncoming::StreamTerminated { error_code }));
         };
-        *left = rest;
+        self.left = left;
+        Poll::Ready(Ok(Some(self.rest.split_to(length))))
     }
-    polled
+
+    /// h3-quinn 0.0.10 panics if a stream is stopped during a read. The drop of such a stream stops
+    /// it with the code 0, which clients treat as `H3_NO_ERROR`.
+    fn stop_sending(&self, inner: &mut impl quic::RecvStream, error_code: u64) {
+        if !self.waits {
+            inner.stop_sending(error_code);
+        }
+    }
 }
 
 impl quic::RecvStream for RecvStream {
     type Buf = Bytes;
 
     fn poll_data(&mut self, context: &mut Context<'_>) -> Poll<Result<Option<Bytes>, StreamErrorIncoming>> {
-        bounded(&mut self.inner, &mut self.left, context)
+        self.budget.poll_data(&mut self.inner, context)
     }
     fn stop_sending(&mut self, error_code: u64) {
-        self.inner.stop_sending(error_code);
+        self.budget.stop_sending(&mut self.inner, error_code);
     }
     fn recv_id(&self) -> StreamId {
         self.inner.recv_id()
@@ -81,10 +116,10 @@ impl quic::RecvStream for BidiStream {
     type Buf = Bytes;
 
     fn poll_data(&mut self, context: &mut Context<'_>) -> Poll<Result<Option<Bytes>, StreamErrorIncoming>> {
-        bounded(&mut self.inner, &mut self.left, context)
+        self.budget.poll_data(&mut self.inner, context)
     }
     fn stop_sending(&mut self, error_code: u64) {
-        quic::RecvStream::stop_sending(&mut self.inner, error_code);
+        self.budget.stop_sending(&mut self.inner, error_code);
     }
     fn recv_id(&self) -> StreamId {
         self.inner.recv_id()
@@ -115,13 +150,12 @@ impl quic::BidiStream<Bytes> for BidiStream {
 
     fn split(self) -> (Self::SendStream, Self::RecvStream) {
         let (send, inner) = self.inner.split();
-        (send, RecvStream { inner, left: self.left })
+        (send, RecvStream { inner, budget: self.budget })
     }
 }
 
-/// Wraps a stream that the server opened. It is not read, so the limit has no effect.
-fn own(inner: h3_quinn::BidiStream<Bytes>) -> BidiStream {
-    BidiStream { inner, left: REQUEST }
+fn bounded(inner: h3_quinn::BidiStream<Bytes>) -> BidiStream {
+    BidiStream { inner, budget: Budget::request() }
 }
 
 pub(super) struct OpenStreams(h3_quinn::OpenStreams);
@@ -131,7 +165,7 @@ impl quic::OpenStreams<Bytes> for OpenStreams {
     type SendStream = h3_quinn::SendStream<Bytes>;
 
     fn poll_open_bidi(&mut self, context: &mut Context<'_>) -> Poll<Result<BidiStream, StreamErrorIncoming>> {
-        quic::OpenStreams::<Bytes>::poll_open_bidi(&mut self.0, context).map_ok(own)
+        quic::OpenStreams::<Bytes>::poll_open_bidi(&mut self.0, context).map_ok(bounded)
     }
     fn poll_open_send(&mut self, context: &mut Context<'_>) -> Poll<Result<Self::SendStream, StreamErrorIncoming>> {
         quic::OpenStreams::<Bytes>::poll_open_send(&mut self.0, context)
@@ -146,7 +180,7 @@ impl quic::OpenStreams<Bytes> for Bounded {
     type SendStream = h3_quinn::SendStream<Bytes>;
 
     fn poll_open_bidi(&mut self, context: &mut Context<'_>) -> Poll<Result<BidiStream, StreamErrorIncoming>> {
-        quic::OpenStreams::<Bytes>::poll_open_bidi(&mut self.inner, context).map_ok(own)
+        quic::OpenStreams::<Bytes>::poll_open_bidi(&mut self.inner, context).map_ok(bounded)
     }
     fn poll_open_send(&mut self, context: &mut Context<'_>) -> Poll<Result<Self::SendStream, StreamErrorIncoming>> {
         quic::OpenStreams::<Bytes>::poll_open_send(&mut self.inner, context)
@@ -169,11 +203,10 @@ impl quic::Connection<Bytes> for Bounded {
         if self.unidirectional > UNIDIRECTIONAL_STREAMS {
             quic::OpenStreams::close(self, Code::H3_EXCESSIVE_LOAD, b"too many unidirectional streams");
         }
-        Poll::Ready(Ok(RecvStream { inner, left: UNIDIRECTIONAL }))
+        Poll::Ready(Ok(RecvStream { inner, budget: Budget::unidirectional() }))
     }
     fn poll_accept_bidi(&mut self, context: &mut Context<'_>) -> Poll<Result<BidiStream, ConnectionErrorIncoming>> {
-        quic::Connection::<Bytes>::poll_accept_bidi(&mut self.inner, context)
-            .map_ok(|inner| BidiStream { inner, left: REQUEST })
+        quic::Connection::<Bytes>::poll_accept_bidi(&mut self.inner, context).map_ok(bounded)
     }
     fn opener(&self) -> OpenStreams {
         OpenStreams(quic::Connection::<Bytes>::opener(&self.inner))

@@ -148,6 +148,32 @@ async fn an_empty_piece_is_not_the_end_of_a_body() {
 }
 
 #[tokio::test]
+async fn a_request_can_be_answered_while_a_read_of_its_body_waits() {
+    let impatient = post(|body: Body| async {
+        let read = futures::FutureExt::now_or_never(axum::body::to_bytes(body, BODY));
+        if read.is_none() { StatusCode::REQUEST_TIMEOUT } else { StatusCode::OK }
+    });
+    let pair = Pair::new(Router::new().route("/", impatient)).await;
+    let mut client = pair.client().await;
+    let mut stream = client.sender.send_request(Request::post("https://localhost/").body(()).unwrap()).await.unwrap();
+    assert_eq!(within("the response", stream.recv_response()).await.unwrap().status(), StatusCode::REQUEST_TIMEOUT);
+}
+
+#[tokio::test]
+async fn a_response_whose_body_fails_does_not_look_complete() {
+    let failing = post(|| async { Body::from_stream(futures::stream::iter([Ok("part"), Err("failed")])) });
+    let pair = Pair::new(Router::new().route("/", failing)).await;
+    let mut client = pair.client().await;
+    let mut stream = client.sender.send_request(Request::post("https://localhost/").body(()).unwrap()).await.unwrap();
+    let whole = async {
+        stream.recv_response().await?;
+        while stream.recv_data().await?.is_some() {}
+        Ok::<_, ::h3::error::StreamError>(())
+    };
+    within("the reset", whole).await.unwrap_err();
+}
+
+#[tokio::test]
 async fn shutdown_answers_pending_requests_and_closes_connections() {
     let (began, proceed) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
     let (began_there, proceed_there) = (began.clone(), proceed.clone());
