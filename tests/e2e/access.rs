@@ -119,7 +119,7 @@ async fn every_route_refuses_everybody_who_may_not_alike() {
     }
     // The same requests succeed for a resource of the caller. Each has another caller, because one
     // of them revokes the caller's device.
-    let named = routes.iter().filter(|route| route.is_protected && route.names_resource());
+    let named = routes.iter().filter(|route| route.is_protected && route.names_resource() && !route.names_file());
     let callers = Who::ALL.into_iter().filter(|who| who.has_session());
     for (route, who) in named.zip(callers) {
         let (status, answer) = route.call(&cast, 1, who, Which::Own).await;

@@ -16,6 +16,7 @@ mod conformance;
 mod consent;
 mod durability;
 mod erasure;
+mod files;
 mod fixtures;
 mod groups;
 mod http;

@@ -11,6 +11,7 @@ use rove_protocol::ids::AccountId;
 use rove_protocol::registry::ErrorCode;
 
 use super::error::ApiError;
+use super::files::FileService;
 use super::metrics::Metrics;
 use super::notifications::NotificationLimits;
 use super::password::{HashLimits, Passwords};
@@ -22,6 +23,7 @@ use crate::edge::Hub;
 use crate::engine::Node;
 use crate::limits::table::REQUESTS;
 use crate::limits::{Places, TooOften};
+use crate::media::Media;
 use crate::oidc::Issuer;
 use crate::push::Push;
 
@@ -74,6 +76,7 @@ pub(super) struct Inner {
     config: RwLock<ApiConfig>,
     pub(super) issuer: Option<Issuer>,
     pub(super) hub: Arc<Hub>,
+    pub(super) files: FileService,
     pub(super) passwords: Passwords,
     pub(super) limits: RateLimits,
     pub(super) metrics: Metrics,
@@ -91,6 +94,7 @@ impl Api {
     pub fn new(
         nodes: Arc<Nodes>,
         hub: Arc<Hub>,
+        media: Media,
         push: Option<Arc<Push>>,
         issuer: Option<Issuer>,
         web: Web,
@@ -99,9 +103,10 @@ impl Api {
         hub.set_rate_limits(config.rate_limits);
         let refusals = hub.stats().refusals.clone();
         Ok(Self(Arc::new(Inner {
+            files: FileService::new(media.clone(), refusals.clone()),
             passwords: Passwords::new(config.hashes, refusals.clone())?,
             limits: RateLimits::new(config.rate_limits, refusals),
-            metrics: Metrics::new(nodes.clone(), hub.stats().clone(), push.clone()),
+            metrics: Metrics::new(nodes.clone(), hub.stats().clone(), media.clone(), push.clone()),
             requests: Places::new(REQUESTS),
             node: nodes.node().clone(),
             config: RwLock::new(config),
@@ -111,6 +116,10 @@ impl Api {
             push,
             web,
         })))
+    }
+
+    pub(crate) fn media(&self) -> &Media {
+        &self.0.files.media
     }
 
     pub(super) fn public_metrics(&self) -> bool {

@@ -15,6 +15,8 @@ pub struct ApiError {
     message: String,
     retry_after_ms: u64,
     status: StatusCode,
+    /// A further header field of the response.
+    field: Option<(&'static str, String)>,
 }
 
 /// The body of every error response.
@@ -47,7 +49,7 @@ impl ApiError {
             ErrorCode::Busy | ErrorCode::Unavailable | ErrorCode::GoingAway | ErrorCode::Timeout => BUSY_RETRY_MS,
             _ => 0,
         };
-        Self { code, message: message.into(), retry_after_ms, status: status(code) }
+        Self { code, message: message.into(), retry_after_ms, status: status(code), field: None }
     }
 
     pub fn invalid(message: impl Into<String>) -> Self {
@@ -65,7 +67,8 @@ impl ApiError {
     }
 
     pub fn rate_limited(retry_after_ms: u64) -> Self {
-        Self { retry_after_ms, ..Self::new(ErrorCode::RateLimited, "too many attempts; wait before the next one") }
+        Self::new(ErrorCode::RateLimited, "too many attempts; wait before the next one")
+            .with_retry_after(retry_after_ms)
     }
 
     pub(super) fn body_too_large() -> Self {
@@ -80,6 +83,14 @@ impl ApiError {
 
     pub(super) fn with_status(self, status: StatusCode) -> Self {
         Self { status, ..self }
+    }
+
+    pub(super) fn with_retry_after(self, retry_after_ms: u64) -> Self {
+        Self { retry_after_ms, ..self }
+    }
+
+    pub(super) fn with_field(self, name: &'static str, value: impl std::fmt::Display) -> Self {
+        Self { field: Some((name, value.to_string())), ..self }
     }
 
     pub fn code(&self) -> ErrorCode {
@@ -107,7 +118,7 @@ fn status(code: ErrorCode) -> StatusCode {
         ErrorCode::Malformed | ErrorCode::InvalidArgument => StatusCode::BAD_REQUEST,
         ErrorCode::Unauthenticated => StatusCode::UNAUTHORIZED,
         ErrorCode::Forbidden | ErrorCode::Revoked => StatusCode::FORBIDDEN,
-        ErrorCode::NotFound => StatusCode::NOT_FOUND,
+        ErrorCode::NotFound | ErrorCode::FileMissing => StatusCode::NOT_FOUND,
         ErrorCode::Unsupported => StatusCode::METHOD_NOT_ALLOWED,
         ErrorCode::NameTaken | ErrorCode::LimitExceeded | ErrorCode::PostNoReused => StatusCode::CONFLICT,
         ErrorCode::BodyTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
@@ -127,7 +138,8 @@ impl IntoResponse for ApiError {
             message: self.message,
             retry_after_ms: self.retry_after_ms,
         };
-        let mut response = (self.status, Json(ErrorBody { error: detail })).into_response();
+        let field = self.field.map(|field| [field]);
+        let mut response = (self.status, field, Json(ErrorBody { error: detail })).into_response();
         let headers = response.headers_mut();
         if self.retry_after_ms > 0 {
             headers.insert(header::RETRY_AFTER, HeaderValue::from(self.retry_after_ms.div_ceil(1_000)));

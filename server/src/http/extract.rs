@@ -50,23 +50,28 @@ fn refused(rejection: &JsonRejection) -> ApiError {
     }
 }
 
-/// The person and the device that the bearer token belongs to.
-///
-/// The token of a bot is refused. It does not expire and is copied into scripts, so it must not
-/// export the history or redirect the webhook.
+/// The person and the device that the bearer token belongs to. See [`person`].
 pub(super) struct Bearer(pub(super) Actor);
 
 impl FromRequestParts<Api> for Bearer {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, ApiError> {
-        let owner = authorise(api, &parts.headers).await?;
-        if owner.is_bot {
-            let message = "a bot can only post and follow notifications; see `rove-server admin bot` for the rest";
-            return Err(ApiError::new(ErrorCode::Forbidden, message));
-        }
-        Ok(Self(owner.actor))
+        person(api, &parts.headers).await.map(Self)
     }
+}
+
+/// Returns the owner of the bearer token, if it is a person.
+///
+/// The token of a bot is refused. It does not expire and is copied into scripts, so it must not
+/// export the history or redirect the webhook.
+pub(super) async fn person(api: &Api, headers: &HeaderMap) -> Result<Actor, ApiError> {
+    let owner = authorise(api, headers).await?;
+    if owner.is_bot {
+        let message = "a bot can only post and follow notifications; see `rove-server admin bot` for the rest";
+        return Err(ApiError::new(ErrorCode::Forbidden, message));
+    }
+    Ok(owner.actor)
 }
 
 /// The owner of a bearer token.
@@ -89,18 +94,22 @@ pub(super) async fn authorise(api: &Api, headers: &HeaderMap) -> Result<Owner, A
         })
         .await?
         .map_err(|error| ApiError::internal(&error))?;
-    // A revoked device has no tokens. A suspended account keeps its tokens until it is restored.
+    // A revoked device has no tokens.
     match found {
-        Some((token, state, is_bot)) if token.expires_ms > api.node().now_ms() => match state {
-            AccountState::Active => Ok(Owner {
-                actor: Actor { account: token.account, device: token.device },
-                expires_ms: token.expires_ms,
-                is_bot,
-            }),
-            AccountState::Suspended => Err(ApiError::new(ErrorCode::Revoked, "the account is suspended")),
-            AccountState::Erased => Err(ApiError::unauthenticated()),
-        },
+        Some((token, state, is_bot)) if token.expires_ms > api.node().now_ms() => {
+            let actor = Actor { account: token.account, device: token.device };
+            active(state).map(|()| Owner { actor, expires_ms: token.expires_ms, is_bot })
+        }
         _ => Err(ApiError::unauthenticated()),
+    }
+}
+
+/// Checks the account of a valid token. A suspended account keeps its tokens until it is restored.
+pub(super) fn active(state: AccountState) -> Result<(), ApiError> {
+    match state {
+        AccountState::Active => Ok(()),
+        AccountState::Suspended => Err(ApiError::new(ErrorCode::Revoked, "the account is suspended")),
+        AccountState::Erased => Err(ApiError::unauthenticated()),
     }
 }
 

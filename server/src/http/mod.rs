@@ -1,5 +1,5 @@
-//! The HTTP API: accounts, devices, messages of bots, notifications, discovery, health and metrics.
-//! Other paths are the files of the web chat (`web`).
+//! The HTTP API: accounts, devices, files, messages of bots, notifications, discovery, health and
+//! metrics. Other paths are the files of the web chat (`web`).
 //!
 //! One [`router`] serves three transports:
 //!
@@ -10,8 +10,8 @@
 //! TCP is served before the node has joined its cluster. Until then an [`ApiSlot`] answers.
 //!
 //! Handlers keep no state between requests: everything is in the directory, which every node has.
-//! Only `/v1/notifications` keeps its response open, and `/v1/session` gives its connection to the
-//! edge.
+//! Only `/v1/notifications` and the transfers of `files` last long, and `/v1/session` gives its
+//! connection to the edge.
 //!
 //! Secrets are generated and passwords are hashed here, so the directory gets only digests. Rate
 //! limits and validation come before the hash, which is expensive. The proposal to the log comes
@@ -25,6 +25,7 @@ mod devices;
 mod error;
 mod export;
 mod extract;
+mod files;
 mod h3;
 mod identities;
 mod messages;
@@ -49,6 +50,7 @@ mod websocket;
 #[cfg(test)]
 mod tests;
 
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use axum::Router;
@@ -77,7 +79,7 @@ pub use web::{Files, Web, is_origin};
 /// a full queue of password hashes.
 const DRAIN: Duration = Duration::from_secs(10);
 
-/// Limit of a request body, in bytes. Only a message has more than about 1 KiB.
+/// Limit of a request body, in bytes, except for files. Only a message has more than about 1 KiB.
 pub const BODY: usize = 16 * 1024;
 /// Limit of the header fields of a request, in bytes.
 pub const FIELDS: u32 = 16 * 1024;
@@ -124,12 +126,14 @@ pub fn router(api: Api) -> Router {
         .route("/readyz", get(operation::readyz))
         .route("/metrics", get(operation::public_metrics))
         .route("/openapi.json", get(openapi::openapi))
+        .merge(files::routes())
         .method_not_allowed_fallback(|| async {
             ApiError::new(ErrorCode::Unsupported, "this path does not support the method; see /openapi.json")
         })
         .fallback(web::file)
         .layer(middleware::from_fn_with_state(api.clone(), admit))
         .layer(middleware::from_fn(request::receive))
+        .merge(files::streamed_routes())
         .layer(web::cors(api.clone()))
         .layer(middleware::from_fn_with_state(api.clone(), count))
         .with_state(api)
@@ -141,7 +145,8 @@ async fn count(State(api): State<Api>, request: Request, next: Next) -> Response
     let route = request.extensions().get::<MatchedPath>().map(|path| path.as_str().to_owned());
     let response = next.run(request).await;
     let streams = route.as_deref() == Some(notifications::PATH);
-    api.0.metrics.count(route, response.status(), began.elapsed());
+    let took = (!route.as_deref().is_some_and(files::is_streamed)).then(|| began.elapsed());
+    api.0.metrics.count(route, response.status(), took);
     // Only server errors are logged. Client errors are only counted.
     if response.status() == StatusCode::INTERNAL_SERVER_ERROR {
         tracing::warn!(took_ms = began.elapsed().as_millis(), "a request was answered with 500");
@@ -149,18 +154,20 @@ async fn count(State(api): State<Api>, request: Request, next: Next) -> Response
     if streams { notifications::retry_instead_of_error(response) } else { response }
 }
 
-/// Limits the number and the duration of requests that have arrived completely. Health checks are
-/// always answered.
+/// Admits requests that have arrived completely. Health checks are always answered.
 async fn admit(State(api): State<Api>, Peer(from): Peer, request: Request, next: Next) -> Response {
-    let is_free = ["/healthz", "/readyz"].contains(&request.uri().path());
-    let place = api.0.requests.enter(from);
-    if let Err(full) = place
-        && !is_free
-    {
-        api.0.hub.stats().refusals.count_full(full, Limit::RequestsOfNetwork, Limit::Requests);
-        return ApiError::new(ErrorCode::Busy, "too many requests are in progress; try again").into_response();
+    if ["/healthz", "/readyz"].contains(&request.uri().path()) {
+        return next.run(request).await;
     }
-    tokio::time::timeout(DEADLINE, next.run(request))
-        .await
-        .unwrap_or_else(|_| ApiError::new(ErrorCode::Timeout, "the request took too long; try again").into_response())
+    admitted(&api, from, async { Ok(next.run(request).await) }).await.into_response()
+}
+
+/// Does the work of a request in one of the places for requests, and within their deadline.
+async fn admitted<T>(api: &Api, from: IpAddr, work: impl Future<Output = Result<T, ApiError>>) -> Result<T, ApiError> {
+    let _place = api.0.requests.enter(from).map_err(|full| {
+        api.0.hub.stats().refusals.count_full(full, Limit::RequestsOfNetwork, Limit::Requests);
+        ApiError::new(ErrorCode::Busy, "too many requests are in progress; try again")
+    })?;
+    let late = |_| ApiError::new(ErrorCode::Timeout, "the request took too long; try again");
+    tokio::time::timeout(DEADLINE, work).await.map_err(late)?
 }

@@ -9,13 +9,13 @@ use utoipa::{Modify, OpenApi};
 
 use super::error::{ApiError, ErrorBody, ErrorDetail};
 use super::{
-    accounts, deletion, devices, export, identities, messages, notifications, operation, passwords, push, web,
+    accounts, deletion, devices, export, files, identities, messages, notifications, operation, passwords, push, web,
 };
 
 #[derive(OpenApi)]
 #[openapi(
     info(title = "Rove HTTP API",
-        description = "Accounts, devices, bots, notifications and operation. Chat uses rove/1 over QUIC, WebTransport or a WebSocket."),
+        description = "Accounts, devices, files, bots, notifications and operation. Chat uses rove/1 over QUIC, WebTransport or a WebSocket."),
     paths(
         accounts::sign_up,
         accounts::log_in,
@@ -35,6 +35,15 @@ use super::{
         push::unregister,
         push::notification,
         messages::post_message,
+        files::token::create,
+        files::uploads::begin,
+        files::uploads::append,
+        files::uploads::progress,
+        files::uploads::cancel,
+        files::downloads::download,
+        files::avatars::set,
+        files::avatars::remove,
+        files::avatars::download,
         web::join_page,
         super::websocket::session,
         operation::discovery,
@@ -72,6 +81,9 @@ use super::{
         push::NotifiedMessage,
         messages::NewMessage,
         messages::MessagePosted,
+        files::FileLimits,
+        files::token::TransferToken,
+        files::avatars::AvatarSet,
         operation::Discovery,
         operation::DiscoveredNode,
         ErrorBody,
@@ -87,7 +99,7 @@ impl Modify for Bearer {
     fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
         let scheme = HttpBuilder::new()
             .scheme(HttpAuthScheme::Bearer)
-            .description(Some("The access token from signing up, logging in or refreshing, or of a bot"))
+            .description(Some("The access token from signing up, logging in or refreshing, or of a bot; for files also a transfer token"))
             .build();
         let components = document.components.get_or_insert_default();
         components.add_security_scheme("bearer", SecurityScheme::Http(scheme));

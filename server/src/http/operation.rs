@@ -14,6 +14,7 @@ use utoipa::ToSchema;
 use super::api::Api;
 use super::error::{ApiError, ErrorBody};
 use super::extract::Parameters;
+use super::files::FileLimits;
 
 /// The response of `/readyz` until the node has replayed its log.
 pub(super) const STARTING: &str = "starting\n";
@@ -29,6 +30,8 @@ pub(super) struct Discovery {
     /// browsers accept the certificate by its hash.
     #[serde(skip_serializing_if = "Option::is_none")]
     certificate_sha256: Option<String>,
+    /// The limits for files, so that a client can refuse a file before it encrypts the file.
+    files: FileLimits,
 }
 
 /// A node of the cluster.
@@ -74,7 +77,8 @@ pub(super) async fn discovery(
         draining: node.draining,
     });
     let certificate_sha256 = api.0.web.certificate.as_ref().and_then(|served| served.hash_for_browsers());
-    Json(Discovery { nodes: nodes.collect(), pins: known.about().pins.clone(), certificate_sha256 })
+    let (pins, files) = (known.about().pins.clone(), api.0.files.limits());
+    Json(Discovery { nodes: nodes.collect(), pins, certificate_sha256, files })
 }
 
 /// Returns 200 while the process is alive.

@@ -1,9 +1,9 @@
-//! Limits the number of TCP connections, without counting those with notification streams.
+//! Limits the number of TCP connections, without counting those with streams.
 //!
-//! Connections for requests are few and short. Notification streams are many and long, and arrive
-//! on the same port. So a connection gives its slot back while it has a stream, because the stream
-//! has a slot of its own. When its last stream has ended, the connection takes a slot again. If
-//! none is free, the connection is closed.
+//! Connections for requests are few and short. Streams of notifications and files are long, and
+//! arrive on the same port. So a connection gives its slot back while it has a stream, because the
+//! stream has a slot of its own. When its last stream has ended, the connection takes a slot again.
+//! If none is free, the connection is closed.
 //!
 //! A client that does not read a stream would keep it for ever, because TCP and HTTP/2 wait for the
 //! client. Such a connection is closed too, and also one that sends no request for long: HTTP/2 has
@@ -124,9 +124,14 @@ impl ConnectionSlot {
         InProgress(self.clone())
     }
 
+    /// Frees the slot of the connection until the guard is dropped.
+    pub(super) fn release(&self) -> Streaming {
+        Streaming::new(self.clone())
+    }
+
     /// Forwards `events`, and frees the slot of the connection until they end.
     pub(super) fn stream<S: Stream + Send + 'static>(&self, events: S) -> impl Stream<Item = S::Item> + Send + use<S> {
-        let streaming = Streaming::new(self.clone());
+        let streaming = self.release();
         let mut events = Box::pin(events);
         futures::stream::poll_fn(move |context| {
             *streaming.unread.lock() = None;
@@ -169,7 +174,7 @@ impl Drop for InProgress {
     }
 }
 
-struct Streaming {
+pub(super) struct Streaming {
     slot: ConnectionSlot,
     unread: Arc<Unread>,
 }

@@ -110,7 +110,8 @@ impl Server {
         };
         let leaving = Arc::new(Leaving::default());
         let nodes = Nodes::new(node.clone(), about, hub.stats().counts_sessions(), leaving.clone(), None);
-        let api = Api::new(nodes, hub.clone(), None, None, web::small(), config).unwrap();
+        let media = crate::media::Media::alone(nodes.node().clone(), dir.path());
+        let api = Api::new(nodes, hub.clone(), media, None, None, web::small(), config).unwrap();
         Self { router: router(api.clone()), api, node, hub, leaving, _runner: runner, _dir: dir }
     }
 
@@ -443,7 +444,7 @@ async fn the_openapi_document_matches_the_routes() {
         let answer = server.answer(call(&method.parse().unwrap(), &path.replace("{id}", "1"))).await;
         assert!(![404, 405].contains(&answer.status.as_u16()), "{method} {path}: {}", answer.text);
     }
-    assert_eq!(paths.len(), 22);
+    assert_eq!(paths.len(), 27);
     assert!(document["components"]["securitySchemes"]["bearer"].is_object());
 }
 

@@ -9,8 +9,8 @@ use rove_protocol::ids::{AccountId, ConversationId};
 
 use super::quotas::Quotas;
 use super::table::{
-    CALLS, CHANGED_MEMBERS, CHANGES, POSTED_KIB, POSTS, POSTS_DURING_FLOOD, POSTS_IN_CONVERSATION, PROFILES, REPORTS,
-    STRANGERS, UNKNOWN_ACCOUNTS,
+    CALLS, CHANGED_MEMBERS, CHANGES, FILE_REQUESTS, NEW_UPLOADS, POSTED_KIB, POSTS, POSTS_DURING_FLOOD,
+    POSTS_IN_CONVERSATION, PROFILES, REPORTS, STRANGERS, TRANSFER_TOKENS, UNKNOWN_ACCOUNTS,
 };
 use super::{Buckets, Limit, Refusals, TooOften};
 
@@ -41,6 +41,9 @@ struct Tables {
     strangers: Buckets<AccountId>,
     reports: Buckets<AccountId>,
     profiles: Buckets<AccountId>,
+    file_requests: Buckets<AccountId>,
+    new_uploads: Buckets<AccountId>,
+    transfer_tokens: Buckets<AccountId>,
     quotas: Quotas,
 }
 
@@ -57,6 +60,9 @@ impl AccountLimits {
             strangers: Buckets::new(STRANGERS),
             reports: Buckets::new(REPORTS),
             profiles: Buckets::new(PROFILES),
+            file_requests: Buckets::new(FILE_REQUESTS),
+            new_uploads: Buckets::new(NEW_UPLOADS),
+            transfer_tokens: Buckets::new(TRANSFER_TOKENS),
             quotas: Quotas::default(),
         };
         Self { enabled: AtomicBool::new(enabled), tables: Mutex::new(tables), refusals }
@@ -120,9 +126,21 @@ impl AccountLimits {
         self.take(Limit::Reports, |tables| &mut tables.reports, account, 1, now_ms)
     }
 
-    /// Counts a change of the name or the status.
+    /// Counts a change of the name, the status or the avatar.
     pub(crate) fn profile(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
         self.take(Limit::Profiles, |tables| &mut tables.profiles, account, 1, now_ms)
+    }
+
+    pub(crate) fn file_request(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::FileRequests, |tables| &mut tables.file_requests, account, 1, now_ms)
+    }
+
+    pub(crate) fn new_upload(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::NewUploads, |tables| &mut tables.new_uploads, account, 1, now_ms)
+    }
+
+    pub(crate) fn transfer_token(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::TransferTokens, |tables| &mut tables.transfer_tokens, account, 1, now_ms)
     }
 
     /// Counts a new group, a change of members, or a block.

@@ -50,11 +50,28 @@ limits! {
     Strangers = "strangers",
     Reports = "reports",
     Profiles = "profiles",
+    TransfersOfAccount = "transfers_per_account",
+    TransfersOfNetwork = "transfers_per_network",
+    Transfers = "transfers",
+    SlowUploads = "slow_uploads",
+    FileRequests = "file_requests",
+    NewUploads = "new_uploads",
+    TransferTokens = "transfer_tokens",
+    FileSize = "file_size",
+    StoredFiles = "stored_files",
+    UnpostedFiles = "unposted_files",
+    MediaDisk = "media_disk",
 }
 
 /// The number of refusals at each limit since the start of the node.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Refusals([AtomicU64; Limit::ALL.len()]);
+
+impl Default for Refusals {
+    fn default() -> Self {
+        Self(std::array::from_fn(|_| AtomicU64::new(0)))
+    }
+}
 
 impl Refusals {
     pub(crate) fn count(&self, limit: Limit) {

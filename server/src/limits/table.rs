@@ -4,6 +4,13 @@ use std::time::Duration;
 
 use super::{Rate, Share};
 
+/// An amount of data, and the time in which it must be transferred.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Pace {
+    pub(crate) bytes: usize,
+    pub(crate) within: Duration,
+}
+
 /// WebSockets get one part in this many of the open files. Notification streams get half, and the
 /// stores and other connections need the rest.
 pub(crate) const WEBSOCKET_FILES: usize = 4;
@@ -17,6 +24,15 @@ pub(crate) const ANONYMOUS_PER_NETWORK: usize = 256;
 pub(crate) const TCP_CONNECTIONS: Share = Share { total: 1_024, per_network: 128, local: 16 };
 /// HTTP requests in progress. Each may hold a body of 16 KiB and wait for a password hash.
 pub(crate) const REQUESTS: Share = Share { total: 1_024, per_network: 256, local: 16 };
+/// So many networks can take all places for uploads and downloads (`media.transfers`).
+pub(crate) const TRANSFER_NETWORKS: usize = 4;
+/// How long a further transfer of an account waits for a place. Previews and avatars take much
+/// less, so a page can ask for many at once.
+pub(crate) const TRANSFER_WAIT: Duration = Duration::from_secs(10);
+/// Downloads of one account that wait for a place: the requests of two HTTP/2 connections.
+pub(crate) const WAITING_DOWNLOADS: usize = 64;
+/// The slowest transfer that keeps its place: 4 kbit/s, a fifth of a bad mobile link.
+pub(crate) const SLOWEST: Pace = Pace { bytes: 16 * 1_024, within: Duration::from_secs(30) };
 /// The least time between two encodings of the metrics. 20 ms: a flood of requests gets a small
 /// part of one core, and Prometheus does not notice the wait.
 pub(crate) const METRICS_PAUSE: Duration = Duration::from_millis(20);
@@ -91,6 +107,15 @@ pub(crate) const CHANGED_MEMBERS: usize = 25;
 /// a few ids of 8 million a day belong to accounts, so trying them finds few.
 pub(crate) const UNKNOWN_ACCOUNTS: Rate = Rate { burst: 2_000, every_ms: 10_000 };
 
+/// Requests of an account for files. The burst is a long gallery, and the rate is 100 previews a
+/// second or 400 MiB in pieces.
+pub(crate) const FILE_REQUESTS: Rate = Rate { burst: 2_000, every_ms: 10 };
+/// New uploads of an account. Each takes an inode on three nodes for as long as its message exists,
+/// however small it is. The burst is the pictures of a holiday.
+pub(crate) const NEW_UPLOADS: Rate = Rate { burst: 1_000, every_ms: 20_000 };
+/// Transfer tokens of an account. Each is a row for a week, and a device needs one a week.
+pub(crate) const TRANSFER_TOKENS: Rate = Rate { burst: 30, every_ms: 600_000 };
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -99,6 +124,7 @@ mod tests {
     const NO_CONNECTION: &str = "the connection is refused";
     const BUSY: &str = "`Busy`; over HTTP `503`";
     const LIMITED: &str = "`RateLimited`; over HTTP `429`";
+    const TOO_MUCH: &str = "`LimitExceeded`, `413`";
     const AGAIN: &str = "`RateLimited`; the client sends the posts again";
 
     fn rate_in(unit: &str, rate: Rate) -> String {
@@ -118,6 +144,8 @@ mod tests {
         let flood = format!("{}; beyond that for each account {}", rate(POSTS_IN_CONVERSATION), rate(POSTS_DURING_FLOOD));
         let day = format!("{} MiB a day (UTC), or its own quota", POSTED_A_DAY >> 20);
         let changes = format!("{}; each {CHANGED_MEMBERS} members count as one more", rate(CHANGES));
+        let transfers = format!("`uploads_per_account` and `downloads_per_account`; {WAITING_DOWNLOADS} more downloads wait up to {} s", TRANSFER_WAIT.as_secs());
+        let slowest = format!("at least {} KiB in {} s", SLOWEST.bytes >> 10, SLOWEST.within.as_secs());
         match limit {
             Limit::QuicConnectionsOfNetwork => ("QUIC connections and WebSockets", "network", places(&"`max_connections_per_address`"), NO_CONNECTION),
             Limit::QuicConnections => ("QUIC connections and WebSockets", "node", "`max_connections`".to_owned(), NO_CONNECTION),
@@ -148,7 +176,18 @@ mod tests {
             Limit::UnknownAccounts => ("searches for accounts that do not exist", "account", rate(UNKNOWN_ACCOUNTS), LIMITED),
             Limit::Strangers => ("requests and invitations to strangers", "account", rate(STRANGERS), "`RateLimited`; `LimitExceeded` for more in one request"),
             Limit::Reports => ("reports to the operators", "account", rate(REPORTS), LIMITED),
-            Limit::Profiles => ("changes of the name or the status", "account", rate(PROFILES), LIMITED),
+            Limit::Profiles => ("changes of the name, the status or the avatar", "account", rate(PROFILES), LIMITED),
+            Limit::TransfersOfAccount => ("uploads and downloads in progress", "account", transfers, BUSY),
+            Limit::TransfersOfNetwork => ("uploads in progress, and as many downloads", "network", places(&format!("1/{TRANSFER_NETWORKS} of those of the node")), BUSY),
+            Limit::Transfers => ("uploads in progress, and as many downloads", "node", "`transfers`".to_owned(), BUSY),
+            Limit::SlowUploads => ("slow uploads and downloads; only uploads are counted", "request", slowest, "`Timeout`, `408`; a download is cut off"),
+            Limit::FileRequests => ("requests for files and avatars", "account", rate(FILE_REQUESTS), LIMITED),
+            Limit::NewUploads => ("new uploads, also forwarded files", "account", rate(NEW_UPLOADS), LIMITED),
+            Limit::TransferTokens => ("transfer tokens", "account", rate(TRANSFER_TOKENS), LIMITED),
+            Limit::FileSize => ("size of a file", "file", "`max_file_mib`".to_owned(), "`BodyTooLarge`, `413`"),
+            Limit::StoredFiles => ("posted files, with the one that begins", "account, on all nodes together", "`account_mib`".to_owned(), TOO_MUCH),
+            Limit::UnpostedFiles => ("uploads that are not posted", "account", "`unposted_mib`".to_owned(), TOO_MUCH),
+            Limit::MediaDisk => ("free space that uploads leave", "node", "10 × `disk_reserve`".to_owned(), BUSY),
         }
     }
 

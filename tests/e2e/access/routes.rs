@@ -27,6 +27,7 @@ const PUBLIC: [&str; 12] = [
 const NOTIFICATION: &str = "/v1/notification";
 
 const MESSAGES: &str = "/v1/conversations/{id}/messages";
+const UPLOAD: &str = "/v1/uploads/{conversation}/{sha256}";
 
 pub(super) struct Route {
     pub(super) method: Method,
@@ -70,12 +71,20 @@ impl Route {
         !self.parameters.is_empty()
     }
 
+    /// Returns whether the route names a file. The tests in `crate::files` have files that exist.
+    pub(super) fn names_file(&self) -> bool {
+        self.parameters.iter().any(|name| name == "sha256" || name == "avatar")
+    }
+
     /// Returns the status with which the server must refuse a call, or `None` if the caller may
     /// make it for Alice's resource.
     pub(super) fn refusal(&self, who: Who, which: Which) -> Option<u16> {
         match who {
             Who::ReadOnly if self.path == NOTIFICATION => None,
             Who::FormerMember | Who::ReadOnly if self.path == MESSAGES && which == Which::Others => Some(403),
+            Who::FormerMember | Who::ReadOnly if self.path == UPLOAD && which == Which::Others => {
+                (self.method != Method::DELETE).then_some(403)
+            }
             Who::Stranger | Who::FormerMember | Who::ReadOnly => self.names_resource().then_some(404),
             // An access token is valid again when the account is restored.
             Who::Suspended if self.path != NOTIFICATION => Some(403),
@@ -107,11 +116,15 @@ impl Route {
 
     /// Sends the request of `who` with this token.
     pub(super) async fn call_with(&self, token: &str, cast: &Cast, node: u64, who: Who, which: Which) -> (u16, Value) {
+        let hash = "ab".repeat(32);
         let path = match self.parameters.iter().map(String::as_str).collect::<Vec<_>>()[..] {
             [] => self.path.clone(),
             ["id"] if self.path == MESSAGES => self.path.replace("{id}", &cast.conversation(who, which).to_string()),
             ["id"] => self.path.replace("{id}", &cast.device(who, which).to_string()),
             ["conversation", "push"] => format!("{}?conversation={}", self.path, cast.conversation(who, which)),
+            ["conversation", "sha256"] => format!("/v1/uploads/{}/{hash}", cast.conversation(who, which)),
+            ["conversation", "seq", "sha256"] => format!("/v1/files/{}/1/{hash}", cast.conversation(who, which)),
+            ["account", "avatar"] => format!("/v1/avatars/{}/{}", cast.account(which).0, &hash[..16]),
             _ => panic!("{} has new parameters: add what they name", self.name()),
         };
         let body = (self.path == MESSAGES).then(|| json!({ "text": "hello" }));

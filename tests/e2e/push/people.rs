@@ -157,18 +157,27 @@ impl Session {
         self.post(id, Post { kind: EventKind::Deletion, refers_to: seq, ..text_post(1, "") }).await;
     }
 
-    /// Sends a post with the next number.
     async fn post(&mut self, id: ConversationId, post: Post) -> Seq {
+        self.try_post(id, post).await.expect("the post is accepted")
+    }
+
+    /// Sends a post with the next number until it is decided. Returns its seq, or the reason for
+    /// its refusal.
+    pub(crate) async fn try_post(&mut self, id: ConversationId, post: Post) -> Result<Seq, ErrorCode> {
         let (stream, posts) = self.conversation(id).await;
         *posts += 1;
-        stream.write(Post { post_no: PostNo(*posts), ..post }.to_frame()).await;
-        match stream.next_answer().await {
-            ConversationDown::Posted(posted) => {
-                self.last_message = posted.message_id;
-                posted.seq
+        let frame = Post { post_no: PostNo(*posts), ..post }.to_frame();
+        let posted = answered("the outcome of a post", async || {
+            stream.write(frame.clone()).await;
+            match stream.next_answer().await {
+                ConversationDown::Posted(posted) => Some(Ok(posted)),
+                ConversationDown::Refused(refused) if refused.consumed => Some(Err(refused.code)),
+                _ => None,
             }
-            other => panic!("a post was rejected: {other:?}"),
-        }
+        });
+        let posted = posted.await?;
+        self.last_message = posted.message_id;
+        Ok(posted.seq)
     }
 
     /// Closes the stream of a conversation. The number of streams in a session is limited.

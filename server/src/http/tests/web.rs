@@ -46,6 +46,22 @@ async fn files_are_compressed_and_revalidated() {
 }
 
 #[tokio::test]
+async fn another_page_may_upload_and_read_the_offset() {
+    let server = Server::start().await;
+    let from_page = |method| call(method, "/v1/uploads/1/2").with("origin", "https://app.example");
+    let preflight = server.answer(from_page(&Method::OPTIONS).with("access-control-request-method", "PATCH")).await;
+    let refusal = server.answer(from_page(&Method::PATCH)).await;
+    for (answer, field, wanted) in [
+        (&preflight, "access-control-allow-methods", "PATCH"),
+        (&preflight, "access-control-allow-headers", "upload-offset"),
+        (&refusal, "access-control-expose-headers", "upload-offset"),
+    ] {
+        assert!(answer.fields[field].to_str().unwrap().contains(wanted), "{field}");
+    }
+    assert_eq!(server.answer(from_page(&Method::POST)).await.error(), (405, "Unsupported"));
+}
+
+#[tokio::test]
 async fn only_known_pages_may_call_the_api() {
     let server = Server::start().await;
     for (origin, allowed) in

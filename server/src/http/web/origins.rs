@@ -4,13 +4,26 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use http::uri::Authority;
-use http::{HeaderName, HeaderValue, Method, Uri, header};
+use http::{HeaderName, HeaderValue, Method, Uri};
 use tower_http::cors::{AllowOrigin, CorsLayer};
 
 use crate::http::api::Api;
 
 /// How long a browser remembers a preflight: the limit of Chromium.
 const PREFLIGHT: Duration = Duration::from_secs(2 * 3_600);
+/// The fields that a page may send, that it may read, and both.
+const REQUEST_FIELDS: [&str; 8] = [
+    "authorization",
+    "content-type",
+    "idempotency-key",
+    "if-none-match",
+    "if-range",
+    "last-event-id",
+    "range",
+    "rove-copy-from",
+];
+const RESPONSE_FIELDS: [&str; 5] = ["accept-ranges", "content-range", "etag", "location", "retry-after"];
+const UPLOAD_FIELDS: [&str; 4] = ["upload-complete", "upload-draft-interop-version", "upload-length", "upload-offset"];
 
 /// Returns the layer that answers preflights and adds the CORS headers.
 ///
@@ -20,12 +33,14 @@ pub(in crate::http) fn cors(api: Api) -> CorsLayer {
     let allowed = move |origin: &HeaderValue, _: &_| {
         origin.to_str().is_ok_and(|origin| is_allowed(origin, &api.0.web.origins, &nodes(&api)))
     };
-    let own = ["idempotency-key", "last-event-id"].map(HeaderName::from_static);
+    let names = |names: &[&'static str]| {
+        names.iter().chain(&UPLOAD_FIELDS).map(|name| HeaderName::from_static(name)).collect::<Vec<_>>()
+    };
     CorsLayer::new()
         .allow_origin(AllowOrigin::predicate(allowed))
-        .allow_methods([Method::GET, Method::POST, Method::PUT, Method::DELETE])
-        .allow_headers([header::AUTHORIZATION, header::CONTENT_TYPE].into_iter().chain(own).collect::<Vec<_>>())
-        .expose_headers([header::RETRY_AFTER])
+        .allow_methods([Method::GET, Method::HEAD, Method::POST, Method::PUT, Method::PATCH, Method::DELETE])
+        .allow_headers(names(&REQUEST_FIELDS))
+        .expose_headers(names(&RESPONSE_FIELDS))
         .max_age(PREFLIGHT)
 }
 
@@ -52,7 +67,8 @@ pub fn is_origin(text: &str) -> bool {
     authority.is_some() && !text.contains(|c: char| c.is_ascii_uppercase() || c == '@' || c == '*')
 }
 
-/// Returns the content security policy of the web chat. It may connect only to `hosts`.
+/// Returns the content security policy of the web chat. It may connect only to `hosts`. It shows
+/// decrypted files as `blob:`, and saves large ones through a frame that its service worker fills.
 ///
 /// `plain` adds the schemes without TLS, for a development server.
 pub(super) fn policy<'a>(hosts: impl Iterator<Item = &'a str>, plain: bool) -> String {
@@ -62,9 +78,9 @@ pub(super) fn policy<'a>(hosts: impl Iterator<Item = &'a str>, plain: bool) -> S
     let hosts: BTreeSet<_> = hosts.filter(is_host).collect();
     let sources = hosts.iter().flat_map(|host| schemes.iter().map(move |scheme| format!(" {scheme}://{host}")));
     format!(
-        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self'; \
-         worker-src 'self'; manifest-src 'self'; connect-src 'self'{}; require-trusted-types-for 'script'; \
-         trusted-types rove; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' blob:; \
+         media-src 'self' blob:; frame-src 'self'; worker-src 'self'; manifest-src 'self'; connect-src 'self'{}; \
+         require-trusted-types-for 'script'; trusted-types rove; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
         sources.collect::<String>()
     )
 }
