@@ -15,6 +15,7 @@ use rove_protocol::wire::List;
 
 use super::control::ANSWER_WITHIN;
 use super::session::Session;
+use crate::media::Media;
 
 /// The service that stores uploads.
 pub trait Uploads: Debug + Send + Sync {
@@ -26,6 +27,12 @@ pub trait Uploads: Debug + Send + Sync {
         account: AccountId,
         files: Vec<FileRef>,
     ) -> BoxFuture<'_, Option<bool>>;
+}
+
+impl Uploads for Media {
+    fn are_stored(&self, id: ConversationId, account: AccountId, files: Vec<FileRef>) -> BoxFuture<'_, Option<bool>> {
+        Box::pin(async move { self.hold(id, account, &files).await.ok() })
+    }
 }
 
 /// Returns the files that must be checked for a post. Apply rejects an invalid list, and every list

@@ -42,7 +42,7 @@ use crate::erasure;
 use crate::expiry::Expiry;
 use crate::http::{self, Api, ApiConfig, ApiSlot, Files, NotificationLimits, TcpTls, TrustedProxies, Web};
 use crate::interconnect::{Interconnect, InterconnectError};
-use crate::media::Media;
+use crate::media::{Buckets, Media};
 use crate::oidc::Issuer;
 use crate::push::{News, Push};
 use crate::storage::formation::FormationFileError;
@@ -93,6 +93,8 @@ pub(crate) enum RunError {
     Quic(String),
     #[error(transparent)]
     Push(#[from] rove_push::ConfigError),
+    #[error(transparent)]
+    Bucket(#[from] crate::config::ConfigError),
     #[error("oidc.ca: {0}")]
     Oidc(rove_push::DocumentError),
     #[error("{what}: {source}")]
@@ -141,6 +143,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     let quic = rove_quic::server_config(quic).map_err(|error| RunError::Quic(error.to_string()))?;
     let tcp_tls = Arc::new(served.tcp()?);
     let gateways = config.push.as_ref().map(rove_push::Config::check).transpose()?;
+    let buckets = Buckets::open(&config.media, &config.media.directory(&config.data_dir))?;
     let (udp, tcp) = bind(config.listen_quic, config.listen_https)?;
     let admin = config.admin.as_ref().map(|admin| listen::bind_admin(admin.listen)).transpose()?;
     let runtime = Runtime::new().map_err(system("the runtime cannot start"))?;
@@ -168,7 +171,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         let push = gateways.zip(news);
         let clients = Clients { quic, sessions, udp, https, served, web };
         let disk_reserve = Arc::new(AtomicU64::new(config.disk_reserve << 20));
-        let media = Media::new(node.clone(), transport.clone(), changes, config, disk_reserve.clone());
+        let media = Media::new(node.clone(), transport.clone(), changes, config, disk_reserve.clone(), buckets);
         let parts = Parts {
             hub,
             push,
@@ -354,6 +357,7 @@ impl Running {
             nodes: Some(nodes.clone()),
             sessions: Some(sessions),
             push: push.clone(),
+            uploads: Some(Arc::new(media.clone())),
             ..edge_limits(config)
         };
         let edge = Edge::start(
