@@ -8,7 +8,7 @@ use rove_protocol::registry::ContentType;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// A file of a message. All values except the hash are claims of the sender.
+/// A file of a message. All values except those of the ciphertext are claims of the sender.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DescribedFile {
     /// `File`, `Picture`, `Video`, `Voice`, `Audio` or `Link`.
@@ -21,7 +21,9 @@ pub struct DescribedFile {
     pub preview_size: u32,
     /// The hash of the ciphertext, in hexadecimal.
     pub sha256: String,
-    /// The key of the ciphertext, in base64url.
+    /// The length of the ciphertext.
+    pub sealed_size: u64,
+    /// The key, in base64url.
     pub key: String,
 }
 
@@ -47,6 +49,7 @@ pub(crate) fn files(event: &Event) -> Vec<DescribedFile> {
         size: info.size,
         preview_size: info.preview_size,
         sha256: file.sha256.to_string(),
+        sealed_size: file.size,
         key: URL_SAFE_NO_PAD.encode(info.key.0),
     });
     described.collect()

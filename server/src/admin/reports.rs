@@ -8,9 +8,11 @@ use axum::response::Response;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use bytes::Bytes;
+use futures::TryStreamExt as _;
 use http::StatusCode;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::{ReadError, ReportRow, read};
+use rove_protocol::file::segments::{SEGMENT, TAG};
 use rove_protocol::ids::{AccountId, MessageId, PartitionId};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::ErrorCode;
@@ -19,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use super::accounts::time;
 use super::server::failure;
 use crate::http::Api;
+use crate::media::Scope;
 use crate::readable::{self, DescribedFile};
 
 /// The most reports of one partition in a list. Close them to see more.
@@ -90,7 +93,11 @@ impl fmt::Display for Reports {
 }
 
 pub(super) fn router(api: Api) -> Router {
-    Router::new().route("/v1/reports", get(list)).route("/v1/reports/{report}/close", post(close)).with_state(api)
+    Router::new()
+        .route("/v1/reports", get(list))
+        .route("/v1/reports/{report}/close", post(close))
+        .route("/v1/reports/{report}/files/{sha256}/{index}", get(segment))
+        .with_state(api)
 }
 
 async fn list(
@@ -146,6 +153,26 @@ async fn close(extract::State(api): extract::State<Api>, Path(number): Path<u64>
         }
         _ => Err(failure(StatusCode::SERVICE_UNAVAILABLE, "the report could not be closed now; try again")),
     }
+}
+
+/// Returns one segment of the ciphertext of a file that an open report holds.
+async fn segment(
+    extract::State(api): extract::State<Api>,
+    Path((number, sha256, index)): Path<(u64, String, u32)>,
+) -> Result<Vec<u8>, Response> {
+    const SEALED: u64 = (SEGMENT + TAG) as u64;
+    let (number, start) = (MessageId(number), u64::from(index) * SEALED);
+    let partition = api.node().shards().partition_of(number.shard());
+    let row = api.node().read(move |state| read::report(state, partition, number)).await;
+    let row = row.map_err(|error| unavailable(&error))?.map_err(|error| unavailable(&error))?;
+    let found = row.and_then(|row| {
+        let file = row.files().into_iter().find(|file| sha256.parse() == Ok(file.sha256) && start < file.size)?;
+        Some((Scope::Conversation(row.conversation), file))
+    });
+    let (scope, file) = found.ok_or_else(|| failure(StatusCode::NOT_FOUND, "no open report has this file"))?;
+    let chunks = api.media().read(scope, file, start..file.size.min(start + SEALED)).await;
+    let bytes = chunks.map_err(|error| unavailable(&error))?.map_ok(Vec::from).try_concat().await;
+    bytes.map_err(|error| unavailable(&error))
 }
 
 /// Returns reports of all partitions, each with its number.

@@ -133,6 +133,8 @@ pub(super) enum AdminCliError {
     Import(#[from] ImportError),
     #[error("the runtime cannot start: {0}")]
     Runtime(std::io::Error),
+    #[error(transparent)]
+    Save(#[from] report::SaveError),
     #[error("{service} did not accept the notification: {answer}")]
     NotDelivered { service: String, answer: String },
 }

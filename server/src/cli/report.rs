@@ -1,21 +1,35 @@
-//! `rove-server admin report`: lists and closes reports of accounts.
+//! `rove-server admin report`: lists and closes reports of accounts, and saves their files.
 
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::{Args, Subcommand};
 use http::Method;
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use rove_protocol::file::segments;
 
 use super::ConfigArgs;
-use super::admin::{AdminCliError, asked, json};
+use super::admin::{AdminCliError, asked, json, runtime};
+use crate::admin::client::ask_for_bytes;
 use crate::admin::reports::Reports;
+use crate::readable::DescribedFile;
 
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Examples:
   rove-server admin report list --config rove.toml
+  rove-server admin report save 7316402993152 evidence --config rove.toml
   rove-server admin account suspend mallory --config rove.toml
   rove-server admin report close 7316402993152 --config rove.toml")]
 pub(super) enum ReportCommand {
     /// Print the open reports with the reported messages, the oldest first
     List(ListArgs),
-    /// Close a report. Its comment and its copies of messages are erased
+    /// Decrypt the files of an open report into a directory. Each is named by its hash
+    Save(SaveArgs),
+    /// Close a report. Its comment and its copies of messages and files are erased
     Close(CloseArgs),
 }
 
@@ -39,6 +53,24 @@ pub(super) struct CloseArgs {
     config: ConfigArgs,
 }
 
+#[derive(Debug, Args)]
+pub(super) struct SaveArgs {
+    /// The number of the report, as in the list
+    report: u64,
+    /// It is created if needed
+    directory: PathBuf,
+    #[command(flatten)]
+    config: ConfigArgs,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SaveError {
+    #[error("there is no open report with the number {0}; see `rove-server admin report list`")]
+    NoReport(u64),
+    #[error("{0}: {1}")]
+    Write(PathBuf, io::Error),
+}
+
 pub(super) fn manage(command: &ReportCommand) -> Result<(), AdminCliError> {
     match command {
         ReportCommand::List(ListArgs { closed, config, json: as_json }) => {
@@ -46,6 +78,7 @@ pub(super) fn manage(command: &ReportCommand) -> Result<(), AdminCliError> {
             let reports: Reports = asked(config, Method::GET, &path, None::<&()>)?;
             super::print(&if *as_json { json(&reports) } else { reports.to_string() });
         }
+        ReportCommand::Save(args) => save(args)?,
         ReportCommand::Close(CloseArgs { report, config }) => {
             let path = format!("/v1/reports/{report}/close");
             asked::<()>(config, Method::POST, &path, None::<&()>)?;
@@ -53,4 +86,52 @@ pub(super) fn manage(command: &ReportCommand) -> Result<(), AdminCliError> {
         }
     }
     Ok(())
+}
+
+fn save(SaveArgs { report, directory, config }: &SaveArgs) -> Result<(), AdminCliError> {
+    let Reports { reports } = asked(config, Method::GET, "/v1/reports", None::<&()>)?;
+    let found = reports.into_iter().find(|one| one.report == *report).ok_or(SaveError::NoReport(*report))?;
+    std::fs::create_dir_all(directory).map_err(|error| SaveError::Write(directory.clone(), error))?;
+    let (data_dir, runtime) = (config.source().read()?.data_dir, runtime()?);
+    for file in found.messages.iter().flat_map(|message| &message.files) {
+        let segment = |index| {
+            let path = format!("/v1/reports/{report}/files/{}/{index}", file.sha256);
+            Ok(runtime.block_on(ask_for_bytes(&data_dir, Method::GET, &path, None::<&()>))?.into())
+        };
+        // The sender has chosen the name, so it is only printed.
+        let path = directory.join(&file.sha256);
+        let note = if decrypt(file, segment, &path)? { "" } else { "  incomplete: the sender's key does not fit" };
+        super::print(&format!("{}  {:?}{note}", path.display(), file.name));
+    }
+    Ok(())
+}
+
+/// Writes the original of a file to `path`, and its preview beside it, because the two may show
+/// different things. Returns false if a segment cannot be decrypted.
+fn decrypt(
+    file: &DescribedFile,
+    segment: impl Fn(u64) -> Result<Vec<u8>, AdminCliError>,
+    path: &Path,
+) -> Result<bool, AdminCliError> {
+    let key = URL_SAFE_NO_PAD.decode(&file.key).ok().and_then(|key| UnboundKey::new(&AES_256_GCM, &key).ok());
+    let (Some(key), Some(size)) = (key.map(LessSafeKey::new), segments::plain_size(file.sealed_size)) else {
+        return Ok(false);
+    };
+    let failed = |error| SaveError::Write(path.to_owned(), error);
+    let create = |path: &Path| File::options().write(true).create(true).truncate(true).mode(0o600).open(path);
+    let (mut original, count) = (create(path).map_err(failed)?, segments::count(size));
+    for index in 0..count {
+        let (mut bytes, nonce) = (segment(index)?, segments::nonce(index, index + 1 == count));
+        let Ok(plain) = key.open_in_place(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut bytes) else {
+            return Ok(false);
+        };
+        // A preview fits into the first segment.
+        let preview_size = if index == 0 { plain.len().min(file.preview_size as usize) } else { 0 };
+        let (preview, rest) = plain.split_at(preview_size);
+        if !preview.is_empty() {
+            create(&path.with_extension("preview")).and_then(|mut file| file.write_all(preview)).map_err(failed)?;
+        }
+        original.write_all(rest).map_err(failed)?;
+    }
+    Ok(true)
 }

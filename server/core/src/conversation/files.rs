@@ -1,8 +1,8 @@
 //! Decides which files the voters keep.
 //!
 //! A file has one row, which counts its *holders*: messages, events in open reports, and the
-//! group's picture. An edit is no holder: it names the files of its message, and loses its text with
-//! that message. When the last holder goes, the row is removed and the file is *freed*.
+//! group's picture. An edit is no holder: it names the files of its message, and loses its text
+//! with that message. When the last holder goes, the row is removed and the file is *freed*.
 //!
 //! A row never allows a new message to name the file. Otherwise a member who knows only the hash
 //! could post the file, and then download it. Each message needs a [`FileCheck`].

@@ -1,4 +1,4 @@
-//! Applies the effects of a message beside its event: mentions, its thread, its files and its expiry.
+//! Applies the effects of a message beside its event: mentions, thread, files and expiry.
 
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};

@@ -166,6 +166,14 @@ pub fn privacies(
     })
 }
 
+pub fn report(
+    store: &impl StateRead,
+    partition: PartitionId,
+    number: MessageId,
+) -> Result<Option<ReportRow>, ReadError> {
+    row(store, &keys::report(partition, number))
+}
+
 /// Returns the reports that are `wanted`, ascending by number, at most `limit`.
 pub fn reports(
     store: &impl StateRead,

@@ -19,7 +19,7 @@ const REPORTED_BYTES: usize = 64 * 1024;
 
 impl ReportRow {
     /// Returns the files that the report holds, once for each event that names them.
-    fn files(&self) -> Vec<FileRef> {
+    pub fn files(&self) -> Vec<FileRef> {
         let events = self.events.iter().filter_map(|body| Event::decode_body(Bytes::copy_from_slice(body)).ok());
         events.flat_map(|event| files_of(&event)).collect()
     }

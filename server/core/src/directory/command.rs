@@ -218,8 +218,8 @@ pub enum DirectoryCommand {
     /// from apply version 7 on.
     ImportAccount { link: Digest, handle: Handle, name: String },
     /// Sets or removes the avatar of an account. The proposer has stored the file on a majority.
-    /// The outcome is [`DirectoryOutcome::Done`] or [`ErrorCode::Revoked`]. Proposed only from apply
-    /// version 8 on.
+    /// The outcome is [`DirectoryOutcome::Done`] or [`ErrorCode::Revoked`]. Proposed only from
+    /// apply version 8 on.
     SetAvatar { actor: Actor, avatar: Option<FileRef> },
 }
 
