@@ -189,7 +189,7 @@ pub fn describe(code: ErrorCode) -> String {
         ErrorCode::NameTaken => "the handle is taken, or too similar to one that is taken",
         ErrorCode::Busy => "the server is busy",
         ErrorCode::Unavailable => "the server cannot be reached",
-        ErrorCode::BodyTooLarge => "too long",
+        ErrorCode::BodyTooLarge => "the text or the file is too large",
         ErrorCode::TooManyMembers => "the group is full",
         ErrorCode::FileMissing => "the file is lost or damaged: attach it again",
         ErrorCode::Cancelled => "cancelled",

@@ -82,7 +82,7 @@ impl Attachment {
     }
 }
 
-/// Returns the caption and the files of a message, or `None` if its body and its extension disagree.
+/// Returns the caption and the files of a message, or `None` if its claims cannot be true.
 pub fn attachments(body: &Bytes, extensions: &Extensions) -> Option<(String, Vec<Attachment>)> {
     let (Attachments { caption, files: infos }, files) =
         (Attachments::decode_body(body.clone()).ok()?, extensions.files().ok()?);

@@ -192,6 +192,9 @@ impl Client {
 
     /// Explains to a user why the server refuses a message in this conversation.
     pub fn explain_refusal(&self, id: ConversationId, code: ErrorCode) -> String {
+        if code == ErrorCode::LimitExceeded {
+            return "this account has no room for more files: delete some messages with files".to_owned();
+        }
         let Some(conv) = self.conversations.get(&id).filter(|_| code == ErrorCode::Forbidden) else {
             return describe(code);
         };
@@ -202,7 +205,10 @@ impl Client {
             // The server does not tell the asking account that its request is open. But a direct
             // conversation has no other reason for this code.
             None if conv.row.kind == ConversationKind::Direct => {
-                format!("only {} messages can be sent until the other account accepts", limits::REQUEST_EVENTS)
+                format!(
+                    "only {} messages, without files, can be sent until the other account accepts",
+                    limits::REQUEST_EVENTS
+                )
             }
             None if conv.row.role.may_post() && conv.row.role < lowest => {
                 format!("{} can post in this group", settings::holders(lowest))

@@ -13,13 +13,14 @@ use super::{Action, Answer, CallId, Client, ConnectionId};
 use crate::error::Error;
 use crate::files::upload::{ALMOST_DONE, Output, Owner, Step, Uploads};
 use crate::files::{FileAction, Progress};
+use crate::heartbeat::PROBE_MS;
 use crate::outbox::{self, Effects, Item, LocalId, Outcome, Pending};
 use crate::store::Change;
 use crate::timeline::{ItemId, TimelineItem};
 
 /// The shortest time between two reports of progress: a bar looks smooth with 4 steps a second.
 const PROGRESS_MS: u64 = 250;
-/// How often the chat's round trip is measured while pieces are sent: 4 times for each piece.
+/// The pause between two measurements of the chat's round trip during uploads: 4 for each piece.
 const MEASURE_MS: u64 = 500;
 /// Time-out of [`Command::Upload`](super::Command::Upload): 128 KiB take 30 s on a bad link.
 const UPLOAD_MS: u64 = 60_000;
@@ -74,6 +75,11 @@ impl Files {
 
     fn is_needed(&self, file: &FileRef) -> bool {
         self.sealed.values().any(|sealed| sealed.files.contains(file))
+    }
+
+    pub(super) fn round_trip(&mut self, took_ms: u64, now_ms: u64) {
+        self.uploads.round_trip(took_ms);
+        self.measure_at_ms = now_ms + MEASURE_MS;
     }
 
     pub(super) fn outbox_changed(&mut self, id: ConversationId, resolved: &[(LocalId, Outcome)]) {
@@ -282,7 +288,7 @@ impl Client {
             return;
         }
         if self.files.measure_at_ms <= self.now.clock_ms {
-            self.files.measure_at_ms = self.now.clock_ms + MEASURE_MS;
+            self.files.measure_at_ms = self.now.clock_ms + PROBE_MS;
             self.send_heartbeat_soon();
         }
         self.wake_at(self.files.measure_at_ms);

@@ -21,7 +21,8 @@ use crate::timeline::{ItemId, LocalId, thread_of};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ItemChange {
     Reply(Draft),
-    /// Replace the text, or the caption of files. The mentions are replaced only if the message is not posted yet.
+    /// Replace the text, or the caption of files. The mentions are replaced only if the message is
+    /// not posted yet.
     Edit(Draft),
     Delete,
     /// React to it. An empty text removes this account's reactions.
@@ -267,9 +268,11 @@ impl Client {
         }
         let last = conv.and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
         let message = last.or(self.shown_event(id, seq)).cloned();
-        if message.is_none() && (self.reads_store(id, seq) || self.has_related() == Some(true)) {
+        let is_stored = conv.is_some_and(|conv| conv.row.held.floor < seq && seq <= conv.row.held.cursor);
+        if message.is_none() && (is_stored || self.has_related() == Some(true)) {
             self.edits.insert(call, (draft, self.tag));
-            return self.load_message(call, id, seq);
+            // The files of a message never change, so a store that is behind is good enough.
+            return if is_stored { self.read_message(call, id, seq) } else { self.load_message(call, id, seq) };
         }
         self.post_edit(call, id, draft, message.as_ref());
     }

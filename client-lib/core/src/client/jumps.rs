@@ -108,7 +108,7 @@ impl Client {
 
     /// Returns whether to read a seq from the store. A device that is behind prefers the server,
     /// which may have newer edits.
-    pub(super) fn reads_store(&self, id: ConversationId, seq: Seq) -> bool {
+    fn reads_store(&self, id: ConversationId, seq: Seq) -> bool {
         self.conversations.get(&id).map(|conv| conv.row.held).is_some_and(|held| {
             held.floor < seq && seq <= held.cursor && (held.is_up_to_date() || self.has_related() != Some(true))
         })
@@ -116,11 +116,15 @@ impl Client {
 
     pub(super) fn load_message(&mut self, call: CallId, id: ConversationId, seq: Seq) {
         if self.reads_store(id, seq) {
-            self.prepare_lines(call, id, Lines::only(seq, End::Newer, 1));
-            self.done_when_stored(call, Answer::Done);
+            self.read_message(call, id, seq);
         } else {
             self.jump(call, Goal::Message(seq), self.fetch_one(id, seq.0));
         }
+    }
+
+    pub(super) fn read_message(&mut self, call: CallId, id: ConversationId, seq: Seq) {
+        self.prepare_lines(call, id, Lines::only(seq, End::Newer, 1));
+        self.done_when_stored(call, Answer::Done);
     }
 
     pub(super) fn find_time(&mut self, call: CallId, id: ConversationId, time_ms: u64) {
@@ -228,7 +232,7 @@ impl Client {
         self.done(call, Err(error));
     }
 
-    /// Answers a command with the item at `seq`, if there is one.
+    /// Answers a command with the item at `seq`, if there is one, or continues its edit.
     pub(super) fn message_read(
         &mut self,
         call: CallId,
@@ -240,7 +244,8 @@ impl Client {
         if let Some((draft, tag)) = self.edits.remove(&call) {
             self.tag = tag;
             self.post_edit(call, id, draft, events.iter().find(|event| event.seq == seq));
-            return self.tag = None;
+            self.tag = None;
+            return;
         }
         let (me, now_ms) = (self.account.account, self.expiry_time_ms());
         let mut items = Vec::new();

@@ -11,7 +11,7 @@ use rove_protocol::registry::ErrorCode;
 use super::streams::Kind;
 use super::{Action, Client, ConnectionId, TraceEvent};
 use crate::failover::FailoverBackoff;
-use crate::heartbeat::{Beat, Heartbeats, TRY_OTHERS_MS};
+use crate::heartbeat::{Beat, Heartbeats, PROBE_MS, TRY_OTHERS_MS};
 
 /// How long another account counts as typing without a repeat, as the protocol defines.
 const TYPING_MS: u64 = 6_000;
@@ -148,9 +148,8 @@ impl Client {
             match DatagramDown::decode(frame)? {
                 Some(DatagramDown::HeartbeatAck(ack)) => {
                     let took_ms = self.liveness.beats.as_mut().and_then(|beats| beats.answered(ack.number, now_ms));
-                    if let Some(took_ms) = took_ms {
-                        self.files.uploads.round_trip(took_ms);
-                    }
+                    // An answer to an older heartbeat is about as late as the pause between two.
+                    self.files.round_trip(took_ms.unwrap_or(PROBE_MS), now_ms);
                     if took_ms.is_some_and(|took_ms| took_ms < TRY_OTHERS_MS) {
                         self.liveness.prompt_ms = now_ms;
                     }

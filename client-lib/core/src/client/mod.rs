@@ -325,8 +325,8 @@ impl Client {
         self.advance_liveness();
         self.advance_connections();
         self.advance_expiry();
-        self.advance_files();
         self.advance_subscriptions();
+        self.advance_files();
         self.advance_preferences();
         self.advance_fetches();
         self.advance_requests();

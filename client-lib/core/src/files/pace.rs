@@ -8,7 +8,7 @@
 const SMALLEST: u64 = 16 << 10;
 /// The first piece on an unknown link: a small picture, or 2 s at 1 Mbit/s.
 const FIRST: u64 = 256 << 10;
-/// Shells have a piece in memory. 4 MiB keep a link of 100 Mbit/s busy for six round trips of 50 ms.
+/// Shells have a piece in memory. At 100 Mbit/s, 4 MiB take six round trips of 50 ms.
 pub(super) const LARGEST: u64 = 4 << 20;
 /// How long a piece should take. A cut wastes at most this time.
 const PIECE_MS: u64 = 2_000;

@@ -10,8 +10,8 @@ use rove_protocol::message::{AccountRef, Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
 use rove_protocol::wire::{List, Reader, Wire};
 
-/// An extension of drafts that is stored and never sent: the conversation and the seq of the message
-/// whose files are forwarded.
+/// An extension of drafts that is stored and never sent: the conversation and the seq of the
+/// message whose files are forwarded.
 const SOURCE: u32 = u32::MAX;
 
 /// The id of a post in the local store, assigned when the post is queued. Later posts have higher

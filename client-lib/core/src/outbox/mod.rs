@@ -127,8 +127,8 @@ struct Entry {
     item: Item,
     /// The post was in the store when this run began, and may already be in the log.
     unchecked: bool,
-    /// The number is on disk, so the post may be sent. For a post that waits for its files: the post
-    /// is on disk.
+    /// The number is on disk, so the post may be sent. For a post that waits for its files: the
+    /// post is on disk.
     stored: bool,
     /// `item.void` is on disk, so the void may be sent.
     void_stored: bool,

@@ -65,7 +65,7 @@ impl Outbox {
         true
     }
 
-    /// Moves a waiting post behind the others, where it ends like any post. Returns its index there.
+    /// Moves a waiting post behind the others, where it ends like any post. Returns its index.
     pub(super) fn stop_waiting(&mut self, local: LocalId) -> Option<usize> {
         let entry = self.take_waiting(local)?;
         self.entries.push_back(entry);

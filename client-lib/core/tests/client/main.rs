@@ -8,12 +8,14 @@ mod carriers;
 mod consent;
 mod expiry;
 mod feeds;
+mod files;
 mod group;
 mod jumps;
 mod profiles;
 mod shell;
 mod trace;
 mod unread;
+mod uploads;
 
 use bytes::Bytes;
 use rove_client_core::client::{

@@ -10,7 +10,7 @@ use super::BOB;
 use super::shell::{Shell, Up, event};
 
 /// Answers the open request of this method. Returns false if there is none.
-fn answer(shell: &mut Shell, method: Method, body: Vec<u8>) -> bool {
+pub(crate) fn answer(shell: &mut Shell, method: Method, body: Vec<u8>) -> bool {
     let is_it = |(_, up): &mut (_, Up)| matches!(up, Up::Control(ControlUp::Request(one)) if one.method == method);
     let Some((_, Up::Control(ControlUp::Request(request)))) = shell.up.extract_if(.., is_it).last() else {
         return false;
