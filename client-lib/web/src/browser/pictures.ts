@@ -13,8 +13,8 @@ const PREVIEW_SIDE = 640;
 const AVATAR_SIDE = 512;
 /** The limit of ThumbHash. */
 const SKETCH_SIDE = 100;
-/** The protocol's limits. */
-const [PREVIEW_BYTES, AVATAR_BYTES] = [60_000, 128 * 1024];
+/** The protocol's limit. */
+const PREVIEW_BYTES = 60_000;
 /**
  * 10 s: a browser may not load a video while its tab is hidden. It is then sent without a poster.
  */
@@ -36,11 +36,11 @@ export async function withPreview(file: Prepared): Promise<Prepared> {
 }
 
 /** Returns the middle square of a picture as a small JPEG. */
-export function toAvatar(picture: Blob): Promise<Blob> {
+export function toAvatar(picture: Blob, maxBytes: number): Promise<Blob> {
   return withBitmap(picture, ({ image, width, height }) => {
     const side = Math.min(width, height);
     const square = { image, left: (width - side) / 2, top: (height - side) / 2, width: side, height: side };
-    return smallJpeg(square, AVATAR_SIDE, AVATAR_BYTES);
+    return smallJpeg(square, AVATAR_SIDE, maxBytes);
   });
 }
 

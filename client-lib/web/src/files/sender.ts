@@ -12,7 +12,8 @@ import type { FileDescription, OutgoingFile, Progress } from "../types.ts";
 import { UNSAFE, formatOf } from "./formats.ts";
 import { PIECE_SEGMENTS, SEGMENT } from "./segments.ts";
 
-/** The protocol's limit of a waveform. */
+/** The protocol's limits of an avatar and of a waveform. */
+const AVATAR_BYTES = 128 * 1024;
 const MAX_BARS = 128;
 
 /** A file as it is encrypted, and its description for the readers. */
@@ -33,9 +34,12 @@ export async function prepare(caller: Caller, given: Blob | OutgoingFile): Promi
 /** Returns the JPEG for an avatar or the picture of a group. */
 export async function prepareAvatar(caller: Caller, picture: Blob): Promise<Blob> {
   const { width } = await formatOf(caller, picture);
-  const jpeg = width && (await platform.toAvatar(picture).catch(() => {}));
+  const jpeg = width && (await platform.toAvatar(picture, AVATAR_BYTES).catch(() => {}));
   if (!jpeg) throw damaged("this is no JPEG, PNG, WebP or GIF of at most 50 million pixels");
-  return jpeg;
+  // Only Node, which cannot scale a picture, can fail here.
+  const bytes = new Uint8Array(await jpeg.slice(0, AVATAR_BYTES).arrayBuffer());
+  if (jpeg.size <= AVATAR_BYTES && (await caller.call("isSmallJpeg", { bytes }))) return jpeg;
+  throw damaged("the picture must be a JPEG of at most 128 KiB and 1 million pixels");
 }
 
 /** Encrypts files, and makes a call with them as its argument `files`. */

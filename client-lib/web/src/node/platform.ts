@@ -34,7 +34,7 @@ export function onLogIn(): () => void {
 
 export const withPreview = async (file: Prepared): Promise<Prepared> => file;
 
-export const toAvatar = async (picture: Blob): Promise<Blob> => picture;
+export const toAvatar = async (picture: Blob, _maxBytes: number): Promise<Blob> => picture;
 
 export const streamingUrl = async (_file: FileReader, _progress: Progress): Promise<FileUrl | undefined> => undefined;
 

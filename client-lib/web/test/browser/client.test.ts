@@ -1,22 +1,12 @@
 import assert from "node:assert/strict";
-import * as fs from "node:fs";
-import { join } from "node:path";
 import { type TestContext, after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { build } from "esbuild";
 import type { Browser, Page } from "puppeteer-core";
 import type { Options } from "rove-client";
 import * as support from "../support/index.ts";
+import { env } from "./site.ts";
 
 const { BROWSERS, PASSWORD, PATIENCE_MS, Terminal, launch, startCluster, startServer } = support;
-
-// The server serves the page, so its content security policy applies.
-const site = support.temporaryDirectory();
-const env = { ROVE_WEB_DIR: site };
-const outfile = join(site, "assets/page.js");
-await build({ entryPoints: ["test/browser/page.ts"], outfile, bundle: true, format: "esm", tsconfigRaw: {} });
-for (const file of ["worker.js", "rove.wasm"]) fs.copyFileSync(join("dist", file), join(site, "assets", file));
-fs.writeFileSync(join(site, "index.html"), '<!doctype html><script type="module" src="/assets/page.js"></script>');
 
 let accounts = 0;
 

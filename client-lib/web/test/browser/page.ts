@@ -2,10 +2,36 @@
 
 import * as rove from "rove-client";
 import { IndexedStore } from "../../src/browser/store.ts";
+import * as files from "../support/files.ts";
 import * as feeds from "../support/feeds.ts";
 import * as contract from "../support/store-contract.ts";
+import * as media from "./media.ts";
 
-const helpers = { ...rove, ...feeds, ...contract, IndexedStore };
+/**
+ * Registers the service worker. The page may have one policy only, so the library must use it too.
+ */
+async function useServiceWorker(): Promise<void> {
+  const rules = { createScriptURL: (url: string) => url };
+  const { trustedTypes } = globalThis as { trustedTypes?: { createPolicy<T>(name: string, rules: T): T } };
+  const policy = trustedTypes?.createPolicy("rove", rules) ?? rules;
+  rove.configure({ worker: () => new Worker(policy.createScriptURL("/assets/worker.js"), { type: "module" }) });
+  const controlled = new Promise((resolve) => (navigator.serviceWorker.oncontrollerchange = resolve));
+  await navigator.serviceWorker.register(policy.createScriptURL("/sw.js"));
+  if (!navigator.serviceWorker.controller) await controlled;
+}
+
+/** Counts the rows of a store whose keys begin with this byte. */
+async function countRows(store: string, table: number): Promise<number> {
+  const opening = indexedDB.open(store);
+  await media.eventOf(opening, "success");
+  const keys = IDBKeyRange.bound(Uint8Array.of(table), Uint8Array.of(table + 1));
+  const count = opening.result.transaction("rows").objectStore("rows").count(keys);
+  await media.eventOf(count, "success");
+  opening.result.close();
+  return count.result;
+}
+
+const helpers = { ...rove, ...feeds, ...files, ...contract, ...media, IndexedStore, countRows, useServiceWorker };
 
 declare global {
   /** What the tests use in a page, and what they keep there between their steps. */

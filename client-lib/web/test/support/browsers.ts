@@ -32,6 +32,8 @@ export interface LaunchOptions {
   args?: string[];
   /** More preferences for Firefox. */
   prefs?: Record<string, unknown>;
+  /** The folder into which the browser saves downloads without asking. */
+  downloads?: string;
 }
 
 /** Starts a headless browser with an empty profile. It accepts every certificate over TCP. */
@@ -39,12 +41,23 @@ export async function launch(scope: Scope, name: BrowserName, options: LaunchOpt
   const args = ["--disable-gpu", "--disable-component-update", "--ignore-certificate-errors", ...(options.args ?? [])];
   // Chromium does not start as root with its sandbox.
   if (process.getuid?.() === 0) args.push("--no-sandbox");
+  const { downloads } = options;
+  const saving = {
+    "browser.download.folderList": 2,
+    "browser.download.dir": downloads,
+    "browser.download.alwaysOpenPanel": false,
+  };
+  const extraPrefsFirefox = { ...(downloads && saving), ...options.prefs };
   const browser = await puppeteer.launch({
     executablePath: find(name),
     timeout: PATIENCE_MS,
     acceptInsecureCerts: true,
-    ...(name === "chromium" ? { browser: "chrome", args } : { browser: "firefox", extraPrefsFirefox: options.prefs }),
+    ...(name === "chromium" ? { browser: "chrome", args } : { browser: "firefox", extraPrefsFirefox }),
   });
   scope.after(() => browser.close());
+  if (downloads && name === "chromium") {
+    const session = await browser.target().createCDPSession();
+    await session.send("Browser.setDownloadBehavior", { behavior: "allow", downloadPath: downloads });
+  }
   return browser;
 }

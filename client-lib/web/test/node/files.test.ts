@@ -1,0 +1,185 @@
+// Sends and reads files through a real server.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import * as fs from "node:fs";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { join } from "node:path";
+import { pipeline } from "node:stream";
+import { after, before, describe, test } from "node:test";
+import { Client } from "rove-client";
+import { first } from "../support/feeds.ts";
+import * as files from "../support/files.ts";
+import * as support from "../support/index.ts";
+
+const { bytesOf, hostileFiles, itemWhere, jpegHeader, kindOf, pattern, postedItem, sha256Of } = files;
+const { PASSWORD, PATIENCE_MS, Terminal, temporaryDirectory, until } = support;
+
+/** More than one piece of the vault, and of a download. */
+const LARGE = 1_300_000;
+
+describe("files", () => {
+  const cleanUps: (() => unknown)[] = [];
+  let server: support.Server;
+  let accounts = 0;
+  before(async () => void (server = await support.startServer({ after: (cleanUp) => cleanUps.push(cleanUp) })));
+  after(async () => {
+    for (const cleanUp of cleanUps.reverse()) await cleanUp();
+  });
+
+  const it = (name: string, body: () => Promise<void>) => test(name, { timeout: 2 * PATIENCE_MS }, body);
+  const kept = (client: Client) => (cleanUps.push(() => client.close()), client);
+  const signUp = (store?: string) => Client.signUp(server.address, `user${++accounts}`, PASSWORD, { store }).then(kept);
+
+  async function pair(store?: string) {
+    const [alice, bob] = await Promise.all([signUp(store), signUp()]);
+    const mine = await alice.createDirect(bob.handle);
+    await (await mine.send("hello")).posted();
+    return { alice, bob, mine, theirs: await bob.conversation(mine.id) };
+  }
+
+  it("files arrive, are read in ranges, and are gone with their message", async () => {
+    const { alice, bob, mine, theirs } = await pair();
+    const voice = { data: new Blob(["OggS\0"]), voice: { durationMs: 1_500.4, waveform: pattern(256) } };
+    const steps: number[] = [];
+    const post = await mine.sendFiles([new File([pattern(LARGE)], "boat.bin"), new File([], "empty"), voice], {
+      caption: "three",
+      onProgress: (done, total) => steps.push(done / total),
+    });
+    assert.ok(steps[0]! < 1 && steps.at(-1) === 1);
+
+    const item = await postedItem(theirs, "three");
+    const [boat, empty, sound] = item.files;
+    assert.deepEqual([item.summary, boat!.name, boat!.size], ["3 files: three", "boat.bin", LARGE]);
+    assert.deepEqual([sound!.kind, sound!.durationMs, sound!.sketch.length], ["voice", 1_500, 128]);
+    assert.equal(await sha256Of(await bob.download(boat!)), await sha256Of(pattern(LARGE)));
+    assert.deepEqual(await bytesOf(bob.stream(boat!, { start: 65_530, end: 65_540 })), pattern(10, 65_530));
+    assert.deepEqual(await bytesOf(bob.stream(boat!, { start: LARGE - 3, end: LARGE + 9 })), pattern(3, LARGE - 3));
+    assert.deepEqual([(await bob.download(empty!)).size, (await bob.download(sound!)).type], [0, "audio/ogg"]);
+    assert.equal(await kindOf(bob.preview(boat!)), "notFound");
+    assert.equal(await kindOf(bob.download(boat!, { signal: AbortSignal.abort() })), "AbortError");
+
+    await mine.edit(post.item, "");
+    await postedItem(theirs, "");
+    assert.equal((await bob.search("boat"))[0]?.item.id, item.id);
+    const notes = await bob.notes();
+    await (await notes.forward(item)).posted();
+
+    const [own] = (await postedItem(mine, "")).files;
+    await mine.delete(post.item);
+    for (const chat of [mine, theirs]) await itemWhere(chat, ({ kind }) => kind === "deleted");
+    assert.deepEqual([await kindOf(alice.download(own!)), await kindOf(bob.download(boat!))], ["notFound", "notFound"]);
+    const copy = await postedItem(notes, "");
+    assert.deepEqual(await bytesOf(bob.stream(copy.files[0]!, { end: 100 })), pattern(100));
+  });
+
+  it("the terminal reads what the package sends, and the other way round", async () => {
+    const [alice, terminal] = await Promise.all([signUp(), Terminal.signUp(server, "terminal")]);
+    const chat = await alice.createDirect("terminal");
+    const [folder, hash] = [temporaryDirectory(), await sha256Of(pattern(LARGE))];
+    const position = await (await chat.sendFiles([new File([pattern(LARGE)], "boat.bin")])).posted();
+    await terminal.run("download", alice.handle, `${position}`, "--to", folder);
+    assert.equal(await sha256Of(fs.readFileSync(join(folder, "boat.bin"))), hash);
+
+    await terminal.run("send", alice.handle, "back", "--file", join(folder, "boat.bin"));
+    assert.equal(await sha256Of(await alice.download((await postedItem(chat, "back")).files[0]!)), hash);
+  });
+
+  it("hostile files have a harmless type and name", async () => {
+    const { bob, mine, theirs } = await pair();
+    await mine.sendFiles(hostileFiles(), { caption: "hostile" });
+    for (const file of (await postedItem(theirs, "hostile")).files) {
+      assert.deepEqual([file.kind, (await bob.download(file)).type], ["file", "application/octet-stream"], file.name);
+      assert.match(file.name, /^\w[\w. ]*$/);
+    }
+  });
+
+  it("avatars and pictures of groups are small JPEGs", async () => {
+    const { alice, bob } = await pair();
+    const jpeg = jpegHeader(64, 64);
+    assert.equal(await kindOf(alice.setAvatar(hostileFiles()[0])), "damaged");
+    await alice.setAvatar(jpeg);
+    const avatar = await until("the avatar", async () => (await bob.profile(alice.account)).account.avatar);
+    assert.deepEqual(await bytesOf(await bob.avatar(avatar)), await bytesOf(jpeg));
+
+    const group = await alice.createGroup("Boats", [bob.account]);
+    const pictureAfter = async (picture: Blob | undefined, earlier?: string) => {
+      await group.setPicture(picture);
+      return (await first(bob.conversations("groups"), ([one]) => one && one.avatar !== earlier))[0]!.avatar;
+    };
+    const picture = (await pictureAfter(jpeg))!;
+    assert.deepEqual(await bytesOf(await bob.avatar(picture)), await bytesOf(jpeg));
+    assert.equal(await kindOf(group.setPicture(jpegHeader(2_000, 2_000))), "damaged");
+    assert.equal(await pictureAfter(undefined, picture), undefined);
+    assert.equal(await kindOf(bob.avatar(picture)), "notFound");
+  });
+
+  it("an upload continues after a restart, where the server has confirmed it", async () => {
+    // Each request of Node has its own connection. The proxy holds back all pieces but the first.
+    let [isHolding, resumed] = [true, 0];
+    const [host, port] = server.place.split(":");
+    const proxy = createServer((socket) => {
+      socket
+        .on("error", () => {})
+        .once("data", (head) => {
+          const method = /^(PUT|PATCH) \/v1\/uploads\//.exec(`${head}`)?.[1];
+          if (method === "PATCH" && isHolding) return;
+          if (method && !isHolding) resumed += Number(/content-length: (\d+)/i.exec(`${head}`)![1]);
+          socket.unshift(head);
+          pipeline(socket, connect(Number(port), host), socket, () => {});
+        });
+    });
+    await once(proxy.listen(0, host), "listening");
+    cleanUps.push(() => proxy.close());
+
+    const [store, url] = [temporaryDirectory(), `http://${host}:${(proxy.address() as AddressInfo).port}`];
+    const alice = kept(await Client.signUp(url, "resuming", PASSWORD, { store }));
+    const notes = await alice.notes();
+    await notes.sendFiles([new Blob([pattern(LARGE)])], { caption: "resumed" });
+    // After a change of its session, the client may go round the proxy and finish.
+    const { upload } = await itemWhere(notes, (item) => item.upload?.sent || (item.position && item.files[0]));
+    await (await notes.send("a text overtakes it")).posted();
+    await alice.close();
+
+    isHolding = false;
+    const again = kept(await Client.open({ store }));
+    const [file] = (await postedItem(await again.notes(), "resumed")).files;
+    assert.equal(await sha256Of(await again.download(file!)), await sha256Of(pattern(LARGE)));
+    assert.ok(resumed <= (upload ? upload.total - upload.sent : 0), `${resumed} bytes were sent`);
+  });
+
+  it("queued files survive a restart, and leave the disk when they are not needed", async () => {
+    const store = temporaryDirectory();
+    const outgoing = join(store, "outgoing");
+    const onDisk = () => fs.readdirSync(outgoing);
+    const { alice, bob, mine, theirs } = await pair(store);
+    await server.kill();
+
+    await mine.sendFiles([new Blob(["lost"])], { caption: "lost" });
+    fs.rmSync(join(outgoing, onDisk()[0]!));
+    await mine.cancel((await mine.sendFiles([new Blob(["cancelled"])])).item);
+    const stop = new AbortController();
+    const stopped = mine.sendFiles([new Blob([pattern(LARGE)])], {
+      signal: stop.signal,
+      onProgress: () => stop.abort(),
+    });
+    assert.equal(await kindOf(stopped), "AbortError");
+    assert.equal(await kindOf(mine.sendFiles(Array(17).fill(new Blob(["many"])))), "invalidInput");
+    await until("no file is left", () => onDisk().length === 0);
+
+    await mine.sendFiles([new Blob([pattern(LARGE)])], { caption: "later" });
+    const queued = await itemWhere(mine, ({ text }) => text === "later");
+    assert.deepEqual([queued.delivery, queued.upload?.sent], ["queued", 0]);
+    assert.deepEqual(await bytesOf(alice.stream(queued.files[0]!, { start: 9, end: 19 })), pattern(10, 9));
+    await alice.close();
+    fs.writeFileSync(join(outgoing, "left-by-a-crash"), "");
+
+    await server.start();
+    const chat = await kept(await Client.open({ store })).conversation(mine.id);
+    bob.networkChanged();
+    const [file] = (await postedItem(theirs, "later")).files;
+    assert.equal(await sha256Of(await bob.download(file!)), await sha256Of(pattern(LARGE)));
+    assert.equal((await itemWhere(chat, ({ refused }) => refused)).refused, "fileMissing");
+    await until("no file is left", () => onDisk().length === 0);
+  });
+});
