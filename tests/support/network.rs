@@ -61,12 +61,21 @@ impl Network {
         let (output, input) = (chain("output", outgoing), chain("input", incoming));
         let rules =
             format!("add table inet rove ; delete table inet rove ; table inet rove {{ {output} ; {input} ; }}");
+        self.run_inside("nft", rules).await
+    }
+
+    /// Sends the packets that leave the network through a queueing discipline of `tc`.
+    pub async fn shape(&self, discipline: &str) -> Result<(), String> {
+        self.run_inside("tc", format!("qdisc replace dev inside root {discipline}")).await
+    }
+
+    async fn run_inside(&self, program: &'static str, arguments: String) -> Result<(), String> {
         // Not `spawn_blocking`: a thread that it starts from here would be in this namespace.
-        let filter = self.inside.spawn(async move {
-            assert_ne!(namespace("thread-self"), namespace("self"), "the machine's own firewall must not change");
-            run("nft", &rules)
+        let task = self.inside.spawn(async move {
+            assert_ne!(namespace("thread-self"), namespace("self"), "the machine's own network must not change");
+            run(program, &arguments)
         });
-        filter.await.expect("the task runs in the network")
+        task.await.expect("the task runs in the network")
     }
 }
 
