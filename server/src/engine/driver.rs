@@ -297,7 +297,7 @@ impl Driver {
     }
 
     /// Publishes the status of all partitions, for metrics and operators.
-    fn show_status(&self) {
+    pub(super) fn show_status(&self) {
         let status = |(partition, status): (PartitionId, rove_core::node::Status)| PartitionStats {
             partition,
             role: match status.replica.role {

@@ -301,6 +301,8 @@ fn run(
         tick: config.tick,
         started,
     };
+    // Callers may ask for the status before the first tick.
+    driver.show_status();
     supervisor.spawn_on(runtime, Stage::Pipeline, "replicas", driver.run());
     Ok((node, runner))
 }
