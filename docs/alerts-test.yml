@@ -98,6 +98,7 @@ tests:
           - {labels: '{alertname="RoveStateDamaged", instance="rotten-alone"}', value: 1}
           - {labels: '{alertname="RoveFilesMissing", instance="lacks"}', value: 1}
           - {labels: '{alertname="RoveFilesDamaged", instance="flips"}', value: 1}
+          - {labels: '{alertname="RoveBucketFailing", instance="unplugged"}', value: 1}
           - {labels: '{alertname="RoveClockOff", instance="late"}', value: 1}
           - {labels: '{alertname="RoveClockFar", instance="wrong"}', value: 1}
           - {labels: '{alertname="RoveCertificateExpires", instance="old"}', value: 1}

@@ -79,6 +79,14 @@ groups:
           summary: "{{ $labels.instance }} has found files with a wrong hash"
           action: The node copies them from other nodes. Check its disk, and run rove-server media check.
 
+      - alert: RoveBucketFailing
+        expr: rove_media_bucket_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the object store: old files cannot be downloaded"
+          action: The log of the node has the reason. New files stay on its disk, so watch the free space.
+
       - alert: RoveStateRestoring
         expr: rove_partitions_restoring > 0
         labels: {severity: warning}

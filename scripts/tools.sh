@@ -4,7 +4,8 @@
 #   apt-get (as root, or with sudo without a password): shellcheck, promtool, two browsers,
 #     iproute2, nftables, Java and JNA
 #   cargo: cargo-deny
-#   pip, in a Python environment in the cache: aioquic for an independent client, parsers
+#   pip, in a Python environment in the cache: aioquic for an independent client, parsers,
+#     OpenStack Swift as an S3 server
 #   micromamba, if it is installed: the Kotlin compiler, in the cache
 #   rustup: Rust for browsers and phones
 #
@@ -67,6 +68,12 @@ parsers() {
     "$(python)" -m pip install --quiet tree-sitter==0.27.0 tree-sitter-kotlin==1.1.0 tree-sitter-swift==0.7.4 </dev/null >/dev/null 2>&1
 }
 
+# A real S3 server, for the tests of the object store.
+swift() {
+    "$(python)" -c 'import swift' 2>/dev/null && return
+    [ -x "$(python_home)/bin/python3" ] && "$(python)" -m pip install --quiet swift==2.38.3 </dev/null >/dev/null 2>&1
+}
+
 get() {
     local name=$1
     shift
@@ -86,6 +93,7 @@ get "iproute2" package iproute2 ip
 get "nftables" package nftables nft
 get "aioquic" aioquic
 get "parsers of Swift and Kotlin" parsers
+get "OpenStack Swift" swift
 get "cargo-deny" deny
 get "Kotlin" kotlin
 get "Rust for browsers and phones" targets

@@ -38,10 +38,15 @@ fn address() -> SocketAddr {
     static MADE: AtomicU16 = AtomicU16::new(0);
     let number = MADE.fetch_add(1, Ordering::Relaxed);
     assert!(number < CLUSTERS, "a process can start at most {CLUSTERS} clusters");
+    SocketAddr::from((own_address(), FIRST_PORT + PORTS * number))
+}
+
+/// Returns the loopback address of this process.
+pub(crate) fn own_address() -> Ipv4Addr {
     // Linux has less than 2²² processes, so the id fits into three bytes. The highest bit is set:
     // other programs use 127.0.x.y.
     let [_, a, b, c] = std::process::id().to_be_bytes();
-    SocketAddr::from((Ipv4Addr::new(127, a | 0x80, b, c), FIRST_PORT + PORTS * number))
+    Ipv4Addr::new(127, a | 0x80, b, c)
 }
 
 /// Returns the addresses of a node for clients and for other nodes.

@@ -18,6 +18,7 @@ pub mod http3;
 pub mod network;
 pub mod people;
 pub mod raw;
+pub mod s3;
 pub mod server;
 pub mod session;
 pub mod skips;

@@ -65,6 +65,17 @@ fn media(defaults: &MediaSection) -> String {
 # repair_every_s = {repair_every_s}
 # hash_every_s = {hash_every_s}
 
+# With a bucket, the node deletes its oldest files when it has more than keep_local_mib. It keeps
+# files that are younger than keep_local_s seconds.
+# keep_local_mib = {keep_local_mib}
+# keep_local_s = {keep_local_s}
+
+# An object store for all files: s3://, gs:// or az://. Use the same one on every node.
+#   [media.bucket]
+#   url = "s3://my-bucket/rove"
+#   secrets_file = "bucket.toml"
+#   options = {{ region = "eu-central-1" }}
+
 "#,
         max_file_mib = defaults.max_file_mib,
         account_mib = defaults.account_mib,
@@ -76,6 +87,8 @@ fn media(defaults: &MediaSection) -> String {
         keep_unposted_s = defaults.keep_unposted_s,
         repair_every_s = defaults.repair_every_s,
         hash_every_s = defaults.hash_every_s,
+        keep_local_mib = defaults.keep_local_mib,
+        keep_local_s = defaults.keep_local_s,
     )
 }
 
@@ -281,7 +294,7 @@ mod tests {
         let written: toml::Table = toml::from_str(&all).unwrap();
         assert_eq!(written.len(), 29, "every key is written");
         assert_eq!(written["accounts"].as_table().unwrap().len(), 8);
-        assert_eq!(written["media"].as_table().unwrap().len(), 11);
+        assert_eq!(written["media"].as_table().unwrap().len(), 13);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The table `[media]`.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -32,6 +33,44 @@ pub struct MediaSection {
     pub keep_unposted_s: u64,
     pub repair_every_s: u64,
     pub hash_every_s: u64,
+    /// With a bucket: the size above which the node deletes its oldest files.
+    pub keep_local_mib: u64,
+    /// With a bucket: the age below which the node keeps a file in any case.
+    pub keep_local_s: u64,
+    pub bucket: Option<BucketSection>,
+    /// A bucket whose files move to `bucket`, or back to the disks.
+    pub old_bucket: Option<BucketSection>,
+}
+
+/// An object store.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct BucketSection {
+    pub url: String,
+    /// A TOML file with the options that are secret. The admin interface shows the configuration,
+    /// so it must have no secrets.
+    pub secrets_file: PathBuf,
+    /// Options of the crate `object_store`, such as `endpoint` and `region`.
+    pub options: BTreeMap<String, String>,
+}
+
+impl BucketSection {
+    /// Returns the options together with the secret ones. The error is advice for the operator.
+    pub fn all_options(&self) -> Result<BTreeMap<String, String>, String> {
+        let is_secret = |key: &&String| key.contains("secret") || key.ends_with("token") || key.ends_with("key");
+        if let Some(key) = self.options.keys().find(is_secret) {
+            return Err(format!("the option `{key}` is a secret: move it to secrets_file or to the environment"));
+        }
+        let mut options = self.options.clone();
+        if !self.secrets_file.as_os_str().is_empty() {
+            let path = self.secrets_file.display();
+            let text = std::fs::read_to_string(&self.secrets_file).map_err(|error| format!("{path}: {error}"))?;
+            // The error of the parser would quote the secret.
+            let secrets = toml::from_str::<BTreeMap<String, String>>(&text);
+            options.extend(secrets.map_err(|_| format!("{path} must have only lines such as key = \"value\""))?);
+        }
+        Ok(options)
+    }
 }
 
 impl Default for MediaSection {
@@ -49,6 +88,12 @@ impl Default for MediaSection {
             keep_unposted_s: 7 * DAY_S,
             repair_every_s: DAY_S,
             hash_every_s: 30 * DAY_S,
+            keep_local_mib: 10_240,
+            // Longer than any request. So a late deletion of an object cannot hit the only copy of a
+            // file that was posted again.
+            keep_local_s: 600,
+            bucket: None,
+            old_bucket: None,
         }
     }
 }
@@ -67,9 +112,14 @@ impl MediaSection {
         Duration::from_secs(self.repair_every_s)
     }
 
+    pub fn keep_local(&self) -> Duration {
+        Duration::from_secs(self.keep_local_s)
+    }
+
     pub(super) fn resolve(&mut self, dir: &Path) {
-        if !self.dir.as_os_str().is_empty() {
-            self.dir = dir.join(&self.dir);
+        let secrets = self.bucket.iter_mut().chain(&mut self.old_bucket).map(|bucket| &mut bucket.secrets_file);
+        for path in secrets.chain([&mut self.dir]).filter(|path| !path.as_os_str().is_empty()) {
+            *path = dir.join(&path);
         }
     }
 
@@ -85,6 +135,8 @@ impl MediaSection {
             ("media.write_mb_per_s", self.write_mb_per_s, 100_000),
             ("media.keep_unposted_s", self.keep_unposted_s, longest),
             ("media.repair_every_s", self.repair_every_s, longest),
+            ("media.keep_local_mib", self.keep_local_mib, MAX_MIB),
+            ("media.keep_local_s", self.keep_local_s, longest),
             ("media.hash_every_s", self.hash_every_s, longest),
         ] {
             if !(1..=most).contains(&value) {

@@ -32,7 +32,7 @@ pub use cluster::{ClusterSection, DEFAULT_CLUSTER_PORT, PeerEntry};
 pub use commented::commented;
 pub(crate) use edit::set_value;
 pub use environment::{Environment, keys};
-pub use media::MediaSection;
+pub use media::{BucketSection, MediaSection};
 
 /// The default port for clients, on UDP and TCP. IANA has not assigned it.
 pub const DEFAULT_PORT: u16 = 7_683;
@@ -263,11 +263,13 @@ impl Source {
 impl Config {
     /// Returns a configuration that has a value for every key, including the optional tables.
     fn with_every_key() -> Self {
+        let bucket = Some(BucketSection::default());
         Self {
             admin: Some(AdminSection::example()),
             oidc: Some(OidcSection::example()),
             push: Some(rove_push::Config::example()),
             cluster: Some(ClusterSection::example()),
+            media: MediaSection { bucket: bucket.clone(), old_bucket: bucket, ..MediaSection::default() },
             ..Self::default()
         }
     }

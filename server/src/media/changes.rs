@@ -11,16 +11,14 @@ use tokio::sync::Notify;
 
 use crate::engine::{DirectorySink, EffectSink};
 
-/// Limit of waiting jobs: 1.3 MB. Above it, a repair of all files does their work.
+/// Limit of each queue: 1.3 MB. Above it, a repair of all files does the jobs, and uploads expire.
 const JOBS: usize = 16_384;
 
 /// Work on one file. A job reads the row again, so the order of jobs does not matter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Job {
-    /// An upload was posted.
-    Posted(Upload),
-    /// The row of a file was deleted.
-    Freed(Scope, FileHash),
+    /// The row of a file was added or deleted.
+    Changed(Scope, FileHash),
     /// A read has not found a file on this node.
     Missed(Scope, FileRef),
     /// A file may be damaged.
@@ -32,6 +30,8 @@ pub(super) enum Job {
 pub struct Changes {
     jobs: Mutex<VecDeque<Job>>,
     queued: Notify,
+    /// Uploads that were posted, and are still on the disk.
+    pub(super) posted: Mutex<VecDeque<Upload>>,
     /// Notified when all rows should be compared with the disk.
     pub(super) repair_wanted: Notify,
 }
@@ -45,6 +45,15 @@ impl Changes {
             jobs.push_back(job);
             self.queued.notify_one();
         }
+    }
+
+    fn push_posted(&self, upload: Upload) {
+        let mut posted = self.posted.lock();
+        if posted.len() < JOBS {
+            posted.push_back(upload);
+        }
+        drop(posted);
+        self.push(Job::Changed(upload.scope, upload.file.sha256));
     }
 
     /// Waits for the next job. Cancel-safe.
@@ -65,10 +74,14 @@ impl EffectSink for Changes {
             match effect {
                 Effect::FilesAttached { conversation, account, files } => {
                     let (scope, account) = (Scope::Conversation(*conversation), *account);
-                    files.iter().for_each(|file| self.push(Job::Posted(Upload { scope, file: *file, account })));
+                    for file in files {
+                        self.push_posted(Upload { scope, file: *file, account });
+                    }
                 }
                 Effect::FilesFreed { conversation, files } => {
-                    files.iter().for_each(|sha256| self.push(Job::Freed(Scope::Conversation(*conversation), *sha256)));
+                    for sha256 in files {
+                        self.push(Job::Changed(Scope::Conversation(*conversation), *sha256));
+                    }
                 }
                 _ => {}
             }
@@ -88,9 +101,10 @@ impl DirectorySink for Changes {
     }
 
     fn avatar_changed(&self, account: AccountId, old: Option<FileRef>, new: Option<FileRef>) {
-        let scope = Scope::Avatar(account);
-        let posted = new.map(|file| Job::Posted(Upload { scope, file, account }));
-        posted.into_iter().chain(old.map(|file| Job::Freed(scope, file.sha256))).for_each(|job| self.push(job));
+        // The old avatar has an upload if it was set twice: the second time has changed no row.
+        for file in new.into_iter().chain(old) {
+            self.push_posted(Upload { scope: Scope::Avatar(account), file, account });
+        }
     }
 
     fn replaced(&self) {

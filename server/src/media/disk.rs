@@ -6,6 +6,7 @@
 //! …/<sha256>.damaged                                 has a wrong hash; kept until it is replaced
 //! uploads/<account>/<scope>.<sha256>.<size>.part     the beginning of an upload
 //! uploads/<account>/<scope>.<sha256>.<size>.done     complete and hashed
+//! bucket/…                                           see `bucket::marks`
 //! hashed                                             its time: hashing is done up to then
 //! ```
 //!
@@ -336,7 +337,7 @@ fn size_in_name(path: &Path) -> Option<u64> {
     name_of(path).split('.').nth(2)?.parse().ok()
 }
 
-fn name_of(path: &Path) -> &str {
+pub(super) fn name_of(path: &Path) -> &str {
     path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
 }
 
@@ -352,7 +353,7 @@ fn existing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
-fn entries(dir: &Path) -> io::Result<Vec<PathBuf>> {
+pub(super) fn entries(dir: &Path) -> io::Result<Vec<PathBuf>> {
     existing(fs::read_dir(dir))?.into_iter().flatten().map(|entry| Ok(entry?.path())).collect()
 }
 
@@ -364,7 +365,7 @@ fn touch(path: &Path) -> io::Result<()> {
     File::open(path)?.set_modified(SystemTime::now())
 }
 
-fn remove(path: &Path) -> io::Result<()> {
+pub(super) fn remove(path: &Path) -> io::Result<()> {
     existing(fs::remove_file(path)).map(drop)
 }
 

@@ -11,7 +11,9 @@
 //!
 //! In the background, a node compares all rows with its disk (`repair`) and hashes its files
 //! (`upkeep`). `disk` has the layout of the directory, and `peers` the requests between nodes.
+//! With an object store, the disks have only the newest files (`bucket`).
 
+mod bucket;
 mod changes;
 mod copying;
 mod disk;
@@ -41,6 +43,7 @@ use crate::engine::{CallError, Node};
 use crate::interconnect::Interconnect;
 use crate::interconnect::registry::FILE_CHUNK_BYTES;
 
+pub use bucket::{BucketStatus, Buckets};
 pub use changes::Changes;
 pub use rove_core::media::{Scope, Upload};
 
@@ -112,12 +115,15 @@ struct Shared {
     reserve: Arc<AtomicU64>,
     changes: Arc<Changes>,
     disk: Disk,
+    buckets: Buckets,
     disk_threads: Arc<Semaphore>,
     pace: Pace,
     /// Held during each change of a file on the disk.
     writing: Locks,
     /// Held while a file is copied, so that its bytes are not fetched twice.
     copying: Locks,
+    /// Held while posted uploads are ended.
+    ending: tokio::sync::Mutex<()>,
     /// Held during a repair of all files.
     repairing: tokio::sync::Mutex<()>,
     /// The voters of all partitions at the beginning of the last repair that left nothing to copy.
@@ -144,18 +150,21 @@ impl Media {
         changes: Arc<Changes>,
         config: &Config,
         reserve: Arc<AtomicU64>,
+        buckets: Buckets,
     ) -> Self {
         Self(Arc::new(Shared {
             node,
             transport,
             reserve,
             changes,
+            buckets,
             disk: Disk::new(config.media.directory(&config.data_dir)),
             disk_threads: Arc::new(Semaphore::new(work::DISK_THREADS)),
             pace: Pace::new(config.media.write_mb_per_s),
             config: config.media.clone(),
             writing: Locks::default(),
             copying: Locks::default(),
+            ending: tokio::sync::Mutex::default(),
             repairing: tokio::sync::Mutex::default(),
             settled: Mutex::default(),
             check_wanted: Notify::new(),
@@ -169,7 +178,7 @@ impl Media {
     /// Creates the service of a single node with the default settings and no reserve, for tests.
     pub fn alone(node: Node, data_dir: &Path) -> Self {
         let config = Config { data_dir: data_dir.to_owned(), ..Config::default() };
-        Self::new(node, None, Arc::default(), &config, Arc::default())
+        Self::new(node, None, Arc::default(), &config, Arc::default(), Buckets::default())
     }
 
     pub fn config(&self) -> &MediaSection {

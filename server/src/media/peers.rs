@@ -94,7 +94,14 @@ impl Media {
             Question::Size { scope, account, sha256 } => {
                 encode_answer(&self.on_disk(move |disk| disk.upload_size(scope, account, sha256)).await?)
             }
-            Question::Look(upload) => encode_answer(&self.look(upload).await?),
+            Question::Look(upload) => {
+                let mut holding = self.look(upload).await?;
+                if holding == Holding::Complete {
+                    self.end_acknowledged_uploads(upload.scope).await?;
+                    holding = self.look(upload).await?;
+                }
+                encode_answer(&holding)
+            }
             Question::Copy { upload, from, goal } => {
                 // The answer shows how far the copy has come, whatever has ended it.
                 let _ = timeout(COPY_FOR, self.fetch(upload, from, goal)).await;
@@ -104,6 +111,9 @@ impl Media {
                 &self.change(upload.scope, upload.file.sha256, move |disk| disk.link(upload, from)).await?,
             ),
             Question::Hold(upload) => {
+                if self.on_disk(move |disk| disk.has(upload.scope, upload.file)).await? {
+                    self.end_acknowledged_uploads(upload.scope).await?;
+                }
                 encode_answer(&self.change(upload.scope, upload.file.sha256, move |disk| disk.hold(upload)).await?)
             }
             Question::Cancel { scope, account, sha256 } => {

@@ -9,6 +9,7 @@ use rove_core::media::{Question, Scope, Upload};
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::NodeId;
 
+use super::bucket::ObjectStream;
 use super::disk::Hasher;
 use super::{Media, MediaError};
 
@@ -20,6 +21,8 @@ struct Reader {
     left: Range<u64>,
     /// The node that had the last chunk.
     source: NodeId,
+    /// Present if the last chunk came from a bucket.
+    object: Option<ObjectStream>,
     /// Present if the whole file is read.
     hasher: Option<Hasher>,
 }
@@ -39,7 +42,7 @@ impl Media {
         let left = range.start..range.end.min(file.size);
         let hasher = (left == (0..file.size)).then(Hasher::default);
         let upload = Upload::copy_of(scope, file);
-        let mut reader = Reader { media: self.clone(), upload, left, source: self.me(), hasher };
+        let mut reader = Reader { media: self.clone(), upload, left, source: self.me(), object: None, hasher };
         // An error is of more use before the head of the response is sent.
         let first = reader.next().await?;
         let rest =
@@ -56,7 +59,11 @@ impl Reader {
         if self.left.is_empty() {
             return Ok(None);
         }
-        let mut chunk = self.read_from(self.source).await;
+        let mut chunk = match &mut self.object {
+            Some(object) => next_of(object).await,
+            None => self.read_from(self.source).await,
+        };
+
         if chunk.is_empty() {
             chunk = self.read_elsewhere().await?;
         }
@@ -72,13 +79,14 @@ impl Reader {
         Ok(Some(chunk))
     }
 
-    async fn read_from(&self, node: NodeId) -> Bytes {
+    async fn read_from(&mut self, node: NodeId) -> Bytes {
         self.media.read_from(node, self.upload, self.left.start, self.left.end - self.left.start).await
     }
 
     /// Finds another source, and reads the next chunk from it.
     async fn read_elsewhere(&mut self) -> Result<Bytes, MediaError> {
         let Upload { scope, file, .. } = self.upload;
+        self.object = None;
         self.media.notice_missing(scope, file);
         let (nodes, has) = (self.media.nodes(), Question::Has { scope, file });
         let survey = self.media.survey(scope, nodes, has, |survey| survey.sources().next().is_some()).await;
@@ -89,6 +97,22 @@ impl Reader {
                 return Ok(chunk);
             }
         }
-        Err(if survey.is_nowhere() { MediaError::NotFound } else { MediaError::Unavailable })
+        match self.media.read_object(scope, file.sha256, self.left.clone()).await {
+            Ok(object) => Some(next_of(self.object.insert(object)).await)
+                .filter(|chunk| !chunk.is_empty())
+                .ok_or(MediaError::Unavailable),
+            Err(MediaError::NotFound) if survey.is_nowhere() => {
+                // The node may have believed until now that the bucket has the file.
+                self.media.notice_missing(scope, file);
+                Err(MediaError::NotFound)
+            }
+            Err(_) => Err(MediaError::Unavailable),
+        }
     }
+}
+
+/// Returns the next bytes of an object, or none after a failure. A request to a bucket has a time
+/// limit, so a slow download needs several.
+async fn next_of(object: &mut ObjectStream) -> Bytes {
+    object.next().await.and_then(Result::ok).unwrap_or_default()
 }

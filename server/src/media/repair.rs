@@ -22,22 +22,15 @@ impl Media {
     /// Does a job. After an error, a repair of all files must follow.
     pub(super) async fn work(&self, job: Job) -> Result<(), MediaError> {
         match job {
-            Job::Posted(upload) => {
-                let Upload { scope, file, account } = upload;
-                let votes = self.votes(scope) || self.voters(scope).is_empty();
-                let end = move |disk: &Disk| {
-                    if votes && !disk.has(scope, file)? {
-                        disk.adopt(upload)?;
-                    }
-                    disk.delete_upload(scope, account, file.sha256)
-                };
-                self.change(scope, file.sha256, end).await?;
-                self.settle(scope, file.sha256).await
+            Job::Changed(scope, sha256) => {
+                self.0.buckets.row_changed(scope, sha256);
+                self.end_posted_uploads().await?;
+                self.settle(scope, sha256).await
             }
-            Job::Freed(scope, sha256) => self.settle(scope, sha256).await,
             Job::Missed(scope, file) => {
+                let media = self.clone();
                 let is_lost = move |disk: &Disk| {
-                    Ok(!disk.has(scope, file)? && disk.look(Upload::copy_of(scope, file))? == Holding::Nothing)
+                    Ok(!media.keeps(scope, file)? && disk.look(Upload::copy_of(scope, file))? == Holding::Nothing)
                 };
                 // Other files may be lost too.
                 if self.on_disk(is_lost).await? && self.row(scope, file.sha256).await?.is_some() {
@@ -56,6 +49,12 @@ impl Media {
         }
     }
 
+    /// Returns whether a file is on the disk, or the node votes and has seen it in the bucket.
+    /// Blocks.
+    fn keeps(&self, scope: Scope, file: FileRef) -> std::io::Result<bool> {
+        Ok(self.0.disk.has(scope, file)? || (self.0.buckets.has_seen(scope, file.sha256) && self.votes(scope)))
+    }
+
     /// Keeps, copies or deletes one file, as its row demands.
     async fn settle(&self, scope: Scope, sha256: FileHash) -> Result<(), MediaError> {
         let mut has_caught_up = false;
@@ -65,7 +64,8 @@ impl Media {
                 return Err(MediaError::Unavailable);
             }
             let row = self.row(scope, sha256).await?;
-            let is_here = self.on_disk(move |disk| row.map_or(Ok(false), |file| disk.has(scope, file))).await?;
+            let media = self.clone();
+            let is_here = self.on_disk(move |_| row.map_or(Ok(false), |file| media.keeps(scope, file))).await?;
             match (repair_step(row.is_some(), self.votes(scope), is_here), row) {
                 (RepairStep::Keep, _) => return self.delete_copy(scope, sha256).await,
                 (RepairStep::Copy, Some(file)) => {
@@ -81,7 +81,8 @@ impl Media {
                 }
                 (RepairStep::Release, Some(file)) => {
                     let has = Question::Has { scope, file };
-                    if !self.survey(scope, self.voters(scope), has, Survey::is_on_all_voters).await.is_on_all_voters() {
+                    let survey = self.survey(scope, self.voters(scope), has, Survey::is_on_all_voters).await;
+                    if !survey.is_on_all_voters() && !self.is_in_bucket(scope, file).await? {
                         return Err(MediaError::Unavailable);
                     }
                     break;
@@ -105,7 +106,7 @@ impl Media {
             let survey = self.survey(scope, self.nodes(), Question::Has { scope, file }, |_| false).await;
             let mut sources: Vec<_> = survey.sources().collect();
             // Spreads the load over the sources.
-            let first = usize::from(file.sha256.0[0]).checked_rem(sources.len()).ok_or(MediaError::NotFound)?;
+            let first = usize::from(file.sha256.0[0]).checked_rem(sources.len()).unwrap_or(0);
             sources.rotate_left(first);
             let mut fetched = Err(MediaError::NotFound);
             for source in sources {
@@ -116,7 +117,17 @@ impl Media {
                     Err(_) => {}
                 }
             }
+            if fetched.is_err() {
+                if self.is_in_bucket(scope, file).await? {
+                    return self.delete_copy(scope, file.sha256).await;
+                }
+                fetched = self.fetch_from_old_bucket(copy).await.map_err(|error| match (error, fetched) {
+                    (MediaError::NotFound, Err(first)) => first,
+                    _ => error,
+                });
+            }
             fetched?;
+            self.0.buckets.row_changed(scope, file.sha256);
             self.0.copied.fetch_add(1, Ordering::Relaxed);
         }
         let keep = move |disk: &Disk| {
@@ -167,8 +178,9 @@ impl Media {
         let mut files = self.rows(partition, *after).await?;
         let Some(last) = files.last() else { return Ok(None) };
         *after = Some(*last);
-        self.on_disk(move |disk| {
-            files.retain(|(scope, file)| !disk.has(*scope, *file).unwrap_or(false));
+        let media = self.clone();
+        self.on_disk(move |_| {
+            files.retain(|(scope, file)| !media.keeps(*scope, *file).unwrap_or(false));
             Ok(Some(files))
         })
         .await
@@ -221,7 +233,7 @@ impl Media {
         match self.row(scope, file.sha256).await? {
             Some(_) if self.votes(scope) => return Ok(true),
             Some(_) => {}
-            None if age < HELD_FOR.min(self.config().keep_unposted()) => return Err(MediaError::Unavailable),
+            None if age < HELD_FOR.min(self.config().keep_unposted()) => return Ok(true),
             // The node may have been started with an empty or a wrong data directory by mistake.
             None if !self.is_known(scope).await? => return Ok(true),
             None => {}

@@ -29,7 +29,13 @@ impl Media {
     pub async fn watch(self, stop: CancellationToken) {
         stop.run_until_cancelled(async {
             if self.0.node.ready().await {
-                tokio::join!(self.do_jobs(), self.keep_repairing(), self.look_around(), self.keep_hashing());
+                tokio::join!(
+                    self.do_jobs(),
+                    self.keep_repairing(),
+                    self.look_around(),
+                    self.keep_hashing(),
+                    self.keep_bucket()
+                );
             }
         })
         .await;

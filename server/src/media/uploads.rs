@@ -14,7 +14,7 @@ use rove_protocol::ids::{AccountId, ConversationId};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::disk::Hasher;
+use super::disk::{Disk, Hasher};
 use super::{CHUNK, Media, MediaError, Progress};
 
 /// Limit of the unposted uploads of an account, so that their directory is quick to list.
@@ -92,6 +92,7 @@ impl Media {
         if size > config.max_file_mib << 20 {
             return Err(MediaError::TooLarge);
         }
+        self.end_posted_uploads().await?;
         let unposted = self.on_disk(move |disk| disk.unposted(upload.account)).await?;
         let bytes = unposted.iter().fold(size, |sum, size| sum.saturating_add(*size));
         if unposted.len() >= UNPOSTED_UPLOADS || bytes > config.unposted_mib << 20 {
@@ -190,6 +191,34 @@ impl Media {
             return Ok(false);
         }
         if hold().await.is_stored() { Ok(true) } else { Err(MediaError::Unavailable) }
+    }
+
+    /// Deletes the uploads whose posts this node has applied. A voter that lacks the file keeps the
+    /// bytes, as the beginning of its copy.
+    pub(super) async fn end_posted_uploads(&self) -> Result<(), MediaError> {
+        let (_ending, posted) = (self.0.ending.lock().await, &self.0.changes.posted);
+        loop {
+            // The upload stays in the queue until it is done, because this future may be dropped.
+            let Some(upload) = posted.lock().front().copied() else { return Ok(()) };
+            let Upload { scope, file, account } = upload;
+            let end = move |disk: &Disk| {
+                if !disk.has(scope, file)? {
+                    disk.adopt(upload)?;
+                }
+                disk.delete_upload(scope, account, file.sha256)
+            };
+            let ended = self.change(scope, file.sha256, end).await;
+            posted.lock().pop_front();
+            ended?;
+        }
+    }
+
+    /// Ends the uploads of all posts that any node has acknowledged. Otherwise a client that sends
+    /// the same file again could find its first upload, which is about to be deleted.
+    pub(super) async fn end_acknowledged_uploads(&self, scope: Scope) -> Result<(), MediaError> {
+        // Without a leader, the client cannot post anyway.
+        let _ = self.0.node.catch_up(self.partition(scope)).await;
+        self.end_posted_uploads().await
     }
 }
 

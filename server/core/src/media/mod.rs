@@ -10,6 +10,7 @@
 //!
 //! Nodes exchange [`Question`]s about files. `docs/cluster-protocol.md` describes them.
 
+mod eviction;
 mod question;
 mod repair;
 mod survey;
@@ -22,6 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::placement::{DIRECTORY, ShardMap};
 
+pub use eviction::Eviction;
 pub use question::{Question, decode_answer, encode_answer};
 pub use repair::{RepairStep, has_room, is_due_for_hashing, repair_step};
 pub use survey::{Holding, Survey};
