@@ -64,6 +64,7 @@ tests:
       - {series: 'rove_state_damaged{job="rove", instance="rotten-alone"}', values: '1x320'}
       - {series: 'rove_media_missing_files{job="rove", instance="lacks"}', values: '3x320'}
       - {series: 'rove_media_damaged_files_total{job="rove", instance="flips"}', values: '0x20 1x300'}
+      - {series: 'rove_media_bucket_failing{job="rove", instance="unplugged"}', values: '1x320'}
       - {series: 'rove_clock_off_milliseconds{job="rove", instance="late"}', values: '2500x320'}
       - {series: 'rove_clock_far{job="rove", instance="wrong"}', values: '1x320'}
       # The certificates expire after 20 days.
