@@ -3,7 +3,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "rove-client";
-import { BROWSERS, PASSWORD, Terminal, launch, startCluster, startServer, until } from "../../test/support/index.ts";
+import {
+  BROWSERS,
+  PASSWORD,
+  Terminal,
+  launch,
+  startCluster,
+  startServer,
+  until,
+  withoutUdp,
+} from "../../test/support/index.ts";
 import { steps } from "./steps.ts";
 import { Tab, env } from "./tab.ts";
 
@@ -117,7 +126,8 @@ for (const name of BROWSERS) {
 
   test(`${name}: a wrong username is explained, and nobody is online without a server`, async (t) => {
     const server = await startServer(t, { env });
-    const alice = await Tab.open(await launch(t, name), server.url);
+    // Over TCP, the browser notices the end of the server at once, and not after a time-out.
+    const alice = await Tab.open(await launch(t, name), (await withoutUdp(t, server)).url);
     await alice.click("Create an account");
     await alice.sees("Create your account", "h1");
     await alice.fill({ Username: "alice smith", Password: PASSWORD });

@@ -30,6 +30,37 @@ function find(selector: string, name: string): Element | undefined {
   return exact ?? visible.findLast((element) => nameOf(element).includes(name));
 }
 
+/**
+ * Runs in the page. Lets the next click through only if it hits the element: a list can move
+ * between the aim and the click, which would then open another row.
+ */
+function guard(element: Element): { isHit?: boolean; remove(): void } {
+  const guards = new AbortController();
+  const state = { isHit: undefined as boolean | undefined, remove: () => guards.abort() };
+  const options = { capture: true, signal: guards.signal };
+  function check(event: Event) {
+    state.isHit = event.composedPath().includes(element);
+    if (!state.isHit) (event.preventDefault(), event.stopImmediatePropagation());
+    guards.abort();
+  }
+  addEventListener("click", check, options);
+  addEventListener("contextmenu", check, options);
+  // There is no click at all if the element goes while the button is down.
+  addEventListener("mouseup", () => setTimeout(() => (state.isHit ??= false)), options);
+  return state;
+}
+
+/** Runs in the page. A toast goes after a few seconds, which a busy machine can sleep through. */
+function recordToasts(): void {
+  const toasts: string[] = [];
+  const record = () => {
+    const text = document.querySelector(".toasts")?.textContent;
+    if (text && text !== toasts.at(-1)) toasts.push(text);
+  };
+  new MutationObserver(record).observe(document, { childList: true, characterData: true, subtree: true });
+  Object.assign(window, { toasts });
+}
+
 export class Tab {
   /** Uncaught errors, violations of the security policy, dialogs of scripts, and foreign requests. */
   readonly problems: string[] = [];
@@ -53,6 +84,7 @@ export class Tab {
         console.log(`violation: ${it.violatedDirective} ${it.blockedURI}`),
       );
     });
+    await page.evaluateOnNewDocument(recordToasts);
     await page.setViewport(DESKTOP);
     await page.goto(url);
     return tab;
@@ -86,7 +118,31 @@ export class Tab {
   }
 
   async click(...names: string[]): Promise<void> {
-    for (const name of names) await (await this.element(CONTROLS, name)).click();
+    for (const name of names) await this.press(CONTROLS, name);
+  }
+
+  /** Clicks an element, and again if it has moved or gone before the click arrived. */
+  async press(selector: string, name = "", how: "left" | "right" | "tap" = "left"): Promise<void> {
+    await until(`a click on ${selector} with "${name}"`, async () => {
+      const element = await this.element(selector, name);
+      const state = await element.evaluateHandle(guard).catch(() => undefined);
+      if (!state) return false;
+      const isSent = await (how === "tap" ? element.tap() : element.click({ button: how })).then(
+        () => true,
+        () => false,
+      );
+      // The state is out of reach if the click has loaded another page.
+      const read = () => state.evaluate(({ isHit }) => [isHit]).catch(() => [true]);
+      if (isSent) await until("the click arrives", async () => (await read())[0] !== undefined);
+      await state.evaluate((it) => it.remove()).catch(() => {});
+      return !!(await read())[0];
+    });
+  }
+
+  /** Waits until a toast with this text has appeared. */
+  async wasTold(text: string): Promise<void> {
+    const read = () => this.page.evaluate(() => (window as unknown as { toasts: string[] }).toasts);
+    await this.until(`the toast "${text}"`, async () => (await read()).some((toast) => toast.includes(text)));
   }
 
   /** Replaces the texts of fields, by their labels. */
@@ -132,7 +188,7 @@ export class Tab {
 
   /** Opens a conversation from the list. */
   async enter(title: string): Promise<void> {
-    await (await this.element(".row-title", title)).click();
+    await this.press(".row-title", title);
     await this.sees(title, ".identity");
   }
 
@@ -142,8 +198,8 @@ export class Tab {
   }
 
   /** Chooses an entry in the menu of the message with this text. */
-  async act(text: string, action: string): Promise<void> {
-    const content = await this.element("[data-delivery=posted] .text", text);
+  async act(text: string, action: string, part = ".text"): Promise<void> {
+    const content = await this.element(`[data-delivery=posted] ${part}`, text);
     await content.evaluate((it) => it.closest<HTMLElement>(".message")!.focus());
     await this.page.keyboard.press("Enter");
     await this.element("[role=menu]");

@@ -25,6 +25,7 @@ interface World {
   step: ReturnType<typeof steps>;
   server: Server;
   browser: Browser;
+  downloads: string;
   alice: Tab;
   bob: Client;
   carla: Client;
@@ -51,7 +52,8 @@ function admin(server: Server, ...words: string[]): string {
 async function start(t: TestContext): Promise<World> {
   const accounts = 'sign_up = "invitation"';
   const [server] = await startCluster(t, { nodes: 1, accounts, env });
-  const browser = await launch(t, "chromium");
+  const downloads = temporaryDirectory();
+  const browser = await launch(t, "chromium", { downloads });
   const codes = admin(server!, "invite", "6").trim().split("\n");
   const invitation = () => codes.pop()!;
   async function signUp(handle: string, name: string) {
@@ -62,7 +64,7 @@ async function start(t: TestContext): Promise<World> {
   }
   const [bob, carla] = await Promise.all([signUp("bob", "Bob Lindqvist"), signUp("carla", "Carla Mendes")]);
   const alice = await Tab.open(browser, server!.url);
-  return { step: steps(t), server: server!, browser, alice, bob, carla, invitation, signUp };
+  return { step: steps(t), server: server!, browser, downloads, alice, bob, carla, invitation, signUp };
 }
 
 test("a tour through the page", { skip: !BROWSERS.includes("chromium") }, async (t) => {
@@ -101,9 +103,11 @@ async function arrive({ step, server, alice, bob, carla, invitation, signUp }: W
     await alice.click("Report", "Also block");
     await alice.submit("Report");
     await alice.sees("You have blocked this account");
-    assert.match(admin(server, "report", "list"), /prizes/);
+    await until("the report", () => admin(server, "report", "list").includes("prizes"));
     await alice.enter("Carla");
-    await alice.click("Decline", "Back to all chats", "Declined");
+    await alice.click("Decline");
+    await alice.sees("Welcome to Rove", "h2");
+    await alice.click("Back to all chats", "Declined");
     await alice.enter("Carla");
     await alice.click("Accept", "Back to all chats", "Requests");
     await alice.enter("Bob");
@@ -118,8 +122,11 @@ async function talk({ step, alice, bob }: World, direct: Conversation): Promise<
   await step("presence, typing and receipts", async () => {
     await bob.setStatus("On the water");
     await alice.sees("online · On the water", ".identity");
-    direct.setTyping(true);
-    await alice.sees("Bob Lindqvist is typing", ".typing");
+    // The indicator lasts a few seconds, so Bob types until Alice has seen it.
+    await alice.until("the typing indicator", () => {
+      direct.setTyping(true);
+      return alice.page.$eval(".typing", (it) => it.textContent!.includes("Bob Lindqvist is typing"));
+    });
     direct.setTyping(false);
     await alice.send("Hi Bob, **good** to hear from you");
     await alice.sees("good", ".text strong");
@@ -153,11 +160,11 @@ async function talk({ step, alice, bob }: World, direct: Conversation): Promise<
     await alice.sees("👍", ".reactions");
     await alice.act("All set", "❤️");
     await itemOf(direct, "two reactions", ({ reactions }) => reactions.length === 2);
-    await (await alice.element(".reactions button", "👍")).click();
+    await alice.press(".reactions button", "👍");
     await itemOf(direct, "one reaction", ({ reactions }) => reactions.map(({ text }) => text).join() === "❤️");
     await alice.act("All set", "Forward");
     await alice.click("Save in Notes");
-    await alice.sees("Forwarded to Notes", "[role=status]");
+    await alice.wasTold("Forwarded to Notes");
     await inspect(alice, "direct");
     await alice.enter("Notes");
     await alice.sees("Forwarded", ".message");
@@ -200,7 +207,7 @@ async function gather({ step, alice, bob, carla }: World): Promise<Conversation>
     await alice.sees("2 replies", ".thread-link");
     await inspect(alice, "thread");
     await alice.click("Pinned messages");
-    await (await alice.element(".pin button", "pier 4")).click();
+    await alice.press(".pin button", "pier 4");
     await alice.sees("pier 4", ".target");
     await alice.page.keyboard.press("Enter");
     await alice.element("[role=menu]");
@@ -217,14 +224,14 @@ async function manage({ step, server, browser, alice, bob, invitation }: World, 
     await alice.submit("Save", { Topic: "Saturday, pier 4" });
     await alice.choose("Disappearing messages", "604800");
     await alice.choose("Add members", "member");
-    await (await alice.element(".panel button", "@bob")).click();
+    await alice.press(".panel button", "@bob");
     await alice.click("Make admin");
     await summaryOf(group, "the settings", ({ role, settings: { topic, keepSeconds, rights } }) => {
       return `${role} ${topic} ${keepSeconds} ${rights.add}` === "admin Saturday, pier 4 604800 member";
     });
     await alice.sees("Admin", ".panel .tag");
 
-    await (await alice.element(".panel button", "@carla")).click();
+    await alice.press(".panel button", "@carla");
     await alice.click("Remove from group");
     await alice.submit("Remove");
     await alice.sees("2 members", ".identity");
@@ -296,7 +303,7 @@ async function manage({ step, server, browser, alice, bob, invitation }: World, 
 
 async function organize({ step, alice }: World, direct: Conversation, group: Conversation): Promise<void> {
   const option = async (title: string, ...entries: string[]) => {
-    await (await alice.element(".row-title", title)).click({ button: "right" });
+    await alice.press(".row-title", title, "right");
     await alice.element("[role=menu]");
     await alice.click(...entries);
   };
@@ -320,7 +327,7 @@ async function organize({ step, alice }: World, direct: Conversation, group: Con
     await alice.submit("Mute");
     await option("Harbour news", "Archive");
     await alice.sees("Muted", ".row");
-    assert.equal(await alice.page.title(), "(2) Rove");
+    await alice.until("the title", async () => (await alice.page.title()) === "(2) Rove");
     await alice.page.evaluate(() => void (location.hash = "#/"));
     await inspect(alice, "list");
     await alice.click("Favourites");
@@ -361,7 +368,7 @@ async function organize({ step, alice }: World, direct: Conversation, group: Con
 
     await alice.enter(GROUP);
     await alice.fill({ Search: "boat" });
-    await (await alice.element(".found", "Is the boat ready?")).click();
+    await alice.press(".found", "Is the boat ready?");
     await alice.sees("Is the boat ready?", ".target");
     await alice.misses("end of the log", ".text");
     await inspect(alice, "search");
@@ -383,10 +390,9 @@ async function organize({ step, alice }: World, direct: Conversation, group: Con
     await alice.click("Back to chats");
     await alice.enter(GROUP);
     await alice.misses("", ".sidebar");
-    const message = await alice.element(".message", "life jackets");
-    await (await message.$(".text"))!.tap();
-    await (await message.$("[aria-label=React]"))!.tap();
-    await (await alice.element(".emoji button", "✅")).tap();
+    await alice.press(".text", "life jackets", "tap");
+    await alice.press(".message:focus-within button", "React", "tap");
+    await alice.press(".emoji button", "✅", "tap");
     await itemOf(group, "the reaction", ({ reactions }) => reactions[0]?.text === "✅");
     await alice.click("2 replies");
     await alice.misses("", ".chat");
@@ -398,7 +404,7 @@ async function organize({ step, alice }: World, direct: Conversation, group: Con
   });
 }
 
-async function leave({ step, server, browser, alice, bob }: World): Promise<void> {
+async function leave({ step, server, downloads, alice, bob }: World): Promise<void> {
   const profile = async () => bob.profile((await bob.findAccounts(["alice"]))[0]!.id);
   await step("profile, privacy and devices", async () => {
     const laptop = await Client.logIn(server.address, "alice", PASSWORD, { deviceName: "Old laptop" });
@@ -420,12 +426,8 @@ async function leave({ step, server, browser, alice, bob }: World): Promise<void
   });
 
   await step("export, password, recovery and deletion", async () => {
-    const downloadPath = temporaryDirectory();
-    await (
-      await browser.target().createCDPSession()
-    ).send("Browser.setDownloadBehavior", { behavior: "allow", downloadPath });
     await alice.click("Export my data");
-    const file = join(downloadPath, "rove-alice.jsonl");
+    const file = join(downloads, "rove-alice.jsonl");
     await until("the export", () => existsSync(file) && readFileSync(file, "utf8").includes("end of the log"));
 
     await alice.click("Change password");
