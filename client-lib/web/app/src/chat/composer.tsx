@@ -114,6 +114,8 @@ function Input({ editor, field, onRecord }: InputProps) {
     else editor.isVerbatim.value ||= MARKS.test(event.clipboardData?.getData("text") ?? "");
   }
 
+  // The second half of a double click on "Send" must not switch on the microphone.
+  const record = ({ detail }: MouseEvent) => detail < 2 && onRecord();
   const styles = STYLES.map((style) => ({ ...style, run: () => surround(style.mark) }));
   const label = editor.isCaption ? "Caption" : pane.root ? "Reply in thread" : "Message";
   return (
@@ -145,7 +147,7 @@ function Input({ editor, field, onRecord }: InputProps) {
       />
       <IconButton icon="format" label="Formatting" onClick={(event) => showMenu(event, "Formatting", styles)} />
       {isEmpty && !isEdit ? (
-        <IconButton icon="microphone" label="Record a voice message" onClick={onRecord} />
+        <IconButton icon="microphone" label="Record a voice message" onClick={record} />
       ) : (
         <IconButton
           icon={isEdit ? "check" : "send"}

@@ -149,9 +149,11 @@ function Slide({ file, onSwipe }: { file: FileInfo; onSwipe(by: number): void })
       {error && (
         <div class="verdict">
           <p role="alert">{error}</p>
-          <button class="button" onClick={load}>
-            Try again
-          </button>
+          {error !== NOT_SHOWN && (
+            <button class="button" onClick={load}>
+              Try again
+            </button>
+          )}
         </div>
       )}
     </div>
