@@ -5,19 +5,27 @@ import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { Caller } from "../../src/caller.ts";
 import { Conversation } from "../../src/conversation.ts";
-import { Engine, type Host } from "../../src/engine.ts";
+import type { Store } from "../../src/engine.ts";
 import type { Failure } from "../../src/error.ts";
+import { StoreVault } from "../../src/files/vault.ts";
 import { MemoryStore } from "../../src/node/memory-store.ts";
 import type { Args, Port } from "../../src/port.ts";
+import { type Io, type Shell, startShell } from "../../src/shell.ts";
 
 const module = new WebAssembly.Module(readFileSync("dist/rove.wasm"));
 const SIGNED_IN = { account: 1, device: 2, device_secret: "A".repeat(43), access_token: "a", refresh_token: "r" };
+const io: Io = {
+  carriers: ["websocket"],
+  dial: () => new Promise(() => {}),
+  http: async () => ({ status: 200, headers: new Headers(), body: Buffer.from(JSON.stringify(SIGNED_IN)) }),
+};
 
 /** A port to engines without a network, which all use one store. */
 class ChangingPort implements Port {
   /** The engine dies in its next write: before the store has the changes, or after. */
   dies: "before" | "after" | undefined;
   readonly #store = new MemoryStore();
+  readonly #files = new MemoryStore();
   readonly #unanswered = new Set<(failure: Failure) => void>();
   #engine = this.#start();
 
@@ -32,9 +40,9 @@ class ChangingPort implements Port {
     await (await this.#engine).close();
   }
 
-  #start(): Promise<Engine> {
+  #start(): Promise<Shell> {
     let isDead = false;
-    const write: Host["store"]["write"] = async (changes) => {
+    const write: Store["write"] = async (changes) => {
       if (isDead) return;
       if (this.dies !== "before") await this.#store.write(changes);
       if (!this.dies) return;
@@ -44,13 +52,13 @@ class ChangingPort implements Port {
       void this.close();
       this.#engine = this.#start();
     };
-    const host: Host = {
-      store: { write, scan: (scan) => this.#store.scan(scan) },
-      network: () => {},
-      files: () => {},
-      http: async () => ({ status: 200, headers: new Headers(), body: Buffer.from(JSON.stringify(SIGNED_IN)) }),
-    };
-    return Engine.start(module, host, { carriers: ["websocket"] });
+    const store = { write, scan: this.#store.scan.bind(this.#store), close: async () => {} };
+    // Like the store of a tab that has lost the lead, the vault of a dead engine cannot write.
+    const vault = new StoreVault({
+      write: async (changes) => void (isDead || this.#files.apply(changes)),
+      scan: (scan) => this.#files.scan(scan),
+    });
+    return startShell(module, { store, vault, cache: new MemoryStore() }, io, {});
   }
 }
 
@@ -78,6 +86,24 @@ for (const moment of ["before", "after"] as const) {
     );
   });
 }
+
+for (const moment of ["before", "after"] as const) {
+  test(`a file is queued once, and stays readable, if the engine dies ${moment} a write`, async (t) => {
+    const { port, caller, conversation } = await open(t);
+    let attempts = 0;
+    const onProgress = () => void (port.dies = ++attempts === 1 ? moment : undefined);
+    const post = await conversation.sendFiles([new Blob(["boat"])], { onProgress });
+    const items = await conversation.items();
+    assert.deepEqual([attempts, items.map(({ id }) => id)], [moment === "before" ? 2 : 1, [post.item]]);
+    const id = items[0]!.files[0]!.id;
+    assert.equal(Buffer.from(await caller.call<Uint8Array>("readFile", { id, start: 0, end: 9 })).toString(), "boat");
+  });
+}
+
+test("a tab cannot ask for a token or a key", async (t) => {
+  const { caller } = await open(t);
+  await assert.rejects(caller.call("shell.target", { path: "/" }), { kind: "invalidInput" });
+});
 
 test("a call that is not safe to repeat reports the interruption", async (t) => {
   const { port, caller, conversation } = await open(t);
