@@ -8,7 +8,7 @@ import { brotliCompressSync, gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import * as icon from "./icon.mjs";
 
-/** 50 kB with Brotli: the first screen, Preact, and the part of the package that runs in the tab. */
+/** 50 kB with Brotli: the first screen, Preact, and the part of the package in the tab. */
 const PAGE_BUDGET = 50_000;
 
 process.chdir(fileURLToPath(new URL(".", import.meta.url)));
@@ -35,7 +35,7 @@ async function compile(entry, constants = {}, more = {}) {
 
 const bundle = async (...what) => (await compile(...what))[0].contents;
 
-/** Adds the script of the page: `app.js`, `extras.js` for later, and `shared.js` that both import. */
+/** Adds the scripts: `app.js`, `extras.js` for later, and `shared.js` that both import. */
 async function addScripts() {
   const names = { outdir: "assets", entryNames: "app-[hash]", chunkNames: "[name]-[hash]" };
   const scripts = await compile("src/main.tsx", { ASSETS: assets }, { format: "esm", splitting: true, ...names });

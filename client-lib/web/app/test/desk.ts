@@ -51,7 +51,7 @@ interface Handed {
   content: Uint8Array | string;
 }
 
-/** Sends events with files to an element. No tool can fill the clipboard or drag from the desktop. */
+/** Sends an event with files. No test can fill the clipboard or drag from the desktop. */
 export async function hand(
   tab: Tab,
   selector: string,

@@ -66,7 +66,7 @@ async function attach({ step, alice, group, arrived, bytesOf, saved, look }: Wor
     await pictures(alice, ".quote");
   });
 
-  await step("a picture that is sent as a file arrives unchanged", async () => {
+  await step("a picture that is sent as a file arrives unchanged, and gets and loses a caption", async () => {
     const content = await photo(alice.page, 20);
     await hand(alice, "textarea", "paste", [{ name: "original.jpg", type: "image/jpeg", content }]);
     await alice.click("Send as a file");
@@ -75,6 +75,14 @@ async function attach({ step, alice, group, arrived, bytesOf, saved, look }: Wor
     const [file] = (await arrived("original.jpg")).files;
     assert.equal(file!.kind, "file");
     assert.ok((await bytesOf(file!)).equals(content));
+
+    for (const caption of ["For the print", ""]) {
+      await alice.act("original.jpg", "Edit caption", ".file bdi");
+      await alice.sees("Edit caption", ".subject");
+      await alice.send(caption, "Caption");
+      await until(`the caption "${caption}"`, async () => (await arrived("original.jpg")).text === caption);
+      await (caption ? alice.sees(caption, ".text") : alice.misses("For the print", ".text"));
+    }
   });
 
   await step("a file is saved under its name, also after it was forwarded", async () => {

@@ -69,7 +69,7 @@ test(
   },
 );
 
-/** Starts a push service with the protocol of Mozilla's autopush. Returns the settings of both sides. */
+/** Starts a push service like Mozilla's autopush. Returns the settings of both sides. */
 async function startPushService(t: TestContext): Promise<{ tables: string; prefs: Record<string, unknown> }> {
   const dir = temporaryDirectory();
   const openssl = (words: string) => execFileSync("openssl", words.split(" "), { cwd: dir, stdio: "ignore" });

@@ -34,7 +34,7 @@ const LINKS = [
   "```html\n<script>alert(1)</script>\n```\n> <img src=x onerror=alert(1)>",
 ];
 
-/** Runs in the page. Returns the elements, attributes and links that the page itself never makes. */
+/** Runs in the page. Returns the elements, attributes and links that the page never makes. */
 function intruders(): string[] {
   const elements =
     "script, style, iframe, img, math, table, base, meta, [onload], [onerror], [onfocus], [onclick], [onmouseover]";

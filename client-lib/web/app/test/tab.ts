@@ -19,7 +19,7 @@ const NOISE = /wss?:\/\/\S+\/v1\/session|Failed to load .*\/assets\/icon-/;
 
 const CONTROLS = "a, button, input, textarea, select, summary, [role=option]";
 
-/** Runs in the page. Returns the last visible element whose label or text is, or contains, `name`. */
+/** Runs in the page. Returns the last visible element whose label or text contains `name`. */
 function find(selector: string, name: string): Element | undefined {
   const scope = document.querySelector("dialog[open]") ?? document;
   const visible = [...scope.querySelectorAll<HTMLInputElement>(selector)].filter(

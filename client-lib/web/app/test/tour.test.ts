@@ -17,7 +17,9 @@ import {
   temporaryDirectory,
   until,
 } from "../../test/support/index.ts";
+import { choose } from "./desk.ts";
 import { inspect } from "./looks.ts";
+import { fileOf } from "./samples.ts";
 import { steps } from "./steps.ts";
 import { DESKTOP, PHONE, Tab, env } from "./tab.ts";
 
@@ -394,6 +396,9 @@ async function organize({ step, alice }: World, direct: Conversation, group: Con
     await alice.press(".message:focus-within button", "React", "tap");
     await alice.press(".emoji button", "✅", "tap");
     await itemOf(group, "the reaction", ({ reactions }) => reactions[0]?.text === "✅");
+    // A phone opens its camera app, through a file chooser.
+    await choose(alice, [fileOf("snap.txt", "")], "Attach", "Camera");
+    await alice.click("Remove snap.txt");
     await alice.click("2 replies");
     await alice.misses("", ".chat");
     await alice.page.goBack();

@@ -33,7 +33,10 @@ export function Composer({ pane }: { pane: Pane }) {
   function endRecording(file: Attached | undefined, sends: boolean) {
     setRecorder(undefined);
     if (file) tray.add([file]);
-    if (file && sends) void editor.submit();
+    if (!file || !sends) return;
+    // An edit that was chosen during the recording has had no field.
+    if (pane.subject.value?.isEdit) pane.subject.value = undefined;
+    void editor.submit();
   }
   const isEdit = pane.subject.value?.isEdit;
   return (

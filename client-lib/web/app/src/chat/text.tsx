@@ -90,7 +90,7 @@ function bare({ kind, text, account }: TextSpan): ComponentChild {
   }
 }
 
-/** The client finds only web addresses. This second check keeps a bug there from running scripts. */
+/** The client finds only web addresses. This check keeps a bug there from running scripts. */
 function Link({ url }: { url: string }) {
   if (!/^https?:\/\//i.test(url)) return <>{url}</>;
   function joinHere(event: Event) {

@@ -37,7 +37,7 @@ export function AttachButton({ tray }: { tray: Tray }) {
   return <IconButton icon="attach" label="Attach" onClick={open} />;
 }
 
-/** Returns the files of a paste. Office programs add a picture to a copied text; the text counts. */
+/** Returns the files of a paste, but not the picture that office programs add to a text. */
 export function pastedFiles(data: DataTransfer | null): File[] {
   const isText = ["text/plain", "text/html"].every((type) => data?.types.includes(type));
   return data && !isText ? [...data.files] : [];

@@ -1,4 +1,4 @@
-// The files of a message. Kinds, names and sizes are claims of the sender: they only choose a layout.
+// The files of a message. Kinds and sizes are claims of the sender: they only choose a layout.
 
 import type { FileInfo, TimelineItem } from "rove-client";
 import { type Pane, useChat } from "../chat/model.ts";
@@ -17,7 +17,7 @@ export const isLink = ({ kind }: FileInfo) => kind === "link";
 export function Attachments({ item, pane }: { item: TimelineItem; pane: Pane }) {
   const chat = useChat();
   const visual = item.files.filter(isVisual);
-  const open = (file: FileInfo) => withExtras(({ showViewer }) => showViewer(chat, pane.items, item, file));
+  const open = (file: FileInfo) => withExtras(({ showViewer }) => showViewer(chat, pane.items, file));
   return (
     <>
       {visual.length > 0 && (
@@ -38,7 +38,7 @@ function boxOf({ width, height }: FileInfo): Record<string, string | number> {
   return { "--ratio": ratio, "--width": `${Math.max(200, Math.min(width || 380, 380, 400 * ratio))}px` };
 }
 
-/** Returns how many of an album's six columns a tile takes. Rows of two come first, then rows of three. */
+/** Returns how many of an album's six columns a tile takes. Rows of two precede rows of three. */
 function spanOf(index: number, count: number): number {
   if (count === 1 || (count === 3 && index === 0)) return 6;
   return count === 3 || index < [0, 4, 2][count % 3]! ? 3 : 2;

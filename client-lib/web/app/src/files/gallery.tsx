@@ -32,10 +32,10 @@ export function Gallery() {
     found.value = [...(items ?? []).filter(({ files }) => files.length > 0), ...newer];
   }, [items]);
 
-  const shown = found.value.flatMap((item) => item.files.filter(TABS[tab]).map((file) => ({ item, file }))).reverse();
+  const shown = found.value.flatMap((item) => item.files.filter(TABS[tab])).reverse();
   const hasOlder = !!items?.length && !isComplete && items[0]!.kind !== "created";
-  function entry({ item, file }: (typeof shown)[number]) {
-    if (isVisual(file)) return <Tile file={file} onOpen={() => showViewer(chat, found, item, file)} />;
+  function entry(file: FileInfo) {
+    if (isVisual(file)) return <Tile file={file} onOpen={() => showViewer(chat, found, file)} />;
     return isLink(file) ? <LinkCard file={file} /> : <Card file={file} />;
   }
   return (
@@ -48,8 +48,8 @@ export function Gallery() {
         ))}
       </div>
       <ul data-tab={tab}>
-        {shown.map((it) => (
-          <li key={`${it.item.id} ${it.file.id}`}>{entry(it)}</li>
+        {shown.map((file) => (
+          <li key={file.id}>{entry(file)}</li>
         ))}
       </ul>
       {items && shown.length === 0 && (

@@ -83,7 +83,7 @@ export function Sound({ file }: { file: FileInfo }) {
               step="any"
               value={timeMs}
               onInput={({ currentTarget }) => seek(currentTarget.valueAsNumber)}
-              onKeyDown={(event) => event.stopPropagation()}
+              onKeyDown={(event) => /^(Arrow|Home|End)/.test(event.key) && event.stopPropagation()}
             />
           </span>
           <small>{hasStarted ? `${formatLength(timeMs)} / ${length}` : length}</small>

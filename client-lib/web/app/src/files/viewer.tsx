@@ -19,26 +19,21 @@ const SWIPE = 60;
 
 type Items = ReadonlySignal<readonly TimelineItem[]>;
 
-/** A forwarded file can be twice in a timeline, so its id alone does not name a slide. */
-const keyOf = (item: TimelineItem, file: FileInfo) => `${item.id} ${file.id}`;
-
-export function showViewer(chat: Chat, items: Items, item: TimelineItem, file: FileInfo): void {
-  show(<Viewer chat={chat} items={items} first={keyOf(item, file)} />);
+export function showViewer(chat: Chat, items: Items, file: FileInfo): void {
+  show(<Viewer chat={chat} items={items} first={file.id} />);
 }
 
 function Viewer({ chat, items, first }: { chat: Chat; items: Items; first: string }) {
-  const [key, setKey] = useState(first);
-  const slides = items.value.flatMap((item) =>
-    item.files.filter(isVisual).map((file) => ({ item, file, key: keyOf(item, file) })),
-  );
-  const index = slides.findIndex((slide) => slide.key === key);
+  const [id, setId] = useState(first);
+  const slides = items.value.flatMap((item) => item.files.filter(isVisual).map((file) => ({ item, file })));
+  const index = slides.findIndex((slide) => slide.file.id === id);
   const saving = useDownload();
   // The message was deleted, or has disappeared.
   useLayoutEffect(() => void (index < 0 && dismiss()), [index]);
   if (index < 0) return null;
 
   const { item, file } = slides[index]!;
-  const moveTo = (next: number) => setKey(slides[next]?.key ?? key);
+  const moveTo = (next: number) => setId(slides[next]?.file.id ?? id);
   function onKeyDown(event: KeyboardEvent) {
     const next = { ArrowLeft: index - 1, ArrowRight: index + 1, Home: 0, End: slides.length - 1 }[event.key];
     // A video and an enlarged picture have their own use for these keys.
@@ -66,7 +61,7 @@ function Viewer({ chat, items, first }: { chat: Chat; items: Items; first: strin
         <IconButton icon="close" label="Close" onClick={dismiss} />
       </div>
       <Failure text={saving.error.value} />
-      <Slide key={key} file={file} onSwipe={(by) => moveTo(index + by)} />
+      <Slide key={id} file={file} onSwipe={(by) => moveTo(index + by)} />
       <IconButton
         icon="left"
         label="Previous"

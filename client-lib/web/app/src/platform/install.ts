@@ -22,7 +22,7 @@ export function scriptUrl(url: string): string {
   return policy.createScriptURL(url);
 }
 
-/** True if a new version is downloaded. It starts when all tabs are closed, or with `applyUpdate`. */
+/** True if a new version is downloaded. It starts when all tabs close, or with `applyUpdate`. */
 export const hasUpdate = signal(false);
 
 let registration: ServiceWorkerRegistration | undefined;

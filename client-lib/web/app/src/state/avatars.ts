@@ -9,7 +9,7 @@ const MOST = 500;
 const known = new Map<string, Signal<string | undefined>>();
 const failed = new Set<string>();
 
-/** Returns the address of a picture, once it is loaded. A component that calls it is drawn again. */
+/** Returns the address of a loaded picture. A component that calls it is drawn again. */
 export function avatarUrl(id: string): string | undefined {
   const url = known.get(id) ?? signal<string>();
   if (!known.delete(id)) load(id, url);
