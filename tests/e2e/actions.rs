@@ -24,7 +24,7 @@ impl Rove {
         rove
     }
 
-    fn run(&self, line: &str, code: i32) -> Output {
+    pub(crate) fn run(&self, line: &str, code: i32) -> Output {
         let mut command = Command::new(binary("rove"));
         command.args(line.split(' ')).env("ROVE_PROFILE", &self.0).env("ROVE_PASSWORD", PASSWORD);
         let output = tokio::task::block_in_place(|| command.output()).unwrap();

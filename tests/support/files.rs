@@ -1,4 +1,4 @@
-//! Copies and searches directories.
+//! Copies and searches directories, and writes a picture.
 
 use std::path::{Path, PathBuf};
 
@@ -27,4 +27,15 @@ pub fn containing(dir: &Path, text: &str) -> Vec<PathBuf> {
         }
     }
     found
+}
+
+/// Writes `boat.png` into `dir`: 16 × 8 pixels, red on the left and blue on the right.
+pub fn write_picture(dir: &Path) -> PathBuf {
+    use base64::Engine as _;
+    const PNG: &str =
+        "iVBORw0KGgoAAAANSUhEUgAAABAAAAAICAIAAAB/FOjAAAAAFklEQVR42mP4z8CAFeEQ/s8wqoEWGgClN3+BkZs1VQAAAABJRU5ErkJggg==";
+    let path = dir.join("boat.png");
+    let bytes = base64::engine::general_purpose::STANDARD.decode(PNG).expect("base64");
+    std::fs::write(&path, bytes).expect("a file can be written");
+    path
 }

@@ -13,6 +13,7 @@ pub mod consent;
 pub mod date;
 pub mod demo;
 pub mod explain;
+pub mod files;
 pub mod group;
 pub mod mute;
 pub mod replay;

@@ -116,6 +116,7 @@ pub async fn log_out(at: Option<&Path>) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let handle = client.handle().to_owned();
     let is_revoked = client.log_out().await?;
+    profile::remove_files(at)?;
     println!("logged out {handle}");
     if !is_revoked {
         eprintln!(
@@ -141,6 +142,7 @@ pub async fn delete(at: Option<&Path>, args: &DeleteAccountArgs) -> Result<(), F
     let deleted = client.delete_account(proof).await;
     client.close().await;
     let time = output::local(deleted?, &TimeZone::system());
+    profile::remove_files(at)?;
     println!("{handle} will be erased on {time}: log in before that to keep it");
     Ok(())
 }

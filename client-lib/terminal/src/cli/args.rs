@@ -88,7 +88,10 @@ messages later, usually after 14 days. Log in before that to keep the account.")
 The signs after your messages:
   ✓                      stored by the server (with --plain: +)
   ✓✓                     received by everybody (++)
-  ✓✓ in colour           read by everybody (+r)"
+  ✓✓ in colour           read by everybody (+r)
+
+/attach PATH adds a picture or file to your next message. Previews need 256 colours.
+For a link that you type, rove loads the page to preview it; /previews off ends this."
     )]
     Open(OpenArgs),
 
@@ -132,6 +135,9 @@ The signs after your messages:
 
     #[command(flatten)]
     Post(super::send::Command),
+
+    #[command(flatten)]
+    Files(super::files::Command),
 
     /// Print the events of a conversation as they arrive
     #[command(after_help = "Examples:

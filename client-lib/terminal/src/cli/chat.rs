@@ -22,7 +22,7 @@ pub async fn run(at: Option<&Path>, args: OpenArgs) -> Result<(), Failure> {
     if args.plain {
         look.glyphs = Glyphs::Plain;
     }
-    let chatted = ui::run_with(client.clone(), first, look).await;
+    let chatted = ui::run(client.clone(), first, look, &profile::dir(at)?).await;
     client.close().await;
     Ok(chatted?)
 }

@@ -5,13 +5,14 @@ use std::path::Path;
 use jiff::tz::TimeZone;
 use rove_client::ids::Seq;
 use rove_client::registry::EventKind;
-use rove_client::{Client, Conversation, StoredEvent};
+use rove_client::{Client, Conversation, StoredEvent, TimelineItem};
 
 use super::args::HistoryArgs;
 use super::error::Failure;
 use super::output::{author, event_json, print_json, print_line, shown_text};
 use super::{profile, target};
 
+pub const NO_MESSAGE: &str = "no message has this seq; see `rove history --json`";
 /// Events per request (`limits::PAGE_EVENTS`).
 const PAGE: u32 = 512;
 
@@ -56,6 +57,13 @@ pub async fn synchronize(client: &Client, conversation: &Conversation) {
         Ok(Ok(())) => {}
         _ => eprintln!("rove: {}; using the data on this device", target::connection_problem(client)),
     }
+}
+
+/// Returns the newest version of a message.
+pub async fn message(conversation: &Conversation, seq: Seq) -> Result<TimelineItem, Failure> {
+    synchronize(conversation.client(), conversation).await;
+    let item = conversation.message(seq).await?;
+    item.filter(|item| item.text().is_some()).ok_or_else(|| Failure::usage(NO_MESSAGE))
 }
 
 async fn last_before(

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::args::{ListArgs, NewGroupArgs};
 use super::error::Failure;
-use super::output::{local, print_json, print_line};
+use super::output::{file_json, local, print_json, print_line};
 use super::{profile, settings, target};
 use crate::ui::wrap::{clean_line, cut, pad};
 
@@ -94,6 +94,7 @@ pub fn to_json(summary: &ConversationSummary) -> serde_json::Value {
             "time_ms": last.time_ms,
             "author": last.author.0,
             "text": last.text(),
+            "files": last.files.iter().map(|file| file_json(&file.info)).collect::<Vec<_>>(),
         })),
     })
 }
@@ -133,7 +134,7 @@ fn to_text(summary: &ConversationSummary, zone: &TimeZone) -> String {
         NotifyLevel::Mentions => "mentions",
         _ => "",
     };
-    let last = summary.last.as_ref().and_then(TimelineItem::text).map(clean_line).unwrap_or_default();
+    let last = summary.last.as_ref().and_then(TimelineItem::summary).as_deref().map(clean_line).unwrap_or_default();
     let when = summary.last.as_ref().map(|last| local(last.time_ms, zone)).unwrap_or_default();
     let kind = match summary.kind {
         ConversationKind::Direct => "direct",

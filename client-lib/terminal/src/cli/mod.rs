@@ -6,11 +6,13 @@ pub mod args;
 pub mod chat;
 pub mod consent;
 pub mod error;
+pub mod files;
 pub mod history;
 pub mod leave;
 pub mod link;
 pub mod list;
 pub mod members;
+pub mod meter;
 pub mod mute;
 pub mod notifications;
 pub mod organize;
@@ -51,7 +53,8 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::Profile(args) => about::run(at, args).await,
         Command::Mute(args) => mute::mute(at, &args).await,
         Command::Read(args) => mute::read(at, &args).await,
-        Command::Post(command) => send::run(at, command).await,
+        Command::Post(command) => Box::pin(send::run(at, command)).await,
+        Command::Files(command) => Box::pin(files::run(at, command)).await,
         Command::Tail(args) => tail::run(at, args).await,
         Command::Notifications(args) => notifications::run(at, args).await,
         Command::Trace(args) => trace::run(at, &args).await,

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     fn notice() -> ConversationNotice {
-        let bob = AccountInfo { account: AccountId(2), handle: "bob".to_owned(), name: String::new() };
+        let bob = AccountInfo { account: AccountId(2), handle: "bob".to_owned(), name: String::new(), avatar: None };
         ConversationNotice {
             conversation: ConversationId([2; 16]),
             title: String::new(),

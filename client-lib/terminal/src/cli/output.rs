@@ -6,10 +6,13 @@ use std::io::{self, Write};
 use jiff::tz::TimeZone;
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ContentType, EventKind, PostExtension};
-use rove_client::{Client, Conversation, SettingChange, StoredEvent};
+use rove_client::{Client, Conversation, FileInfo, FileKind, SettingChange, StoredEvent};
+use rove_protocol::file::Attachments;
+use rove_protocol::message::Body as _;
 use serde_json::{Value, json};
 
 use super::error::Failure;
+use crate::files;
 use crate::ui::wrap::{clean, clean_line};
 
 /// Prints a JSON object on one line, and flushes.
@@ -67,12 +70,46 @@ pub fn event_json(conversation: ConversationId, me: AccountId, author: &str, sto
         "expires_s": event.extensions.expires_s(),
         "content_type": event.content_type.to_string(),
     });
-    match (event.content_type, stored.text()) {
-        (ContentType::Text, Some(text)) => value["text"] = json!(text),
-        (ContentType::None, _) => {}
+    match (event.content_type, message(stored)) {
+        (ContentType::Text, Some((text, _))) => value["text"] = json!(text),
+        (ContentType::Files, Some((caption, files))) => {
+            value["text"] = json!(caption);
+            value["files"] = files.iter().map(file_json).collect();
+        }
+        // The body has the keys of the files.
+        (ContentType::None | ContentType::Files, _) => {}
         _ => value["body_hex"] = json!(hex(&event.body)),
     }
     value
+}
+
+/// Returns the text or the caption of an event, and its files with cleaned names.
+fn message(stored: &StoredEvent) -> Option<(String, Vec<FileInfo>)> {
+    if stored.event.content_type != ContentType::Files {
+        return Some((stored.text()?.to_owned(), Vec::new()));
+    }
+    let Attachments { caption, files } = Attachments::decode_body(stored.event.body.clone()).ok()?;
+    let cleaned = |file: &FileInfo| match file.kind {
+        FileKind::Link => file.clone(),
+        _ => FileInfo { name: rove_client::clean_name(&file.name), ..file.clone() },
+    };
+    Some((caption, files.iter().map(cleaned).collect()))
+}
+
+/// A file as JSON, without its key. All values are claims of the sender.
+pub fn file_json(file: &FileInfo) -> Value {
+    if file.kind == FileKind::Link {
+        return json!({ "kind": "link", "url": file.url, "title": file.name, "description": file.description });
+    }
+    json!({
+        "kind": files::kind_name(file.kind),
+        "name": file.name,
+        "media_type": file.media_type,
+        "size": file.size,
+        "width": file.width,
+        "height": file.height,
+        "duration_ms": file.duration_ms,
+    })
 }
 
 /// A range of seqs that the server will never send, as JSON.
@@ -82,7 +119,9 @@ pub fn unavailable_json(conversation: ConversationId, from: Seq, to: Seq) -> Val
 
 /// An event as text, without what a blocked account has written. JSON always has the whole log.
 pub fn shown_text(conversation: &Conversation, author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
-    if stored.event.content_type == ContentType::Text && conversation.hides(stored.event.author) {
+    if matches!(stored.event.content_type, ContentType::Text | ContentType::Files)
+        && conversation.hides(stored.event.author)
+    {
         return format!("{} * a message of a blocked account", local(stored.event.time_ms, zone));
     }
     event_text(author, stored, zone)
@@ -92,11 +131,13 @@ fn event_text(author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
     let event = &stored.event;
     let time = local(event.time_ms, zone);
     let author = clean_line(author);
-    match (event.kind, event.content_type, stored.text()) {
-        (EventKind::Message, ContentType::Text, Some(text)) => {
+    match (event.kind, event.content_type, message(stored)) {
+        (EventKind::Message, _, Some((text, attached))) => {
             // Other lines of the text are indented, so that they cannot look like a message from
             // another user.
-            let text = clean(text).replace('\n', "\n    ");
+            let attached = attached.iter().map(|file| format!("(seq {}) {}", stored.seq, files::describe(file)));
+            let lines: Vec<_> = (!text.is_empty()).then(|| clean(&text)).into_iter().chain(attached).collect();
+            let text = lines.join("\n").replace('\n', "\n    ");
             let marks = [
                 event.extensions.has(PostExtension::Automatic).then(|| " (automatic)".to_owned()),
                 event.extensions.is_forwarded().then(|| " (forwarded)".to_owned()),
@@ -105,8 +146,8 @@ fn event_text(author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
             let mark: String = marks.into_iter().flatten().collect();
             format!("{time} {author}{mark}: {text}")
         }
-        (kind, ContentType::Text, Some(text)) => {
-            format!("{time} * {author} {} {}: {}", describe(kind), event.refers_to, clean_line(text))
+        (kind, _, Some((text, _))) => {
+            format!("{time} * {author} {} {}: {}", describe(kind), event.refers_to, clean_line(&text))
         }
         (EventKind::Reaction, ContentType::None, _) => {
             format!("{time} * {author} removed reactions to {}", event.refers_to)
@@ -207,6 +248,21 @@ mod tests {
         assert_eq!(value["message_id"], "9007199254740993");
         assert_eq!(value["time"], "2026-11-24T09:00:00.123Z");
         assert_eq!((value["seq"].as_u64(), value["kind"].as_str()), (Some(3), Some("Message")));
+    }
+
+    #[test]
+    fn files_are_printed_with_clean_names_and_without_their_keys() {
+        let files = vec![files::tests::info(FileKind::File, "../\u{1b}[2J\nreport.pdf", 2_500)].into();
+        let mut stored = stored("");
+        stored.event.body = Attachments { caption: "look\u{9b}".into(), files }.encode_body().into();
+        stored.event.content_type = ContentType::Files;
+        let name = rove_client::clean_name("../\u{1b}[2J\nreport.pdf");
+        assert!(!name.contains(['/', '\u{1b}', '\n']), "{name:?}");
+        let text = event_text("bob", &stored, &TimeZone::UTC);
+        assert_eq!(text, format!("2026-11-24 09:00:00 bob: look\u{fffd}\n    (seq 3) [file, 2.5 kB] {name}"));
+        let value = event_json(ConversationId([2; 16]), AccountId(1), "bob", &stored);
+        assert!(value["files"][0]["name"] == name && value["files"][0]["size"] == 2_500, "{value}");
+        assert!(!value.to_string().contains("key") && value.get("body_hex").is_none(), "{value}");
     }
 
     #[test]

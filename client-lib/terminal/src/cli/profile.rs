@@ -53,6 +53,15 @@ pub fn prepare(dir: &Path) -> Result<(), Failure> {
     }
 }
 
+/// Removes the files that rove keeps for an account beside its store.
+pub fn remove_files(given: Option<&Path>) -> Result<(), Failure> {
+    for folder in [crate::files::OPENED, crate::files::UNFINISHED] {
+        // Usually there is no such folder.
+        _ = fs::remove_dir_all(dir(given)?.join(folder));
+    }
+    Ok(())
+}
+
 pub fn options(dir: &Path) -> Options {
     Options {
         name: concat!("rove ", env!("CARGO_PKG_VERSION")).to_owned(),

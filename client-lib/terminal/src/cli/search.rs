@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::args::SearchArgs;
 use super::error::Failure;
-use super::output::{author, local, print_json, print_line};
+use super::output::{author, file_json, local, print_json, print_line};
 use super::{list, profile, target};
 use crate::ui::wrap::clean_line;
 
@@ -50,6 +50,7 @@ fn to_json(found: &Found, author: &str, name: &str) -> Value {
         "author": found.item.author.0,
         "handle": author,
         "text": found.item.text(),
+        "files": found.item.files.iter().map(|file| file_json(&file.info)).collect::<Vec<_>>(),
         "excerpt": parts.collect::<Vec<_>>(),
     })
 }

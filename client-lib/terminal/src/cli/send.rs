@@ -1,8 +1,10 @@
 //! The commands that post: `rove send`, and those that act on a message. The doc comments of the
 //! arguments are the texts of `--help`.
 
+mod upload;
+
 use std::io::Read as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -12,10 +14,10 @@ use rove_client::{Client, Conversation, Error, Outcome, PostHandle, PostOptions}
 use serde_json::json;
 
 use super::error::Failure;
+use super::history::NO_MESSAGE;
 use super::output::{print_json, print_line};
 use super::{history, profile, target};
-
-const NO_MESSAGE: &str = "no message has this seq; see `rove history --json`";
+use crate::files::{self, Chosen};
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -27,12 +29,16 @@ pub enum Command {
   rove send bob --reply-to 17 Good idea
   rove send '#build' --thread 17 --format --automatic 'Tests **passed**, @bob'
   rove send bob --expires 10m The door code is 4711
-  rove send bob -- --text that begins with a hyphen")]
+  rove send bob -- --text that begins with a hyphen
+  rove send bob --file boat.jpg --file map.png Our trip
+  rove send '#build' --file screenshot.png --as-file
+
+If an upload is interrupted, repeat the command: it continues where it has stopped.")]
     Send {
         #[command(flatten)]
         post: PostArgs,
-        /// The message; - reads it from standard input
-        #[arg(required = true, value_name = "TEXT")]
+        /// The message, or the caption of the files; - reads it from standard input
+        #[arg(required_unless_present = "files", value_name = "TEXT")]
         words: Vec<String>,
         #[command(flatten)]
         options: SendArgs,
@@ -92,13 +98,22 @@ pub struct PostArgs {
     #[arg(long)]
     json: bool,
 
-    /// Seconds to wait for the server; after that, the post stays queued in the profile
+    /// Seconds to wait for the server, or for progress of an upload; after that, the post stays
+    /// queued in the profile
     #[arg(long, value_name = "SECONDS", default_value_t = 30)]
     timeout: u64,
 }
 
 #[derive(Debug, Args)]
 pub struct SendArgs {
+    /// Attach this file; may be given 16 times
+    #[arg(long = "file", value_name = "PATH")]
+    files: Vec<PathBuf>,
+
+    /// Send pictures unchanged [default: encode them anew, without their location]
+    #[arg(long, requires = "files")]
+    as_file: bool,
+
     /// Reply to the message with this seq
     #[arg(long, value_name = "SEQ")]
     reply_to: Option<u64>,
@@ -158,16 +173,20 @@ pub struct MessageArgs {
 pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
     // The program that writes to standard input may need the profile, so it is opened later.
     let text = match &command {
-        Command::Send { words, .. } | Command::Edit { words, .. } => text(words)?,
+        Command::Send { words, options, .. } => {
+            options.files.iter().try_for_each(|path| files::inspect(path).map(drop)).map_err(Failure::usage)?;
+            if words.is_empty() { String::new() } else { text(words)? }
+        }
+        Command::Edit { words, .. } => text(words)?,
         _ => String::new(),
     };
     let client = profile::open(at).await?;
-    let result = carry_out(&client, command, &text).await;
+    let result = carry_out(&client, &profile::dir(at)?, command, &text).await;
     client.close().await;
     result
 }
 
-async fn carry_out(client: &Client, command: Command, text: &str) -> Result<(), Failure> {
+async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str) -> Result<(), Failure> {
     let args = match &command {
         Command::Send { post, .. } => post,
         Command::Edit { message, .. }
@@ -181,22 +200,44 @@ async fn carry_out(client: &Client, command: Command, text: &str) -> Result<(), 
     };
     let mut conversation = client.open_conversation(id).await?;
     let (what, post) = match &command {
+        Command::Send { options, .. } if !options.files.is_empty() => {
+            let chosen = |path: &PathBuf| Chosen { path: path.clone(), as_file: options.as_file };
+            let files: Vec<_> = options.files.iter().map(chosen).collect();
+            let (message, patience) = ((&*files, text, options.to_options()), Duration::from_secs(args.timeout));
+            let outcome = upload::send(profile, &conversation, message, patience).await?;
+            return report(&command, args, &conversation, "message", outcome);
+        }
         Command::Send { options, .. } => (
             if options.is_reply() { "reply" } else { "message" },
             conversation.post_with(text, options.to_options()).await?,
         ),
         Command::Edit { message, .. } => ("edit", conversation.edit(Seq(message.seq), text).await?),
         Command::Forward { message, to } => {
-            let (text, formatted) = text_of(&conversation, Seq(message.seq)).await?;
+            let (from, item) = (conversation.clone(), history::message(&conversation, Seq(message.seq)).await?);
             conversation = client.open_conversation(target::find(client, to).await?).await?;
-            ("message", conversation.forward(&text, formatted).await?)
+            if item.files.is_empty() {
+                ("message", conversation.forward(item.text().unwrap_or_default(), item.formatted).await?)
+            } else {
+                ("message", conversation.forward_files(&from, Seq(message.seq)).await?)
+            }
         }
         Command::Delete(message) => ("deletion", conversation.delete(Seq(message.seq)).await?),
         Command::React { message, reaction, .. } => {
             ("reaction", conversation.react(Seq(message.seq), reaction.as_deref().unwrap_or_default()).await?)
         }
     };
-    match outcome(client, post, what, args.timeout).await? {
+    report(&command, args, &conversation, what, outcome(client, post, what, args.timeout).await?)
+}
+
+/// Prints the seq of a post, or fails with the reason for its refusal.
+fn report(
+    command: &Command,
+    args: &PostArgs,
+    conversation: &Conversation,
+    what: &str,
+    outcome: Outcome,
+) -> Result<(), Failure> {
+    match outcome {
         Outcome::Posted { seq, message_id, time_ms } if args.json => print_json(&json!({
             "conversation": conversation.id().to_string(),
             "seq": seq.0,
@@ -205,19 +246,10 @@ async fn carry_out(client: &Client, command: Command, text: &str) -> Result<(), 
         })),
         Outcome::Posted { seq, message_id, .. } => print_line(&format!("seq {seq}, message id {message_id}")),
         Outcome::Refused(code) => {
-            let why = explain_refusal(&command, &conversation, code);
+            let why = explain_refusal(command, conversation, code);
             Err(Failure::rejected(format!("the server rejected the {what}: {why} ({code})")))
         }
     }
-}
-
-/// Returns the newest text of a message, and whether it is formatted.
-async fn text_of(conversation: &Conversation, seq: Seq) -> Result<(String, bool), Failure> {
-    history::synchronize(conversation.client(), conversation).await;
-    history::load_from(conversation, seq).await?;
-    let items = conversation.items_before(Seq(seq.0.saturating_add(1)), 1).await?;
-    let item = items.iter().find(|item| item.seq == Some(seq));
-    item.and_then(|item| Some((item.text()?.to_owned(), item.formatted))).ok_or_else(|| Failure::usage(NO_MESSAGE))
 }
 
 async fn outcome(client: &Client, post: PostHandle, what: &str, seconds: u64) -> Result<Outcome, Failure> {

@@ -208,7 +208,12 @@ mod tests {
             kind: if direct { ConversationKind::Direct } else { ConversationKind::Group },
             role: Role::Member,
             title: title.into(),
-            peer: direct.then(|| AccountInfo { account: AccountId(2), handle: peer.into(), name: String::new() }),
+            peer: direct.then(|| AccountInfo {
+                account: AccountId(2),
+                handle: peer.into(),
+                name: String::new(),
+                avatar: None,
+            }),
             standing: Standing::Normal,
             asked_by: None,
             head: Seq(0),

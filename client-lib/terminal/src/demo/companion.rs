@@ -1,5 +1,6 @@
 //! The interactive demo: the user chats as Alice, and Bob answers automatically.
 
+use std::path::Path;
 use std::time::Duration;
 
 use rove_client::ids::{AccountId, ConversationId, Seq};
@@ -7,6 +8,7 @@ use rove_client::{Client, Conversation};
 use tokio_util::sync::CancellationToken;
 
 use super::{DemoError, PASSWORD};
+use crate::ui::Look;
 
 /// How long Bob seems to type. The user must see it, but not wait for it.
 const TYPING: Duration = Duration::from_millis(1_200);
@@ -28,6 +30,7 @@ pub(super) async fn chat(
     bob: &Client,
     id: ConversationId,
     page: Option<&str>,
+    profile: &Path,
 ) -> Result<bool, DemoError> {
     let at_bob = bob.open_conversation(id).await?;
     if let Some(page) = page {
@@ -37,7 +40,7 @@ pub(super) async fn chat(
     let ended = CancellationToken::new();
     let (shown, answered) = tokio::join!(
         async {
-            let shown = crate::ui::run(alice.clone(), Some(id)).await;
+            let shown = crate::ui::run(alice.clone(), Some(id), Look::from_environment(), profile).await;
             ended.cancel();
             shown
         },

@@ -87,7 +87,7 @@ async fn with_server(server: &DemoServer, scripted: bool) -> Result<bool, DemoEr
         }
         script::play(&alice, &bob, conversation).await?
     } else {
-        companion::chat(&alice, &bob, conversation, server.page()).await?
+        companion::chat(&alice, &bob, conversation, server.page(), server.dir()).await?
     };
     alice.close().await;
     bob.close().await;

@@ -1,12 +1,14 @@
 //! Runs the chat: connects the screen with the terminal and the client.
 
 mod actions;
+mod files;
 mod list;
 mod places;
 mod shown;
 
 use std::collections::BTreeSet;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -20,6 +22,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::picture::Palette;
 use super::render;
 use super::screen::{self, Screen};
 use super::state::{Action, Connection, Glyphs, MoreItems, Page, State};
@@ -48,11 +51,13 @@ pub enum UiError {
 pub struct Look {
     pub glyphs: Glyphs,
     pub colour: bool,
+    /// `None` if the terminal has too few colours for pictures.
+    palette: Option<Palette>,
     pub zone: TimeZone,
 }
 
 impl Look {
-    /// Reads `LC_ALL`, `LC_CTYPE`, `LANG`, `TERM`, `NO_COLOR` and `TZ`.
+    /// Reads `LC_ALL`, `LC_CTYPE`, `LANG`, `TERM`, `COLORTERM`, `NO_COLOR` and `TZ`.
     pub fn from_environment() -> Self {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         let locale =
@@ -63,19 +68,21 @@ impl Look {
         Self {
             glyphs: if utf_8 && !poor { Glyphs::Unicode } else { Glyphs::Plain },
             colour: variable("NO_COLOR").is_none(),
+            palette: Palette::of(&variable("COLORTERM").unwrap_or_default(), &variable("TERM").unwrap_or_default()),
             zone: TimeZone::system(),
         }
+    }
+
+    /// Returns the colours for pictures, or `None` if no pictures are drawn.
+    pub fn palette(&self) -> Option<Palette> {
+        self.palette.filter(|_| self.colour && self.glyphs == Glyphs::Unicode)
     }
 }
 
 /// Runs the chat until the user quits. It starts with the conversation `first`, or with the list.
-pub async fn run(client: Client, first: Option<ConversationId>) -> Result<(), UiError> {
-    run_with(client, first, Look::from_environment()).await
-}
-
-/// Like [`run`], with another look.
-pub async fn run_with(client: Client, first: Option<ConversationId>, look: Look) -> Result<(), UiError> {
-    let mut app = App::new(client, look)?;
+/// The chat keeps its own files in the directory `profile`.
+pub async fn run(client: Client, first: Option<ConversationId>, look: Look, profile: &Path) -> Result<(), UiError> {
+    let mut app = App::new(client, look, profile)?;
     app.refresh_rows();
     if let Some(first) = first {
         app.open(first).await?;
@@ -110,6 +117,7 @@ enum Done {
     Loaded(u64, Result<places::Loaded, rove_client::Error>),
     Following(u64, bool),
     ThreadNotMarked,
+    File(files::FileDone),
     Nothing,
 }
 
@@ -130,14 +138,21 @@ struct App {
     /// Counts the moves to another conversation, thread or part of a timeline.
     visit: u64,
     jobs: JoinSet<Done>,
+    transfers: files::Transfers,
+    /// Whether the last action was an attempt to quit that the user has to repeat.
+    is_quitting: bool,
     typing: Option<(Instant, Instant)>,
 }
 
 impl App {
-    fn new(client: Client, look: Look) -> Result<Self, UiError> {
+    fn new(client: Client, look: Look, profile: &Path) -> Result<Self, UiError> {
         let mut names = Names::default();
         names.learn(client.account(), client.handle());
+        let palette = look.palette();
         let mut state = State::new(client.handle(), client.account(), look.zone);
+        let transfers = files::Transfers::new(profile);
+        state.files.previews_pages = transfers.previews_pages();
+        state.palette = palette;
         state.glyphs = look.glyphs;
         state.colour = look.colour;
         state.now_ms = now_ms();
@@ -157,6 +172,8 @@ impl App {
             open: None,
             visit: 0,
             jobs: JoinSet::new(),
+            transfers,
+            is_quitting: false,
             typing: None,
             client,
         })
@@ -172,6 +189,7 @@ impl App {
         loop {
             self.ask_for_names();
             self.state.see_mentions();
+            self.load_previews();
             screen.terminal().draw(|frame| render::render(&self.state, frame))?;
             let go_on = tokio::select! {
                 event = keys.next() => match event {
@@ -213,6 +231,7 @@ impl App {
                 }
                 _ = tick.tick() => {
                     self.tick();
+                    self.tick_files();
                     // An archived conversation is in no list that reports its changes.
                     self.refresh_details();
                     self.save_draft().await?;
@@ -266,8 +285,13 @@ impl App {
     }
 
     async fn act(&mut self, action: Action) -> Result<bool, UiError> {
+        let was_quitting = std::mem::replace(&mut self.is_quitting, action == Action::Quit);
         match action {
-            Action::Quit => return Ok(false),
+            Action::Quit if self.transfers.preparing == 0 || was_quitting => return Ok(false),
+            Action::Quit => {
+                self.state.notice = Some("files are being encrypted: ^C again quits without sending them".to_owned());
+            }
+            Action::File(action) => self.act_on_files(action),
             Action::Open(id) => self.open(id).await?,
             Action::OpenHandle(handle) => self.make(|client| async move { client.create_direct(&handle).await }),
             Action::NewGroup(title, handles) => {
@@ -372,6 +396,7 @@ impl App {
             }
             Done::Loaded(visit, result) if visit == self.visit => self.loaded(result).await?,
             Done::Following(visit, following) if visit == self.visit => self.set_following(following),
+            Done::File(done) => self.file_done(done).await?,
             Done::ThreadNotMarked => {
                 if let Some(open) = &mut self.open {
                     open.thread_marked = Seq(0);

@@ -4,9 +4,11 @@ use clap::ValueEnum as _;
 use jiff::tz::TimeZone;
 use rove_client::{Flag, SettingChange};
 
-use super::state::{Action, Completion, Page};
+use super::paths;
+use super::state::{Action, Completion, FileAction, Page, Use};
 use crate::about::About;
 use crate::consent::{Decision, Reason};
+use crate::files::Chosen;
 use crate::group::{MemberAction, NewRole};
 use crate::mute::{Mute, parse_time};
 
@@ -36,6 +38,19 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
             ("follow", "", "be notified of the open thread", ""),
             ("unfollow", "", "stop following the open thread", ""),
             ("read", "", "mark all threads here as read", ""),
+        ],
+    ),
+    (
+        "Files",
+        &[
+            ("attach", "PATH", "add a picture or file to send", "upload photo image video"),
+            ("file", "PATH", "attach a picture unchanged", "original"),
+            ("view", "", "open the last file on the screen", "play"),
+            ("save", "[FOLDER]", "save the last file on the screen", "download"),
+            ("cancel", "", "stop a download or unsent message", "upload"),
+            ("retry", "", "send a rejected message again", ""),
+            ("previews", "on|off", "previews of the links you send", "web pages"),
+            ("picture", "[PATH|off]", "show or set the group's picture", "photo icon"),
         ],
     ),
     (
@@ -79,6 +94,7 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
         &[
             ("name", "NAME|off", "set your name", "nick profile"),
             ("status", "[2h] TEXT|off", "set your status", "away"),
+            ("avatar", "[PATH|off|@WHO]", "set your avatar, or show one", "photo picture profile"),
             ("help", "", "keys and formatting", "bold italic code"),
             ("quit", "", "end the program", "exit"),
         ],
@@ -122,6 +138,10 @@ pub enum Command {
     Select,
     NextMention,
     Newest,
+    /// Open or save the last file on the screen.
+    Use(Use),
+    Retry,
+    Cancel,
     Do(Action),
 }
 
@@ -139,6 +159,9 @@ pub fn parse(line: &str, zone: &TimeZone, now_ms: u64) -> Result<Command, String
     let account = |handle: &&str| handle.trim_start_matches('@').to_owned();
     let (name, rest) = words.split_first().unwrap_or((&"", &[]));
     let accounts = || rest.iter().map(account);
+    if let Some(command) = files(name, &line.trim_start()[name.len()..]) {
+        return Ok(command);
+    }
     Ok(Command::Do(match (*name, rest) {
         ("help", []) => return Ok(Command::Help),
         ("select", []) => return Ok(Command::Select),
@@ -185,6 +208,30 @@ pub fn parse(line: &str, zone: &TimeZone, now_ms: u64) -> Result<Command, String
             return Err(usage(line).unwrap_or_else(unknown));
         }
     }))
+}
+
+/// Parses a command about files. `rest` keeps its spaces, because a path may have some.
+fn files(name: &str, rest: &str) -> Option<Command> {
+    let paths = paths::parse(rest);
+    let action = match (name, rest.trim(), paths.as_slice()) {
+        ("view", "", _) => return Some(Command::Use(Use::Open)),
+        ("save", _, [] | [_]) => return Some(Command::Use(Use::Save(paths.into_iter().next()))),
+        ("retry", "", _) => return Some(Command::Retry),
+        ("cancel", "", _) => return Some(Command::Cancel),
+        ("attach" | "file", _, [_, ..]) => {
+            FileAction::Attach(paths.into_iter().map(|path| Chosen { path, as_file: name == "file" }).collect())
+        }
+        ("previews", switch @ ("on" | "off"), _) => FileAction::Previews(switch == "on"),
+        ("avatar", "", _) => FileAction::ShowAvatar(None),
+        ("avatar", "off", _) => FileAction::SetAvatar(None),
+        ("avatar", handle, _) if handle.starts_with('@') => FileAction::ShowAvatar(Some(handle[1..].to_owned())),
+        ("avatar", _, [path]) => FileAction::SetAvatar(Some(path.clone())),
+        ("picture", "", _) => FileAction::ShowGroupPicture,
+        ("picture", "off", _) => FileAction::SetGroupPicture(None),
+        ("picture", _, [path]) => FileAction::SetGroupPicture(Some(path.clone())),
+        _ => return None,
+    };
+    Some(Command::Do(action.into()))
 }
 
 /// Parses `[TIME] [USES] [approval]`, in any order.

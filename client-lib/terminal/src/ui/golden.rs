@@ -5,6 +5,7 @@
 
 mod actions;
 mod composer;
+mod files;
 mod pages;
 mod places;
 
@@ -106,6 +107,8 @@ fn item(seq: u64, minutes: u64, author: &str, text: &str) -> Item {
         mine: author == "alice",
         body: Body::Text(text.into()),
         spans: rove_client::spans(text, true),
+        files: Vec::new(),
+        upload: None,
         formatted: true,
         mentions_me: false,
         automatic: false,

@@ -6,10 +6,14 @@ use std::ops::Range;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
 use rove_client::ids::Seq;
+use rove_client::{AttachedFile, FileKind};
+use rove_protocol::file::FileHash;
 
+use super::picture::Cells;
 use super::rich::{self, Piece};
 use super::state::{Body, Focus, Glyphs, Item, Mark, MoreItems, Pane, State};
 use super::wrap::{clean, clean_line, cut, pad, width, wrap};
+use crate::files;
 
 /// On narrower terminals, only the list or the conversation is shown. With 20 columns for the list,
 /// a sentence would not fit beside it.
@@ -135,6 +139,8 @@ pub enum TimelineRow {
         /// Only on the last row of the text.
         mark: Option<Mark>,
     },
+    /// One row of the preview of a file.
+    Picture { indent: usize, sha256: FileHash, cells: Cells, row: usize },
     /// The number of replies, below the root of a thread.
     Replies { text: String, unread: bool },
     /// An event, or a note about the timeline.
@@ -267,10 +273,14 @@ fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: 
         (item.edited, " (edited)"),
         (is_pinned, " (pinned)"),
         (true, &left.unwrap_or_default()),
-        (item.mark == Mark::Queued, " (queued)"),
+        (item.mark == Mark::Queued && item.upload.is_none(), " (queued)"),
         (item.mark == Mark::Sent, " (sent)"),
     ]);
-    let lines = rich::wrap([&before].into_iter().chain(&item.spans).chain([&after]), room, quote_bar(state));
+    // Without a caption, the first file takes its place beside the author.
+    let first =
+        item.files.first().filter(|_| item.spans.is_empty()).map(|file| rich::plain(files::describe(&file.info)));
+    let spans = [&before].into_iter().chain(&first).chain(&item.spans).chain([&after]);
+    let lines = rich::wrap(spans, room, quote_bar(state));
     let last = lines.len() - 1;
     let author = cut(&clean_line(&item.author), nick, dots(state));
     for (index, pieces) in lines.into_iter().enumerate() {
@@ -284,7 +294,28 @@ fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: 
             mark: (index == last && item.mark != Mark::None).then(|| item.mark.clone()),
         });
     }
+    for (index, file) in item.files.iter().enumerate() {
+        file_rows(state, file, index > 0 || first.is_none(), indent, room, out);
+    }
     asides(state, item, indent, room, out);
+}
+
+/// Adds the description of a file, and the rows of its preview. These do not wait for the preview,
+/// so that the timeline does not move when it arrives.
+fn file_rows(state: &State, file: &AttachedFile, named: bool, indent: usize, room: usize, out: &mut Vec<TimelineRow>) {
+    let info = &file.info;
+    let mut lines = if named { wrap(&files::describe(info), room) } else { Vec::new() };
+    if info.kind == FileKind::Link && !info.description.is_empty() {
+        lines.push(cut(&clean_line(&info.description), room, dots(state)));
+    }
+    out.extend(lines.iter().map(|line| TimelineRow::Aside { text: format!("{:indent$}{line}", ""), bad: false }));
+    if state.palette.is_some() && info.preview_size > 0 {
+        // A third of the screen leaves room for the messages around it. A page needs less.
+        let share = if info.kind == FileKind::Link { 6 } else { 3 };
+        let most = Cells { columns: room.min(96), rows: (usize::from(state.size().1) / share).min(24) };
+        let (sha256, cells) = (file.file.sha256, most.fit(info.width, info.height));
+        out.extend((0..cells.rows).map(|row| TimelineRow::Picture { indent, sha256, cells, row }));
+    }
 }
 
 pub fn quote_bar(state: &State) -> &'static str {
@@ -304,6 +335,9 @@ fn asides(state: &State, item: &Item, indent: usize, room: usize, out: &mut Vec<
             out.push(TimelineRow::Aside { text: format!("{}{line}", " ".repeat(indent)), bad });
         }
     };
+    if let Some((sent, total)) = item.upload {
+        aside(&format!("{} (^X cancel)", files::progress(sent, total)), false);
+    }
     if !item.reactions.is_empty() {
         let all: Vec<String> = item
             .reactions

@@ -11,6 +11,8 @@ pub mod command;
 pub mod input;
 pub mod layout;
 mod overlay;
+mod paths;
+pub mod picture;
 pub mod render;
 pub mod rich;
 mod screen;
@@ -18,7 +20,7 @@ pub mod state;
 pub mod view;
 pub mod wrap;
 
-pub use app::{Look, UiError, now_ms, run, run_with};
+pub use app::{Look, UiError, now_ms, run};
 pub use state::State;
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ const KEYS: &[[&str; 2]] = &[
     ["Alt-Enter  new line (also ^J)", "Space      in the list: options"],
     ["@          mention, or @everyone", "^N ^P      next, previous chat"],
     ["^F         formatting on or off", "^G         unread mention or thread"],
-    ["^R ^X      retry, cancel unsent text", "PgUp PgDn  scroll"],
+    ["^R ^X      retry, cancel sending", "PgUp PgDn  scroll"],
     ["^A ^E ^W ^U ^K  as in a shell", "Esc        to the newest, leave thread"],
     ["//text     send text with a / first", "^C         quit"],
 ];
@@ -24,6 +24,7 @@ const KEYS: &[[&str; 2]] = &[
 const MESSAGES: &str = "
 Up         select a message, then:  r reply  t thread  + react  f forward
            e edit  d delete  p pin  s save  i seen by  q go to quote  ! report
+           o open its file  w download its file
 
 Format     **bold**  __italic__  ~~struck~~  `code`  ```block```  > quote
 
@@ -41,6 +42,7 @@ pub(super) fn sheet(overlay: &Overlay, columns: usize, rows: usize) -> Sheet {
     let (title, lines) = match overlay {
         Overlay::Help => ("Keys and commands".to_owned(), help(columns)),
         Overlay::Members(all) => (format!("Members: {}", all.len()), members(all, columns, rows)),
+        Overlay::Picture(title, _) => (clean_line(title), Vec::new()),
         Overlay::Picker(picker) => return choices(picker, columns, rows),
     };
     Sheet { title, lines: lines.into_iter().map(|line| vec![Piece::plain(line)]).collect(), chosen: None }

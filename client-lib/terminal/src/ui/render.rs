@@ -82,12 +82,14 @@ fn status_line(state: &State, columns: u16) -> Line<'static> {
     };
     let columns = usize::from(columns);
     let right = cut(&clean_line(&right), columns, layout::dots(state));
-    let mentions = match state.mention_count() {
-        0 => String::new(),
-        count => format!("   @{count} for you: ^G goes there"),
+    let news = match (state.files.download, state.mention_count()) {
+        (Some((_, 0)), _) => "   downloading (^X cancel)".to_owned(),
+        (Some((done, total)), _) => format!("   {} (^X cancel)", crate::files::progress(done, total)),
+        (None, 0) => String::new(),
+        (None, count) => format!("   @{count} for you: ^G goes there"),
     };
     let left = cut(
-        &format!(" rove  {}{mentions}", clean_line(&state.handle)),
+        &format!(" rove  {}{news}", clean_line(&state.handle)),
         columns.saturating_sub(width(&right) + 1),
         layout::dots(state),
     );
@@ -195,6 +197,10 @@ fn render_pane(state: &State, frame: &mut Frame<'_>, area: Rect) {
     }
     let rule = if state.glyphs == Glyphs::Unicode { "─" } else { "-" };
     frame.render_widget(Line::styled(rule.repeat(columns), dim(state)), row(2 + height, 1));
+    if let Some(enclosures) = state.enclosures() {
+        let text = cut(&format!(" {} ", clean_line(&enclosures)), columns, layout::dots(state));
+        frame.render_widget(Span::styled(text, colour(state, Color::Yellow)), row(2 + height, 1));
+    }
     composer::render_input(state, frame, row(3 + height, usize::from(area.height)).intersection(area));
     composer::render_menu(state, frame, row(1, height + 1));
 }
@@ -260,6 +266,12 @@ fn render_overlay(state: &State, overlay: &Overlay, frame: &mut Frame<'_>) {
         timeline::render_pieces(state, frame, row, vec![Span::raw(" ")], pieces);
         if sheet.chosen == Some(index) {
             frame.buffer_mut().set_style(row, reversed());
+        }
+    }
+    if let Overlay::Picture(_, picture) = overlay {
+        let cells = picture.cells(columns, rows);
+        for (row, area) in area.rows().skip(1).take(cells.rows).enumerate() {
+            frame.render_widget(Line::from(timeline::picture_row(state, picture, cells, row)).centered(), area);
         }
     }
     let keys =

@@ -1,6 +1,7 @@
 //! The contents of the screen, and the effect of each key. This module uses no terminal, client or
 //! clock: the caller passes in all data.
 
+mod files;
 mod keys;
 mod menu;
 mod pages;
@@ -12,8 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::tz::TimeZone;
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ConversationKind, Role};
-use rove_client::{Flag, LocalId, Replies, Right, SettingChange, Settings, Span, UnreadMention};
+use rove_client::{AttachedFile, Flag, LocalId, Replies, Right, SettingChange, Settings, Span, UnreadMention};
 
+pub use self::files::{FileAction, Files, Outgoing, Use};
 pub use self::menu::Completion;
 pub use self::pages::{Page, Picker};
 pub use self::places::Thread;
@@ -21,6 +23,7 @@ pub use self::selection::{MessageAction, Selection, Step};
 use super::command::NewLink;
 use super::input::Input;
 use super::layout;
+use super::picture::{Palette, Picture};
 use crate::about::About;
 use crate::consent::Decision;
 use crate::group::MemberAction;
@@ -134,6 +137,9 @@ pub struct Item {
     pub body: Body,
     /// The text of a message as it is shown. [`Body::Text`] has its source.
     pub spans: Vec<Span>,
+    pub files: Vec<AttachedFile>,
+    /// The sent and the total bytes, while the files are uploaded.
+    pub upload: Option<(u64, u64)>,
     pub formatted: bool,
     pub mentions_me: bool,
     pub automatic: bool,
@@ -246,6 +252,8 @@ pub enum Overlay {
     /// Handles and roles, with the highest role first.
     Members(Vec<(String, Role)>),
     Picker(Picker),
+    /// A title and a picture.
+    Picture(String, Picture),
 }
 
 /// A request to the program, caused by a key.
@@ -308,6 +316,7 @@ pub enum Action {
     Mute(Mute),
     About(About),
     Decide(Decision),
+    File(FileAction),
 }
 
 /// The contents of the screen.
@@ -337,6 +346,9 @@ pub struct State {
     pub contacts: BTreeSet<String>,
     pub glyphs: Glyphs,
     pub colour: bool,
+    /// `None` if no pictures are drawn.
+    pub palette: Option<Palette>,
+    pub files: Files,
     pub zone: TimeZone,
     /// The present time, in milliseconds of the Unix epoch.
     pub now_ms: u64,
@@ -374,6 +386,8 @@ impl State {
             contacts: BTreeSet::new(),
             glyphs: Glyphs::Unicode,
             colour: true,
+            palette: None,
+            files: Files::default(),
             zone,
             now_ms: 0,
             size: (80, 24),

@@ -201,6 +201,8 @@ pub fn items(
             reply_to: (item.refers_to > Seq(0))
                 .then(|| (item.refers_to, reply_words(texts.get(&item.refers_to).copied(), names))),
             spans: item.spans.clone(),
+            files: item.files.clone(),
+            upload: item.upload.map(|upload| (upload.sent, upload.total)),
             formatted: item.formatted,
             mentions_me: item.mentions_me,
             automatic: item.automatic,
@@ -214,8 +216,13 @@ pub fn items(
         .collect()
 }
 
+/// Returns the text of a message without its marks, or a summary of its files.
+pub fn words(item: &TimelineItem) -> String {
+    item.summary().filter(|_| !item.files.is_empty()).unwrap_or_else(|| rich::text(&item.spans))
+}
+
 fn reply_words(to: Option<&TimelineItem>, names: &mut Names) -> String {
-    match to.filter(|item| item.text().is_some()).map(|item| (item.author, rich::text(&item.spans))) {
+    match to.filter(|item| item.text().is_some()).map(|item| (item.author, words(item))) {
         Some((author, text)) => cut(&clean_line(&format!("{}: {text}", names.get(author))), REPLY_WORDS, "…"),
         None if to.is_some_and(|item| item.content == Content::Deleted) => "a deleted message".to_owned(),
         None => "an earlier message".to_owned(),
@@ -336,7 +343,12 @@ mod tests {
             [("", "bob"), ("bob", "bob"), ("Bob Lind", "bob (Bob Lind)"), ("B), eve (E", "bob (B eve E)")]
         {
             assert_eq!(
-                handle_and_name(&AccountInfo { account: AccountId(2), handle: "bob".into(), name: name.into() }),
+                handle_and_name(&AccountInfo {
+                    account: AccountId(2),
+                    handle: "bob".into(),
+                    name: name.into(),
+                    avatar: None
+                }),
                 shown
             );
         }

@@ -17,6 +17,11 @@ impl App {
     pub(super) async fn act_on_message(&mut self, seq: Seq, action: MessageAction) -> Result<(), Error> {
         let Some(open) = &self.open else { return Ok(()) };
         let conversation = open.conversation.clone();
+        let has_files = open.shown.items.iter().any(|item| item.seq == Some(seq) && !item.files.is_empty());
+        let from = conversation.clone();
+        let forward = async move |to: Conversation, text: String, formatted| {
+            if has_files { to.forward_files(&from, seq).await } else { to.forward(&text, formatted).await }
+        };
         match action {
             MessageAction::Edit(text) => {
                 let (id, post) = (conversation.id(), conversation.edit(seq, &text).await?);
@@ -28,7 +33,7 @@ impl App {
             MessageAction::Pin(false) => self.confirm("unpinned", |open| async move { open.unpin(seq).await }),
             MessageAction::Save { text, formatted } => self.confirm("saved in your /notes", |open| async move {
                 let notes = open.client().open_conversation(open.client().notes().await?).await?;
-                notes.forward(&text, formatted).await.map(drop)
+                forward(notes, text, formatted).await.map(drop)
             }),
             MessageAction::ShowReaders => self.load(|open| async move { readers(&open, seq).await.map(Loaded::Page) }),
             MessageAction::Delete => self.watch(&conversation, conversation.delete(seq).await?, rejected("deletion")),
@@ -38,7 +43,7 @@ impl App {
                 }
             }
             MessageAction::Forward { to, text, formatted } => {
-                self.client.open_conversation(to).await?.forward(&text, formatted).await?;
+                forward(self.client.open_conversation(to).await?, text, formatted).await?;
                 // The timeline of that conversation shows the result.
                 self.jobs.spawn(async move { Done::Made(Ok(to)) });
             }

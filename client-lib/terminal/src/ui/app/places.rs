@@ -7,7 +7,7 @@ use rove_client::{Conversation, Error, Feed, PostHandle, TimelineItem, UnreadMen
 use super::{App, Done, PAGE, UiError, apply};
 use crate::explain;
 use crate::ui::state::{MoreItems, Overlay, Picker, Step};
-use crate::ui::{layout, rich};
+use crate::ui::{layout, view};
 
 /// Pins that are loaded at the same time: few, because each may need a stream to the server.
 const PINS_AT_ONCE: usize = 4;
@@ -79,7 +79,7 @@ impl App {
             Ok(Loaded::Pins(items)) => {
                 let describe = |item: &TimelineItem| {
                     let (time, author) = (layout::when(&self.state, item.time_ms), &item.author_name);
-                    Some((item.seq?, format!("{time:<12}{author}: {}", rich::text(&item.spans))))
+                    Some((item.seq?, format!("{time:<12}{author}: {}", view::words(item))))
                 };
                 let pins = items.iter().rev().filter(|item| item.text().is_some()).filter_map(describe).collect();
                 self.state.overlay = Some(Overlay::Picker(Picker::pins(pins)));

@@ -130,15 +130,16 @@ impl App {
         }
     }
 
+    /// Returns the options for a message in the open conversation, or in its open thread.
+    pub(super) fn post_options(&self, reply_to: Option<Seq>, formatted: bool) -> PostOptions {
+        let (reply_to, thread) = (reply_to.map(Into::into), self.state.thread().map(|thread| thread.root));
+        PostOptions { reply_to, thread, formatted, ..PostOptions::default() }
+    }
+
     pub(super) async fn send(&mut self, text: &str, reply_to: Option<Seq>, formatted: bool) -> Result<(), UiError> {
         self.stop_typing();
         let Some(open) = &self.open else { return Ok(()) };
-        let (reply_to, thread) = (reply_to.map(Into::into), self.state.thread().map(|thread| thread.root));
-        match open
-            .conversation
-            .post_with(text, PostOptions { reply_to, thread, formatted, ..PostOptions::default() })
-            .await
-        {
+        match open.conversation.post_with(text, self.post_options(reply_to, formatted)).await {
             // The timeline shows the result.
             Ok(post) => {
                 self.ask_following(Some(post));

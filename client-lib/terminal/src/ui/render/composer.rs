@@ -22,7 +22,7 @@ pub(super) fn render_input(state: &State, frame: &mut Frame<'_>, area: Rect) {
     let line = |(index, text)| Line::raw(format!("{} {text}", if index == 0 { ">" } else { " " }));
     let mut lines: Vec<Line<'_>> = rows.into_iter().enumerate().map(line).collect();
     if let Some(pane) = state.pane.as_ref().filter(|_| state.input.is_empty() && state.selection.is_none()) {
-        lines[0].push_span(Span::styled(placeholder(pane), dim(state)));
+        lines[0].push_span(Span::styled(placeholder(state, pane), dim(state)));
     }
     frame.render_widget(Paragraph::new(lines), area);
     if state.focus == Focus::Input && state.overlay.is_none() && state.step().is_none_or(Step::has_input) {
@@ -33,9 +33,10 @@ pub(super) fn render_input(state: &State, frame: &mut Frame<'_>, area: Rect) {
 }
 
 /// Returns the text of the empty input.
-fn placeholder(pane: &Pane) -> String {
+fn placeholder(state: &State, pane: &Pane) -> String {
     match (&pane.read_only, pane.thread, pane.settings.keep_s()) {
         (Some(why), ..) => clean_line(why),
+        _ if !state.attached().is_empty() => "write a caption, or send with Enter".to_owned(),
         (_, Some(_), _) => "reply in the thread".to_owned(),
         (.., Some(seconds)) => format!("new messages disappear after {}", describe_seconds(seconds)),
         _ => String::new(),

@@ -11,6 +11,7 @@ use rove_client::SpanKind;
 
 use super::{bold, colour, dim, reversed};
 use crate::ui::layout::{self, TimelineRow, mark_sign};
+use crate::ui::picture::{Cells, Picture};
 use crate::ui::rich::Piece;
 use crate::ui::state::{Glyphs, Mark, Pane, State};
 use crate::ui::wrap::{cut, width};
@@ -21,7 +22,7 @@ pub(super) fn render(state: &State, pane: &Pane, frame: &mut Frame<'_>, area: Re
     // A short conversation is at the bottom, next to the input.
     for ((number, row), area) in rows.iter().rev().enumerate().skip(pane.scroll).zip(area.rows().rev()) {
         render_row(state, row, frame, area);
-        if selected.contains(&number) && !matches!(row, TimelineRow::Separator(_)) {
+        if selected.contains(&number) && !matches!(row, TimelineRow::Separator(_) | TimelineRow::Picture { .. }) {
             frame.buffer_mut().set_style(area, reversed().fg(Color::Reset));
         }
     }
@@ -41,6 +42,14 @@ fn render_row(state: &State, row: &TimelineRow, frame: &mut Frame<'_>, area: Rec
         TimelineRow::Aside { text, bad } => {
             Line::styled(text, if *bad { colour(state, Color::Red) } else { dim(state) })
         }
+        TimelineRow::Picture { indent, sha256, cells, row } => {
+            let mut line = Line::raw(" ".repeat(*indent));
+            match state.files.pictures.get(sha256) {
+                Some(picture) => line.extend(picture_row(state, picture, *cells, *row)),
+                None => line.push_span(Span::styled("░".repeat(cells.columns), dim(state))),
+            }
+            line
+        }
         TimelineRow::Replies { text, unread } => {
             Line::styled(text, if *unread { for_me(state) } else { colour(state, Color::Cyan) })
         }
@@ -59,6 +68,12 @@ fn render_row(state: &State, row: &TimelineRow, frame: &mut Frame<'_>, area: Rec
         }
     };
     frame.render_widget(line, area);
+}
+
+/// Returns one row of a picture.
+pub(super) fn picture_row(state: &State, picture: &Picture, cells: Cells, row: usize) -> Vec<Span<'static>> {
+    let halves = state.palette.into_iter().flat_map(|palette| picture.row(cells, row, palette));
+    halves.map(|(upper, lower)| Span::styled("▀", Style::new().fg(upper).bg(lower))).collect()
 }
 
 /// Draws a row that begins with `lead`, and makes its links clickable.

@@ -2,7 +2,7 @@
 
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 
-use super::{Action, Body, Focus, Item, Mark, MoreItems, NOT_OPEN, Overlay, Picker, State, Step};
+use super::{Action, Body, FileAction, Focus, Item, Mark, MoreItems, NOT_OPEN, Outgoing, Overlay, Picker, State, Step};
 use crate::ui::command::{self, Command};
 use crate::ui::layout;
 
@@ -38,6 +38,9 @@ impl State {
             KeyCode::Down if alt => return self.open_neighbour(1),
             KeyCode::Char('p') if control => return self.open_neighbour(-1),
             KeyCode::Up if alt => return self.open_neighbour(-1),
+            KeyCode::Tab if self.focus == Focus::Input && self.path_to_complete().is_some() => {
+                return Some(FileAction::Complete(self.path_to_complete()?.to_owned()).into());
+            }
             KeyCode::Tab if self.word_to_complete().is_some() => {
                 self.notice = Some("no known handle or command begins like this".to_owned());
                 return None;
@@ -107,6 +110,7 @@ impl State {
             KeyCode::Char('w') if control => self.input.delete_word(),
             KeyCode::Char('u') if control => self.input.delete_to_home(),
             KeyCode::Char('k') if control => self.input.delete_to_end(),
+            KeyCode::Char('o') if control => self.detach(),
             KeyCode::Char('r') if control => return self.retry(),
             KeyCode::Char('x') if control => return self.cancel(),
             KeyCode::Char(character) if !control => {
@@ -176,8 +180,11 @@ impl State {
         found.map(Action::Retry)
     }
 
-    /// Cancels the last message that is pending or rejected.
+    /// Cancels the download, or else the last message that is pending or rejected.
     fn cancel(&mut self) -> Option<Action> {
+        if self.files.download.is_some() {
+            return Some(FileAction::CancelDownload.into());
+        }
         let waits = |mark: &Mark| matches!(mark, Mark::Queued | Mark::Sent | Mark::Failed(_));
         let found = self.pane.as_ref()?.items.iter().rev().find(|item| waits(&item.mark)).and_then(|item| item.local);
         if found.is_none() {
@@ -189,7 +196,7 @@ impl State {
     /// Handles Enter: sends the message, or runs the command.
     fn submit(&mut self) -> Option<Action> {
         let text = self.input.text();
-        if text.trim().is_empty() {
+        if text.trim().is_empty() && self.attached().is_empty() {
             return None;
         }
         if !self.is_command() {
@@ -213,6 +220,9 @@ impl State {
             Command::Select => return self.select_visible(),
             Command::NextMention => return self.next_mention(),
             Command::Newest => return self.back_to_the_end(),
+            Command::Use(how) => return self.use_visible(&how),
+            Command::Retry => return self.retry(),
+            Command::Cancel => return self.cancel(),
             Command::Help => self.overlay = Some(Overlay::Help),
             Command::Page(page) => self.show_page(page),
             Command::Write(line) => self.input.insert(&line),
@@ -225,10 +235,15 @@ impl State {
         let (Some(pane), None) = (&mut self.pane, &self.notice) else { return None };
         // Scroll to the end, to show the new message and the answers.
         pane.scroll = 0;
+        let enclosures = self.take_enclosures();
         let (formatted, mut text) = (!self.input.is_literal, self.input.take());
         if text.starts_with("//") {
             text.remove(0);
         }
-        Some(Action::Send { text, reply_to: self.selection.as_ref().map(|selection| selection.seq), formatted })
+        let reply_to = self.selection.as_ref().map(|selection| selection.seq);
+        Some(match enclosures {
+            Some(files) => FileAction::Send(Outgoing { text, reply_to, formatted, files }).into(),
+            None => Action::Send { text, reply_to, formatted },
+        })
     }
 }

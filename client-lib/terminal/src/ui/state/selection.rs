@@ -5,7 +5,7 @@ use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use rove_client::ids::{ConversationId, Seq};
 use rove_client::{GroupLink, Right};
 
-use super::{Action, Body, Focus, Glyphs, Item, MoreItems, State};
+use super::{Action, Body, FileAction, Focus, Glyphs, Item, MoreItems, State, Use};
 use crate::consent::Reason;
 use crate::ui::input::Input;
 use crate::ui::{layout, rich};
@@ -59,6 +59,8 @@ pub enum Step {
     Quote,
     Save,
     Readers,
+    OpenFile,
+    SaveFile,
 }
 
 impl Step {
@@ -70,6 +72,8 @@ impl Step {
 
 /// The key and the name of each step.
 const STEPS: &[(char, &str, Step)] = &[
+    ('o', "open", Step::OpenFile),
+    ('w', "download", Step::SaveFile),
     ('r', "reply", Step::Reply),
     ('t', "thread", Step::Thread),
     ('+', "react", Step::React),
@@ -84,6 +88,11 @@ const STEPS: &[(char, &str, Step)] = &[
     ('l', "join group", Step::Join),
     ('!', "report", Step::Report),
 ];
+
+/// Returns the steps for a message. Without files, the keys for files begin a text like any other.
+fn steps(item: &Item) -> impl Iterator<Item = &'static (char, &'static str, Step)> {
+    STEPS.iter().filter(|(.., step)| item.has_files() || !matches!(step, Step::OpenFile | Step::SaveFile))
+}
 
 /// The selected message.
 #[derive(Debug, Clone)]
@@ -111,11 +120,21 @@ impl Selection {
     /// Returns the line above the input.
     pub fn prompt(&self) -> Option<String> {
         Some(match self.step {
-            Step::Choose | Step::Thread | Step::Quote | Step::Save | Step::Readers => return None,
+            Step::Choose
+            | Step::Thread
+            | Step::Quote
+            | Step::Save
+            | Step::Readers
+            | Step::OpenFile
+            | Step::SaveFile => return None,
             Step::Pin => "Pin this message for everybody?".to_owned(),
             Step::Unpin => "Unpin this message for everybody?".to_owned(),
             Step::Join => "Join the group of this link?".to_owned(),
-            Step::Reply => format!("Reply to {}: {}", self.item.author, rich::text(&self.item.spans)),
+            Step::Reply => {
+                let file = self.item.files.first().filter(|_| self.text().is_empty());
+                let words = file.map_or_else(|| rich::text(&self.item.spans), |file| file.info.name.clone());
+                format!("Reply to {}: {words}", self.item.author)
+            }
             Step::Forward => "Forward to which conversation in the list?".to_owned(),
             Step::Edit => "Edit your message".to_owned(),
             Step::React => "React: press a number, or type a reaction and Enter".to_owned(),
@@ -166,9 +185,14 @@ impl State {
             self.select(Selection { step: Step::Edit, draft: Some(Input::default()), ..found });
             self.input.insert(text);
         } else {
-            let draft = self.selection.as_mut().and_then(|selection| selection.draft.as_mut());
-            draft.unwrap_or(&mut self.input).append(text);
+            self.add_to_draft(text);
         }
+    }
+
+    /// Adds a line to the unsent message, also while the input has an edit or a reaction.
+    pub fn add_to_draft(&mut self, text: &str) {
+        let draft = self.selection.as_mut().and_then(|selection| selection.draft.as_mut());
+        draft.unwrap_or(&mut self.input).append(text);
     }
 
     /// Ends the selection, and puts the unsent message back into the input.
@@ -192,8 +216,14 @@ impl State {
     pub fn selection_keys(&self) -> Option<String> {
         let selection = self.selection.as_ref()?;
         let keys = match selection.step {
-            Step::Choose | Step::Thread | Step::Quote | Step::Save | Step::Readers => {
-                let steps = STEPS.iter().filter(|(.., step)| self.obstacle(&selection.item, *step).is_none());
+            Step::Choose
+            | Step::Thread
+            | Step::Quote
+            | Step::Save
+            | Step::Readers
+            | Step::OpenFile
+            | Step::SaveFile => {
+                let steps = steps(&selection.item).filter(|(.., step)| self.obstacle(&selection.item, *step).is_none());
                 let steps: Vec<String> = steps.map(|(key, name, _)| format!("{key} {name}")).collect();
                 return Some(format!("{}  Up/Down  Esc newest", steps.join("  ")));
             }
@@ -239,9 +269,13 @@ impl State {
         let is_plain = !key.modifiers.intersects(KeyModifiers::CONTROL | KeyModifiers::ALT);
         let text = self.input.text();
         let action = match (selection.step, key.code) {
+            (Step::Choose, KeyCode::Char('x')) if !is_plain && self.files.download.is_some() => {
+                return Some(FileAction::CancelDownload.into());
+            }
             (step, _) if !is_plain && !step.has_input() => return None,
             (Step::Choose, code) => return self.choose(code),
-            (Step::Edit | Step::React, KeyCode::Enter) if text.trim().is_empty() => return None,
+            (Step::Edit, KeyCode::Enter) if text.trim().is_empty() && !selection.item.has_files() => return None,
+            (Step::React, KeyCode::Enter) if text.trim().is_empty() => return None,
             (Step::Edit, KeyCode::Enter) if is_plain => {
                 (text != selection.text()).then(|| MessageAction::Edit(text.to_owned()))
             }
@@ -296,7 +330,7 @@ impl State {
             KeyCode::Enter => self.begin(Step::Reply),
             KeyCode::Delete | KeyCode::Backspace => self.begin(Step::Delete),
             KeyCode::Char(pressed) => {
-                let steps = STEPS.iter().filter(|(key, ..)| *key == pressed).map(|(.., step)| *step);
+                let steps = steps(item).filter(|(key, ..)| *key == pressed).map(|(.., step)| *step);
                 let Some(step) = steps.min_by_key(|step| self.obstacle(item, *step).is_some()) else {
                     // The user is writing a message, whose later letters must not be commands.
                     self.deselect();
@@ -323,6 +357,10 @@ impl State {
                 return Some(Action::Message(selection.seq, MessageAction::Save { text, formatted }));
             }
             Step::Readers => return Some(Action::Message(selection.seq, MessageAction::ShowReaders)),
+            Step::OpenFile | Step::SaveFile => {
+                let item = selection.item.clone();
+                return self.use_files(&item, if step == Step::OpenFile { &Use::Open } else { &Use::Save(None) });
+            }
             Step::Edit => self.input.insert(selection.text()),
             Step::Forward => self.focus = Focus::List,
             _ => {}

@@ -1,0 +1,35 @@
+//! The progress of a transfer, on standard error.
+
+use std::io::IsTerminal as _;
+
+use crate::files;
+
+/// A line that shows the progress, if standard error is a terminal. Drop erases it.
+#[derive(Debug)]
+pub struct Meter {
+    what: &'static str,
+    is_on: bool,
+    shown: String,
+}
+
+impl Meter {
+    pub fn new(what: &'static str) -> Self {
+        Self { what, is_on: std::io::stderr().is_terminal(), shown: String::new() }
+    }
+
+    pub fn show(&mut self, done: u64, total: u64) {
+        let line = format!("{} {}", self.what, files::progress(done, total));
+        if self.is_on && line != self.shown {
+            eprint!("\r{line:<0$}", self.shown.len());
+            self.shown = line;
+        }
+    }
+}
+
+impl Drop for Meter {
+    fn drop(&mut self) {
+        if !self.shown.is_empty() {
+            eprint!("\r{:1$}\r", "", self.shown.len());
+        }
+    }
+}

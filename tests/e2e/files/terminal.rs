@@ -1,0 +1,99 @@
+//! The commands of `rove` for files and avatars.
+
+use std::fs;
+use std::path::Path;
+
+use rove_tests::Server;
+use rove_tests::files::write_picture;
+use serde_json::Value;
+
+use crate::actions::Rove;
+
+/// Signs up Alice and Bob, who have written to each other.
+fn alice_and_bob(server: &Server, dir: &Path) -> [Rove; 2] {
+    let [alice, bob] = ["alice", "bob"].map(|handle| Rove::sign_up(server, dir, handle));
+    alice.posts("send bob hello");
+    bob.posts("send alice hello");
+    [alice, bob]
+}
+
+/// Writes a file of several segments, and returns its contents.
+fn write_log(path: &Path) -> Vec<u8> {
+    let bytes: Vec<u8> = (0..50_000_u32).flat_map(u32::to_be_bytes).collect();
+    fs::write(path, &bytes).unwrap();
+    bytes
+}
+
+/// Returns the messages with files in the output of `rove history --json`.
+fn with_files(history: &str) -> Vec<Value> {
+    let events = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    events.filter(|event| event["files"].is_array()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_sends_lists_downloads_and_forwards_files() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let [alice, bob] = alice_and_bob(&server, dir.path());
+    let (picture, log, saved) = (write_picture(dir.path()), dir.path().join(".\x1b[2Jlog"), dir.path().join("saved"));
+    let bytes = write_log(&log);
+    let seq = alice.posts(&format!("send bob --file {} --file {} our trip", picture.display(), log.display()));
+
+    let message = with_files(&bob.prints("history alice --json")).remove(0);
+    let files = &message["files"];
+    assert!(message["text"] == "our trip" && files[0]["kind"] == "picture" && files[0]["width"] == 16, "{message}");
+    let history = bob.prints("history alice");
+    assert!(history.contains(&format!("(seq {seq}) [file, 200 kB]")) && !history.contains('\x1b'), "{history:?}");
+
+    let download = format!("download alice {seq} --to {}", saved.display());
+    bob.fails(&download, 2, "is not a folder");
+    fs::create_dir(&saved).unwrap();
+    let paths = bob.prints(&download) + &bob.prints(&format!("{download} --number 2"));
+    let paths: Vec<&Path> = paths.lines().map(Path::new).collect();
+    assert_eq!((paths.len(), saved.read_dir().unwrap().count()), (3, 3), "no file is replaced: {paths:?}");
+    assert_eq!(paths[1], saved.join(files[1]["name"].as_str().unwrap()));
+    assert!(paths[1..].iter().all(|path| fs::read(path).unwrap() == bytes));
+    bob.fails(&format!("download alice {seq} --stdout"), 2, "choose one");
+    bob.fails(&format!("download alice {seq} --number 3"), 2, "no such file");
+
+    let copy = bob.posts(&format!("forward alice {seq} bob"));
+    alice.posts(&format!("delete bob {seq}"));
+    bob.fails(&download, 2, "no message has this seq");
+    assert!(bob.run(&format!("download bob {copy} --number 2 --stdout"), 0).stdout == bytes);
+    alice.fails(&format!("send bob --file {}", saved.display()), 2, "is not a file");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_command_continues_its_message_and_sends_it_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = Server::start(dir.path());
+    let [alice, bob] = alice_and_bob(&server, dir.path());
+    let log = dir.path().join("build.log");
+    let (bytes, send) = (write_log(&log), format!("send bob --file {}", log.display()));
+    server.kill();
+    alice.fails(&format!("{send} --timeout 0"), 4, "repeat the command");
+    server.restart();
+    let seq = alice.posts(&format!("{send} --timeout 60"));
+    assert!(bob.run(&format!("download alice {seq} --stdout"), 0).stdout == bytes);
+
+    // The command has finished, so the next one sends a new message.
+    let again = alice.posts(&send);
+    let messages = with_files(&bob.prints("history alice --json"));
+    assert_eq!(messages.iter().map(|message| &message["seq"]).collect::<Vec<_>>(), [seq.0, again.0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_sets_and_saves_avatars_and_pictures_of_groups() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let [alice, bob] = alice_and_bob(&server, dir.path());
+    let picture = write_picture(dir.path());
+    alice.prints("new-group Sailing bob");
+    for target in ["alice", "#Sailing"] {
+        alice.prints(&format!("avatar {target} --set {}", picture.display()));
+        assert!(bob.run(&format!("avatar {target}"), 0).stdout.starts_with(b"\xff\xd8\xff"), "{target}");
+        alice.prints(&format!("avatar {target} --remove"));
+        bob.fails(&format!("avatar {target}"), 1, "there is no picture");
+    }
+    bob.fails("avatar alice --remove", 2, "only your own");
+}
