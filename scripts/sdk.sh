@@ -11,7 +11,8 @@ cd "$(dirname "$0")/.."
 profile=${1:-release}
 case $profile in
     release) build=(--package rove-ffi --profile small) built=small to=sdk ;;
-    # The whole workspace, like the tests, so that all dependencies are compiled already.
+    # The whole workspace, like the tests, so that all dependencies are compiled already. It has
+    # previews, because the terminal chat enables them.
     debug) build=(--workspace --lib) built=debug to=sdk-debug ;;
     *) printf 'usage: scripts/sdk.sh [release | debug]\n' >&2 && exit 2 ;;
 esac
@@ -36,8 +37,8 @@ stripped() {
     [ "$profile" = debug ] || strip -x "$out/$library"
 }
 
-# Limits the size of the library, because it makes every app larger. If it has to grow, raise the
-# limit here and in docs/sdk/platforms.md.
+# Limits the size of the library without the decoders for previews, because it makes every app for
+# phones larger. If it has to grow, raise the limit here and in docs/sdk/platforms.md.
 within_budget() {
     local budget size
     case $(uname -sm) in
@@ -56,7 +57,11 @@ step "library" cargo build --locked --quiet "${build[@]}"
 step "generator" cargo build --locked --quiet --workspace --bin rove-bindgen
 step "bindings" generate
 step "symbols" stripped
-[ "$profile" = debug ] || step "size" within_budget
+if [ "$profile" = release ]; then
+    step "size for phones" within_budget
+    step "library for desktops" cargo build --locked --quiet "${build[@]}" --features previews
+    step "symbols" stripped
+fi
 for language in python kotlin swift; do
     package=client-lib/ffi/$language/package.sh
     [ ! -x "$package" ] || step "$language" "$package" "$out/generated/$language" "$out/$library" "$out"

@@ -107,7 +107,7 @@ def python(code: Code) -> None:
     # name.
     optional = r"typing\.Union\[object, (typing\.Optional\[\w+\])\] = _DEFAULT"
     code.replace(optional, r"\1 = None", len(re.findall(optional, code.text)))
-    code.replace(r"(:typing\.Optional\[\w+\]) = _DEFAULT", r"\1 = None", 5)
+    code.replace(r"(:typing\.Optional\[\w+\]) = _DEFAULT", r"\1 = None", 7)
     # A comparison of a record with `None` would raise an error.
     equal = r"(    def __eq__\(self, other\):\n)(        if self\.)"
     guarded = r"\1        if not isinstance(other, type(self)):\n            return NotImplemented\n\2"
@@ -115,6 +115,9 @@ def python(code: Code) -> None:
     # The path of a store may be a `pathlib.Path`.
     code.complete("*, store:str,", "*, store:typing.Union[str, os.PathLike],")
     code.complete("        self.store = store\n", "        self.store = os.fspath(store)\n")
+    # The same applies to the path of a file to send or to save.
+    code.replace(r"\bpath: str\b", "path: typing.Union[str, os.PathLike]", 3)
+    code.replace(r"^( +)(_UniffiFfiConverterString\.check_lower\(path\))", r"\1path = os.fspath(path)\n\1\2", 2)
     explain_members(code)
     code.names("RoveError.{}".format, capitals, str)
     # Makes feeds asynchronous iterators, and clients asynchronous context managers.
@@ -161,11 +164,12 @@ def swift(code: Code) -> None:
     # the task of a closed screen would continue until the next message. All other calls complete,
     # so that a message in progress is sent.
     waits = ["next", "stateAfter", "presenceAfter", "connected", "synced", "posted"]
+    waits += ["preview", "readFile", "saveFile", "picture", "avatar"]
     feeds = 3
     # Matches the rest of the function, up to the `}` at the start of a line. Each feed has a
     # `next`.
     code.replace(
-        rf"(^open func (?:{'|'.join(waits)})\((?:(?!^}}).*\n)*? +freeFunc: ffi_rove_ffi_rust_future_)free(_\w+),",
+        rf"(^open func (?:{'|'.join(waits)})\(.*async (?:(?!^}}).*\n)*? +freeFunc: ffi_rove_ffi_rust_future_)free(_\w+),",
         r"\1free\2,\n            cancelFunc: { ffi_rove_ffi_rust_future_cancel\2($0) },",
         len(waits) - 1 + feeds,
     )

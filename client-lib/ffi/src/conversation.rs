@@ -79,10 +79,9 @@ impl Conversation {
         keep_seconds: Option<i64>,
     ) -> Result<Arc<Post>, RoveError> {
         let conversation = self.slot.get()?;
-        let sent = Sent::Message { forbidden: conversation.explain_refusal(Registered::Forbidden) };
-        let (reply_to, thread) = (reply_to.as_deref().map(item_id).transpose()?, thread.map(seq).transpose()?);
+        let sent = Sent::message(&conversation);
         let options =
-            PostOptions { reply_to, quiet_reply, thread, formatted, automatic, expires_s: in_range(keep_seconds)? };
+            PostOptions { formatted, automatic, quiet_reply, ..post_options(reply_to, thread, keep_seconds)? };
         run(async move { conversation.post_with(&text, options).await }).await.map(|post| Post::new(post, sent))
     }
 
@@ -92,11 +91,11 @@ impl Conversation {
     #[uniffi::method(default(formatted = false))]
     pub async fn forward(&self, text: String, formatted: bool) -> Result<Arc<Post>, RoveError> {
         let conversation = self.slot.get()?;
-        let sent = Sent::Message { forbidden: conversation.explain_refusal(Registered::Forbidden) };
+        let sent = Sent::message(&conversation);
         run(async move { conversation.forward(&text, formatted).await }).await.map(|post| Post::new(post, sent))
     }
 
-    /// Replaces the text of an own message.
+    /// Replaces the text of an own message, or the caption of its files.
     pub async fn edit(&self, item: String, text: String) -> Result<Arc<Post>, RoveError> {
         let conversation = self.slot.get()?;
         run(async move { conversation.edit(item_id(&item)?, &text).await })
@@ -121,7 +120,7 @@ impl Conversation {
     /// Sends a refused message again, as the newest one.
     pub async fn retry(&self, item: String) -> Result<Arc<Post>, RoveError> {
         let conversation = self.slot.get()?;
-        let sent = Sent::Message { forbidden: conversation.explain_refusal(Registered::Forbidden) };
+        let sent = Sent::message(&conversation);
         run(async move { conversation.retry(item_id(&item)?).await }).await.map(|post| Post::new(post, sent))
     }
 
@@ -208,8 +207,22 @@ impl Conversation {
     }
 }
 
+/// Converts the options of a message that can be invalid.
+pub(crate) fn post_options(
+    reply_to: Option<String>,
+    thread: Option<i64>,
+    keep_seconds: Option<i64>,
+) -> Result<PostOptions, RoveError> {
+    Ok(PostOptions {
+        reply_to: reply_to.as_deref().map(item_id).transpose()?,
+        thread: thread.map(seq).transpose()?,
+        expires_s: in_range(keep_seconds)?,
+        ..PostOptions::default()
+    })
+}
+
 /// What a post does, for the text of its error.
-enum Sent {
+pub(crate) enum Sent {
     /// With the meaning of `Forbidden` in its conversation.
     Message {
         forbidden: String,
@@ -220,6 +233,10 @@ enum Sent {
 }
 
 impl Sent {
+    pub(crate) fn message(conversation: &RustConversation) -> Self {
+        Self::Message { forbidden: conversation.explain_refusal(Registered::Forbidden) }
+    }
+
     /// Explains why the server refuses the post.
     fn refusal(&self, code: Registered) -> String {
         let what = match self {
@@ -254,7 +271,7 @@ pub struct Post {
 }
 
 impl Post {
-    fn new(post: PostHandle, sent: Sent) -> Arc<Self> {
+    pub(crate) fn new(post: PostHandle, sent: Sent) -> Arc<Self> {
         Arc::new(Self { sent, item: post.item().to_string(), outcome: post.outcome().boxed().shared() })
     }
 }

@@ -3,6 +3,7 @@
 use rove_client::{Content, Delivery as RustDelivery, ItemId, SettingChange};
 
 use crate::code::ErrorCode;
+use crate::files::{MessageFile, Upload};
 use crate::spans::TextSpan;
 use crate::threads::Replies;
 use crate::types::{Member, signed};
@@ -10,7 +11,7 @@ use crate::types::{Member, signed};
 /// The type of an item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, uniffi::Enum)]
 pub enum ItemKind {
-    /// A message. The text is its newest version.
+    /// A message. The text is its newest version, or the caption of its files.
     Message,
     /// A deleted message.
     Deleted,
@@ -102,6 +103,14 @@ pub struct TimelineItem {
     pub thread: Option<i64>,
     /// The replies, if the message is the root of a thread.
     pub replies: Option<Replies>,
+    /// The pictures and other files of a message.
+    pub files: Vec<MessageFile>,
+    /// The progress of an own message, while its files are uploaded.
+    pub upload: Option<Upload>,
+    /// A message for lists and quotes: its text, or English such as "Photo: our boat".
+    pub summary: String,
+    /// The id of the author's avatar, see `avatar` of an account.
+    pub author_avatar: Option<String>,
 }
 
 fn content(content: Content) -> (ItemKind, String, Vec<Member>) {
@@ -127,6 +136,7 @@ fn content(content: Content) -> (ItemKind, String, Vec<Member>) {
 
 impl From<rove_client::TimelineItem> for TimelineItem {
     fn from(item: rove_client::TimelineItem) -> Self {
+        let summary = item.summary().unwrap_or_default();
         let (kind, text, members) = content(item.content);
         let (delivery, refused) = match item.delivery {
             RustDelivery::Queued => (Delivery::Queued, None),
@@ -158,6 +168,10 @@ impl From<rove_client::TimelineItem> for TimelineItem {
             expires_ms: item.expires_ms.map(signed),
             thread: item.thread.map(|root| signed(root.0)),
             replies: item.replies.map(Replies::from),
+            files: item.files.into_iter().map(MessageFile::from).collect(),
+            upload: item.upload.map(|upload| Upload { sent: signed(upload.sent), total: signed(upload.total) }),
+            summary,
+            author_avatar: item.author_avatar.map(|avatar| avatar.to_string()),
         }
     }
 }

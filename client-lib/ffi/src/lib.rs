@@ -22,6 +22,7 @@ mod consent;
 mod conversation;
 mod error;
 mod feed;
+mod files;
 mod group;
 mod items;
 mod log;

@@ -43,6 +43,8 @@ pub struct Account {
     pub name: String,
     /// True for an erased account. Its name is then "Deleted account".
     pub is_deleted: bool,
+    /// The id of the avatar, which changes with it. `Client::avatar` returns the picture.
+    pub avatar: Option<String>,
 }
 
 impl From<AccountInfo> for Account {
@@ -51,6 +53,7 @@ impl From<AccountInfo> for Account {
             id: info.account.to_string(),
             name: info.shown_name().to_owned(),
             is_deleted: info.is_deleted(),
+            avatar: info.avatar.map(|avatar| avatar.to_string()),
             handle: info.handle,
         }
     }
@@ -214,10 +217,13 @@ pub struct ConversationSummary {
     pub is_marked_unread: bool,
     /// True for the account's notes, which cannot be left.
     pub is_notes: bool,
+    /// The id of the group's picture, which changes with it. `Conversation::picture` returns it.
+    pub picture: Option<String>,
 }
 
 impl From<rove_client::ConversationSummary> for ConversationSummary {
     fn from(summary: rove_client::ConversationSummary) -> Self {
+        let picture = summary.picture().map(|picture| picture.file.sha256.to_string());
         let peer = summary.peer.map(Account::from);
         Self {
             id: summary.id.to_string(),
@@ -242,6 +248,7 @@ impl From<rove_client::ConversationSummary> for ConversationSummary {
             is_favourite: summary.favourite,
             is_marked_unread: summary.marked_unread,
             is_notes: summary.is_notes,
+            picture,
         }
     }
 }

@@ -100,10 +100,15 @@ fn files(folder: &Path) -> Vec<(String, String)> {
 fn sources() -> Vec<(String, String)> {
     let mut sources = files(&rove_tests::folder().join("sdk"));
     sources.extend(files(&rove_tests::folder().join("../docs/sdk/samples/kotlin")));
-    for (number, block) in blocks("kotlin.md", "kotlin").iter().enumerate() {
+    for (number, block) in guides().iter().enumerate() {
         sources.push((format!("Guide{number}.kt"), program(number, block)));
     }
     sources
+}
+
+/// Returns the blocks of Kotlin in all guides.
+fn guides() -> Vec<String> {
+    ["kotlin.md", "files.md"].map(|page| blocks(page, "kotlin")).concat()
 }
 
 /// Turns a block of the guide into a source file. A block without `main` becomes a function, whose
@@ -163,7 +168,8 @@ fn every_program_of_the_kotlin_guide_runs() {
     let dir = tempfile::tempdir().unwrap();
     let Some(kotlin) = Kotlin::install("every_program_of_the_kotlin_guide_runs") else { return };
     let server = Server::start(dir.path());
-    for (number, block) in blocks("kotlin.md", "kotlin").iter().enumerate() {
+    rove_tests::files::write_picture(dir.path());
+    for (number, block) in guides().iter().enumerate() {
         if block.contains("fun main(") {
             let mut program = kotlin.command(&format!("guide{number}.Guide{number}Kt"));
             program.env("SERVER", server.address().to_string()).current_dir(dir.path()).stdin(Stdio::null());

@@ -4,6 +4,7 @@ use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use rove_tests::files::write_picture;
 use rove_tests::{Cluster, Server};
 
 use super::{Program, blocks, file, packages};
@@ -122,6 +123,7 @@ fn run(test: &str, program: &str, arguments: &[&str]) {
     let dir = tempfile::tempdir().unwrap();
     let Some(python) = Python::install(test, dir.path()) else { return };
     let server = Server::start(dir.path());
+    write_picture(dir.path());
     let (address, path) = (server.address().to_string(), dir.path().to_str().unwrap());
     python.run(program, &[&[&address, path], arguments].concat());
 }
@@ -160,15 +162,31 @@ fn opening_and_closing_clients_from_python_leaks_no_memory() {
     run("opening_and_closing_clients_from_python_leaks_no_memory", "cycles.py", &["150"]);
 }
 
-#[test]
-fn every_block_of_the_python_guide_runs() {
+/// Runs the blocks of Python in a page of `docs/sdk/`.
+fn run_guide(test: &str, page: &str) {
     let dir = tempfile::tempdir().unwrap();
-    let Some(python) = Python::install("every_block_of_the_python_guide_runs", dir.path()) else { return };
+    let Some(python) = Python::install(test, dir.path()) else { return };
+    write_picture(dir.path());
     let server = Server::start(dir.path());
-    let guide = serde_json::to_string(&blocks("python.md", "python")).unwrap();
+    let guide = serde_json::to_string(&blocks(page, "python")).unwrap();
     let path = dir.path().join("guide.json");
     std::fs::write(&path, guide).unwrap();
     python.run("guide.py", &[&server.address().to_string(), dir.path().to_str().unwrap(), path.to_str().unwrap()]);
+}
+
+#[test]
+fn every_block_of_the_python_guide_runs() {
+    run_guide("every_block_of_the_python_guide_runs", "python.md");
+}
+
+#[test]
+fn every_python_program_of_the_guide_to_files_runs() {
+    run_guide("every_python_program_of_the_guide_to_files_runs", "files.md");
+}
+
+#[test]
+fn python_sends_forwards_and_saves_files() {
+    run("python_sends_forwards_and_saves_files", "files.py", &[]);
 }
 
 #[test]

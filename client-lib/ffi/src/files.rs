@@ -1,0 +1,364 @@
+//! Pictures and files: sending, reading and saving them, avatars, and previews of web pages.
+
+use std::sync::Arc;
+
+use rove_client::{AttachedFile, Attachment as RustAttachment, Bytes, FileKind as RustKind, Preview};
+
+use crate::client::Client;
+use crate::conversation::{Conversation, Post, Sent, post_options};
+use crate::error::RoveError;
+use crate::items::item_id;
+use crate::runtime::{run, wait};
+use crate::types::{account_id, signed};
+
+/// How an app shows a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, uniffi::Enum)]
+pub enum FileKind {
+    /// A file to save. Also any kind of a later version.
+    File,
+    Picture,
+    Video,
+    /// A voice note.
+    Voice,
+    Audio,
+    /// The preview of a web page. Its `name` is the title, and it has no content to save.
+    Link,
+}
+
+impl From<RustKind> for FileKind {
+    fn from(kind: RustKind) -> Self {
+        match kind {
+            RustKind::Picture => Self::Picture,
+            RustKind::Video => Self::Video,
+            RustKind::Voice => Self::Voice,
+            RustKind::Audio => Self::Audio,
+            RustKind::Link => Self::Link,
+            _ => Self::File,
+        }
+    }
+}
+
+impl From<FileKind> for RustKind {
+    fn from(kind: FileKind) -> Self {
+        match kind {
+            FileKind::File => Self::File,
+            FileKind::Picture => Self::Picture,
+            FileKind::Video => Self::Video,
+            FileKind::Voice => Self::Voice,
+            FileKind::Audio => Self::Audio,
+            FileKind::Link => Self::Link,
+        }
+    }
+}
+
+/// A file of a message. All values are claims of the sender. Numbers are 0 if they are unknown.
+#[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
+pub struct MessageFile {
+    pub kind: FileKind,
+    /// A name that is safe for a file on any system.
+    pub name: String,
+    /// For example `image/jpeg`. To decide whether a file is safe to open, use `media_type_of`.
+    pub media_type: String,
+    /// In bytes.
+    pub size: i64,
+    pub width: i32,
+    pub height: i32,
+    pub duration_ms: i32,
+    /// Whether `Conversation::preview` should be called.
+    pub has_preview: bool,
+    /// The thumbhash of a picture or a video, see `thumbhash_pixels`. For a sound, its waveform
+    /// with one byte for each bar. May be empty.
+    pub sketch: Vec<u8>,
+    /// The address of a web page.
+    pub url: String,
+    /// The summary of a web page.
+    pub summary: String,
+}
+
+impl From<AttachedFile> for MessageFile {
+    fn from(AttachedFile { info, .. }: AttachedFile) -> Self {
+        Self {
+            kind: info.kind.into(),
+            name: info.name,
+            media_type: info.media_type,
+            size: signed(info.size),
+            width: small(info.width),
+            height: small(info.height),
+            duration_ms: small(info.duration_ms),
+            has_preview: info.preview_size > 0,
+            sketch: info.sketch.into(),
+            url: info.url,
+            summary: info.description,
+        }
+    }
+}
+
+/// How far the files of an own message are uploaded, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, uniffi::Record)]
+pub struct Upload {
+    pub sent: i64,
+    pub total: i64,
+}
+
+/// A small picture. The library has checked its header: it has at most a million pixels.
+#[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
+pub struct Thumbnail {
+    pub jpeg: Vec<u8>,
+    pub width: i32,
+    pub height: i32,
+}
+
+impl From<Preview> for Thumbnail {
+    fn from(preview: Preview) -> Self {
+        Self { jpeg: preview.jpeg.into(), width: small(preview.width), height: small(preview.height) }
+    }
+}
+
+/// A decoded picture.
+#[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
+pub struct Pixels {
+    pub width: i32,
+    pub height: i32,
+    /// Red, green and blue of each pixel, row by row.
+    pub rgb: Vec<u8>,
+}
+
+/// What the app knows about a picture, a video or a sound that it sends. Zero or empty is unknown.
+#[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
+pub struct MediaDetails {
+    pub kind: FileKind,
+    #[uniffi(default = 0)]
+    pub width: i32,
+    #[uniffi(default = 0)]
+    pub height: i32,
+    #[uniffi(default = 0)]
+    pub duration_ms: i32,
+    /// A JPEG of at most 60,000 bytes and a million pixels.
+    #[uniffi(default = None)]
+    pub preview: Option<Vec<u8>>,
+    /// The result of `thumbhash`, or the waveform of a sound with one byte for each bar.
+    #[uniffi(default = None)]
+    pub sketch: Option<Vec<u8>>,
+}
+
+impl TryFrom<MediaDetails> for rove_client::MediaDetails {
+    type Error = RoveError;
+
+    fn try_from(details: MediaDetails) -> Result<Self, RoveError> {
+        Ok(Self {
+            kind: Some(details.kind.into()),
+            width: unsigned(details.width)?,
+            height: unsigned(details.height)?,
+            duration_ms: unsigned(details.duration_ms)?,
+            preview: details.preview.unwrap_or_default().into(),
+            sketch: details.sketch.unwrap_or_default().into(),
+            ..Self::default()
+        })
+    }
+}
+
+fn small(number: u32) -> i32 {
+    i32::try_from(number).unwrap_or(i32::MAX)
+}
+
+fn unsigned<T: TryFrom<i64>>(number: impl Into<i64>) -> Result<T, RoveError> {
+    T::try_from(number.into()).map_err(|_| RoveError::invalid("a number is negative"))
+}
+
+/// A file for `Conversation::send_files`. It is not read before that call.
+///
+/// In the packages for desktops, a picture is encoded anew, without its location, and gets a
+/// preview. On phones, the app does that and calls `with_details`.
+#[derive(uniffi::Object)]
+pub struct Attachment(RustAttachment);
+
+#[uniffi::export]
+impl Attachment {
+    /// Attaches a file on the device. Its name is the end of the path.
+    #[uniffi::constructor]
+    pub fn from_path(path: String) -> Self {
+        Self(RustAttachment::from_path(path))
+    }
+
+    /// Attaches bytes under a name.
+    #[uniffi::constructor]
+    pub fn from_bytes(name: String, bytes: Vec<u8>) -> Self {
+        Self(RustAttachment::from_bytes(&name, bytes))
+    }
+
+    /// Attaches a preview of a web page that the app has made. See also `preview_page`.
+    #[uniffi::constructor(default(details = None))]
+    pub fn link(url: String, title: String, summary: String, details: Option<MediaDetails>) -> Result<Self, RoveError> {
+        let details = details.map(TryInto::try_into).transpose()?.unwrap_or_default();
+        Ok(Self(RustAttachment::link(&url, &title, &summary, details)))
+    }
+
+    /// Returns a copy with another name.
+    pub fn named(&self, name: String) -> Self {
+        Self(self.0.clone().named(&name))
+    }
+
+    /// Returns a copy that is sent unchanged, as a file to save.
+    pub fn as_file(&self) -> Self {
+        Self(self.0.clone().as_file())
+    }
+
+    /// Returns a copy that is sent unchanged, with the details and the preview of the app.
+    pub fn with_details(&self, details: MediaDetails) -> Result<Self, RoveError> {
+        Ok(Self(self.0.clone().with_details(details.try_into()?)))
+    }
+
+    /// Returns the name of the file, or the title of the web page.
+    pub fn name(&self) -> String {
+        self.0.name().to_owned()
+    }
+
+    /// Returns the summary of the web page.
+    pub fn summary(&self) -> String {
+        self.0.description().to_owned()
+    }
+
+    /// Returns the picture of the web page, or the preview in the details.
+    pub fn preview(&self) -> Option<Thumbnail> {
+        self.0.preview().map(Thumbnail::from)
+    }
+}
+
+/// Loads a web page over https, and returns its preview. Show it to the user before you send it.
+/// Only the packages for desktops can do this; on phones it fails with `RoveError::InvalidInput`.
+#[uniffi::export]
+pub async fn preview_page(url: String) -> Result<Arc<Attachment>, RoveError> {
+    wait(async move { Ok(Arc::new(Attachment(rove_client::preview_page(&url).await?))) }).await
+}
+
+/// Computes the `sketch` of a picture of at most 100 × 100 pixels. `rgba` has four bytes for each
+/// pixel, and is not premultiplied.
+#[uniffi::export]
+pub fn thumbhash(width: i32, height: i32, rgba: Vec<u8>) -> Result<Vec<u8>, RoveError> {
+    Ok(rove_client::thumbhash(unsigned(width)?, unsigned(height)?, &rgba)?.into())
+}
+
+/// Returns the blurred picture of a `sketch`, to show until the preview has arrived.
+#[uniffi::export]
+pub fn thumbhash_pixels(sketch: Vec<u8>) -> Option<Pixels> {
+    let pixels = rove_client::Pixels::from_thumbhash(&sketch)?;
+    Some(Pixels { width: small(pixels.width), height: small(pixels.height), rgb: pixels.rgb })
+}
+
+/// Returns the media type of a file with these first 64 bytes, if it is a picture, video or sound
+/// that may be shown. Other files, such as SVG, HTML and PDF, should only be saved.
+#[uniffi::export]
+pub fn media_type_of(first_bytes: Vec<u8>) -> Option<String> {
+    rove_client::Format::of(&first_bytes).map(|format| format.media_type().to_owned())
+}
+
+/// Receives the progress of `Conversation::save_file`, on a thread of the library.
+#[uniffi::export(with_foreign)]
+pub trait SaveListener: Send + Sync {
+    /// Reports the bytes that are saved. It must return quickly. An exception ends the download.
+    fn progress(&self, done: i64, total: i64);
+}
+
+#[uniffi::export]
+impl Conversation {
+    /// Sends a message with 1 to 16 files. `send` describes the other arguments.
+    ///
+    /// When this returns, the files are encrypted on this device, and the app may delete the
+    /// originals. The client uploads them by itself, also after a restart. `upload` of the item
+    /// shows the progress. `cancel`, `retry` and `edit` work as for a text.
+    #[uniffi::method(default(
+        caption = "", reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false,
+        keep_seconds = None
+    ))]
+    #[allow(clippy::too_many_arguments, reason = "the other languages have named arguments with defaults")]
+    pub async fn send_files(
+        &self,
+        files: Vec<Arc<Attachment>>,
+        caption: String,
+        reply_to: Option<String>,
+        thread: Option<i64>,
+        formatted: bool,
+        automatic: bool,
+        quiet_reply: bool,
+        keep_seconds: Option<i64>,
+    ) -> Result<Arc<Post>, RoveError> {
+        let (conversation, files) = (self.slot.get()?, files.iter().map(|file| file.0.clone()).collect());
+        let options = rove_client::PostOptions {
+            formatted,
+            automatic,
+            quiet_reply,
+            ..post_options(reply_to, thread, keep_seconds)?
+        };
+        let sent = Sent::message(&conversation);
+        run(async move { conversation.send_files(files, &caption, options).await })
+            .await
+            .map(|post| Post::new(post, sent))
+    }
+
+    /// Sends a copy of a message of `source` to this conversation, with its files and its caption.
+    /// The server copies the files, so nothing is uploaded.
+    pub async fn forward_files(&self, source: Arc<Conversation>, item: String) -> Result<Arc<Post>, RoveError> {
+        let (conversation, source, item) = (self.slot.get()?, source.slot.get()?, item_id(&item)?);
+        let sent = Sent::message(&conversation);
+        run(async move { conversation.forward_files(&source, item).await }).await.map(|post| Post::new(post, sent))
+    }
+
+    /// Returns the preview of the file at `index` in `files` of an item, if it has a valid one.
+    pub async fn preview(&self, item: String, index: i32) -> Result<Option<Thumbnail>, RoveError> {
+        let (conversation, item, index) = (self.slot.get()?, item_id(&item)?, unsigned(index)?);
+        wait(async move { Ok(conversation.preview(item, index).await?.map(Thumbnail::from)) }).await
+    }
+
+    /// Returns up to `length` bytes of a file from `offset` on, at most 16 MiB. Only this part is
+    /// downloaded, so a video player can begin in the middle.
+    pub async fn read_file(&self, item: String, index: i32, offset: i64, length: i32) -> Result<Vec<u8>, RoveError> {
+        let (conversation, item, index) = (self.slot.get()?, item_id(&item)?, unsigned(index)?);
+        let (offset, length): (u64, u64) = (unsigned(offset)?, unsigned(length)?);
+        wait(async move { Ok(conversation.read_file(item, index, offset..offset + length).await?.into()) }).await
+    }
+
+    /// Saves a file, and returns its path. If `path` is a folder, the file gets its own name there
+    /// and replaces nothing. Otherwise it replaces the file `path`. Cancelling the call ends the
+    /// download, and leaves no file.
+    #[uniffi::method(default(listener = None))]
+    pub async fn save_file(
+        &self,
+        item: String,
+        index: i32,
+        path: String,
+        listener: Option<Arc<dyn SaveListener>>,
+    ) -> Result<String, RoveError> {
+        let (conversation, item, index) = (self.slot.get()?, item_id(&item)?, unsigned(index)?);
+        let progress = move |done, total| listener.iter().for_each(|to| to.progress(signed(done), signed(total)));
+        let saved = wait(async move { Ok(conversation.save_file(item, index, path, progress).await?) }).await?;
+        Ok(saved.to_string_lossy().into_owned())
+    }
+
+    /// Sets or removes the picture of the group, like `Client::set_avatar`. Needs `Right::Edit`.
+    pub async fn set_picture(&self, picture: Option<Vec<u8>>) -> Result<(), RoveError> {
+        let conversation = self.slot.get()?;
+        run(async move { conversation.set_picture(picture.map(Bytes::from)).await }).await
+    }
+
+    /// Returns the picture of the group. Call it again when `picture` of the summary changes.
+    pub async fn picture(&self) -> Result<Option<Thumbnail>, RoveError> {
+        let conversation = self.slot.get()?;
+        wait(async move { Ok(conversation.picture().await?.map(Thumbnail::from)) }).await
+    }
+}
+
+#[uniffi::export]
+impl Client {
+    /// Sets or removes the avatar. On phones, it must be a JPEG of at most 128 KiB and a million
+    /// pixels. The packages for desktops scale any picture.
+    pub async fn set_avatar(&self, picture: Option<Vec<u8>>) -> Result<(), RoveError> {
+        let client = self.get()?;
+        run(async move { client.set_avatar(picture.map(Bytes::from)).await }).await
+    }
+
+    /// Returns the avatar of an account. Call it again when `avatar` of the account changes.
+    pub async fn avatar(&self, account: String) -> Result<Option<Thumbnail>, RoveError> {
+        let (client, account) = (self.get()?, account_id(&account)?);
+        wait(async move { Ok(client.avatar(account).await?.map(Thumbnail::from)) }).await
+    }
+}
