@@ -103,10 +103,10 @@ impl Api {
         hub.set_rate_limits(config.rate_limits);
         let refusals = hub.stats().refusals.clone();
         Ok(Self(Arc::new(Inner {
-            files: FileService::new(media.clone(), refusals.clone()),
             passwords: Passwords::new(config.hashes, refusals.clone())?,
-            limits: RateLimits::new(config.rate_limits, refusals),
+            limits: RateLimits::new(config.rate_limits, refusals.clone()),
             metrics: Metrics::new(nodes.clone(), hub.stats().clone(), media.clone(), push.clone()),
+            files: FileService::new(media, refusals),
             requests: Places::new(REQUESTS),
             node: nodes.node().clone(),
             config: RwLock::new(config),

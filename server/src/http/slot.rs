@@ -100,8 +100,8 @@ impl State {
         }
         if !self.streams.is_empty() {
             let oldest = self.streams.iter().filter_map(|unread| *unread.lock()).min();
-            let is_unread = oldest.is_some_and(|since| since + patience.unread <= now);
-            return if is_unread { Verdict::Close } else { Verdict::CheckAt(now + patience.unread / 2) };
+            let due = oldest.unwrap_or(now) + patience.unread;
+            return if due <= now { Verdict::Close } else { Verdict::CheckAt(due) };
         }
         if self.requests > 0 {
             return Verdict::CheckAt(now + patience.idle);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::join_all;
 use http::Method;
 use rove_protocol::file::{FileKey, GroupPicture};
 use rove_protocol::ids::{ConversationId, Seq};
@@ -101,7 +102,7 @@ const NOT_ANY_MORE: [u16; 4] = [403, 403, 403, 204];
 async fn rove_10_5_1_only_those_who_see_a_message_get_its_file() {
     let Alone { server, mut session, http, group, _dir, .. } = Alone::start("").await;
     let names = ["member", "reader", "former", "later", "stranger", "revoked", "suspended"];
-    let callers = futures::future::join_all(names.map(|name| Caller::sign_up(&server, name))).await;
+    let callers = join_all(names.map(|name| Caller::sign_up(&server, name))).await;
     let [member, reader, former, later, _, revoked, suspended] = &callers[..] else { panic!() };
     let change = |changes: &[(&Caller, Role)]| ChangeMembers {
         conversation: group,
@@ -134,14 +135,15 @@ async fn rove_10_5_1_only_those_who_see_a_message_get_its_file() {
         ([401; 3], [401; 4], [401; 3]),
         ([403; 3], [403; 4], [403; 3]),
     ];
-    for ((name, who), expected) in names.iter().zip(&callers).zip(expected) {
+    let checks = names.iter().zip(&callers).zip(expected).map(async |((name, who), expected)| {
         let reads = [
             who.reads(group, early, &before).await,
             who.reads(group, late, &after).await,
             who.reads(group, Seq(0), &picture).await,
         ];
         assert_eq!((reads, who.writes(group).await, who.has_avatar().await), expected, "{name}");
-    }
+    });
+    join_all(checks).await;
 
     // A hash opens nothing: not under another seq, as an upload, or in an own message.
     for seq in [Seq(0), late, Seq(u64::MAX)] {
@@ -178,7 +180,9 @@ async fn rove_10_5_3_a_transfer_token_opens_only_files_for_a_week() {
     let seq = transfer.share(&mut session, group, &file).await;
 
     let document = http.get("/openapi.json", &[]).await.json();
-    for (path, methods) in document["paths"].as_object().unwrap() {
+    // A server without push services answers 404 there, whatever the token is.
+    for (path, methods) in document["paths"].as_object().unwrap().iter().filter(|(path, _)| *path != "/v1/notification")
+    {
         for (method, route) in methods.as_object().unwrap().iter().filter(|(_, route)| route["security"].is_array()) {
             let (method, path) = (method.to_uppercase().parse().unwrap(), path.replace(['{', '}'], ""));
             let status = transfer.call(method, &format!("{path}?conversation={group}"), &[], Bytes::new()).await.status;

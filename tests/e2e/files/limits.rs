@@ -112,7 +112,13 @@ async fn slow_uploads_and_unread_downloads_lose_their_places() {
         let unread = http.send(Method::GET, &path, &[], futures::stream::empty().boxed()).await.unwrap();
         slow.push((unread, http.hang(group, &File::random(1_000)).await));
     }
-    assert!(alone.http.download(group, seq, &large).await.body == large.bytes);
+    // All three places must become free.
+    let mut later = Vec::new();
+    while later.len() < 3 {
+        let download = alone.http.send(Method::GET, &path, &[], futures::stream::empty().boxed());
+        later.extend(download.await.ok().filter(|download| download.status == 200));
+        assert!(refused(&alone, "transfers_per_account").await < 6, "the places are taken for a minute");
+    }
     assert!(refused(&alone, "transfers_per_account").await > 0);
     for (download, (_body, upload)) in slow {
         assert_eq!(upload.await, Some(408));

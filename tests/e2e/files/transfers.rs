@@ -1,4 +1,4 @@
-//! Uploads and downloads on one node: honest ones, and those with hostile sizes, offsets and ranges.
+//! Uploads and downloads on one node, also with hostile sizes, offsets and ranges.
 
 use bytes::Bytes;
 use futures::StreamExt as _;
