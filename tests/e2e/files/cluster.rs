@@ -1,7 +1,7 @@
 //! Files survive the loss of a node, of a media directory and of a bit, and follow the votes.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use futures::{StreamExt as _, stream};
 use http::Method;
@@ -262,4 +262,40 @@ async fn change(cluster: &Cluster, arguments: &[&str]) {
         code == Some(0)
     })
     .await;
+}
+
+/// Returns the most memory that a node has used, in MiB.
+fn peak_mib(node: &Server) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", node.pid())).unwrap();
+    let (_, rest) = status.split_once("VmHWM:").unwrap();
+    rest.split_whitespace().next().unwrap().parse::<u64>().unwrap() >> 10
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "writes 1.6 GB, and prints how long that takes"]
+async fn a_large_file_is_copied_with_little_memory_while_a_node_hangs() {
+    const SIZE: usize = 400 * MIB;
+    let dir = tempfile::tempdir().unwrap();
+    let (cluster, alice) = start(dir.path()).await;
+    let (mut session, http) = (alice.connect(cluster.node(1)).await, Http::new(cluster.node(1), &alice.token));
+    let (group, file) = (session.group(1, "Files", &[]).await, File::random(SIZE));
+    let peaks = || [1, 2, 3].map(|node| peak_mib(cluster.node(node)));
+    let (before, began) = (peaks(), Instant::now());
+    http.upload_range(group, &file, 0..SIZE / 2).await;
+    eprintln!("200 MiB with three nodes: {:?}", began.elapsed());
+
+    cluster.node(3).pause();
+    let began = Instant::now();
+    http.upload_range(group, &file, SIZE / 2..SIZE).await;
+    session.try_post(group, files_post(&[file.reference()])).await.unwrap();
+    eprintln!("200 MiB and the post while a node hangs: {:?}", began.elapsed());
+    cluster.node(3).resume();
+    until("the third copy", async || path(cluster.node(3), group, &file).exists()).await;
+
+    std::fs::remove_dir_all(media(cluster.node(2)).join("files")).unwrap();
+    let began = Instant::now();
+    assert_eq!(check(cluster.node(2)).0, Some(0));
+    eprintln!("repair of 400 MiB: {:?}; peak memory: {before:?} MiB, then {:?}", began.elapsed(), peaks());
+    assert_eq!(holders(&cluster, group, &file), [1, 2, 3]);
+    assert!(peaks().iter().zip(before).all(|(after, before)| *after < before + 64));
 }
