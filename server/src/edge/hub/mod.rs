@@ -321,7 +321,7 @@ impl EffectSink for Hub {
         let mut publication = Publication::default();
         for effect in effects {
             match effect {
-                Effect::Answer { .. } => {}
+                Effect::Answer { .. } | Effect::FilesAttached { .. } | Effect::FilesFreed { .. } => {}
                 Effect::Event { conversation, seq, message_id, body } => {
                     publication.newest = publication.newest.max(message_id.0);
                     publication.changed.insert(*conversation);
@@ -381,7 +381,6 @@ impl EffectSink for Hub {
                     self.people.write().set_privacy(partition, *account, *privacy);
                     self.presence_depends_on(*account, &registry);
                 }
-                Effect::FilesAttached { .. } | Effect::FilesFreed { .. } => {}
             }
         }
         if !registry.is_empty() || !notified.is_empty() {

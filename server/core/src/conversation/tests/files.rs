@@ -174,7 +174,7 @@ fn rove_10_4_4_invalid_lists_of_files_are_rejected() {
     let broken = Extensions::default().with(PostExtension::Files.0, "?".into());
     let posts = [
         with_files(2, &[1, 1]),
-        with_files(3, &Vec::from_iter(1..=17)),
+        with_files(3, &(1..=17).collect::<Vec<_>>()),
         Post { extensions: broken, ..with_files(4, &[]) },
         Post { kind: EventKind::Reaction, ..edit(5, 2, &[1]) },
         Post { kind: EventKind::Deletion, ..edit(6, 2, &[1]) },
