@@ -21,6 +21,8 @@ export async function openDesk(t: TestContext, name: BrowserName): Promise<Desk>
     prefs: {
       "media.navigator.streams.fake": true,
       "media.navigator.permission.disabled": true,
+      // Firefox would open a saved SVG in a new tab, and slow down the tab of the test.
+      "browser.download.viewableInternally.enabledTypes": "",
     },
   });
   function has(file: string, content: Uint8Array | string): boolean {

@@ -87,13 +87,13 @@ async function attach({ step, alice, group, arrived, bytesOf, saved, look }: Wor
 
   await step("a file is saved under its name, also after it was forwarded", async () => {
     const content = randomBytes(700_000);
-    await group.sendFiles([{ data: new Blob([content]), name: "Tide tables.pdf" }]);
-    await alice.sees("700 kB · PDF", ".file small");
-    await alice.act("Tide tables.pdf", "Forward", ".file bdi");
+    await group.sendFiles([{ data: new Blob([content]), name: "Tide tables.zip" }]);
+    await alice.sees("700 kB · ZIP", ".file small");
+    await alice.act("Tide tables.zip", "Forward", ".file bdi");
     await alice.click("Save in Notes");
     await alice.enter("Notes");
-    await alice.press("[data-delivery=posted] button", "Save Tide tables.pdf");
-    assert.equal(await saved(content), "Tide tables.pdf");
+    await alice.press("[data-delivery=posted] button", "Save Tide tables.zip");
+    assert.equal(await saved(content), "Tide tables.zip");
     await alice.enter(GROUP);
   });
 }
@@ -282,7 +282,7 @@ async function capture({ step, alice, arrived, bytesOf, look }: World): Promise<
     await alice.click("Conversation options", "Pictures and files");
     await alice.until("five tiles", async () => (await alice.page.$$(".gallery .tile")).length === 5);
     await alice.press(".gallery .chip", "Files");
-    await alice.sees("Tide tables.pdf", ".gallery .file");
+    await alice.sees("Tide tables.zip", ".gallery .file");
     await alice.press(".gallery .chip", "Links");
     await alice.sees("Forecast", ".gallery a");
     await alice.press(".gallery .chip", "Pictures");
