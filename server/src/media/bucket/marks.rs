@@ -63,7 +63,7 @@ impl Marks {
     /// Deletes the marks of all buckets except `current`. They would be outdated if the operator
     /// returned to such a bucket.
     pub(super) fn forget_others(root: &Path, current: Option<&Self>) -> io::Result<()> {
-        let others = entries(&root.join("bucket"))?.into_iter().filter(|dir| current.is_none_or(|own| own.0 != *dir));
-        others.map(fs::remove_dir_all).collect()
+        let is_other = |dir: &PathBuf| current.is_none_or(|own| own.0 != *dir);
+        entries(&root.join("bucket"))?.into_iter().filter(is_other).try_for_each(fs::remove_dir_all)
     }
 }
