@@ -113,12 +113,14 @@ fn differences(one: &Config, other: &Config) -> BTreeSet<String> {
     let tables = [
         ("admin", one.admin.is_some() != other.admin.is_some()),
         ("cluster", one.cluster.is_some() != other.cluster.is_some()),
+        ("media.bucket", one.media.bucket.is_some() != other.media.bucket.is_some()),
+        ("media.old_bucket", one.media.old_bucket.is_some() != other.media.old_bucket.is_some()),
         ("oidc", one.oidc.is_some() != other.oidc.is_some()),
         ("push", one.push.is_some() != other.push.is_some()),
     ];
     let named = |key: &String| {
-        let table = key.split_once('.').map(|(table, _)| table);
-        let whole = tables.iter().find(|(name, whole)| *whole && table == Some(name));
+        let is_in = |table: &str| key.strip_prefix(table).is_some_and(|rest| rest.starts_with('.'));
+        let whole = tables.iter().find(|(name, whole)| *whole && is_in(name));
         whole.map_or_else(|| key.clone(), |(name, _)| (*name).to_owned())
     };
     different.map(named).collect()
@@ -290,7 +292,8 @@ mod tests {
         other.accounts.rate_limits = false;
         assert_eq!(Vec::from_iter(differences(&one, &other)), ["accounts.rate_limits", "drain_s"]);
         let complete = crate::config::tests::complete();
-        assert_eq!(Vec::from_iter(differences(&one, &complete)), ["admin", "cluster", "oidc", "push"]);
+        let tables = ["admin", "cluster", "media.bucket", "media.old_bucket", "oidc", "push"];
+        assert_eq!(Vec::from_iter(differences(&one, &complete)), tables);
         assert!(differences(&complete, &complete).is_empty());
     }
 }
