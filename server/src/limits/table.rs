@@ -31,6 +31,8 @@ pub(crate) const TRANSFER_NETWORKS: usize = 4;
 pub(crate) const TRANSFER_WAIT: Duration = Duration::from_secs(10);
 /// Downloads of one account that wait for a place: the requests of two HTTP/2 connections.
 pub(crate) const WAITING_DOWNLOADS: usize = 64;
+/// Uploads of one account that are not posted. A directory of 1,000 is quick to list.
+pub(crate) const UNPOSTED_UPLOADS: usize = 1_000;
 /// The slowest transfer that keeps its place: 4 kbit/s, a fifth of a bad mobile link.
 pub(crate) const SLOWEST: Pace = Pace { bytes: 16 * 1_024, within: Duration::from_secs(30) };
 /// The least time between two encodings of the metrics. 20 ms: a flood of requests gets a small
@@ -186,7 +188,9 @@ mod tests {
             Limit::TransferTokens => ("transfer tokens", "account", rate(TRANSFER_TOKENS), LIMITED),
             Limit::FileSize => ("size of a file", "file", "`max_file_mib`".to_owned(), "`BodyTooLarge`, `413`"),
             Limit::StoredFiles => ("posted files, with the one that begins", "account, on all nodes together", "`account_mib`".to_owned(), TOO_MUCH),
-            Limit::UnpostedFiles => ("uploads that are not posted", "account", "`unposted_mib`".to_owned(), TOO_MUCH),
+            Limit::UnpostedFiles => {
+                ("uploads that are not posted", "account", format!("{UNPOSTED_UPLOADS}; `unposted_mib`"), TOO_MUCH)
+            }
             Limit::MediaDisk => ("free space that uploads leave", "node", "10 × `disk_reserve`".to_owned(), BUSY),
         }
     }

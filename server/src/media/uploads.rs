@@ -16,9 +16,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::disk::{Disk, Hasher};
 use super::{CHUNK, Media, MediaError, Progress};
+use crate::limits::table::UNPOSTED_UPLOADS;
 
-/// Limit of the unposted uploads of an account, so that their directory is quick to list.
-const UNPOSTED_UPLOADS: usize = 1_000;
 /// The time for the check before a post. Later posts of the writer wait behind it.
 const HOLD_WITHIN: Duration = Duration::from_secs(5);
 /// The longest time that received bytes stay in memory. On a slow link, a request is often cut
