@@ -186,9 +186,9 @@ fn every_example_of_the_http_document_runs_as_written() {
             assert_eq!(status, Some(table[row].2), "{method} {path}");
             used_rows.insert(row);
         }
-        // `/v1/notification` and posting have no example: they need a conversation, and the HTTP
-        // API cannot create one. `/v1/log-in/oidc` needs a provider, `/v1/session` a WebSocket.
-        assert_eq!(used_rows.len(), table.len() - 4, "each line of the table has an example");
+        // `/v1/notification`, posting and files have no example: they need a conversation, which
+        // the API cannot create. `/v1/log-in/oidc` needs a provider, `/v1/session` a WebSocket.
+        assert_eq!(used_rows.len(), table.len() - 5, "each line of the table has an example");
     }
 }
 
