@@ -125,8 +125,10 @@ async fn serve_patiently(
             let slot = ConnectionSlot::new(places, peer.ip(), place, patience.slot);
             let Some(stream) = handshake(stream, peer, tls, patience, &shutdown).await else { return };
             tokio::select! {
-                () = serve(stream, peer, router, patience, slot.clone(), shutdown) => {}
+                // Otherwise hyper could fill a gap in its buffer, as if the client had read.
+                biased;
                 () = slot.lost() => tracing::debug!(%peer, "HTTP connection closed: idle, unread or no free place"),
+                () = serve(stream, peer, router, patience, slot.clone(), shutdown) => {}
             }
         });
     }
