@@ -223,10 +223,10 @@ async function capture({ step, alice, arrived, bytesOf, look }: World): Promise<
   const devicesAreOff = () =>
     alice.until("the devices are off", () => alice.page.evaluate(`tracks.every((it) => it.readyState === "ended")`));
   const hasPlayed = (selector: "audio" | "video") =>
-    alice.until(`the ${selector} plays`, () =>
+    alice.until(`the end of the ${selector}`, () =>
       alice.page.$eval(selector, (it) =>
         // Firefox decodes a sound, and then fails if the machine has no sound card.
-        it.error ? it.error.message === "OnMediaSinkAudioError" : it.played.length > 0,
+        it.error ? it.error.message === "OnMediaSinkAudioError" : it.ended,
       ),
     );
 
