@@ -102,10 +102,9 @@ impl Collector for MediaCollector {
         out.gauge("media_files", "Posted files on the disk of this node", status.files)?;
         out.gauge("media_bytes", "Size of the posted files on the disk of this node", status.bytes)?;
         out.gauge("media_missing_files", "Files that this node should have, but has not", status.missing)?;
-        if let Some(bucket) = self.0.bucket_status() {
-            out.gauge("media_bucket_waiting_files", "Files to copy to the bucket or to delete there", bucket.waiting)?;
-            out.gauge("media_bucket_failing", "1 if the last work on the bucket has failed", bucket.is_failing.into())?;
-        }
+        let (waiting, fails) = self.0.bucket_status().map_or((0, false), |bucket| (bucket.waiting, bucket.is_failing));
+        out.gauge("media_bucket_waiting_files", "Files to copy to the bucket or to delete there", waiting)?;
+        out.gauge("media_bucket_failing", "1 if the last work on the bucket has failed", fails.into())?;
         out.total("media_copied_files", "Posted files that were copied from other nodes", status.copied)?;
         out.total("media_damaged_files", "Files that were found with a wrong hash", status.damaged)
     }

@@ -112,7 +112,7 @@ impl World {
         self.request.take_if(|(taker, _)| *taker == id);
     }
 
-    /// Moves a vote or empties a disk, once the last such event is repaired. Or deletes the message.
+    /// Deletes the message. Or moves a vote or empties a disk, if the last such event is repaired.
     fn disturb(&mut self, node: NodeId) {
         match self.below(8) {
             0 => self.is_deleted = true,
