@@ -4,6 +4,7 @@ import { Conversation } from "./conversation.ts";
 import { RoveError, toFailure } from "./error.ts";
 import { Feed } from "./feed.ts";
 import { FileReader, readPicture } from "./files/reader.ts";
+import { bytesOf } from "./files/segments.ts";
 import { prepare, prepareAvatar } from "./files/sender.ts";
 import { type Options, openPort } from "./open.ts";
 import type { Args } from "./port.ts";
@@ -307,7 +308,7 @@ export class Client {
    * of any picture. Node needs a JPEG of at most 128 KiB and 1 million pixels.
    */
   async setAvatar(picture?: Blob): Promise<void> {
-    const jpeg = picture && new Uint8Array(await (await prepareAvatar(this.#caller, picture)).arrayBuffer());
+    const jpeg = picture && (await bytesOf(await prepareAvatar(this.#caller, picture)));
     return this.#caller.call("setAvatar", { jpeg });
   }
 

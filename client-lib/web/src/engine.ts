@@ -55,7 +55,7 @@ export interface HttpRequest {
   /** The address that the app has given. One with `rove://` may have pins. */
   readonly server: string;
   readonly headers: Record<string, string>;
-  readonly body?: Uint8Array;
+  readonly body?: Uint8Array | Blob;
   /** Raises the limit of the answer's length. */
   readonly expectedBytes?: number;
 }
@@ -108,9 +108,9 @@ export type FileAction =
   | { type: "forgetFiles" };
 
 /** A change of the store. Keys are ordered byte by byte, as IndexedDB orders binary keys. */
-export type StoreChange =
+export type StoreChange<Value = Uint8Array> =
   /** `secret` marks the row with the device's tokens. A scan must return it as it was given. */
-  | { type: "put"; key: Uint8Array; value: Uint8Array; secret: boolean }
+  | { type: "put"; key: Uint8Array; value: Value; secret: boolean }
   /** Deletes the keys from `from` up to, but not including, `to`. `from` is less than `to`. */
   | { type: "delete"; from: Uint8Array; to: Uint8Array };
 
@@ -124,13 +124,13 @@ export interface Scan {
   readonly reverse: boolean;
 }
 
-export type Row = readonly [key: Uint8Array, value: Uint8Array];
+export type Row<Value = Uint8Array> = readonly [key: Uint8Array, value: Value];
 
 /** An ordered map of bytes. A scan may run while a write is under way, but writes never overlap. */
-export interface Store {
+export interface Store<Value = Uint8Array> {
   /** Applies the changes in their order, in one transaction. `durable` asks for a flush to disk. */
-  write(changes: readonly StoreChange[], durable: boolean): Promise<void>;
-  scan(scan: Scan): Promise<Row[]>;
+  write(changes: readonly StoreChange<Value>[], durable: boolean): Promise<void>;
+  scan(scan: Scan): Promise<Row<Value>[]>;
 }
 
 /** The I/O of an engine. It repeats nothing, because the engine does. */

@@ -68,6 +68,8 @@ function rangeOf(header: string | null, size: number): [start: number, end: numb
   return last ? [Math.max(0, size - Number(last)), size] : undefined;
 }
 
+const ignore = () => undefined;
+
 /** Returns nothing if the page has gone: its lock is free then. */
 async function ask(page: string, question: Omit<Question, "id">): Promise<Reply["value"]> {
   const [id, channel, answered] = [crypto.randomUUID(), new BroadcastChannel(nameOf(page)), new AbortController()];
@@ -75,7 +77,8 @@ async function ask(page: string, question: Omit<Question, "id">): Promise<Reply[
     return await new Promise((resolve) => {
       channel.onmessage = ({ data }: MessageEvent<Reply>) => data.id === id && resolve(data.value);
       channel.postMessage({ ...question, id } satisfies Question);
-      navigator.locks.request(nameOf(page), { signal: answered.signal }, () => resolve(undefined)).catch(() => {});
+      // Firefox keeps the callback of an aborted request. It must not lead to the bytes.
+      navigator.locks.request(nameOf(page), { signal: answered.signal }, ignore).then(resolve, ignore);
     });
   } finally {
     answered.abort();

@@ -14,7 +14,8 @@ const ROWS = "rows";
 const OWNER = "owner";
 
 type Bytes = Uint8Array<ArrayBuffer>;
-type Value = Bytes | { readonly iv: Bytes; readonly sealed: ArrayBuffer };
+/** Only the vault of files writes Blobs, and only it reads those rows. */
+type Value = Bytes | Blob | { readonly iv: Bytes; readonly sealed: ArrayBuffer };
 
 interface Owner {
   readonly epoch: number;
@@ -92,7 +93,7 @@ export class IndexedStore implements OpenStore {
   }
 
   async #unseal(value: Value): Promise<Uint8Array> {
-    if (!("sealed" in value)) return value;
+    if (!("sealed" in value)) return value as Bytes;
     return new Uint8Array(await crypto.subtle.decrypt({ name: "AES-GCM", iv: value.iv }, this.owner.key, value.sealed));
   }
 }

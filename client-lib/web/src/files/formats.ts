@@ -2,6 +2,7 @@
 // pixels of a picture before any decoder allocates memory for them.
 
 import type { Caller } from "../caller.ts";
+import { bytesOf } from "./segments.ts";
 
 /** The type of all that must only be saved: SVG, HTML, PDF, and pictures that are too large. */
 export const UNSAFE = "application/octet-stream";
@@ -16,6 +17,6 @@ export interface Format {
 /** Returns the format of a file that begins with `head`. */
 export async function formatOf(caller: Caller, head: Uint8Array | Blob): Promise<Format> {
   // 2 MiB: a camera may put a depth map before the frame header of a JPEG.
-  const bytes = head instanceof Blob ? new Uint8Array(await head.slice(0, 2 << 20).arrayBuffer()) : head;
+  const bytes = await bytesOf(head.slice(0, 2 << 20));
   return (await caller.call<Format | undefined>("formatOf", { bytes })) ?? { type: UNSAFE };
 }

@@ -50,3 +50,7 @@ export function concat(pieces: readonly Uint8Array[]): Bytes {
   pieces.reduce((at, piece) => (all.set(piece, at), at + piece.length), 0);
   return all;
 }
+
+export async function bytesOf(data: Uint8Array | Blob): Promise<Bytes> {
+  return data instanceof Blob ? new Uint8Array(await data.arrayBuffer()) : (data as Bytes);
+}

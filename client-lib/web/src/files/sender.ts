@@ -10,7 +10,7 @@ import { type RoveError, damaged } from "../error.ts";
 import type { Args } from "../port.ts";
 import type { FileDescription, OutgoingFile, Progress } from "../types.ts";
 import { UNSAFE, formatOf } from "./formats.ts";
-import { PIECE_SEGMENTS, SEGMENT } from "./segments.ts";
+import { PIECE_SEGMENTS, SEGMENT, bytesOf } from "./segments.ts";
 
 /** The protocol's limits of an avatar and of a waveform. */
 const AVATAR_BYTES = 128 * 1024;
@@ -37,7 +37,7 @@ export async function prepareAvatar(caller: Caller, picture: Blob): Promise<Blob
   const jpeg = width && (await platform.toAvatar(picture, AVATAR_BYTES).catch(() => {}));
   if (!jpeg) throw damaged("this is no JPEG, PNG, WebP or GIF of at most 50 million pixels");
   // Only Node, which cannot scale a picture, can fail here.
-  const bytes = new Uint8Array(await jpeg.slice(0, AVATAR_BYTES).arrayBuffer());
+  const bytes = await bytesOf(jpeg.slice(0, AVATAR_BYTES));
   if (jpeg.size <= AVATAR_BYTES && (await caller.call("isSmallJpeg", { bytes }))) return jpeg;
   throw damaged("the picture must be a JPEG of at most 128 KiB and 1 million pixels");
 }

@@ -7,7 +7,7 @@ import type { Args } from "../port.ts";
 import type { Io } from "../shell.ts";
 import { Cache } from "./cache.ts";
 import { type Piece, Sealer } from "./sealer.ts";
-import { type Bytes, Cipher } from "./segments.ts";
+import { type Bytes, Cipher, bytesOf } from "./segments.ts";
 import { Transfers } from "./transfers.ts";
 import type { Vault } from "./vault.ts";
 
@@ -139,7 +139,7 @@ export class FileService {
   async #read(ask: Ask, args: Args, isCached: boolean): Promise<Bytes> {
     const { path, sealed } = await ask<Located>(`${PRIVATE}locate`, { ...args, isPicture: isCached });
     const own = sealed && (await this.#vault.read(sealed.sha256, sealed.start, sealed.end));
-    const kept = own ?? (isCached && path ? await this.#cache.get(path) : undefined);
+    const kept = own ? await bytesOf(own) : isCached && path ? await this.#cache.get(path) : undefined;
     const bytes = kept ?? (await this.#download(ask, path, sealed && [sealed.start, sealed.end]));
     const plain = sealed ? await new Cipher(sealed.key, sealed.plainSize).open(sealed.first, bytes) : bytes;
     if (isCached && path && !kept) this.#cache.put(path, bytes);

@@ -16,7 +16,7 @@ export interface Unfinished {
 export interface Vault {
   create(): Promise<Unfinished>;
   /** Returns nothing if any of these bytes is missing. */
-  read(hash: string, start: number, end: number): Promise<Bytes | undefined>;
+  read(hash: string, start: number, end: number): Promise<Bytes | Blob | undefined>;
   delete(hash: string): Promise<void>;
   /** Deletes all other files, also unfinished ones. */
   keepOnly(hashes: readonly string[]): Promise<void>;
@@ -49,39 +49,44 @@ export function within(prefix: Uint8Array) {
   return { from: prefix, to: concat([prefix, Uint8Array.of(0xff)]) };
 }
 
-export async function get(store: Store, key: Uint8Array): Promise<Bytes | undefined> {
+export async function get(store: Store<unknown>, key: Uint8Array): Promise<Bytes | undefined> {
   return (await store.scan({ ...within(key), limit: 1, reverse: false }))[0]?.[1] as Bytes | undefined;
 }
 
-export function put(key: Uint8Array, value: Uint8Array): StoreChange {
+export function put<Value>(key: Uint8Array, value: Value): StoreChange<Value> {
   return { type: "put", key, value, secret: false };
 }
 
 export const remove = (prefix: Uint8Array): StoreChange => ({ type: "delete", ...within(prefix) });
 const pieceKey = (id: string, index: number) => keyOf(TABLES.pieces, id + `${index}`.padStart(10, "0"));
 
-/** A vault in the rows of a store whose writes may overlap. */
+/**
+ * A vault in the rows of a store whose writes may overlap.
+ *
+ * The pieces are Blobs, so a browser uploads them from its disk. With bytes, a service worker would
+ * keep a copy of each request until it collects its garbage: all of a large file.
+ */
 export class StoreVault implements Vault {
-  constructor(private readonly store: Store) {}
+  constructor(private readonly store: Store<Uint8Array | Blob>) {}
 
   async create(): Promise<Unfinished> {
     const id = crypto.randomUUID();
     let count = 0;
     return {
-      append: (piece) => this.store.write([put(pieceKey(id, count++), piece)], false),
+      append: (piece) => this.store.write([put(pieceKey(id, count++), new Blob([piece]))], false),
       finish: (hash) => this.store.write([put(keyOf(TABLES.names, hash), new TextEncoder().encode(id))], true),
       discard: () => this.store.write([remove(keyOf(TABLES.pieces, id))], false),
     };
   }
 
-  async read(hash: string, start: number, end: number): Promise<Bytes | undefined> {
+  async read(hash: string, start: number, end: number): Promise<Blob | undefined> {
     const id = await this.#idOf(hash);
     if (!id) return undefined;
     const [first, after] = [Math.floor(start / PIECE), Math.floor(Math.max(start, end - 1) / PIECE) + 1];
     const scan = { from: pieceKey(id, first), to: pieceKey(id, after), limit: after - first, reverse: false };
-    const pieces = concat((await this.store.scan(scan)).map(([, piece]) => piece));
-    const bytes = pieces.subarray(start - first * PIECE, end - first * PIECE);
-    return bytes.length === end - start ? bytes : undefined;
+    const pieces = new Blob((await this.store.scan(scan)).map(([, piece]) => piece as Blob));
+    const bytes = pieces.slice(start - first * PIECE, end - first * PIECE);
+    return bytes.size === end - start ? bytes : undefined;
   }
 
   async delete(hash: string): Promise<void> {

@@ -9,6 +9,7 @@ import * as net from "node:net";
 import { Readable } from "node:stream";
 import * as tls from "node:tls";
 import NodeWebSocket from "ws";
+import { bytesOf } from "../files/segments.ts";
 import { SESSION_PATH, SUBPROTOCOL, overWebSocket, readBody } from "../network.ts";
 import type { Io } from "../shell.ts";
 
@@ -30,7 +31,8 @@ export const io: Io = {
     return overWebSocket(webSocket as unknown as WebSocket);
   },
 
-  async http({ url, method, headers, body, server, expectedBytes }, signal) {
+  async http({ url, method, headers, body: given, server, expectedBytes }, signal) {
+    const body = given && (await bytesOf(given));
     const { host, pathname, search } = new URL(url);
     const socket = await connect(new URL(url), server, signal);
     const options = { method, path: pathname + search, headers: { ...headers, host }, signal };

@@ -1,10 +1,12 @@
 import type { Row, Scan, StoreChange } from "../engine.ts";
 import type { OpenStore } from "../shell.ts";
 
+const lengthOf = (value: Uint8Array | Blob) => (value instanceof Blob ? 0 : value.length);
+
 /** A store in memory: an array of rows in the order of their keys. */
 export class MemoryStore implements OpenStore {
   readonly rows: Row[] = [];
-  /** The size of all keys and values. */
+  /** The size of all keys and values, without Blobs. */
   bytes = 0;
 
   async write(changes: readonly StoreChange[]): Promise<void> {
@@ -27,11 +29,11 @@ export class MemoryStore implements OpenStore {
         const next = this.rows[start];
         const exists = next !== undefined && Buffer.compare(next[0], change.key) === 0;
         removed = this.rows.splice(start, exists ? 1 : 0, [change.key, change.value]);
-        this.bytes += change.key.length + change.value.length;
+        this.bytes += change.key.length + lengthOf(change.value);
       } else {
         removed = this.rows.splice(start, this.#indexOf(change.to) - start);
       }
-      for (const [key, value] of removed) this.bytes -= key.length + value.length;
+      for (const [key, value] of removed) this.bytes -= key.length + lengthOf(value);
     }
   }
 

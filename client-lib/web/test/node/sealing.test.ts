@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { Sha256 } from "../../src/engine.ts";
 import { Cache, MAX_ENTRIES } from "../../src/files/cache.ts";
 import { Sealer } from "../../src/files/sealer.ts";
-import { Cipher, PIECE_SEGMENTS, SEALED_SEGMENT, SEGMENT, concat } from "../../src/files/segments.ts";
+import { Cipher, PIECE_SEGMENTS, SEALED_SEGMENT, SEGMENT } from "../../src/files/segments.ts";
 import { StoreVault, type Vault } from "../../src/files/vault.ts";
 import { FileVault } from "../../src/node/file-vault.ts";
 import { MemoryStore } from "../../src/node/memory-store.ts";
@@ -71,7 +71,7 @@ for (const [name, create] of Object.entries(vaults)) {
     await vault.keepOnly([c.sha256, b.sha256]);
     await vault.delete(c.sha256);
     const parts = [await vault.read(b.sha256, 0, 5), await vault.read(b.sha256, 5, whole.length)];
-    assert.equal(await sha256Of(concat(parts as Uint8Array[])), b.sha256);
+    assert.equal(await sha256Of(new Blob(parts as Blob[])), b.sha256);
     assert.equal(await vault.read(b.sha256, 5, whole.length + 1), undefined);
     for (const { sha256 } of [a, c]) assert.equal(await vault.read(sha256, 0, 1), undefined);
   });

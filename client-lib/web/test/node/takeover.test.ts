@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { Caller } from "../../src/caller.ts";
 import { Conversation } from "../../src/conversation.ts";
-import type { Store } from "../../src/engine.ts";
+import type { Store, StoreChange } from "../../src/engine.ts";
 import type { Failure } from "../../src/error.ts";
 import { StoreVault } from "../../src/files/vault.ts";
 import { MemoryStore } from "../../src/node/memory-store.ts";
@@ -55,7 +55,7 @@ class ChangingPort implements Port {
     const store = { write, scan: this.#store.scan.bind(this.#store), close: async () => {} };
     // Like the store of a tab that has lost the lead, the vault of a dead engine cannot write.
     const vault = new StoreVault({
-      write: async (changes) => void (isDead || this.#files.apply(changes)),
+      write: async (changes) => void (isDead || this.#files.apply(changes as StoreChange[])),
       scan: (scan) => this.#files.scan(scan),
     });
     return startShell(module, { store, vault, cache: new MemoryStore() }, io, {});

@@ -10,7 +10,7 @@ use rove_client_core::types::AccountInfo;
 use rove_client_core::unread::ServerCount;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, PostNo, PostTag, Seq, WriterId};
-use rove_protocol::message::{Event, KnownEvent, Notify, UnreadMention};
+use rove_protocol::message::{AvatarId, Event, KnownEvent, Notify, UnreadMention};
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role, UnavailableReason};
 
 use super::*;
@@ -94,7 +94,12 @@ fn rows_load_as_they_were_written() {
     let mut host = new_store();
     let account =
         AccountRow { account: ME, handle: "alice".to_owned(), secret: "secret".into(), ..AccountRow::default() };
-    let name = |account| AccountInfo { account: AccountId(account), handle: "h".to_owned(), name: "n".to_owned() };
+    let name = |account| AccountInfo {
+        account: AccountId(account),
+        handle: "h".to_owned(),
+        name: "n".to_owned(),
+        avatar: (account % 2 == 0).then_some(AvatarId([0xff; 8])),
+    };
     let names: Vec<_> = (0..2 * PAGE as u64).map(name).collect();
     let mut changes = vec![
         Change::Account(Box::new(account.clone())),
@@ -238,4 +243,13 @@ fn a_search_finds_the_newest_versions_page_by_page() {
         found.unwrap().iter().map(|found| found.item.message_id.0).collect::<Vec<_>>()
     };
     assert_eq!((page(u64::MAX), page(20)), (vec![70, 40, 20], vec![10]));
+}
+
+#[test]
+fn a_name_from_before_avatars_is_loaded() {
+    let mut host = new_store();
+    let row = rows::row![ME, "alice".to_owned(), String::new()];
+    host.disk.insert(Table::Name.key().number(ME.0).0, (row, false));
+    let names = reload(&mut host).unwrap().names;
+    assert_eq!((names[0].handle.as_str(), names[0].avatar), ("alice", None));
 }
