@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::registry::{ContentType, EventKind};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 
 use super::{Action, Answer, CallId, Client, ConnectionId};
 use crate::error::Error;
@@ -224,11 +224,9 @@ impl Client {
                     self.files.changed.insert(post.conversation);
                 }
                 Output::Failed(Owner::Post(local), error) => {
-                    let Some(Post { conversation, .. }) = self.files.posts.remove(&local) else { continue };
-                    let mut effects = Effects::default();
-                    self.conv(conversation).outbox.upload_failed(local, error.code(), &mut effects);
-                    self.outbox_effects(conversation, effects);
-                    self.updated.insert(conversation);
+                    let Some(Post { conversation, item, .. }) = self.files.posts.remove(&local) else { continue };
+                    self.end_wait(conversation, local, Err(error.code()));
+                    self.feeds.item_changed(conversation, item);
                 }
                 Output::Stored(Owner::Nobody) | Output::Failed(Owner::Nobody, _) => {}
             }
@@ -260,6 +258,9 @@ impl Client {
                     uploads.add(Owner::Post(item.local), id, file, step);
                     progress.total += file.size;
                 }
+                if item.draft.without_pages().is_some() {
+                    uploads.make_optional(Owner::Post(item.local));
+                }
                 let item = item.tag.map_or(ItemId::Queued(item.local), ItemId::Post);
                 Post { conversation: id, item, progress, is_stored: false }
             });
@@ -270,17 +271,27 @@ impl Client {
             }
         }
         for local in ready {
-            self.last_local += 1;
-            let (newest, mut effects) = (LocalId(self.last_local), Effects::default());
-            let conv = self.conv(id);
-            conv.outbox.uploaded(local, newest, &mut effects);
-            if let Some(calls) = conv.calls.remove(&local) {
-                conv.calls.insert(newest, calls);
-            }
-            self.outbox_effects(id, effects);
-            self.wake(id);
-            self.updated.insert(id);
+            self.end_wait(id, local, Ok(()));
         }
+    }
+
+    /// Gives the result of its uploads to a waiting post.
+    fn end_wait(&mut self, id: ConversationId, local: LocalId, result: Result<(), ErrorCode>) {
+        self.last_local += 1;
+        let (newest, mut effects) = (LocalId(self.last_local), Effects::default());
+        let conv = self.conv(id);
+        match result {
+            Ok(()) => conv.outbox.uploaded(local, newest, &mut effects),
+            Err(code) => conv.outbox.upload_failed(local, newest, code, &mut effects),
+        }
+        if effects.resolved.is_empty()
+            && let Some(calls) = conv.calls.remove(&local)
+        {
+            conv.calls.insert(newest, calls);
+        }
+        self.outbox_effects(id, effects);
+        self.wake(id);
+        self.updated.insert(id);
     }
 
     fn measure_round_trip(&mut self) {

@@ -32,6 +32,9 @@ const SILENCE_MS: u64 = 45_000;
 const BACKOFF_CAP_MS: u64 = 30_000;
 /// Attempts at a `DELETE`. The server deletes uploads that nobody posts after a week anyway.
 const DELETE_ATTEMPTS: u32 = 3;
+/// Attempts at an optional file, and the longest wait between two. A text waits for the file.
+const OPTIONAL_ATTEMPTS: u32 = 3;
+const OPTIONAL_WAIT_MS: u32 = 5_000;
 /// With at most this many bytes left, a file or post is almost done.
 pub(crate) const ALMOST_DONE: u64 = pace::LARGEST;
 
@@ -143,6 +146,8 @@ struct Upload {
     not_before_ms: u64,
     /// Whether the server has found a wrong hash before.
     was_damaged: bool,
+    /// Whether the owner would rather do without the file than wait for it.
+    is_optional: bool,
     flight: Option<Flight>,
 }
 
@@ -262,6 +267,10 @@ impl Upload {
         }
     }
 
+    fn gives_up(&self, wait_ms: u32) -> bool {
+        self.is_optional && (self.failures + 1 >= OPTIONAL_ATTEMPTS || wait_ms > OPTIONAL_WAIT_MS)
+    }
+
     fn is_ready(&self) -> bool {
         self.flight.is_none() && self.step != Step::Stored
     }
@@ -298,8 +307,14 @@ impl Uploads {
             backoff: Backoff::new(BACKOFF_CAP_MS),
             not_before_ms: 0,
             was_damaged: false,
+            is_optional: false,
             flight: None,
         });
+    }
+
+    /// Lets the uploads of an owner fail soon, also for reasons that pass.
+    pub fn make_optional(&mut self, owner: Owner) {
+        self.all.iter_mut().filter(|upload| upload.owner == owner).for_each(|upload| upload.is_optional = true);
     }
 
     /// Stops the uploads of an owner. The server keeps what it has.
@@ -378,6 +393,10 @@ impl Uploads {
                 upload.doubt();
                 Verdict::Wait(0)
             }
+        };
+        let verdict = match verdict {
+            Verdict::Wait(wait_ms) if upload.gives_up(wait_ms) => Verdict::Fail(failure(ErrorCode::Unavailable)),
+            verdict => verdict,
         };
         let owner = upload.owner;
         let least_ms = match verdict {

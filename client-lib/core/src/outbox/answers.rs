@@ -97,7 +97,7 @@ impl Outbox {
         if refused.consumed {
             if let Some(index) = index {
                 let code = self.entries[index].item.void.unwrap_or(code);
-                if code != ErrorCode::FileMissing || !self.upload_again(index, effects) {
+                if !self.upload_again(index, code, effects) {
                     self.resolve(index, Outcome::Refused(code), effects);
                 }
             }

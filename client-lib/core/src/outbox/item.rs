@@ -4,9 +4,9 @@ use std::fmt;
 
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
-use rove_protocol::file::FileRef;
+use rove_protocol::file::{Attachments, FileKind, FileRef};
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PostNo, PostTag, Seq, WriterId};
-use rove_protocol::message::{AccountRef, Event, Post};
+use rove_protocol::message::{AccountRef, Body as _, Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
 use rove_protocol::wire::{List, Reader, Wire};
 
@@ -88,6 +88,19 @@ impl Draft {
     /// the files of its message.
     pub fn needs_upload(&self) -> bool {
         self.kind == EventKind::Message && !self.files().is_empty()
+    }
+
+    /// Returns the message as a plain text, if its only files are previews of web pages. Without a
+    /// caption, the text is the address of the first page.
+    pub(crate) fn without_pages(&self) -> Option<Self> {
+        let Attachments { caption, files } = Attachments::decode_body(self.body.clone()).ok()?;
+        let first = files.iter().next().filter(|_| files.iter().all(|file| file.kind == FileKind::Link))?;
+        self.needs_upload().then(|| Self {
+            content_type: ContentType::Text,
+            body: if caption.is_empty() { first.url.clone() } else { caption }.into(),
+            extensions: self.sent_extensions().with_files(&[]),
+            ..self.clone()
+        })
     }
 
     /// Returns the message from which the server copies the files, if they are forwarded.

@@ -6,6 +6,8 @@
 //!
 //! The store does not know whether files are uploaded. After a restart, every post with files and
 //! without a number waits again, and the client asks the server.
+//!
+//! The preview of a web page only decorates a text. If it cannot be stored, the text is sent alone.
 
 use rove_protocol::registry::ErrorCode;
 
@@ -40,18 +42,29 @@ impl Outbox {
         effects.changes.push(Change::Cancel(local));
     }
 
-    /// Refuses a post whose files can never be stored.
-    pub fn upload_failed(&mut self, local: LocalId, code: ErrorCode, effects: &mut Effects) {
-        if let Some(index) = self.stop_waiting(local) {
+    /// Refuses a post whose files can never be stored. If they are only previews of web pages, its
+    /// text is queued with the id `newest` instead.
+    pub fn upload_failed(&mut self, local: LocalId, newest: LocalId, code: ErrorCode, effects: &mut Effects) {
+        let Some(entry) = self.waiting.iter_mut().find(|entry| entry.item.local == local) else { return };
+        if let Some(text) = entry.item.draft.without_pages() {
+            entry.item.draft = text;
+            self.uploaded(local, newest, effects);
+        } else if let Some(index) = self.stop_waiting(local) {
             self.resolve(index, Outcome::Refused(code), effects);
         }
     }
 
-    /// Lets a post wait again, because the server lacks a file and has used up the post's number.
-    /// Returns false if the post is refused instead.
-    pub(super) fn upload_again(&mut self, index: usize, effects: &mut Effects) -> bool {
-        let may = |entry: &Entry| {
-            entry.item.void.is_none() && entry.item.draft.needs_upload() && entry.uploads_again < UPLOADS_AGAIN
+    /// Lets a post wait again, after the server has refused it and has used up its number. Returns
+    /// false if that cannot help.
+    pub(super) fn upload_again(&mut self, index: usize, code: ErrorCode, effects: &mut Effects) -> bool {
+        let may = |Entry { item, uploads_again, .. }: &Entry| {
+            let helps = match code {
+                ErrorCode::FileMissing => item.draft.needs_upload(),
+                // If the previews are the reason, the server refuses their upload too.
+                ErrorCode::Forbidden => item.draft.without_pages().is_some(),
+                _ => false,
+            };
+            helps && item.void.is_none() && *uploads_again < UPLOADS_AGAIN
         };
         if !self.entries.get(index).is_some_and(may) {
             return false;

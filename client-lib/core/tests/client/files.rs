@@ -20,7 +20,7 @@ use rove_protocol::message::{
     AccountInfo, Accounts, Body as _, Closed, ConversationUp, Event as LogEvent, Heartbeat, HeartbeatAck, Message as _,
     Post, Posted, Profile, ProfileExtras, Profiles, Refused, Welcome,
 };
-use rove_protocol::registry::{ErrorCode, EventKind, Method, StreamType};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, StreamType};
 
 use super::feeds::{TIMELINE, more};
 use super::profiles::answer;
@@ -216,6 +216,81 @@ fn the_removal_from_a_group_ends_its_uploads() {
     shell.send(1, 100);
     shell.down(StreamType::Conversation, &Closed { code: ErrorCode::Forbidden, last_seq: Seq(0) });
     assert_eq!((shell.aborts(), shell.deliveries()), (1, vec![Delivery::Refused(ErrorCode::Forbidden)]));
+}
+
+fn page() -> Attachment {
+    let Attachment { file, info } = photo(1, 0);
+    Attachment { file, info: FileInfo { kind: FileKind::Link, url: "https://a.example/".into(), ..info } }
+}
+
+/// Returns a client that has queued a text with the preview of a web page.
+fn with_page(text: &str) -> Shell {
+    let (mut shell, _) = Shell::in_room(&[]);
+    shell.open_timeline();
+    let post = Command::Post(ROOM, draft(&shell, text, vec![page()]));
+    shell.command(1, Command::Tagged(PostTag([1; 16]), Box::new(post)));
+    shell.store();
+    shell
+}
+
+fn assert_sent_alone(shell: &mut Shell, text: &str) {
+    let [post] = &shell.take_posts()[..] else { panic!("not one post: {:?}", shell.deliveries()) };
+    assert_eq!((post.content_type, &post.body[..]), (ContentType::Text, text.as_bytes()));
+    assert_eq!((post.extensions.tag(), post.extensions.files().unwrap()), (Some(PostTag([1; 16])), vec![]));
+    assert_eq!(shell.file_actions(), [FileAction::Discard(FileHash([1; 32]))]);
+    assert!(!shell.actions.iter().any(|action| matches!(action, Action::Ended { .. })));
+}
+
+#[test]
+fn a_text_is_sent_without_a_preview_that_the_server_refuses() {
+    // A request to a stranger, a server without files, and a full quota.
+    for (status, text, sent) in [(403, "see", "see"), (404, "see", "see"), (413, "", "https://a.example/")] {
+        let (mut shell, mut items) = (with_page(text), Vec::new());
+        shell.look(&mut items);
+        shell.transfer(status);
+        assert_sent_alone(&mut shell, sent);
+        shell.look(&mut items);
+        assert_eq!((items.len(), items[0].text(), items[0].files.len()), (1, Some(sent), 0));
+    }
+}
+
+#[test]
+fn a_text_is_sent_without_a_preview_that_is_refused_after_its_upload() {
+    let mut shell = with_page("see");
+    shell.transfer(201);
+    let post_no = shell.take_posts()[0].post_no;
+    shell.down(StreamType::Conversation, &Refused { code: ErrorCode::Forbidden, ..missing(post_no) });
+    shell.store();
+    shell.transfer(403);
+    assert_sent_alone(&mut shell, "see");
+}
+
+#[test]
+fn a_text_does_not_wait_for_a_server_that_takes_no_uploads_for_now() {
+    let mut shell = with_page("see");
+    for _ in 0..3 {
+        shell.now_ms += 1_000;
+        shell.handle(Event::Woke);
+        shell.transfer(503);
+    }
+    assert_sent_alone(&mut shell, "see");
+
+    let mut shell = with_page("see");
+    let body = r#"{"error":{"number":1,"retry_after_ms":60000}}"#.into();
+    let (id, answer) = (shell.transfers()[0].0, TransferAnswer { status: 503, body, ..TransferAnswer::default() });
+    shell.handle(Event::Transferred { id, result: Ok(answer) });
+    shell.store();
+    assert_sent_alone(&mut shell, "see");
+}
+
+#[test]
+fn a_photo_beside_a_preview_is_never_left_out() {
+    let (mut shell, _) = Shell::in_room(&[]);
+    shell.command(1, Command::Post(ROOM, draft(&shell, "see", vec![page(), photo(2, 9)])));
+    shell.store();
+    let id = shell.transfers()[0].0;
+    shell.transferred(id, 403);
+    assert_eq!(shell.deliveries(), [Delivery::Refused(ErrorCode::Forbidden)]);
 }
 
 /// Returns a client whose store has a waiting post, after the server has reported this head.

@@ -6,8 +6,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use rove_client::ids::Seq;
-use rove_client::registry::ErrorCode;
-use rove_client::{Attachment, Conversation, Error, Format, Outcome, Pixels, PostHandle, PostOptions, Preview};
+use rove_client::{Attachment, Conversation, Error, Format, Pixels, Preview};
 use rove_protocol::file::FileHash;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -31,7 +30,7 @@ const RETRY: Duration = Duration::from_secs(5);
 
 /// The result of a background task.
 pub(super) enum FileDone {
-    Queued(Conversation, Outgoing, PostOptions, Result<PostHandle, Error>),
+    Queued(Conversation, Outgoing, Result<(), Error>),
     Preview(FileHash, Result<Option<Picture>, Error>),
     Page(String, Attachment),
     Saved(Result<Vec<PathBuf>, Error>),
@@ -143,10 +142,10 @@ impl App {
 
     pub(super) async fn file_done(&mut self, done: FileDone) -> Result<(), UiError> {
         match done {
-            FileDone::Queued(conversation, message, options, result) => {
+            FileDone::Queued(conversation, message, result) => {
                 self.transfers.preparing -= 1;
                 match result {
-                    Ok(post) => return self.queued(conversation, message, options, post).await,
+                    Ok(()) => return self.queued(&conversation, &message).await,
                     Err(error) => self.restore(&conversation, message, &error).await,
                 }
             }
@@ -207,27 +206,15 @@ impl App {
         self.transfers.preparing += 1;
         self.jobs.spawn(async move {
             let queued = conversation.send_files(attachments, &message.text, options).await;
-            Done::File(FileDone::Queued(conversation, message, options, queued))
+            Done::File(FileDone::Queued(conversation, message, queued.map(drop)))
         });
     }
 
-    async fn queued(
-        &mut self,
-        conversation: Conversation,
-        message: Outgoing,
-        options: PostOptions,
-        post: PostHandle,
-    ) -> Result<(), UiError> {
+    async fn queued(&mut self, conversation: &Conversation, message: &Outgoing) -> Result<(), UiError> {
         self.state.notice = None;
         if self.is_open(conversation.id()) {
             self.find_outsiders(&message.text, message.formatted);
             self.show_newest().await?;
-        }
-        if message.files.is_empty() {
-            self.jobs.spawn(async move {
-                let sent = send_without_page_if_refused(&conversation, post, &message.text, options).await;
-                sent.map_or_else(|error| Done::NotPosted(explain::error(&error)), |()| Done::Nothing)
-            });
         }
         Ok(())
     }
@@ -350,21 +337,6 @@ async fn read_picture(path: Option<PathBuf>) -> Result<Option<rove_client::Bytes
 async fn decode(preview: Result<Option<Preview>, Error>) -> Result<Option<Picture>, Error> {
     let Some(preview) = preview? else { return Ok(None) };
     Ok(Picture::decode(preview).await)
-}
-
-/// Sends only the text if the server refuses the preview of a page, as in a request to a stranger.
-async fn send_without_page_if_refused(
-    conversation: &Conversation,
-    post: PostHandle,
-    text: &str,
-    options: PostOptions,
-) -> Result<(), Error> {
-    let item = post.item();
-    if matches!(post.outcome().await?, Outcome::Refused(code) if code != ErrorCode::Cancelled) {
-        conversation.post_with(text, options).await?;
-        conversation.cancel(item).await?;
-    }
-    Ok(())
 }
 
 async fn save(
