@@ -61,11 +61,10 @@ impl Attachment {
             return None;
         }
         if info.kind == FileKind::Link {
-            let rest = info.url.strip_prefix("https://").or(info.url.strip_prefix("http://"))?;
-            if rest.is_empty() || rest.contains(|one: char| one.is_whitespace() || name::is_invisible(one)) {
+            if info.size > 0 || !is_web_address(&info.url) {
                 return None;
             }
-            info.name.retain(|one| !name::is_invisible(one));
+            info.name = name::clean_title(&info.name);
             info.description.retain(|one| !name::is_invisible(one));
         } else {
             info.name = clean_name(&info.name);
@@ -80,6 +79,16 @@ impl Attachment {
         info.media_type.retain(|one| one.is_ascii_graphic());
         info.is_within_limits().then_some(self)
     }
+}
+
+/// Returns whether a URL leads to a web page, and to the host that a reader sees in it. A user name
+/// could look like another host, and so could letters of other alphabets: they must be in Punycode.
+fn is_web_address(url: &str) -> bool {
+    let rest = url.strip_prefix("https://").or(url.strip_prefix("http://")).unwrap_or_default();
+    let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    !host.is_empty()
+        && host.chars().all(|one| one.is_ascii_alphanumeric() || "-_.:[]".contains(one))
+        && !rest.contains(|one: char| one.is_whitespace() || name::is_invisible(one))
 }
 
 /// Returns the caption and the files of a message, or `None` if its claims cannot be true.
@@ -185,11 +194,35 @@ pub(crate) mod tests {
         assert_eq!((&*info.name, &*info.media_type, info.kind, &*info.url), ("xgpj.exe", "a/b", FileKind::File, ""));
     }
 
+    fn page(url: &str, title: &str, size: u64) -> Option<Attachment> {
+        let info = FileInfo { kind: FileKind::Link, url: url.into(), name: title.into(), size, ..FileInfo::default() };
+        changed(|one| (one.info, one.file.size) = (info, segments::sealed_size(size)))
+    }
+
+    #[test]
+    fn the_title_of_a_page_is_no_way_to_write_a_file() {
+        assert_eq!(page("https://a.example", "A", 1), None, "a page has no original");
+        let title = |title| page("https://a.example", title, 0).unwrap().info.name;
+        for hostile in ["../../.ssh/keys", "/etc/passwd", "a/.\u{200b}./b", "C:\\a", "c:/a", "\\\\host\\a"] {
+            assert!(!title(hostile).contains(['/', '\\']), "{hostile}");
+        }
+        assert_eq!(title("Code: rust-lang/rust..."), "Code: rust-lang/rust...");
+    }
+
+    #[test]
+    fn the_host_of_a_page_is_what_it_seems() {
+        for host in ["bank.example@evil.example", "\u{430}.example", "/evil.example", "a\\.bank.example", "%61.example"]
+        {
+            assert_eq!(page(&format!("https://{host}/"), "A", 0), None, "{host}");
+        }
+        for rest in ["xn--80a.example", "a_b.example:8443/@é?a", "[2001:db8::1]#@"] {
+            assert!(page(&format!("https://{rest}"), "A", 0).is_some(), "{rest}");
+        }
+    }
+
     #[test]
     fn a_link_leads_only_to_a_web_page() {
-        let link = |url: &str| {
-            changed(|one| (one.info.kind, one.info.url, one.info.name) = (FileKind::Link, url.into(), "A/B\x07".into()))
-        };
+        let link = |url| page(url, "A/B\x07", 0);
         assert_eq!(link("https://example.org/a").unwrap().info.name, "A/B");
         for url in ["javascript:alert(1)", "file:///etc/passwd", "", "https://", "https://a\u{202e}b", "https://a b"] {
             assert_eq!(link(url), None, "{url}");

@@ -77,7 +77,8 @@ impl Attachment {
         Self::new(Source::Bytes(bytes.into()), name)
     }
 
-    /// Attaches the preview of a web page. A long title or description is shortened.
+    /// Attaches the preview of a web page. A long title or description is shortened. The host of
+    /// `url` must be in ASCII (Punycode), without a user name.
     pub fn link(url: &str, title: &str, description: &str, details: MediaDetails) -> Self {
         Self {
             source: Source::Bytes(Bytes::new()),

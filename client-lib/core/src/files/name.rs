@@ -49,6 +49,15 @@ pub fn clean_name(name: &str) -> String {
     }
 }
 
+/// Returns the title of a web page without invisible characters. It is in the place of a name, so
+/// a program may take it for one: it keeps its slashes only if it cannot leave a folder.
+pub(super) fn clean_title(title: &str) -> String {
+    let title = title.replace(is_invisible, "");
+    let first = title.split(['/', '\\']).next().unwrap_or_default();
+    let leaves = first.is_empty() || title.get(1..2) == Some(":") || title.split(['/', '\\']).any(|part| part == "..");
+    if leaves { title.replace(['/', '\\'], " ") } else { title }
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
