@@ -7,7 +7,7 @@ use image::codecs::jpeg::JpegEncoder;
 use image::codecs::png::PngEncoder;
 use image::metadata::Orientation;
 use image::{DynamicImage, ImageDecoder, ImageEncoder, ImageError, ImageFormat, ImageReader, Limits, RgbImage};
-use rove_client_core::files::{PICTURE_PIXELS, PREVIEW_PIXELS};
+use rove_client_core::files::{PICTURE_PIXELS, PREVIEW_PIXELS, dimensions};
 use rove_protocol::file::FileKind;
 use rove_protocol::limits;
 
@@ -53,9 +53,11 @@ fn decode(bytes: &[u8], pixels: u64) -> Result<Decoded, Error> {
     limits.max_alloc = Some(pixels * 8);
     reader.limits(limits);
     let mut decoder = reader.into_decoder().map_err(unreadable)?;
-    let (width, height) = decoder.dimensions();
-    if !(1..=pixels).contains(&(u64::from(width) * u64::from(height))) {
-        return Err(unreadable(format_args!("it has {width} × {height} pixels")));
+    // The decoder reports only the canvas of a WebP, and decodes a larger frame regardless.
+    for (width, height) in dimensions(bytes).into_iter().chain([decoder.dimensions()]) {
+        if !(1..=pixels).contains(&(u64::from(width) * u64::from(height))) {
+            return Err(unreadable(format_args!("it has {width} × {height} pixels")));
+        }
     }
     let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
     // The result is RGB, so a profile for grey or CMYK would be wrong.
@@ -241,6 +243,10 @@ pub(super) mod tests {
             let error = prepare(Bytes::copy_from_slice(bomb)).unwrap_err().to_string();
             assert!(error.contains("65535 × 65535"), "{error}");
         }
+        let webp =
+            b"RIFF\x28\0\0\0WEBPVP8X\x0a\0\0\0\0\0\0\0\0\0\0\0\0\0VP8 \x0a\0\0\0\x10\0\0\x9d\x01\x2a\xff\x3f\xff\x3f";
+        let error = describe(webp).unwrap_err().to_string();
+        assert!(error.contains("16383 × 16383"), "{error}");
         // An app can make a `Preview` by itself, so the decoder does not trust its fields.
         jpeg[frame + 5..frame + 9].copy_from_slice(&[0x04, 0, 0x04, 0]);
         let error = Preview { jpeg: jpeg.into(), width: 1, height: 1 }.pixels(10, 10).unwrap_err().to_string();

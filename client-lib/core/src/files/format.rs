@@ -122,11 +122,30 @@ fn jpeg(bytes: &[u8]) -> Option<(u32, u32)> {
 
 fn webp(bytes: &[u8]) -> Option<(u32, u32)> {
     match bytes.get(12..16)? {
-        b"VP8 " => Some((little(bytes, 26, 2)? & 0x3fff, little(bytes, 28, 2)? & 0x3fff)),
+        b"VP8 " => lossy_frame(bytes.get(12..)?),
         b"VP8L" => little(bytes, 21, 4).map(|bits| ((bits & 0x3fff) + 1, (bits >> 14 & 0x3fff) + 1)),
-        b"VP8X" => Some((little(bytes, 24, 3)? + 1, little(bytes, 27, 3)? + 1)),
+        b"VP8X" => {
+            // A decoder may decode a lossy frame before it compares its size with the canvas. In an
+            // animation, such a frame is the first or the second chunk of an `ANMF`.
+            let canvas = (little(bytes, 24, 3)? + 1, little(bytes, 27, 3)? + 1);
+            let nested = chunks(bytes, 12).filter(|at| at.starts_with(b"ANMF")).flat_map(|at| chunks(at, 24).take(2));
+            let frames = chunks(bytes, 12).chain(nested).filter_map(lossy_frame);
+            Some(frames.fold(canvas, |most, frame| (most.0.max(frame.0), most.1.max(frame.1))))
+        }
         _ => None,
     }
+}
+
+/// Returns the rest of a WebP from each of the chunks that begin at `first`.
+fn chunks(bytes: &[u8], first: usize) -> impl Iterator<Item = &[u8]> {
+    std::iter::successors(bytes.get(first..), |chunk| {
+        chunk.get(8..)?.get(little(chunk, 4, 4)?.checked_next_multiple_of(2)? as usize..)
+    })
+}
+
+/// Returns the size of the VP8 frame in a chunk. Not all decoders look at the name of the chunk.
+fn lossy_frame(chunk: &[u8]) -> Option<(u32, u32)> {
+    (chunk.get(11..14)? == b"\x9d\x01\x2a").then_some((little(chunk, 14, 2)? & 0x3fff, little(chunk, 16, 2)? & 0x3fff))
 }
 
 /// Decoders enlarge the screen of a GIF if its first frame does not fit, so that frame counts too.
@@ -197,6 +216,15 @@ mod tests {
         let height_follows_later = b"\xff\xd8\xff\xc0\x00\x11\x08\x00\x00\xff\xff";
         for bomb in [&png[..], small_screen, height_follows_later] {
             assert!(check_picture(bomb, PICTURE_PIXELS).is_err());
+        }
+    }
+
+    #[test]
+    fn a_small_webp_cannot_hide_a_huge_frame() {
+        let canvas = &b"RIFF....WEBPVP8X\x0a\0\0\0....\0\0\0\0\0\0"[..];
+        let frame = &b"\x0a\0\0\0...\x9d\x01\x2a\xff\x3f\xff\x3f"[..];
+        for before in [&b"ICCP\x01\0\0\0..VP8 "[..], b"ANMF\x2c\0\0\0................ALPH\x01\0\0\0..any "] {
+            assert_eq!(dimensions(&[canvas, before, frame].concat()), Some((16_383, 16_383)));
         }
     }
 
