@@ -7,9 +7,8 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
 use rove_client::ids::Seq;
 use rove_client::{AttachedFile, FileKind};
-use rove_protocol::file::FileHash;
 
-use super::picture::Cells;
+use super::picture::{Cells, PictureId};
 use super::rich::{self, Piece};
 use super::state::{Body, Focus, Glyphs, Item, Mark, MoreItems, Pane, State};
 use super::wrap::{clean, clean_line, cut, pad, width, wrap};
@@ -140,7 +139,7 @@ pub enum TimelineRow {
         mark: Option<Mark>,
     },
     /// One row of the preview of a file.
-    Picture { indent: usize, sha256: FileHash, cells: Cells, row: usize },
+    Picture { indent: usize, id: PictureId, cells: Cells, row: usize },
     /// The number of replies, below the root of a thread.
     Replies { text: String, unread: bool },
     /// An event, or a note about the timeline.
@@ -313,8 +312,8 @@ fn file_rows(state: &State, file: &AttachedFile, named: bool, indent: usize, roo
         // A third of the screen leaves room for the messages around it. A page needs less.
         let share = if info.kind == FileKind::Link { 6 } else { 3 };
         let most = Cells { columns: room.min(96), rows: (usize::from(state.size().1) / share).min(24) };
-        let (sha256, cells) = (file.file.sha256, most.fit(info.width, info.height));
-        out.extend((0..cells.rows).map(|row| TimelineRow::Picture { indent, sha256, cells, row }));
+        let (id, cells) = (PictureId::of(file), most.fit(info.width, info.height));
+        out.extend((0..cells.rows).map(|row| TimelineRow::Picture { indent, id, cells, row }));
     }
 }
 

@@ -1,7 +1,8 @@
 //! Pictures for a terminal. Each cell is the character `▀` in two colours, and so shows two pixels.
 
 use ratatui::style::Color;
-use rove_client::{Pixels, Preview};
+use rove_client::{AttachedFile, Pixels, Preview};
+use sha2::{Digest as _, Sha256};
 
 /// The colours that a terminal can show, if they are enough for a picture.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,6 +56,18 @@ impl Cells {
         };
         let columns = scaled(2 * self.rows, width, height).min(self.columns);
         Self { columns, rows: scaled(columns, height, width).div_ceil(2).min(self.rows) }
+    }
+}
+
+/// Identifies the preview of a file by all that decides its look. The file's hash is not enough:
+/// any reader can post the same file with another thumbhash or key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PictureId([u8; 32]);
+
+impl PictureId {
+    pub fn of(AttachedFile { file, info }: &AttachedFile) -> Self {
+        let parts = [&file.sha256.0[..], &info.key.0, &info.preview_size.to_be_bytes(), &info.sketch];
+        Self(Sha256::digest(parts.concat()).into())
     }
 }
 

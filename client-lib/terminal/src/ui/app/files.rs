@@ -7,14 +7,13 @@ use std::time::{Duration, Instant};
 
 use rove_client::ids::Seq;
 use rove_client::{Attachment, Conversation, Error, Format, Pixels, Preview};
-use rove_protocol::file::FileHash;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::{App, Done, UiError};
 use crate::files::OPENED;
 use crate::ui::paths;
-use crate::ui::picture::Picture;
+use crate::ui::picture::{Picture, PictureId};
 use crate::ui::state::{FileAction, NOT_OPEN, Outgoing, Overlay};
 use crate::{explain, files};
 
@@ -31,7 +30,7 @@ const RETRY: Duration = Duration::from_secs(5);
 /// The result of a background task.
 pub(super) enum FileDone {
     Queued(Conversation, Outgoing, Result<(), Error>),
-    Preview(FileHash, Result<Option<Picture>, Error>),
+    Preview(PictureId, Result<Option<Picture>, Error>),
     Page(String, Attachment),
     Saved(Result<Vec<PathBuf>, Error>),
     ReadyToOpen(Result<PathBuf, Error>),
@@ -52,7 +51,7 @@ pub(super) struct Transfers {
     /// The number of messages whose files are being encrypted. They are not in the outbox yet.
     pub(super) preparing: usize,
     download: Option<(AbortHandle, watch::Receiver<(u64, u64)>)>,
-    previews: BTreeMap<FileHash, Load>,
+    previews: BTreeMap<PictureId, Load>,
     /// The link in the input at the last tick, and the task that loads its page.
     link: Option<(String, Option<AbortHandle>)>,
     page: Option<Attachment>,
@@ -60,6 +59,8 @@ pub(super) struct Transfers {
 
 impl Transfers {
     pub(super) fn new(profile: &Path) -> Self {
+        // A chat that was killed has left its decrypted copies.
+        _ = std::fs::remove_dir_all(profile.join(OPENED));
         let profile = profile.to_owned();
         Self { profile, preparing: 0, download: None, previews: BTreeMap::new(), link: None, page: None }
     }
@@ -149,10 +150,10 @@ impl App {
                     Err(error) => self.restore(&conversation, message, &error).await,
                 }
             }
-            FileDone::Preview(sha256, result) => {
+            FileDone::Preview(id, result) => {
                 let load = if result.is_ok() { Load::Ended } else { Load::FailedAt(Instant::now()) };
-                self.transfers.previews.insert(sha256, load);
-                self.state.files.pictures.extend(result.ok().flatten().map(|picture| (sha256, picture)));
+                self.transfers.previews.insert(id, load);
+                self.state.files.pictures.extend(result.ok().flatten().map(|picture| (id, picture)));
             }
             FileDone::Page(url, page) => {
                 self.state.files.page = Some((url, page.name().to_owned()));
@@ -302,26 +303,27 @@ impl App {
     pub(super) fn load_previews(&mut self) {
         let Some(open) = self.open.as_ref().filter(|_| self.state.palette.is_some()) else { return };
         let visible = self.state.visible_items().flat_map(|item| &item.files);
-        let visible: Vec<FileHash> =
-            visible.filter(|file| file.info.preview_size > 0).map(|file| file.file.sha256).collect();
+        let visible: Vec<_> = visible.filter(|file| file.info.preview_size > 0).cloned().collect();
         let (previews, pictures) = (&mut self.transfers.previews, &mut self.state.files.pictures);
         if pictures.len().max(previews.len()) > PICTURES {
-            previews.retain(|sha256, load| *load == Load::Running || visible.contains(sha256));
-            pictures.retain(|sha256, _| visible.contains(sha256));
+            let visible: Vec<_> = visible.iter().map(PictureId::of).collect();
+            previews.retain(|id, load| *load == Load::Running || visible.contains(id));
+            pictures.retain(|id, _| visible.contains(id));
         }
         for item in open.shown.items.iter().rev() {
-            for (index, file) in item.files.iter().enumerate().filter(|(_, file)| visible.contains(&file.file.sha256)) {
-                let sha256 = file.file.sha256;
-                if !pictures.contains_key(&sha256) {
-                    pictures.extend(Pixels::from_thumbhash(&file.info.sketch).map(|pixels| (sha256, pixels.into())));
+            for (index, file) in item.files.iter().enumerate().filter(|(_, file)| visible.contains(file)) {
+                let id = PictureId::of(file);
+                if !pictures.contains_key(&id) {
+                    pictures.extend(Pixels::from_thumbhash(&file.info.sketch).map(|pixels| (id, pixels.into())));
                 }
                 let is_due = |load: &Load| matches!(load, Load::FailedAt(time) if time.elapsed() > RETRY);
                 let running = previews.values().filter(|load| **load == Load::Running).count();
-                if running < LOADS && previews.get(&sha256).is_none_or(is_due) {
-                    previews.insert(sha256, Load::Running);
-                    let (open, id) = (open.conversation.clone(), item.id);
+                if running < LOADS && previews.get(&id).is_none_or(is_due) {
+                    previews.insert(id, Load::Running);
+                    let (open, is_posted, item) = (open.conversation.clone(), item.seq.is_some(), item.id);
                     self.jobs.spawn(async move {
-                        Done::File(FileDone::Preview(sha256, decode(open.preview(id, index).await).await))
+                        let preview = unless_damaged(open.preview(item, index).await, is_posted);
+                        Done::File(FileDone::Preview(id, decode(preview).await))
                     });
                 }
             }
@@ -332,6 +334,15 @@ impl App {
 async fn read_picture(path: Option<PathBuf>) -> Result<Option<rove_client::Bytes>, Error> {
     let Some(path) = path else { return Ok(None) };
     files::read_picture(&paths::expand(&path)).await.map(Some)
+}
+
+/// Takes a damaged preview for none. Else a sender could have it downloaded again and again.
+fn unless_damaged(preview: Result<Option<Preview>, Error>, is_posted: bool) -> Result<Option<Preview>, Error> {
+    match preview {
+        // A forwarded message gives this error until it is posted.
+        Err(Error::InvalidArgument(_)) if is_posted => Ok(None),
+        other => other,
+    }
 }
 
 async fn decode(preview: Result<Option<Preview>, Error>) -> Result<Option<Picture>, Error> {
@@ -385,4 +396,26 @@ async fn run_opener(path: PathBuf) -> Done {
         Err(error) => error.to_string(),
     };
     Done::Decided(Ok(format!("{OPENER} failed ({problem}): to download the file, select it and press w")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn decrypted_copies_do_not_outlive_a_chat_that_was_killed() {
+        let profile = tempfile::tempdir().unwrap();
+        let copy = profile.path().join(OPENED).join("a.jpeg");
+        std::fs::create_dir(profile.path().join(OPENED)).unwrap();
+        std::fs::write(&copy, "secret").unwrap();
+        let _next = Transfers::new(profile.path());
+        assert!(!copy.exists());
+    }
+
+    #[test]
+    fn only_a_preview_that_may_still_come_is_requested_again() {
+        let damaged = || Err(Error::InvalidArgument(String::new()));
+        assert!(matches!(unless_damaged(damaged(), true), Ok(None)));
+        assert!(unless_damaged(damaged(), false).is_err() && unless_damaged(Err(Error::Timeout("")), true).is_err());
+    }
 }

@@ -6,7 +6,7 @@ use rove_protocol::file::{FileHash, FileRef};
 use super::*;
 use crate::files::Chosen;
 use crate::files::tests::info;
-use crate::ui::picture::Palette;
+use crate::ui::picture::{Palette, PictureId};
 use crate::ui::state::{FileAction, Outgoing};
 
 const PAGE: &str = "https://lunch.example/menu";
@@ -31,10 +31,10 @@ fn with_files() -> State {
             ..pending(1, 3, "", Mark::Queued)
         },
     ];
-    let mut state = state();
+    let (mut state, boat) = (state(), PictureId::of(&items[0].files[0]));
     state.show(pane(items), "");
     (state.palette, state.files.previews_pages) = (Some(Palette::Full), true);
-    state.files.pictures.insert(FileHash([1; 32]), Pixels { width: 1, height: 2, rgb: vec![9, 8, 7, 1, 2, 3] }.into());
+    state.files.pictures.insert(boat, Pixels { width: 1, height: 2, rgb: vec![9, 8, 7, 1, 2, 3] }.into());
     state
 }
 
@@ -56,6 +56,23 @@ fn files_show_their_names_sizes_previews_and_progress() {
     state.attach(vec![chosen("/home/alice/map.png")]);
     state.files.download = Some((1_000, 30_000));
     golden("files", &state);
+}
+
+#[test]
+fn a_copy_of_a_file_with_other_claims_does_not_share_its_picture() {
+    type Change = fn(&mut FileInfo);
+    let claims: [(Change, bool); 4] = [
+        (|info| info.name = "copy.jpg".into(), true),
+        (|info| info.sketch = "false".into(), false),
+        (|info| info.key.0[0] ^= 1, false),
+        (|info| info.preview_size = 1, false),
+    ];
+    let state = with_files();
+    for (change, is_shared) in claims {
+        let mut copy = state.pane.as_ref().unwrap().items[0].files[0].clone();
+        change(&mut copy.info);
+        assert_eq!(state.files.pictures.contains_key(&PictureId::of(&copy)), is_shared, "{copy:?}");
+    }
 }
 
 #[test]

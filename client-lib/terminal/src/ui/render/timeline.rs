@@ -42,9 +42,9 @@ fn render_row(state: &State, row: &TimelineRow, frame: &mut Frame<'_>, area: Rec
         TimelineRow::Aside { text, bad } => {
             Line::styled(text, if *bad { colour(state, Color::Red) } else { dim(state) })
         }
-        TimelineRow::Picture { indent, sha256, cells, row } => {
+        TimelineRow::Picture { indent, id, cells, row } => {
             let mut line = Line::raw(" ".repeat(*indent));
-            match state.files.pictures.get(sha256) {
+            match state.files.pictures.get(id) {
                 Some(picture) => line.extend(picture_row(state, picture, *cells, *row)),
                 None => line.push_span(Span::styled("░".repeat(cells.columns), dim(state))),
             }

@@ -5,13 +5,12 @@ use std::path::PathBuf;
 
 use rove_client::ids::{ConversationId, Seq};
 use rove_client::{FileKind, GroupLink, SpanKind};
-use rove_protocol::file::FileHash;
 use rove_protocol::limits::FILES_PER_POST;
 
 use super::{Action, Item, NOT_OPEN, Overlay, Picker, State, Step};
 use crate::files::{self, Chosen};
 use crate::ui::layout;
-use crate::ui::picture::Picture;
+use crate::ui::picture::{Picture, PictureId};
 
 /// A request to the program about files.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,7 +62,7 @@ pub struct Files {
     /// The files for the next message of each conversation.
     pub attached: BTreeMap<ConversationId, Vec<Chosen>>,
     /// The decoded previews of messages.
-    pub pictures: BTreeMap<FileHash, Picture>,
+    pub pictures: BTreeMap<PictureId, Picture>,
     /// The received and the total bytes of the download in progress.
     pub download: Option<(u64, u64)>,
     pub previews_pages: bool,
