@@ -240,11 +240,13 @@ impl Disk {
         Ok(existing(fs::metadata(self.path(scope, file.sha256)))?.is_some_and(|found| found.len() == file.size))
     }
 
-    /// Reads up to `length` bytes of the posted file, or else of the upload. Returns no bytes if
-    /// there is neither.
+    /// Reads up to `length` bytes of an upload. Returns no bytes if it does not exist.
+    ///
+    /// Only a node's own copy is read from the posted file. Otherwise an account that knows the
+    /// hash could send any bytes, and the other nodes would copy the right ones into its upload.
     pub(super) fn read(&self, upload: Upload, offset: u64, length: usize) -> io::Result<Bytes> {
-        let posted = self.path(upload.scope, upload.file.sha256);
-        for path in [posted, self.upload_path(upload, PART), self.upload_path(upload, DONE)] {
+        let posted = (upload.account == Upload::NO_ACCOUNT).then(|| self.path(upload.scope, upload.file.sha256));
+        for path in posted.into_iter().chain([PART, DONE].map(|state| self.upload_path(upload, state))) {
             let Some(file) = existing(File::open(path))? else { continue };
             let left = file.metadata()?.len().min(upload.file.size).saturating_sub(offset);
             let mut bytes = vec![0; usize::try_from(left).unwrap_or(CHUNK).min(length).min(CHUNK)];

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant, SystemTime};
 use futures::{StreamExt as _, stream};
 use http::Method;
 use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::registry::ErrorCode;
 use rove_tests::http3::metric;
 use rove_tests::{Cluster, Server, answered, until};
 use serde_json::Value;
@@ -107,6 +108,26 @@ async fn a_file_survives_a_kill_during_its_upload_and_after_its_post() {
     let download = Http::new(cluster.node(1), &alice.token).download(group, seq, &file).await;
     assert!(download.body == file.bytes, "{}", download.status);
     on_three_nodes(&cluster, group, &file).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rove_10_4_2_nodes_do_not_mend_a_false_upload_with_the_posted_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let (cluster, alice) = start(dir.path()).await;
+    let mut session = alice.connect(cluster.node(1)).await;
+    let (group, file) = (session.group(1, "Files", &[]).await, File::random(1_000));
+    let nodes = [1, 2, 3].map(|node| Http::new(cluster.node(node), &alice.token));
+    nodes[0].share(&mut session, group, &file).await;
+    on_three_nodes(&cluster, group, &file).await;
+    for node in cluster.ids() {
+        uploads_ended(cluster.node(node), &alice).await;
+    }
+
+    // This sender knows only the hash, and has guessed the last byte.
+    let guess = File { bytes: [&[0; 999], &file.bytes[999..]].concat().into(), sha256: file.sha256 };
+    nodes[0].upload_range(group, &guess, 0..999).await;
+    assert_ne!(nodes[1].piece(group, &guess, 999..1_000).await.status, 201);
+    assert_eq!(session.try_post(group, files_post(&[file.reference()])).await, Err(ErrorCode::FileMissing));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -32,8 +32,8 @@ pub enum Question {
     Cancel { scope: Scope, account: AccountId, sha256: FileHash },
     /// Asks whether the node has a posted file. Answer: [`Holding`].
     Has { scope: Scope, file: FileRef },
-    /// Asks for bytes of a posted file, or else of the upload. Answer: up to `length` bytes, as
-    /// they are.
+    /// Asks for bytes of an upload; for [`Upload::copy_of`], first of the posted file. Answer: up
+    /// to `length` bytes, as they are.
     Read { upload: Upload, offset: u64, length: u32 },
     /// Reports that the node's bytes of a posted file had the wrong hash. Answer: `()`.
     Suspect { scope: Scope, file: FileRef },
