@@ -21,6 +21,8 @@ mod peers;
 mod reading;
 mod repair;
 mod rows;
+#[cfg(test)]
+mod tests;
 mod upkeep;
 mod uploads;
 mod work;

@@ -58,7 +58,7 @@ impl Media {
     /// Keeps, copies or deletes one file, as its row demands.
     async fn settle(&self, scope: Scope, sha256: FileHash) -> Result<(), MediaError> {
         let mut has_caught_up = false;
-        loop {
+        let is_released = loop {
             // An incomplete state lacks rows, and a replica that has just started knows no voters.
             if self.0.node.is_restoring() || self.voters(scope).is_empty() {
                 return Err(MediaError::Unavailable);
@@ -85,13 +85,23 @@ impl Media {
                     if !survey.is_on_all_voters() && !self.is_in_bucket(scope, file).await? {
                         return Err(MediaError::Unavailable);
                     }
-                    break;
+                    break true;
                 }
-                _ => break,
+                _ => break false,
             }
+        };
+        // The file may be posted again at any time. The end of that upload needs this lock, so it
+        // either follows the deletion and restores the file, or its row is found here.
+        let lock = self.0.writing.lock(scope, sha256).await;
+        if !is_released && self.row(scope, sha256).await?.is_some() {
+            return Ok(());
         }
-        self.change(scope, sha256, move |disk| disk.delete(scope, sha256)).await?;
-        self.delete_copy(scope, sha256).await
+        self.on_disk(move |disk| {
+            let _lock = lock;
+            disk.delete(scope, sha256)?;
+            disk.delete_upload(scope, Upload::NO_ACCOUNT, sha256)
+        })
+        .await
     }
 
     async fn delete_copy(&self, scope: Scope, sha256: FileHash) -> Result<(), MediaError> {
