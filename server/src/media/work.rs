@@ -74,25 +74,39 @@ impl Locks {
 pub(super) struct Pace {
     mb_per_s: u64,
     /// The time at which the bytes so far are paid for.
-    next: Mutex<Instant>,
+    next: tokio::sync::Mutex<Instant>,
 }
 
 impl Pace {
     pub(super) fn new(mb_per_s: u64) -> Self {
-        Self { mb_per_s: mb_per_s.max(1), next: Mutex::new(Instant::now()) }
+        Self { mb_per_s: mb_per_s.max(1), next: Instant::now().into() }
     }
 
-    /// Waits until it is the turn of `bytes`. Callers are served in order.
+    /// Waits until it is the turn of `bytes`. Callers are served in order. A caller pays only when
+    /// its turn has come, so cancelled requests cannot lengthen the queue.
     pub(super) async fn wait(&self, bytes: usize) {
         let now = Instant::now();
-        let turn = {
-            let mut next = self.next.lock();
-            let turn = now.max(*next);
-            *next = turn + Duration::from_micros(bytes as u64 / self.mb_per_s);
-            turn
-        };
-        if turn > now {
+        let mut next = self.next.lock().await;
+        let turn = now.max(*next);
+        if turn > Instant::now() {
             tokio::time::sleep_until(turn).await;
         }
+        *next = turn + Duration::from_micros(bytes as u64 / self.mb_per_s);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_caller_that_gives_up_takes_no_time_from_later_ones() {
+        let mut pace = Pace::new(1);
+        pace.wait(1_000_000_000).await;
+        let paid = *pace.next.get_mut();
+        assert!(pace.wait(1_000_000).now_or_never().is_none());
+        assert_eq!(*pace.next.get_mut(), paid);
     }
 }
