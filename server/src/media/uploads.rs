@@ -92,12 +92,26 @@ impl Media {
             return Err(MediaError::TooLarge);
         }
         self.end_posted_uploads().await?;
-        let unposted = self.on_disk(move |disk| disk.unposted(upload.account)).await?;
-        let bytes = unposted.iter().fold(size, |sum, size| sum.saturating_add(*size));
-        if unposted.len() >= UNPOSTED_UPLOADS || bytes > config.unposted_mib << 20 {
+        let mut unposted = self.on_disk(move |disk| disk.unposted(upload.account)).await?;
+        unposted.push(size);
+        if !may_be_unposted(&unposted, config.unposted_mib) {
             return Err(MediaError::TooManyUnposted);
         }
         self.check_room(upload, size).await
+    }
+
+    /// Creates an upload, and checks the limit of its account again. Only now does the upload
+    /// count, so others may have been admitted while the client held back its first byte.
+    async fn begin(&self, upload: Upload) -> Result<(), MediaError> {
+        let (Upload { scope, file, account }, most_mib) = (upload, self.config().unposted_mib);
+        let begin = move |disk: &Disk| {
+            disk.write(upload, 0, &[])?;
+            if may_be_unposted(&disk.unposted(account)?, most_mib) {
+                return Ok(Ok(()));
+            }
+            disk.cancel(scope, account, file.sha256).map(|()| Err(MediaError::TooManyUnposted))
+        };
+        self.change(scope, file.sha256, begin).await?
     }
 
     /// Writes a body to the disk of this node, and reports its end in `written`. An item `None`
@@ -118,6 +132,9 @@ impl Media {
             }
             // A body that is cut before its first byte begins no upload.
             if !bytes.is_empty() || end == Some(Ok(())) {
+                if offset == 0 {
+                    self.begin(upload).await?;
+                }
                 self.write(upload, offset, bytes).await?;
                 written.send_replace(next);
             }
@@ -219,6 +236,11 @@ impl Media {
         let _ = self.0.node.catch_up(self.partition(scope)).await;
         self.end_posted_uploads().await
     }
+}
+
+/// Returns whether an account may have unposted uploads of these sizes.
+fn may_be_unposted(sizes: &[u64], most_mib: u64) -> bool {
+    sizes.len() <= UNPOSTED_UPLOADS && sizes.iter().copied().fold(0, u64::saturating_add) <= most_mib << 20
 }
 
 /// Collects about one chunk of a body. Also returns how the body has ended, if it has.

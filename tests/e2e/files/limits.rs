@@ -39,6 +39,27 @@ async fn rove_10_3_4_the_announced_limits_refuse_an_upload_at_its_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_upload_that_holds_back_its_first_byte_does_not_escape_the_limit() {
+    let alone = Alone::start("\n[media]\nunposted_mib = 1\n").await;
+    let (http, group) = (&alone.http, alone.group);
+    let (late, other) = (File::random(MIB), File::random(MIB));
+    let (path, length) = (late.upload_path(group), MIB.to_string());
+    let (fields, (sender, body)) = ([("upload-length", length.as_str())], futures::channel::mpsc::unbounded());
+    let (answer, ()) = tokio::join!(http.send(Method::PUT, &path, &fields, body.boxed()), async {
+        // These requests usually leave the first one the time to pass its checks.
+        for _ in 0..5 {
+            assert_eq!(http.progress(group, &other).await.status, 404);
+        }
+        http.upload_range(group, &other, 0..1).await;
+        // The server may have refused the request already.
+        let _ = sender.unbounded_send(late.bytes.slice(..1));
+        drop(sender);
+    });
+    assert_ne!(answer.map(|answer| answer.status).ok(), Some(204));
+    assert_eq!(http.progress(group, &late).await.status, 404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn rove_10_3_5_uploads_stop_long_before_posts_lack_space() {
     // The free space may change by a factor of three during the test.
     let space = nix::sys::statvfs::statvfs(&std::env::temp_dir()).unwrap();
