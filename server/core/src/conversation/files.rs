@@ -31,7 +31,7 @@ fn picture_of(settings: &Settings) -> Option<FileRef> {
     Some(GroupPicture::decode_body(settings.get(Setting::Picture)?.clone()).ok()?.file)
 }
 
-fn total_size(files: &[FileRef]) -> u64 {
+pub(super) fn total_size(files: &[FileRef]) -> u64 {
     files.iter().fold(0, |sum, file| sum.saturating_add(file.size))
 }
 
@@ -93,7 +93,7 @@ impl<S: StateRead> Applier<'_, S> {
     ) -> Result<(), ReadError> {
         if !files.is_empty() {
             self.hold(id, &files)?;
-            self.change_used(author, |used| used.saturating_add(total_size(&files)))?;
+            self.change_used(author, total_size(&files), u64::saturating_add)?;
             self.effects.push(Effect::FilesAttached { conversation: id, account: author, files });
         }
         Ok(())
@@ -105,7 +105,7 @@ impl<S: StateRead> Applier<'_, S> {
         if event.kind != EventKind::Message || files.is_empty() {
             return Ok(());
         }
-        self.change_used(event.author, |used| used.saturating_sub(total_size(&files)))?;
+        self.change_used(event.author, total_size(&files), u64::saturating_sub)?;
         self.release(id, &files)
     }
 
@@ -195,9 +195,19 @@ impl<S: StateRead> Applier<'_, S> {
         Ok(row)
     }
 
-    fn change_used(&mut self, account: AccountId, change: impl FnOnce(u64) -> u64) -> Result<(), ReadError> {
+    /// Adds `by` to the bytes that an account uses, or subtracts it.
+    pub(super) fn change_used(
+        &mut self,
+        account: AccountId,
+        by: u64,
+        change: fn(u64, u64) -> u64,
+    ) -> Result<(), ReadError> {
+        // Earlier apply versions have no files, and must not write this row.
+        if by == 0 {
+            return Ok(());
+        }
         let key = keys::used(self.rows.partition, account);
-        let bytes = change(self.uncached::<UsedRow>(&key)?.unwrap_or_default().bytes);
+        let bytes = change(self.uncached::<UsedRow>(&key)?.unwrap_or_default().bytes, by);
         self.set_row(key, (bytes > 0).then_some(&UsedRow { bytes }));
         Ok(())
     }

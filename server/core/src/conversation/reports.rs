@@ -7,7 +7,7 @@ use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{Audience, ErrorCode, ReportReason};
 
-use super::files::files_of;
+use super::files::{files_of, total_size};
 use super::machine::{Applier, failed};
 use super::rows::{PrivacyRow, ReportRow, Row};
 use super::{ReadError, keys};
@@ -20,8 +20,19 @@ const REPORTED_BYTES: usize = 64 * 1024;
 impl ReportRow {
     /// Returns the files that the report holds, once for each event that names them.
     pub fn files(&self) -> Vec<FileRef> {
-        let events = self.events.iter().filter_map(|body| Event::decode_body(Bytes::copy_from_slice(body)).ok());
-        events.flat_map(|event| files_of(&event)).collect()
+        self.decoded_events().flat_map(|event| files_of(&event)).collect()
+    }
+
+    /// Returns the size of the reporter's own files in the report. They count for its quota, or it
+    /// could report and delete its messages to store any amount. The files of other authors do not
+    /// count, because their quota would reveal the report.
+    fn own_bytes(&self) -> u64 {
+        let own = self.decoded_events().filter(|event| event.author == self.reporter);
+        total_size(&own.flat_map(|event| files_of(&event)).collect::<Vec<_>>())
+    }
+
+    fn decoded_events(&self) -> impl Iterator<Item = Event> {
+        self.events.iter().filter_map(|body| Event::decode_body(Bytes::copy_from_slice(body)).ok())
     }
 }
 
@@ -63,6 +74,7 @@ impl<S: StateRead> Applier<'_, S> {
             closed: false,
         };
         self.hold(id, &report.files())?;
+        self.change_used(report.reporter, report.own_bytes(), u64::saturating_add)?;
         let number = self.change(id);
         self.append_row(keys::report(partition, number), report.encode(self.row.apply_version));
         Ok(ConversationOutcome::Done)
@@ -74,6 +86,7 @@ impl<S: StateRead> Applier<'_, S> {
         let Some(row) = self.appended_row(&key)? else { return Ok(failed(ErrorCode::NotFound)) };
         let open = ReportRow::decode(&row)?;
         self.release(open.conversation, &open.files())?;
+        self.change_used(open.reporter, open.own_bytes(), u64::saturating_sub)?;
         let report = ReportRow { comment: String::new(), events: Vec::new(), closed: true, ..open };
         self.append_row(key, report.encode(self.row.apply_version));
         Ok(ConversationOutcome::Done)

@@ -191,6 +191,19 @@ fn rove_10_4_8_an_open_report_holds_files_but_not_for_members() {
 }
 
 #[test]
+fn a_report_of_its_own_messages_does_not_free_the_quota_of_an_account() {
+    let (mut world, conversation) = edited(None);
+    let (used, actor, account, seqs) = (world.used(bob()), bob(), alice().account, vec![Seq(2)]);
+    let (reason, comment) = (ReportReason::Spam, String::new());
+    assert_eq!(world.run(ConversationCommand::Report { actor, conversation, account, seqs, reason, comment }), DONE);
+    world.delete(conversation, bob(), 4, 2);
+    assert_eq!((world.held(), world.used(bob())), (vec![1, 2], used));
+    let report = read::reports(&world.store, PARTITION, &|_| true, 9).unwrap().pop().unwrap().0;
+    assert_eq!(world.close(report), [1, 2]);
+    assert_gone(&world, conversation);
+}
+
+#[test]
 fn closing_a_report_twice_keeps_the_files_of_other_holders() {
     let (mut world, id) = edited(None);
     let (first, second) = (world.report_bob(id, &[2]), world.report_bob(id, &[4]));
