@@ -65,8 +65,8 @@ impl Conversation {
         queued.await
     }
 
-    /// Returns the preview of the file at `index` of [`TimelineItem::files`]. `None` if the file has
-    /// no preview, or one that is not safe to show.
+    /// Returns the preview of the file at `index` of [`TimelineItem::files`]. `None` if the file
+    /// has no preview, or one that is not safe to show.
     ///
     /// # Errors
     /// The errors of [`Conversation::read_file`].

@@ -83,7 +83,7 @@ impl Fetcher {
         blocking(move || picture::describe(&bytes)).await.ok()
     }
 
-    /// Returns the URL after redirects, and the beginning of a body whose type starts with `wanted`.
+    /// Returns the URL after redirects, and the first bytes. Their type must start with `wanted`.
     async fn get(&self, mut url: Url, wanted: &str) -> Result<(Url, Vec<u8>), Error> {
         for _ in 0..=REDIRECTS {
             let mut http = self.connect(&url).await?;
