@@ -110,7 +110,8 @@ pub struct SendArgs {
     #[arg(long = "file", value_name = "PATH")]
     files: Vec<PathBuf>,
 
-    /// Send pictures unchanged [default: encode them anew, without their location]
+    /// Send pictures unchanged [default: JPEG, PNG and WebP lose their location; HEIC and videos
+    /// keep it]
     #[arg(long, requires = "files")]
     as_file: bool,
 

@@ -41,6 +41,7 @@ async function attach({ step, alice, group, arrived, bytesOf, saved, look }: Wor
     await hand(alice, ".scroller", "drop", dropped);
     await alice.misses("Drop files here", "h2");
     await pictures(alice, ".tray", 3);
+    await alice.misses("location", ".tray p");
     await look("tray");
     await alice.click("Remove wrong.txt", "Settings");
     await alice.enter(GROUP);

@@ -2,7 +2,7 @@
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { chooseFiles, touch } from "../platform/files.ts";
-import { useBlobUrl } from "../state/hooks.ts";
+import { useBlobUrl, useLoad } from "../state/hooks.ts";
 import { Empty, IconButton } from "../ui/basics.tsx";
 import { Switch } from "../ui/form.tsx";
 import { formatLength, formatSize } from "../ui/format.ts";
@@ -106,6 +106,7 @@ export function TrayView({ tray, onChange }: { tray: Tray; onChange(): void }) {
               <Waiting key={file} file={file} onRemove={() => tray.remove(file)} />
             ))}
           </ul>
+          {!tray.asFiles.value && <Unchanged files={files} />}
           {files.some(isMedia) && (
             <Switch
               label={`Send as ${files.length > 1 ? "files" : "a file"}: full quality, with any location data`}
@@ -117,6 +118,14 @@ export function TrayView({ tray, onChange }: { tray: Tray; onChange(): void }) {
       )}
     </>
   );
+}
+
+/** Names the videos, and the photos that cannot be encoded anew, such as HEIC or very large ones. */
+function Unchanged({ files }: { files: readonly Attached[] }) {
+  const { value = [] } = useLoad(() => Promise.all(files.filter(isMedia).map(prepare)), [files]);
+  const unchanged = value.filter(({ described }) => described?.kind !== "picture");
+  if (unchanged.length === 0) return null;
+  return <p role="status">Sent unchanged, with any location data: {unchanged.map(({ name }) => name).join(", ")}</p>;
 }
 
 function Waiting({ file, onRemove }: { file: Attached; onRemove(): void }) {
