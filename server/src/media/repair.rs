@@ -242,11 +242,10 @@ impl Media {
         let Found { scope, file, is_damaged, age } = found;
         match self.row(scope, file.sha256).await? {
             Some(_) if self.votes(scope) => return Ok(true),
-            Some(_) => {}
             None if age < HELD_FOR.min(self.config().keep_unposted()) => return Ok(true),
             // The node may have been started with an empty or a wrong data directory by mistake.
             None if !self.is_known(scope).await? => return Ok(true),
-            None => {}
+            _ => {}
         }
         self.settle(scope, file.sha256).await?;
         if is_damaged && !self.votes(scope) {

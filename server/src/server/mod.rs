@@ -374,9 +374,8 @@ impl Running {
         let asking = nodes.clone().watch(shutdown.clone());
         let expiry = Expiry::new(node.clone(), served.clone(), transport.clone());
         let expiring = expiry.clone().watch(shutdown.clone());
-        let data_dir = config.data_dir.clone();
-        let space = move || space_of(&data_dir);
-        let duties = carry_out_duties(nodes.clone(), disk_reserve.clone(), space, shutdown.clone());
+        let dir = config.data_dir.clone();
+        let duties = carry_out_duties(nodes.clone(), disk_reserve.clone(), move || space_of(&dir), shutdown.clone());
         let drainer = Arc::new(Drainer::new(nodes.clone(), drain));
         let raising = raise(node.clone(), roster.clone(), shutdown.clone());
         let erasing = erasure::watch(node.clone(), config.erase_within(), shutdown.clone());
