@@ -35,6 +35,15 @@ describe("the calls", { timeout: 2 * PATIENCE_MS }, () => {
     return { alice, bob, mine, theirs: await bob.conversation(mine.id) };
   }
 
+  call("a request to a stranger arrives without the preview of its link", async () => {
+    const [alice, bob] = await Promise.all([signUp(), signUp()]);
+    const [mine, url] = [await alice.createDirect(bob.handle), "https://lunch.example/"];
+    const page = { data: new Blob([]), name: "Menu", described: { kind: "link", url } } as const;
+    await (await mine.sendFiles([page], { caption: `See ${url}` })).posted();
+    const arrived = await item(await bob.conversation(mine.id), ({ kind }) => kind === "message");
+    assert.deepEqual([arrived.text, arrived.files], [`See ${url}`, []]);
+  });
+
   call("messages are edited, answered, read, found and deleted", async () => {
     const { alice, bob, mine, theirs } = await contacts();
     const post = await mine.send("a **boat**", { formatted: true });
