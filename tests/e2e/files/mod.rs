@@ -14,13 +14,13 @@ mod bucket;
 pub(crate) mod client;
 mod cluster;
 mod deletion;
-mod limits;
-mod memory;
-mod transfers;
 mod journey;
 mod library;
+mod limits;
+mod memory;
 mod relay;
 mod terminal;
+mod transfers;
 
 use std::ops::Range;
 
