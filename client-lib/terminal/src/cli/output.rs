@@ -85,8 +85,10 @@ pub fn event_json(conversation: ConversationId, me: AccountId, author: &str, sto
 
 /// Returns the text or the caption of an event, and its files with cleaned names.
 fn message(stored: &StoredEvent) -> Option<(String, Vec<FileInfo>)> {
-    if stored.event.content_type != ContentType::Files {
-        return Some((stored.text()?.to_owned(), Vec::new()));
+    match stored.event.content_type {
+        ContentType::Text => return Some((stored.text()?.to_owned(), Vec::new())),
+        ContentType::Files => {}
+        _ => return None,
     }
     let Attachments { caption, files } = Attachments::decode_body(stored.event.body.clone()).ok()?;
     let cleaned = |file: &FileInfo| match file.kind {
@@ -263,6 +265,19 @@ mod tests {
         let value = event_json(ConversationId([2; 16]), AccountId(1), "bob", &stored);
         assert!(value["files"][0]["name"] == name && value["files"][0]["size"] == 2_500, "{value}");
         assert!(!value.to_string().contains("key") && value.get("body_hex").is_none(), "{value}");
+    }
+
+    #[test]
+    fn only_texts_and_captions_are_printed_as_text() {
+        for (kind, content_type, body, line) in [
+            (EventKind::Message, ContentType::Erased, "", "* bob: a deleted message"),
+            (EventKind::Reaction, ContentType::None, "", "* bob removed reactions to 0"),
+            (EventKind::SettingsChanged, ContentType::None, "\u{5}Lunch", "* bob changed the title"),
+        ] {
+            let mut stored = stored(body);
+            (stored.event.kind, stored.event.content_type) = (kind, content_type);
+            assert_eq!(event_text("bob", &stored, &TimeZone::UTC), format!("2026-11-24 09:00:00 {line}"));
+        }
     }
 
     #[test]
