@@ -33,6 +33,8 @@ const RETRY_WITHIN: Duration = Duration::from_secs(10);
 pub(in crate::media) enum ObjectError {
     #[error("the object store does not have the file")]
     NotFound,
+    #[error("the bucket does not exist: create it, or correct media.bucket.url")]
+    NoBucket,
     #[error("the local file is damaged or cannot be read")]
     Source,
     #[error(transparent)]
@@ -62,12 +64,32 @@ macro_rules! build {
         for (key, value) in $section.all_options()? {
             builder = builder.with_config(option(&key)?, value);
         }
+        let value = |key| builder.get_config_value(&option(key).ok()?);
+        check_endpoint(value("endpoint").as_deref(), value("allow_http").as_deref())?;
         Arc::new(builder.build().map_err(|error| error.to_string())?)
     }};
 }
 
 fn option<K: FromStr>(key: &str) -> Result<K, String> {
     key.parse().map_err(|_| format!("the option `{key}` is unknown; docs/files.md lists the usual ones"))
+}
+
+/// `object_store` accepts any endpoint. It then panics, or fails each request without a reason.
+fn check_endpoint(endpoint: Option<&str>, allow_http: Option<&str>) -> Result<(), &'static str> {
+    let Some(endpoint) = endpoint else { return Ok(()) };
+    match (endpoint.parse::<http::Uri>().unwrap_or_default().scheme_str(), allow_http) {
+        (Some("http"), Some("false")) => Err("an endpoint with http:// needs the option allow_http = \"true\""),
+        (Some("http" | "https"), _) => Ok(()),
+        _ => Err("the option `endpoint` must be an address such as https://s3.example"),
+    }
+}
+
+/// Converts the error of a write. There, "not found" means the bucket and not the object.
+fn write_error(error: object_store::Error) -> ObjectError {
+    match error {
+        object_store::Error::NotFound { .. } => ObjectError::NoBucket,
+        other => ObjectError::Store(other),
+    }
 }
 
 impl Objects {
@@ -112,10 +134,10 @@ impl Objects {
         if file.size < PART as u64 {
             let whole = parts.next().await?;
             parts.verify()?;
-            self.store.put(&path, whole).await?;
+            self.store.put(&path, whole).await.map_err(write_error)?;
             return Ok(());
         }
-        let mut upload = self.store.put_multipart(&path).await?;
+        let mut upload = self.store.put_multipart(&path).await.map_err(write_error)?;
         let sent = parts.send(&mut *upload).await;
         if sent.is_err() {
             // If this fails too, the bucket's rule for incomplete uploads removes the parts.
@@ -242,5 +264,19 @@ mod tests {
         assert_eq!(open("s3://bucket/chat/files/", "region").unwrap(), "chat/files");
         assert!(open("ftp://bucket", "region").unwrap_err().contains("s3://"));
         assert!(open("s3://bucket", "regoin").unwrap_err().contains("`regoin`"));
+    }
+
+    #[test]
+    fn an_endpoint_that_cannot_work_is_refused_at_the_start() {
+        let open = |endpoint: &str, allow_http: &str| {
+            let options = [("endpoint", endpoint), ("allow_http", allow_http)];
+            let options = options.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+            Objects::open(&BucketSection { url: "s3://bucket".to_owned(), options, ..BucketSection::default() })
+        };
+        assert!(open("https://s3.example", "false").is_ok() && open("http://127.0.0.1:9000", "true").is_ok());
+        assert!(open("http://127.0.0.1:9000", "false").unwrap_err().contains("allow_http"));
+        for endpoint in ["127.0.0.1:9000", "s3.example", "https://s3 .example"] {
+            assert!(open(endpoint, "true").unwrap_err().contains("`endpoint`"), "{endpoint}");
+        }
     }
 }
