@@ -154,7 +154,8 @@ impl Attachment {
         };
         let mut bytes = Vec::new();
         source.take(LARGEST as u64 + 1).read_to_end(&mut bytes).map_err(|error| self.unreadable(&error))?;
-        let (bytes, details) = prepare(bytes.into())?;
+        let advice = |error| Error::InvalidArgument(format!("{} can only be sent as a file: {error}", self.name));
+        let (bytes, details) = prepare(bytes.into()).map_err(advice)?;
         let mut name = PathBuf::from(self.name);
         if details.media_type != format.media_type() {
             name.set_extension(details.media_type.trim_start_matches("image/"));
@@ -266,6 +267,14 @@ mod tests {
     fn a_long_title_is_cut_between_characters() {
         let link = Attachment::link("https://example.org", &"ä".repeat(200), "short", MediaDetails::default());
         assert_eq!((link.name(), link.description()), ("ä".repeat(127).as_str(), "short"));
+    }
+
+    #[cfg(feature = "previews")]
+    #[test]
+    fn the_error_for_a_damaged_picture_begins_with_its_name() {
+        let photo = super::super::picture::tests::photo(64, 32);
+        let error = sealed(Attachment::from_bytes("lake.jpg", photo[..40].to_vec())).unwrap_err().to_string();
+        assert!(error.starts_with("lake.jpg can only be sent as a file: ") && !error.contains('\n'), "{error}");
     }
 
     #[cfg(feature = "previews")]

@@ -38,7 +38,7 @@ struct Decoded {
 }
 
 fn unreadable(reason: impl std::fmt::Display) -> Error {
-    Error::InvalidArgument(format!("the picture cannot be read ({reason}); it can only be sent as a file"))
+    Error::InvalidArgument(format!("the picture cannot be read ({})", reason.to_string().trim_end()))
 }
 
 /// Decodes a picture of at most `pixels` pixels. The first bytes decide its format.

@@ -36,7 +36,8 @@ impl Chosen {
 pub fn inspect(path: &Path) -> Result<std::fs::Metadata, String> {
     match std::fs::metadata(path) {
         Ok(metadata) if metadata.is_file() => Ok(metadata),
-        Ok(_) => Err(format!("{} is not a file: pack a folder into an archive first", shown(path))),
+        Ok(metadata) if metadata.is_dir() => Err(format!("{} is not a file: pack it into an archive", shown(path))),
+        Ok(_) => Err(format!("{} is a pipe or a device: save its content in a file first", shown(path))),
         Err(error) => Err(format!("could not read {}: {error}", shown(path))),
     }
 }

@@ -30,7 +30,8 @@ pub enum Command {
   rove download '#build' 17 --stdout | tar xz
   rove tail bob --json | jq 'select(.files) | .seq'
 
-Names are cleaned, and no file is replaced: a second boat.jpg becomes boat (2).jpg.")]
+Names are cleaned, and no file is replaced: a second boat.jpg becomes boat (2).jpg.
+The command fails if no byte arrives for 90 s.")]
     Download(DownloadArgs),
 
     /// Show or set an avatar, or the picture of a group

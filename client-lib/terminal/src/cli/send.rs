@@ -33,7 +33,8 @@ pub enum Command {
   rove send bob --file boat.jpg --file map.png Our trip
   rove send '#build' --file screenshot.png --as-file
 
-If an upload is interrupted, repeat the command: it continues where it has stopped.")]
+If an upload is interrupted, repeat the command: it continues where it has stopped.
+A rejected message stays on this device: retry or delete it in `rove open`.")]
     Send {
         #[command(flatten)]
         post: PostArgs,
