@@ -37,9 +37,8 @@ impl Media {
         if has_room(&upload, bytes, free, reserve) { Ok(()) } else { Err(MediaError::DiskFull) }
     }
 
-    /// Writes bytes of an upload to the disk of this node.
+    /// Writes bytes of an upload to the disk of this node. The caller keeps the pace.
     pub(super) async fn write(&self, upload: Upload, offset: u64, bytes: Bytes) -> Result<(), MediaError> {
-        self.0.pace.wait(bytes.len()).await;
         self.check_room(upload, bytes.len() as u64).await?;
         let written = self.change(upload.scope, upload.file.sha256, move |disk| disk.write(upload, offset, &bytes));
         if written.await? { Ok(()) } else { Err(MediaError::Interrupted) }
@@ -76,6 +75,7 @@ impl Media {
                 return Err(MediaError::Unavailable);
             }
             let next = offset + bytes.len() as u64;
+            self.0.pace.wait(bytes.len()).await;
             self.write(upload, offset, bytes).await?;
             offset = next;
         }

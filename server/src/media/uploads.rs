@@ -135,6 +135,7 @@ impl Media {
                 if offset == 0 {
                     self.begin(upload).await?;
                 }
+                self.0.pace.wait_as_client(bytes.len()).await;
                 self.write(upload, offset, bytes).await?;
                 written.send_replace(next);
             }

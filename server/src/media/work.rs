@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rove_core::media::Scope;
 use rove_protocol::file::FileHash;
-use tokio::sync::OwnedMutexGuard;
+use tokio::sync::{OwnedMutexGuard, Semaphore};
 use tokio::time::Instant;
 
 use super::disk::Disk;
@@ -16,6 +16,9 @@ use super::{Media, MediaError, disk_failed};
 
 /// Limit of threads that wait for the disk. 32 keep a fast disk busy.
 pub(super) const DISK_THREADS: usize = 32;
+/// Writes of clients that may be ahead of a copy. 4: as many as the copies of a repair, so that
+/// each side gets half of the rate.
+const CLIENTS_IN_LINE: usize = 4;
 
 impl Media {
     /// Runs `work` on a thread that may block. It runs to its end even if the future is dropped.
@@ -75,11 +78,12 @@ pub(super) struct Pace {
     mb_per_s: u64,
     /// The time at which the bytes so far are paid for.
     next: tokio::sync::Mutex<Instant>,
+    clients: Semaphore,
 }
 
 impl Pace {
     pub(super) fn new(mb_per_s: u64) -> Self {
-        Self { mb_per_s: mb_per_s.max(1), next: Instant::now().into() }
+        Self { mb_per_s: mb_per_s.max(1), next: Instant::now().into(), clients: Semaphore::new(CLIENTS_IN_LINE) }
     }
 
     /// Waits until it is the turn of `bytes`. Callers are served in order. A caller pays only when
@@ -92,6 +96,13 @@ impl Pace {
             tokio::time::sleep_until(turn).await;
         }
         *next = turn + Duration::from_micros(bytes as u64 / self.mb_per_s);
+    }
+
+    /// Waits like [`Pace::wait`], for bytes from a client. Behind hundreds of uploads, a copy from
+    /// another node would time out before its turn, and no upload would reach a majority.
+    pub(super) async fn wait_as_client(&self, bytes: usize) {
+        let _place = self.clients.acquire().await;
+        self.wait(bytes).await;
     }
 }
 
@@ -108,5 +119,24 @@ mod tests {
         let paid = *pace.next.get_mut();
         assert!(pace.wait(1_000_000).now_or_never().is_none());
         assert_eq!(*pace.next.get_mut(), paid);
+    }
+
+    #[tokio::test]
+    async fn a_copy_does_not_wait_behind_all_uploads() {
+        let (pace, served) = (Pace::new(1), Mutex::new(0));
+        let upload = async || {
+            pace.wait_as_client(1_000).await;
+            *served.lock() += 1;
+        };
+        let copy = async {
+            pace.wait(1_000).await;
+            *served.lock()
+        };
+        // All callers arrive while the line stands still, and the copy is the last one.
+        let line = pace.next.lock().await;
+        let mut all = std::pin::pin!(futures::future::join(futures::future::join_all((0..20).map(|_| upload())), copy));
+        assert!(futures::poll!(&mut all).is_pending());
+        drop(line);
+        assert_eq!(all.await.1, CLIENTS_IN_LINE);
     }
 }

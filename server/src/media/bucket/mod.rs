@@ -172,6 +172,7 @@ impl Media {
             let (begun, mut stream) = (offset, old.read(conversation, file.sha256, offset..file.size).await?);
             while let Some(Ok(bytes)) = stream.next().await {
                 let next = offset + bytes.len() as u64;
+                self.0.pace.wait(bytes.len()).await;
                 self.write(copy, offset, bytes).await?;
                 offset = next;
             }
