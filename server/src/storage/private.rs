@@ -32,6 +32,11 @@ pub fn make_private(data_dir: &Path) -> io::Result<usize> {
             Err(error) => return Err(error),
         }
     }
+    // There may be millions of files. A closed directory protects them without a walk.
+    let media = data_dir.join("media");
+    if let Some(metadata) = fs::metadata(&media).ok().filter(|found| found.permissions().mode() & OTHERS != 0) {
+        closed += close(&media, &metadata)?;
+    }
     Ok(closed)
 }
 
