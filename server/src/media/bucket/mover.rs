@@ -226,6 +226,8 @@ impl Mover<'_> {
             self.next_walk = Instant::now();
         }
         if Instant::now() >= self.next_walk {
+            // The operator learns of wrong credentials before the first file.
+            self.bucket.objects.has(ConversationId::default(), FileRef::default()).await?;
             self.walk_marks().await?;
             self.walked.clear();
             self.next_walk = Instant::now() + self.media.config().repair_every();
