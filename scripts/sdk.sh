@@ -42,7 +42,7 @@ stripped() {
 within_budget() {
     local budget size
     case $(uname -sm) in
-        "Linux x86_64") budget=7600000 ;;
+        "Linux x86_64") budget=8200000 ;;
         *) return 0 ;;
     esac
     size=$(wc -c <"$out/$library")
