@@ -115,7 +115,7 @@ pub(crate) fn with_text(content_type: ContentType, body: &Bytes, text: String) -
     }
 }
 
-/// What the shell does with the files that it keeps.
+/// An action of the shell on the files that it keeps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileAction {
     /// The message of a sealed file is in the log. Move the file to the cache, or delete it.

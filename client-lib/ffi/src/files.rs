@@ -123,7 +123,7 @@ pub struct Pixels {
     pub rgb: Vec<u8>,
 }
 
-/// What the app knows about a picture, a video or a sound that it sends. Zero or empty is unknown.
+/// The details of a picture, a video or a sound that an app sends. Zero or empty is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
 pub struct MediaDetails {
     pub kind: FileKind,

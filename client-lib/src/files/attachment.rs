@@ -40,7 +40,7 @@ enum Source {
     Bytes(Bytes),
 }
 
-/// What an app knows about a picture, a video or a sound. Zero or empty means unknown.
+/// The details of a picture, a video or a sound. Zero or empty means unknown.
 #[derive(Debug, Clone, Default)]
 pub struct MediaDetails {
     /// With `None`, the first bytes decide.

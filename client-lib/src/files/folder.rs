@@ -226,7 +226,7 @@ struct Cache {
     path: PathBuf,
     limit: u64,
     entries: BTreeMap<String, Entry>,
-    /// What all entries count.
+    /// The total size of all entries.
     total: u64,
     uses: u64,
 }

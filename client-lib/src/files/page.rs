@@ -131,7 +131,7 @@ impl Fetcher {
     }
 }
 
-/// What the head of a page says about it. Open Graph comes before plain HTML.
+/// The description in the head of a page. Open Graph comes before plain HTML.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Head {
     title: String,

@@ -394,7 +394,7 @@ export interface OutgoingFile {
   readonly described?: FileDescription;
 }
 
-/** What the readers learn about a file. `preview` is a JPEG of at most 60,000 bytes. */
+/** The description of a file for its readers. `preview` is a JPEG of at most 60,000 bytes. */
 export type FileDescription = { readonly kind: FileKind; readonly preview?: Blob } & Partial<
   Pick<FileInfo, "type" | "width" | "height" | "durationMs" | "sketch" | "url" | "description">
 >;

@@ -228,7 +228,7 @@ pub enum ConversationCommand {
     WithFiles { check: FileCheck, command: Box<Self> },
 }
 
-/// What the voters have answered about the files of a command. Apply must not look at disks (D8),
+/// The voters' answer about the files of a command. Apply must not look at disks (D8),
 /// so the proposer asks before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileCheck {

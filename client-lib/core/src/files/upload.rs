@@ -136,7 +136,7 @@ struct Upload {
     conversation: ConversationId,
     file: FileRef,
     step: Step,
-    /// What the server has, by its last answer.
+    /// The server's progress, by its last answer.
     offset: u64,
     /// The highest offset so far. Only a higher one is progress.
     best: u64,

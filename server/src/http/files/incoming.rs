@@ -26,7 +26,7 @@ pub(super) struct PacedBody {
     body: Body,
     has_ended: bool,
     pace: Pace,
-    /// What the client must still send, and the time that it has left for it.
+    /// The bytes that the client must still send, and the time that it has left for them.
     due: Pace,
 }
 

@@ -186,7 +186,7 @@ fn respond(status: StatusCode, Progress { offset, size, complete }: Progress) ->
     (status, numbers, texts).into_response()
 }
 
-/// What the fields of a request say about its body.
+/// The description of a body in the fields of its request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Piece {
     offset: u64,

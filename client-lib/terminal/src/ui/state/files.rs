@@ -49,7 +49,7 @@ pub struct Outgoing {
     pub files: Vec<Chosen>,
 }
 
-/// What the user does with a file of a message.
+/// An action of the user on a file of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Use {
     Open,
