@@ -89,8 +89,8 @@ impl Default for MediaSection {
             repair_every_s: DAY_S,
             hash_every_s: 30 * DAY_S,
             keep_local_mib: 10_240,
-            // Longer than any request. So a late deletion of an object cannot hit the only copy of a
-            // file that was posted again.
+            // Longer than any request. So a late deletion of an object cannot hit the only copy of
+            // a file that was posted again.
             keep_local_s: 600,
             bucket: None,
             old_bucket: None,

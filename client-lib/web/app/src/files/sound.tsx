@@ -29,7 +29,7 @@ export function Sound({ file }: { file: FileInfo }) {
 
   function read() {
     const { paused, ended, currentTime, duration, playbackRate } = audio.current;
-    // The recordings of browsers do not contain their length, so a player knows too little or nothing.
+    // The recordings of browsers lack their length, so a player knows too little or nothing.
     const lengthMs = Math.max(Number.isFinite(duration) ? duration * 1000 : 0, file.durationMs);
     setState({ isPlaying: !paused && !ended, timeMs: ended ? 0 : currentTime * 1000, lengthMs, speed: playbackRate });
   }
