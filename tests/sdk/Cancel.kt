@@ -86,7 +86,10 @@ private suspend fun messages(chat: Conversation, expected: List<String>): List<T
     }
 }
 
-private fun threads() = File("/proc/self/task").listFiles()!!.count { File(it, "comm").readText().startsWith("rove") }
+private fun threads() = File("/proc/self/task").listFiles()!!.count {
+    // A thread may end between the list and the read.
+    runCatching { File(it, "comm").readText() }.getOrDefault("").startsWith("rove")
+}
 
 fun main(args: Array<String>) = runBlocking(Dispatchers.Default) {
     val (server, directory, seed, count) = args
