@@ -14,7 +14,7 @@ pub(crate) struct Pace {
 /// WebSockets get one part in this many of the open files. Notification streams get half, and the
 /// stores and other connections need the rest.
 pub(crate) const WEBSOCKET_FILES: usize = 4;
-/// So many networks can take all WebSockets. Half as many prefixes can.
+/// The number of networks that can take all WebSockets. Half as many prefixes can.
 pub(crate) const WEBSOCKET_NETWORKS: usize = 4;
 /// HTTP/3 connections and WebSockets of one network that have no session. One of them can make the
 /// server buffer some megabytes, and needs no account. Honest ones end or log in within a second.
@@ -24,7 +24,7 @@ pub(crate) const ANONYMOUS_PER_NETWORK: usize = 256;
 pub(crate) const TCP_CONNECTIONS: Share = Share { total: 1_024, per_network: 128, local: 16 };
 /// HTTP requests in progress. Each may hold a body of 16 KiB and wait for a password hash.
 pub(crate) const REQUESTS: Share = Share { total: 1_024, per_network: 256, local: 16 };
-/// So many networks can take all places for uploads and downloads (`media.transfers`).
+/// The number of networks that can take all places for transfers (`media.transfers`).
 pub(crate) const TRANSFER_NETWORKS: usize = 4;
 /// How long a further transfer of an account waits for a place. Previews and avatars take much
 /// less, so a page can ask for many at once.

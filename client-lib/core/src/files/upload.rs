@@ -146,7 +146,7 @@ struct Upload {
     not_before_ms: u64,
     /// Whether the server has found a wrong hash before.
     was_damaged: bool,
-    /// Whether the owner would rather do without the file than wait for it.
+    /// Whether the post is sent without this file if the upload fails or has to wait.
     is_optional: bool,
     flight: Option<Flight>,
 }
