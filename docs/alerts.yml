@@ -46,7 +46,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is full and refuses clients"
-          action: Add a node, or raise the limit in docs/limits.md that has a setting.
+          action: Add a node, or raise the limit in docs/reference/limits.md that has a setting.
 
       - alert: RoveDiskFills
         expr: predict_linear(rove_disk_free_bytes[6h], 3 * 86400) < 0

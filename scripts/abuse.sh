@@ -5,7 +5,7 @@
 # ATTACKS         the attacks, such as idle,posts (default: all)
 #
 # The exit code is 1 if a call of the people or a health check failed, or if the server used too
-# much memory. Needs root and iproute2; see CONTRIBUTING.md.
+# much memory. Needs root and iproute2; see docs/internals/testing.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures a server under each kind of load, for benches/RESULTS.md.
+# Measures a server under each kind of load, for docs/reference/performance.md.
 #
 # BENCH_SECONDS  the time for each kind of load (default: 10)
 # BENCH_DIR      the directory for the server's data, and so the disk to measure (default: in

@@ -7,7 +7,7 @@
 #
 # The exit code is 1 if posts were lost, duplicated, out of order or rejected permanently, if the
 # cluster did not recover or recovered too late, or if a fault never took effect. Faults that need
-# missing rights or tools are skipped; see CONTRIBUTING.md.
+# missing rights or tools are skipped; see docs/internals/testing.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh

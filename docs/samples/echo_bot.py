@@ -1,4 +1,4 @@
-"""A bot that repeats each message that addresses it. docs/bots.md explains how to run it."""
+"""A bot that repeats each message that addresses it. docs/sdk/bots.md explains how to run it."""
 import hmac, http.server, json, os, ssl, time, urllib.request
 
 ROVE, TOKEN, SECRET = (os.environ[name] for name in ("ROVE", "BOT_TOKEN", "BOT_SECRET"))

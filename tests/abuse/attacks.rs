@@ -1,7 +1,7 @@
 //! The attacks. Each consists of clients that repeat the same forbidden or useless actions.
 //!
-//! The numbers of clients are higher than the limits of a network in `docs/limits.md`, and high
-//! enough to harm a server without these limits.
+//! The numbers of clients are higher than the limits of a network in `docs/reference/limits.md`,
+//! and high enough to harm a server without these limits.
 
 use std::future::{Future, pending};
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! A cluster is restored from copies of its data directories, as docs/operations.md describes.
+//! A cluster is restored from copies of its data directories; see docs/operating/backup.md.
 
 #![allow(
     clippy::expect_used,

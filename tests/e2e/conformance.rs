@@ -1,5 +1,5 @@
-//! Compares `spec/conformance.md` and `docs/security.md` with the tests of all test programs. They
-//! list the tests that prove each requirement, and each protection.
+//! Compares `spec/conformance.md` and `docs/reference/security.md` with the tests of all test
+//! programs. They list the tests that prove each requirement, and each protection.
 
 #![allow(clippy::expect_used, clippy::unwrap_used, reason = "a test fails if something that it needs is missing")]
 
@@ -86,7 +86,7 @@ fn every_test_in_the_conformance_list_exists() {
 
 #[test]
 fn each_protection_in_the_security_page_has_a_test_or_a_reason() {
-    let page = std::fs::read_to_string(rove_tests::folder().join("../docs/security.md")).unwrap();
+    let page = std::fs::read_to_string(rove_tests::folder().join("../docs/reference/security.md")).unwrap();
     let tests: BTreeSet<String> = tests().into_values().flatten().collect();
     let rows = page.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |")?.split_once(" | "));
     let rows: Vec<_> = rows.filter(|(what, _)| *what != "what is ensured").collect();
@@ -96,7 +96,7 @@ fn each_protection_in_the_security_page_has_a_test_or_a_reason() {
         let has_reason = ["none: ", "not yet: ", "not yet, "].iter().any(|reason| proof.starts_with(reason));
         !has_reason && (names.peek().is_none() || !names.all(|name| tests.contains(name)))
     });
-    none(wrong.map(|(what, proof)| format!("docs/security.md: {what} There is no such test: {proof}")));
+    none(wrong.map(|(what, proof)| format!("docs/reference/security.md: {what} There is no such test: {proof}")));
 }
 
 #[test]

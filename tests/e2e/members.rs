@@ -1,5 +1,5 @@
 //! Nodes are rebuilt, added and removed while people talk. The tests run all commands of
-//! docs/operations.md for this.
+//! docs/operating/cluster.md for this.
 
 #![allow(
     clippy::expect_used,

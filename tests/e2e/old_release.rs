@@ -24,7 +24,7 @@ use tokio::task::block_in_place;
 const PARTITIONS: u16 = 7;
 
 fn old(program: &str) -> PathBuf {
-    PathBuf::from(std::env::var_os("ROVE_OLD_PROGRAMS").expect("see CONTRIBUTING.md")).join(program)
+    PathBuf::from(std::env::var_os("ROVE_OLD_PROGRAMS").expect("see docs/internals/testing.md")).join(program)
 }
 
 /// Posts with every extension, and deletes such posts. Returns the texts that stay.

@@ -1,5 +1,5 @@
-//! Checks docs/operations.md: a script or a test runs each command, the server's source contains
-//! each log message, and a node serves each metric.
+//! Checks the pages in docs/operating/: a script or a test runs each command, the server's source
+//! contains each log message, and a node serves each metric.
 
 #![allow(
     clippy::expect_used,
@@ -29,6 +29,9 @@ const FORCED: (&str, &str, &str) =
     ("cluster remove --force", "members.rs", "a_forced_removal_waits_for_a_majority_and_answers_in_json");
 /// Flags that do not change the meaning of a command.
 const WHERE: [&str; 3] = ["--config", "--listen", "--ready-file"];
+/// The pages about nodes and clusters. Those about files, push and import have tests of their own.
+const PAGES: [&str; 6] = ["install", "cluster", "accounts", "backup", "upgrade", "monitoring"];
+const MONITORING: &str = "docs/operating/monitoring.md";
 
 fn root() -> PathBuf {
     rove_tests::folder().parent().expect("the folder of the workspace").to_owned()
@@ -37,6 +40,11 @@ fn root() -> PathBuf {
 fn read(path: impl AsRef<Path>) -> String {
     let path = root().join(path);
     std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+/// Returns the text of all [`PAGES`].
+fn manual() -> String {
+    PAGES.map(|page| read(format!("docs/operating/{page}.md"))).concat()
 }
 
 /// Returns the command of `rove-server` in a line of shell, with its flags in alphabetical order.
@@ -76,7 +84,7 @@ fn body<'a>(source: &'a str, test: &str) -> &'a str {
 
 #[test]
 fn every_command_of_the_page_is_run_by_a_script_or_a_test() {
-    let (page, script) = (read("docs/operations.md"), read("scripts/cluster.sh"));
+    let (page, script) = (manual(), read("scripts/cluster.sh"));
     let on_page = shell(&page);
     let page_commands = commands(on_page.iter().copied());
     let run = commands(script.lines());
@@ -141,7 +149,7 @@ fn sources(dir: &Path, found: &mut String) {
 
 #[test]
 fn every_log_message_of_the_page_exists_in_the_server() {
-    let page = read("docs/operations.md");
+    let page = read(MONITORING);
     let rows = first_cells(&page, "| in the log |");
     assert!(rows.len() > 15, "{rows:?}");
     let mut server = String::new();
@@ -163,7 +171,7 @@ fn words<'a>(text: &'a str, prefix: &str) -> BTreeSet<&'a str> {
 
 #[test]
 fn every_alert_of_the_page_exists_and_fires_in_a_test() {
-    let (page, rules, tests) = (read("docs/operations.md"), read("docs/alerts.yml"), read("docs/alerts-test.yml"));
+    let (page, rules, tests) = (read(MONITORING), read("docs/alerts.yml"), read("docs/alerts-test.yml"));
     let alarms: BTreeSet<_> = rules.lines().filter_map(|line| line.trim_start().strip_prefix("- alert: ")).collect();
     assert!(alarms.len() > 10, "{alarms:?}");
     assert_eq!(words(&page, "Rove"), alarms, "alerts on the page, and in the rules");
@@ -177,7 +185,7 @@ fn every_alert_of_the_page_exists_and_fires_in_a_test() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_metric_of_the_page_is_served_by_a_node_of_a_cluster() {
-    let page = read("docs/operations.md");
+    let page = read(MONITORING);
     let names = first_cells(&page, "| metric (`/metrics`) |");
     let names: Vec<_> = names.into_iter().filter(|name| name.starts_with("rove_")).collect();
     assert!(names.len() > 10, "{names:?}");

@@ -156,7 +156,7 @@ async fn set_webhook(
     Json(SetWebhook { url }): Json<SetWebhook>,
 ) -> Result<Json<WebhookSecret>, Response> {
     let Some(push) = push.filter(|push| push.services().contains(&Service::Webhook)) else {
-        return Err(failure(StatusCode::CONFLICT, "webhooks are not enabled: see [push.webhook] in docs/bots.md"));
+        return Err(failure(StatusCode::CONFLICT, "webhooks are not enabled: see [push.webhook] in docs/sdk/bots.md"));
     };
     let actor = find_with_device(&api, &handle).await?;
     let secret = Secret::draw().map_err(IntoResponse::into_response)?.text();

@@ -79,7 +79,7 @@ impl PushStatus {
 impl fmt::Display for PushStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.services.is_empty() {
-            return f.write_str("push notifications are not configured: see [push] in docs/push.md");
+            return f.write_str("push notifications are not configured: see [push] in docs/operating/push.md");
         }
         write!(f, "service   queued  delivered  failed  retried    gone  read first   arrived  after")?;
         for one in &self.services {

@@ -204,7 +204,8 @@ async fn push(State(admin): State<Admin>) -> Json<PushStatus> {
 
 async fn test_push(State(admin): State<Admin>, Json(body): Json<TestPush>) -> Response {
     let Some(push) = &admin.push else {
-        return failure(StatusCode::CONFLICT, "push notifications are not configured: see [push] in docs/push.md");
+        let text = "push notifications are not configured: see [push] in docs/operating/push.md";
+        return failure(StatusCode::CONFLICT, text);
     };
     match push.test(DeviceId(body.device)).await {
         Ok(Tested { service, delivered, answer }) => {

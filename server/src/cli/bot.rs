@@ -15,7 +15,7 @@ use crate::admin::bots::{BotToken, Bots, CreateBot, SetWebhook, WebhookSecret};
   rove-server admin bot webhook ci https://ci.example/rove --config rove.toml
   rove-server admin bot list --config rove.toml
 
-docs/bots.md explains how a bot posts and receives messages.")]
+docs/sdk/bots.md explains how a bot posts and receives messages.")]
 pub(super) enum BotCommand {
     /// Create a bot, and print its token. The token does not expire
     Create {

@@ -14,7 +14,7 @@ const ADMIN: &str = r#"# The admin interface for other machines, over HTTPS. Eac
 
 "#;
 
-const PUSH: &str = r#"# Push notifications. Use the same settings on every node. docs/push.md
+const PUSH: &str = r#"# Push notifications. Use the same settings on every node. docs/operating/push.md
 # describes all of them, and where the keys come from.
 #   [push]
 #   key_file = "push.pem"
@@ -37,7 +37,8 @@ const PUSH: &str = r#"# Push notifications. Use the same settings on every node.
 
 fn media(defaults: &MediaSection) -> String {
     format!(
-        r#"# Pictures and files; see docs/files.md. To change a key, also remove the # before [media].
+        r#"# Pictures and files; see docs/operating/files.md.
+# To change a key, also remove the # before [media].
 # [media]
 
 # The directory of the files, which may be on another disk. If empty: media in data_dir. Uploads

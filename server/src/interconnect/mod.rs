@@ -27,7 +27,7 @@
 //! - **Every task belongs to a link, a peer or the runner.** [`InterconnectRunner::stop`] awaits
 //!   them all.
 //!
-//! `docs/cluster-protocol.md` describes the bytes.
+//! `docs/internals/cluster-protocol.md` describes the bytes.
 
 mod files;
 mod frame;

@@ -6,7 +6,7 @@ use super::{Full, TooOften};
 
 macro_rules! limits {
     ($($name:ident = $label:literal,)*) => {
-        /// A limit at which clients are refused, in the order of `docs/limits.md`.
+        /// A limit at which clients are refused, in the order of `docs/reference/limits.md`.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub(crate) enum Limit {
             $($name,)*

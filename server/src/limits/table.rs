@@ -1,4 +1,4 @@
-//! All limits of what clients can use. `docs/limits.md` is generated from this file.
+//! All limits of what clients can use. `docs/reference/limits.md` is generated from this file.
 
 use std::time::Duration;
 
@@ -207,7 +207,7 @@ mod tests {
     /// `ROVE_WRITE_LIMITS=1` writes the table instead.
     #[test]
     fn the_documented_limits_are_those_of_the_code() {
-        let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/limits.md");
+        let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/limits.md");
         let text = std::fs::read_to_string(&path).unwrap();
         let (before, rest) = text.split_once("| what |").expect("the table");
         let after = rest.split_once("\n\n").map_or("", |(_, after)| after);

@@ -270,7 +270,7 @@ mod tests {
         // Read at run time: if several clones share a build directory, the path at compile time may
         // be that of another clone.
         let server = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap());
-        let page = std::fs::read_to_string(server.join("../docs/operations.md")).unwrap();
+        let page = std::fs::read_to_string(server.join("../docs/operating/install.md")).unwrap();
         let (_, table) = page.split_once("| takes effect with a reload | needs a restart |\n|---|---|\n").unwrap();
         let rows: Vec<Vec<&str>> =
             table.lines().take_while(|line| line.starts_with('|')).map(|row| row.split('|').collect()).collect();

@@ -81,7 +81,7 @@ async fn measure(link: &str, alice: &Conversation, bytes: usize) {
     eprintln!("{link}, during an upload of {bytes} bytes in {:.1?}: {figures}", start.elapsed());
 }
 
-/// The figures of `docs/performance.md`.
+/// The figures of `docs/reference/performance.md`.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "a measurement, which needs root and tc"]
 async fn the_latency_of_texts_during_an_upload_is_measured() {

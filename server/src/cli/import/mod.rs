@@ -34,7 +34,8 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(2);
   rove-server admin import mattermost import.jsonl --source acme --same alice --config rove.toml
   rove-server admin import irc '#rove' logs/*.log --source libera --owner alice --config rove.toml
 
-An import cannot be undone. It can be repeated, and adds nothing twice. See docs/import.md.")]
+An import cannot be undone. It can be repeated, and adds nothing twice.
+See docs/operating/import.md.")]
 pub(super) enum ImportCommand {
     /// Import the logs of one IRC channel
     Irc {

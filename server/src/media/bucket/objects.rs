@@ -71,7 +71,7 @@ macro_rules! build {
 }
 
 fn option<K: FromStr>(key: &str) -> Result<K, String> {
-    key.parse().map_err(|_| format!("the option `{key}` is unknown; docs/files.md lists the usual ones"))
+    key.parse().map_err(|_| format!("the option `{key}` is unknown; docs/operating/files.md lists the usual ones"))
 }
 
 /// `object_store` accepts any endpoint. It then panics, or fails each request without a reason.

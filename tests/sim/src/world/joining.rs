@@ -97,7 +97,7 @@ impl World {
 
     /// Returns whether the other nodes know enough to recognise an old copy, whichever of them are
     /// absent later: one knows a later state, and none was left behind shortly before the copy.
-    /// `docs/operations.md` lists the other cases. Such a copy must never start.
+    /// `docs/operating/backup.md` lists the other cases. Such a copy must never start.
     fn is_protected(&self, id: NodeId, copy: &DataDir) -> bool {
         let others = || self.all_present().filter(|node| node.id != id).map(|node| node.remembered(id));
         let contacts = |pulse: Option<Pulse>| Some(pulse.filter(|pulse| pulse.run.boot.store == copy.store)?.contacts);

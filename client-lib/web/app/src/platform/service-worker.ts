@@ -28,7 +28,7 @@ declare const self: {
   clients: { claim(): Promise<void>; matchAll(): Promise<Tab[]>; openWindow(url: string): Promise<unknown> };
 };
 
-/** The payload of a push; see docs/push.md. */
+/** The payload of a push; see docs/operating/push.md. */
 interface Push {
   content: { conversation: string; push: string };
   sound: boolean;
