@@ -5,6 +5,9 @@
 #   3. .cargo/config.toml (not tracked), so that a plain `cargo build` finds this library.
 # If everything exists already, it takes a fraction of a second.
 #
+# With --quick, a RocksDB without optimisation is enough. It builds in a quarter of the time, and
+# serves the demos and the tests. If the optimised library exists, it is always used.
+#
 # ROVE_CACHE_DIR   the cache (default: ${XDG_CACHE_HOME:-~/.cache}/rove)
 # ROCKSDB_LIB_DIR  a directory with another librocksdb.a to use instead
 set -euo pipefail
@@ -20,7 +23,7 @@ fail() {
 # --- Rust and a C++ compiler ---
 
 if ! command -v cargo >/dev/null || ! command -v rustc >/dev/null; then
-    fail "cargo is missing. Install Rust (1.89 or newer) from https://rustup.rs, open a new shell and run this again."
+    fail "cargo is missing. Install Rust (1.91 or newer) from https://rustup.rs, open a new shell and run this again."
 fi
 
 have_one_of() {
@@ -113,6 +116,11 @@ fi
 version=$(sed -n '/^name = "librocksdb-sys"$/{n;s/^version = "\(.*\)"$/\1/p;}' Cargo.lock)
 [ -n "$version" ] || fail "Cargo.lock does not contain librocksdb-sys. Restore the file with: git checkout Cargo.lock"
 lib_dir="$cache/rocksdb-$version-lz4-$cpu-$triple"
+kind=optimised
+if [ "${1:-}" = --quick ] && [ ! -s "$lib_dir/librocksdb.a" ]; then
+    # server/build.rs knows this suffix.
+    kind=quick lib_dir=$lib_dir-quick
+fi
 
 config=.cargo/config.toml
 marker='# Written by scripts/bootstrap.sh.'
@@ -124,7 +132,7 @@ build_rocksdb() {
     config_is_ours && rm -f "$config"
     rm -rf "$lib_dir.new"
     mkdir -p "$lib_dir.new"
-    ROCKSDB_CPU=$ROCKSDB_CPU scripts/rocksdb.sh "$lib_dir.new"
+    ROCKSDB_CPU=$ROCKSDB_CPU scripts/rocksdb.sh "$lib_dir.new" "$kind"
     # The last step is a rename, so that an interrupted build never looks complete.
     rm -rf "$lib_dir"
     mv "$lib_dir.new" "$lib_dir"

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# `scripts/rocksdb.sh DIRECTORY` builds RocksDB as a static library, librocksdb.a, in an empty
-# directory. scripts/bootstrap.sh calls it.
+# `scripts/rocksdb.sh DIRECTORY optimised|quick` builds RocksDB as a static library, librocksdb.a,
+# in an empty directory. scripts/bootstrap.sh calls it.
 #
-# The compiler needs most of its time for the headers, which all 343 source files share. So this
-# script combines the sources into 16 files: about 5 minutes on two cores instead of 20-30. RocksDB
-# itself tests such a build. If it fails, cargo builds the library file by file.
+# The compiler needs most of its time for the headers, which all source files share. So this script
+# combines the sources into a few large files, which is four times as fast. RocksDB itself tests
+# such a build. If it fails, cargo builds the library file by file.
 #
 # CXX, AR, CXXFLAGS  as usual
 # ROCKSDB_CPU        compiler options for the processor, such as -march=x86-64-v2
@@ -14,9 +14,17 @@ cd "$(dirname "$0")/.."
 say() { printf 'bootstrap: %s\n' "$*" >&2; }
 
 out=$1
-units=16
-# The largest memory of one compiler.
-unit_mib=1400
+free_mib=$(awk '/^MemAvailable:/ { print int($2 / 1024) }' /proc/meminfo 2>/dev/null || true)
+# The number of files, and the largest memory of one compiler.
+units=16 unit_mib=1400
+case $2 in
+    optimised) level=-O3 takes="about 7 minutes" ;;
+    quick)
+        level=-O0 takes="about 2 minutes"
+        # Without optimisation the headers weigh even more, so fewer files pay if the memory allows.
+        [ "${free_mib:-0}" -lt 3800 ] || units=6 unit_mib=1900
+        ;;
+esac
 minutes() { printf '%d min %02d s' $(($1 / 60)) $(($1 % 60)); }
 
 # `watched TOTAL DIRECTORY COMMAND…` runs a command and prints its progress: the number of object
@@ -39,7 +47,7 @@ watched() {
         count=$(find "$objects" -name '*.o' 2>/dev/null | wc -l)
         left=""
         # No estimate after the first few files, because it would be wrong.
-        if [ "$count" -ge $((total / 8)) ] && [ "$count" -lt "$total" ]; then
+        if [ "$count" -gt 2 ] && [ "$count" -lt "$total" ]; then
             left=", about $(((total - count) * took / count / 60 + 1)) min to go"
         fi
         say "RocksDB: $((count)) of $total files after $(minutes "$took")$left"
@@ -74,7 +82,7 @@ write_units() {
 # Prints the compiler options of librocksdb-sys (from its build.rs).
 options() {
     local crate=$1
-    printf '%s\n' -O3 -std=c++20 -include cstdint -fPIC -ffunction-sections -fdata-sections -w \
+    printf '%s\n' "$level" -std=c++20 -include cstdint -fPIC -ffunction-sections -fdata-sections -w \
         "-I$crate" "-I$crate/rocksdb" "-I$crate/rocksdb/include" "-I$(sources lz4-sys)/liblz4/lib" \
         -DLZ4=1 -DNDEBUG=1 -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
     case $(uname -s) in
@@ -91,8 +99,7 @@ options() {
 jobs() {
     local cores free
     cores=$(getconf _NPROCESSORS_ONLN)
-    free=$(awk '/^MemAvailable:/ { print int($2 / 1024) }' /proc/meminfo 2>/dev/null || true)
-    [ -n "$free" ] || free=$((cores * unit_mib))
+    free=${free_mib:-$((cores * unit_mib))}
     echo $((free / unit_mib < cores ? free / unit_mib : cores))
 }
 
@@ -112,7 +119,7 @@ in_units() {
     write_units "$crate" || return 1
     flags=$(options "$crate") || return 1
     flags="$(printf '%s' "$flags" | tr '\n' ' ') ${ROCKSDB_CPU:-} ${CXXFLAGS:-}"
-    say "building RocksDB: about 5 minutes on two cores, once per machine"
+    say "building RocksDB: $takes on two cores, once per machine"
     watched $((units + 1)) "$out" compile_all "$at_once" "${CXX:-c++} $flags" || return 1
     "${AR:-ar}" crs "$out/librocksdb.a" "$out"/*.o
 }
