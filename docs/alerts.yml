@@ -1,6 +1,6 @@
-# Alert rules for Prometheus: `rule_files: [alerts.yml]`. operations.md explains the metrics, and
-# what to do about log messages. alerts-test.yml tests when each alert fires and when not (`make
-# verify` runs it).
+# Alert rules for Prometheus: `rule_files: [alerts.yml]`. operating/monitoring.md explains the
+# metrics, and what to do about log messages. alerts-test.yml tests when each alert fires and when
+# not (`make verify` runs it).
 #
 # The rules expect one scrape job for all nodes, with a name that begins with "rove" and an interval
 # of 15 s.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Records the terminal chat as an animated SVG: docs/chat.svg, which the README shows.
+"""Records the terminal chat as an animated SVG: docs/chat.svg, for docs/terminal.md.
 
 It starts a server of its own on loopback, signs up three accounts, and types into `rove open bob`.
 Needs pyte (`pip install pyte`) and the programs of `make run`:
