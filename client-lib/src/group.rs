@@ -52,13 +52,15 @@ impl Conversation {
         self.summary().is_some_and(|summary| summary.can(right))
     }
 
-    /// Changes settings for all members. The call waits up to 3 s after the server's answer, until
-    /// the [summary](Conversation::summary) shows the changes.
+    /// Changes settings for all members. After a success, the
+    /// [summary](Conversation::summary) shows the changes, or later ones that have replaced them.
     ///
     /// # Errors
     /// - [`Error::Server`] with `Forbidden` without [`Right::Edit`]. Rights and the link need an
     ///   admin.
     /// - [`Error::TooLong`] and [`Error::InvalidArgument`] for a value that is never valid.
+    /// - [`Error::Timeout`] if the answer or the new summary does not arrive. The server may have
+    ///   made the changes, and the call can be repeated.
     pub async fn change_settings(&self, changes: &[SettingChange]) -> Result<(), Error> {
         let request = self.client.inner.client().change_settings(self.id(), changes)?;
         self.client.change(Method::ChangeSettings, &request).await

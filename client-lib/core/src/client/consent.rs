@@ -6,55 +6,22 @@
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{AnswerRequest, Block, Body, ChangeMembers, ChangeSettings, Join, Joined, Right};
-use rove_protocol::registry::{ConversationKind, ErrorCode, Method, RequestAnswer, Role};
+use rove_protocol::message::Right;
+use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
 
-use super::{Answer, CallId, Client, Conversation};
+use super::{Client, Conversation};
 use crate::consent::Standing;
 use crate::error::{Error, describe};
 use crate::search::{Found, Wanted};
 use crate::settings;
 use crate::timeline::{Content, TimelineItem};
 
-/// The longest wait for the inbox entry after the server has accepted a change. 3 s: many round
-/// trips. The entry may never come, if another device has reversed the change.
-const ENTRY_MS: u64 = 3_000;
-
 #[derive(Debug, Default)]
 pub(super) struct Consent {
     /// The accounts whose direct conversations have [`Standing::Blocked`].
     pub(super) blocked: BTreeSet<AccountId>,
-    /// Commands that wait for an inbox entry, each with its response and its deadline.
-    waiting: Vec<(CallId, Decision, Bytes, u64)>,
-}
-
-/// A request to the server whose effect arrives in an inbox entry.
-#[derive(Debug)]
-pub(super) enum Decision {
-    Answer(AnswerRequest),
-    Block(Block),
-    Settings(ChangeSettings),
-    Members(ChangeMembers),
-    Join(ConversationId, Joined),
-}
-
-impl Decision {
-    pub(super) fn of(method: Method, body: Bytes, response: &Bytes) -> Option<Self> {
-        match method {
-            Method::AnswerRequest => AnswerRequest::decode_body(body).ok().map(Self::Answer),
-            Method::Block => Block::decode_body(body).ok().map(Self::Block),
-            Method::ChangeSettings => ChangeSettings::decode_body(body).ok().map(Self::Settings),
-            Method::ChangeMembers => ChangeMembers::decode_body(body).ok().map(Self::Members),
-            Method::Join => Some(Self::Join(
-                Join::decode_body(body).ok()?.conversation,
-                Joined::decode_body(response.clone()).ok()?,
-            )),
-            _ => None,
-        }
-    }
 }
 
 impl Conversation {
@@ -104,45 +71,6 @@ impl Client {
         match conv.row.standing {
             Standing::Request(by) if self.consent.blocked.contains(&by) => Standing::Declined(by),
             standing => standing,
-        }
-    }
-
-    /// Answers a command as soon as the list of conversations shows its effect.
-    pub(super) fn done_when_listed(&mut self, call: CallId, decision: Decision, response: Bytes) {
-        self.consent.waiting.push((call, decision, response, self.now.clock_ms + ENTRY_MS));
-    }
-
-    pub(super) fn advance_consent(&mut self) {
-        for (call, decision, response, deadline_ms) in std::mem::take(&mut self.consent.waiting) {
-            if self.is_listed(&decision) || deadline_ms <= self.now.clock_ms || self.session().is_none() {
-                self.done_when_stored(call, Answer::Body(response));
-            } else {
-                self.wake_at(deadline_ms);
-                self.consent.waiting.push((call, decision, response, deadline_ms));
-            }
-        }
-    }
-
-    fn is_listed(&self, decision: &Decision) -> bool {
-        let row = |id: ConversationId| self.conversations.get(&id).map(|conv| &conv.row);
-        match decision {
-            Decision::Settings(request) => row(request.conversation).is_some_and(|row| {
-                request.changes.iter().all(|change| settings::is_applied(change, &row.title, &row.settings))
-            }),
-            Decision::Members(request) => row(request.conversation)
-                .is_none_or(|row| request.changes.iter().all(|change| !row.asking.contains(&change.account))),
-            Decision::Join(id, joined) => {
-                row(*id).is_some_and(|row| row.role != Role::None || (joined.asked && row.standing == Standing::Asked))
-            }
-            Decision::Block(block) => self.consent.blocked.contains(&block.account) == block.blocked,
-            Decision::Answer(answer) => self.conversations.get(&answer.conversation).is_some_and(|conv| {
-                let standing = conv.row.standing;
-                if answer.answer == RequestAnswer::Accept {
-                    standing.asked_by().is_none()
-                } else {
-                    standing.is_unwanted()
-                }
-            }),
         }
     }
 

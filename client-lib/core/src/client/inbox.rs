@@ -19,6 +19,15 @@ pub(super) struct Inbox {
     pub(super) version: u64,
     /// Whether all changes from before the session have arrived.
     pub(super) is_synced: bool,
+    /// When the last answered heartbeat of the session was sent, and the version in its answer.
+    pub(super) announced: Option<(u64, u64)>,
+}
+
+impl Inbox {
+    /// Returns whether all changes are known to have arrived that the node had at this time.
+    pub(super) fn has_all_before(&self, at_ms: u64) -> bool {
+        self.is_synced && self.announced.is_some_and(|(sent_ms, version)| at_ms <= sent_ms && version <= self.version)
+    }
 }
 
 impl Client {

@@ -148,6 +148,9 @@ impl Client {
             match DatagramDown::decode(frame)? {
                 Some(DatagramDown::HeartbeatAck(ack)) => {
                     let took_ms = self.liveness.beats.as_mut().and_then(|beats| beats.answered(ack.number, now_ms));
+                    if let Some(took_ms) = took_ms {
+                        self.inbox.announced = Some((now_ms - took_ms, ack.inbox_version));
+                    }
                     // An answer to an older heartbeat is about as late as the pause between two.
                     self.files.round_trip(took_ms.unwrap_or(PROBE_MS), now_ms);
                     if took_ms.is_some_and(|took_ms| took_ms < TRY_OTHERS_MS) {

@@ -33,6 +33,7 @@
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `consent` | requests, invitations and blocks |
+//! | `decisions` | commands that wait until the list shows their effect |
 //! | `preferences` | preferences that have to be sent |
 //! | `flags` | the archive, favourites, and the mark "unread" |
 //! | `profiles` | the names and the status of accounts |
@@ -47,6 +48,7 @@ mod candidates;
 mod connections;
 mod consent;
 mod conversation;
+mod decisions;
 mod event;
 mod expiry;
 mod fallback;
@@ -162,6 +164,7 @@ pub struct Client {
     look_alikes: LookAlikes,
     profiles: profiles::Profiles,
     consent: consent::Consent,
+    decisions: decisions::Decisions,
     presence: PresenceTable,
     watched: Vec<AccountId>,
     foreground: bool,
@@ -227,6 +230,7 @@ impl Client {
             nameless: BTreeSet::new(),
             left_out: BTreeMap::new(),
             consent: consent::Consent::default(),
+            decisions: decisions::Decisions::default(),
             presence: PresenceTable::default(),
             watched: Vec::new(),
             foreground: options.foreground,
@@ -330,7 +334,7 @@ impl Client {
         self.advance_preferences();
         self.advance_fetches();
         self.advance_requests();
-        self.advance_consent();
+        self.advance_decisions();
         self.end_statuses();
         self.advance_accounts();
         self.advance_writes();
@@ -360,6 +364,9 @@ impl Client {
     }
 
     fn command(&mut self, call: CallId, command: Command) {
+        if let (Command::Request(..) | Command::FetchOlder(..), Some(code)) = (&command, self.connections.closed) {
+            return self.done(call, Err(Error::Closed(code)));
+        }
         match command {
             Command::Close => return self.end(call),
             Command::Settle => return self.settling.push(call),
@@ -378,9 +385,6 @@ impl Client {
             Command::SaveDraft(id, text) => return self.save_draft(call, id, text),
             Command::SetNotify(id, notify) => return self.set_notify(call, id, notify),
             Command::SetFlag(id, flag, is_set) => return self.set_flag(call, id, flag, is_set),
-            Command::Request(..) | Command::FetchOlder(..) if let Some(code) = self.connections.closed => {
-                return self.done(call, Err(Error::Closed(code)));
-            }
             Command::Request(method, body) => {
                 let deadline_ms = self.now.clock_ms + PATIENCE_MS;
                 return self.request(Purpose::Call(call, deadline_ms), method, body);
@@ -454,6 +458,7 @@ impl Client {
     /// answered.
     fn session_over(&mut self) {
         self.inbox.is_synced = false;
+        self.inbox.announced = None;
         self.liveness = Liveness::default();
         self.subscriptions_lost();
         self.requests_lost();

@@ -17,9 +17,8 @@ use rove_protocol::registry::{ErrorCode, Method};
 use rove_protocol::wire::List;
 
 use super::connections::client_state;
-use super::consent::Decision;
 use super::streams::Kind;
-use super::{Action, Answer, CallId, Client, ConnectionId, Note};
+use super::{Action, CallId, Client, ConnectionId, Note};
 use crate::error::{Error, describe};
 use crate::types::{AccountInfo, Profile};
 
@@ -71,7 +70,7 @@ pub(super) fn is_overload(code: ErrorCode) -> bool {
 }
 
 /// Returns what a request does, as the subject of an error message.
-fn activity(method: Method) -> &'static str {
+pub(super) fn activity(method: Method) -> &'static str {
     match method {
         Method::CreateDirect => "opening the direct conversation",
         Method::CreateGroup => "creating the group",
@@ -297,10 +296,7 @@ impl Client {
             }
             Purpose::Call(call, _) if code == ErrorCode::None => {
                 self.take_answer(&pending, &response.body);
-                match Decision::of(pending.method, pending.body, &response.body) {
-                    Some(decision) => self.done_when_listed(call, decision, response.body),
-                    None => self.done_when_stored(call, Answer::Body(response.body)),
-                }
+                self.done_when_listed(call, pending.method, pending.body, response.body);
             }
             Purpose::Call(call, _) => {
                 let message = format!("{} failed: {}", activity(pending.method), reason(pending.method, code));
@@ -404,6 +400,7 @@ impl Client {
 
     pub(super) fn renew_requests(&mut self) {
         let renewed_ms = self.now.clock_ms + PATIENCE_MS;
+        self.decisions.renew(renewed_ms);
         for pending in self.requests.0.values_mut() {
             if let Purpose::Call(_, deadline_ms) = &mut pending.purpose {
                 *deadline_ms = renewed_ms;
@@ -418,6 +415,7 @@ impl Client {
             Purpose::Call(call, _) => Some(call),
             _ => None,
         });
-        calls.chain(std::mem::take(&mut self.older).into_iter().map(|older| older.call)).collect()
+        let older = std::mem::take(&mut self.older).into_iter().map(|older| older.call);
+        calls.chain(older).chain(self.decisions.take_calls()).collect()
     }
 }

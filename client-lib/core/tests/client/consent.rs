@@ -1,7 +1,7 @@
 //! Requests, invitations, blocks and long rate limits.
 
 use bytes::Bytes;
-use rove_client_core::client::{Action, Command, Event, FeedId, Filter, Shows};
+use rove_client_core::client::{Action, Command, FeedId, Filter, Shows};
 use rove_client_core::consent::Standing;
 use rove_client_core::error::Error;
 use rove_client_core::feed::timeline::End;
@@ -9,8 +9,7 @@ use rove_client_core::timeline::Content;
 use rove_client_core::types::ConversationSummary;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, PostNo, RequestId, Seq};
 use rove_protocol::message::{
-    AccountRef, Accounts, Block, Body, ControlUp, ConversationUp, Event as LogEvent, InboxLine, LineDetails, Refused,
-    Response,
+    AccountRef, Accounts, Body, ControlUp, ConversationUp, Event as LogEvent, InboxLine, LineDetails, Refused, Response,
 };
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Method, Role, StreamType};
 
@@ -38,7 +37,7 @@ pub(crate) fn group(standing: Standing) -> InboxLine {
     }
 }
 
-fn direct(standing: Standing) -> InboxLine {
+pub(crate) fn direct(standing: Standing) -> InboxLine {
     InboxLine {
         conversation: ConversationId::direct(ME, BOB),
         kind: ConversationKind::Direct,
@@ -106,25 +105,6 @@ fn a_blocked_or_withdrawn_invitation_leaves_the_requests() {
     assert_eq!(lists(&shell), [0, 1, 0]);
     shell.down(StreamType::Inbox, &group(Standing::Normal));
     assert_eq!(lists(&shell), [0, 0, 0]);
-}
-
-#[test]
-fn a_block_is_answered_after_its_inbox_entry_or_a_time_out() {
-    let mut shell = invited();
-    let block = |blocked| Command::Request(Method::Block, Block { account: BOB, blocked }.encode_body().into());
-    shell.command(1, block(true));
-    respond(&mut shell, Method::Block, Vec::new());
-    assert!(shell.done(1).is_none());
-    shell.down(StreamType::Inbox, &direct(Standing::Blocked(BOB)));
-    shell.store();
-    assert!(shell.done(1).unwrap().is_ok());
-
-    shell.command(2, block(false));
-    respond(&mut shell, Method::Block, Vec::new());
-    shell.now_ms += 3_000;
-    shell.handle(Event::Woke);
-    shell.store();
-    assert!(shell.done(2).unwrap().is_ok());
 }
 
 #[test]
