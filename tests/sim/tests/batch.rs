@@ -1,17 +1,17 @@
 //! Simulates clusters under all faults. Every invariant must hold.
 
-use std::time::{Duration, Instant};
+use std::ops::RangeInclusive;
 
 use rove_sim::batch::{Batch, run};
 use rove_sim::faults::{Fault, Faults};
 use rove_sim::options::{DEFAULT_STEPS, Options};
 use rove_sim::world::World;
 
-/// The least number of runs, also on a slow machine: every kind of fault takes effect many times.
-const RUNS: u64 = 40;
+/// Runs with all faults in `make test`: every kind of fault takes effect many times.
+const RUNS: u64 = 60;
 
-/// The largest number of runs: about 20 s on an idle machine.
-const MOST_RUNS: u64 = 150;
+/// Runs with all faults in `make test-all`, including those of `make test`.
+const ALL_RUNS: u64 = 150;
 
 /// Runs with snapshots and few other faults. They take a few seconds, and each fault happens
 /// several times.
@@ -35,9 +35,6 @@ const RESTORING_RUNS: u64 = 40;
 /// Runs in which the disks of nodes go back in time: a few seconds.
 const OLD_DISK_RUNS: u64 = 40;
 
-/// How long the batch may take if it has done [`RUNS`].
-const BUDGET: Duration = Duration::from_secs(15);
-
 /// Runs the first seeds with these faults. Every invariant must hold, and each fault must take
 /// effect.
 fn batch_of(faults: Faults, runs: u64, steps: u64) -> Batch {
@@ -49,16 +46,24 @@ fn batch_of(faults: Faults, runs: u64, steps: u64) -> Batch {
     batch
 }
 
-#[test]
-fn a_batch_of_seeds_holds_every_invariant() {
-    let begun = Instant::now();
+fn check_with_all_faults(seeds: RangeInclusive<u64>) {
     let mut batch = Batch::default();
-    while batch.runs < RUNS || (batch.runs < MOST_RUNS && begun.elapsed() < BUDGET) {
-        batch.add(run(Options::new(1 + batch.runs)));
+    for seed in seeds {
+        batch.add(run(Options::new(seed)));
     }
     assert_eq!(batch.problems(Faults::all()), Vec::<String>::new());
     assert!(batch.acknowledged > 200 * batch.runs, "{} posts in {} runs", batch.acknowledged, batch.runs);
     assert!(batch.elections > 2 * batch.runs, "{} elections in {} runs", batch.elections, batch.runs);
+}
+
+#[test]
+fn a_batch_of_seeds_holds_every_invariant() {
+    check_with_all_faults(1..=RUNS);
+}
+
+#[test]
+fn many_more_seeds_hold_every_invariant() {
+    check_with_all_faults(RUNS + 1..=ALL_RUNS);
 }
 
 #[test]
