@@ -8,6 +8,7 @@
     reason = "a test fails if something that it needs is missing"
 )]
 
+use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -95,13 +96,21 @@ async fn environment_variables_are_settings_and_wrong_ones_are_named() {
     assert!(message.contains("ROVE_ACCOUNTS_RATE_LIMITS = perhaps"), "{message}");
 }
 
+/// Returns `None` if a running server has deleted or renamed the file since the listing.
+fn unless_gone<T>(result: std::io::Result<T>) -> Option<T> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => None,
+        result => Some(result.unwrap()),
+    }
+}
+
 fn below(dir: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    let entries = unless_gone(std::fs::read_dir(dir)).into_iter().flatten().map(|entry| entry.unwrap().path());
     entries.flat_map(|path| if path.is_dir() { [below(&path), vec![path]].concat() } else { vec![path] }).collect()
 }
 
-fn mode(path: &Path) -> u32 {
-    std::fs::metadata(path).unwrap().permissions().mode() & 0o777
+fn mode(path: &Path) -> Option<u32> {
+    Some(unless_gone(std::fs::metadata(path))?.permissions().mode() & 0o777)
 }
 
 #[tokio::test]
@@ -114,7 +123,7 @@ async fn other_users_cannot_read_the_files_of_a_data_directory() {
     let closed = || {
         let files = below(&data);
         assert!(files.len() > 10, "{files:?}");
-        let open: Vec<_> = files.into_iter().filter(|path| mode(path) & 0o077 != 0).collect();
+        let open: Vec<_> = files.into_iter().filter(|path| mode(path).is_some_and(|mode| mode & 0o077 != 0)).collect();
         assert!(open.is_empty(), "other users can read {open:?}");
     };
     let mut server = Server::start(dir.path());
@@ -131,7 +140,7 @@ async fn other_users_cannot_read_the_files_of_a_data_directory() {
     server.restart();
     closed();
     assert!(server.log().contains("could be read by other users"), "{}", server.log());
-    assert_eq!(mode(&data), 0o755, "the mode of the directory itself does not change");
+    assert_eq!(mode(&data), Some(0o755), "the mode of the directory itself does not change");
 }
 
 #[tokio::test]

@@ -137,6 +137,7 @@ fun main(args: Array<String>) = runBlocking(Dispatchers.Default) {
     val items = messages(chat, expected)
     messages(ben.createDirect("ann"), expected)
     withTimeout(30_000) { while (reader.items.filter { it.kind == ItemKind.MESSAGE } != items) reader.read() }
+    check(threads() > 0) { "the threads of the library are not found" }
     ann.shutdown()
     ben.shutdown()
     stopLibrary()

@@ -2,6 +2,7 @@
 //! other nodes continue.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -33,7 +34,11 @@ pub(super) fn files(dir: &Path, wanted: impl Fn(&str) -> bool) -> Result<Vec<Pat
     for entry in fs::read_dir(dir).map_err(failed(dir))? {
         let entry = entry.map_err(failed(dir))?;
         if wanted(&entry.file_name().to_string_lossy()) {
-            found.push((entry.metadata().map_err(failed(dir))?.len(), entry.path()));
+            match entry.metadata() {
+                // A running node has deleted the file since the listing.
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                about => found.push((about.map_err(failed(dir))?.len(), entry.path())),
+            }
         }
     }
     found.sort();
