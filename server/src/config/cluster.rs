@@ -19,17 +19,23 @@ pub const DEFAULT_CLUSTER_PORT: u16 = super::DEFAULT_PORT + 1;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterSection {
+    /// The name of the cluster, as given to `rove-server pki ca --cluster`.
     pub name: String,
+    /// The address on which this node listens for the other nodes.
     #[serde(default = "any")]
     pub listen: SocketAddr,
+    /// The certificate of the cluster's authority, in PEM.
     pub ca: PathBuf,
+    /// The certificate that this node shows to the other nodes, in PEM.
     pub certificate: PathBuf,
+    /// The private key of that certificate, in PEM.
     pub key: PathBuf,
     /// Entries of each log that are kept for a node that lags, and at most 16 MiB of each. A node
     /// that needs older entries gets a snapshot.
     #[serde(default = "keep_log")]
     pub keep_log: u64,
-    /// All nodes of the cluster, including this one. So the list is the same everywhere.
+    /// All nodes of the cluster, including this one. So the list is the same everywhere. Each entry
+    /// has `node`, the node's id, and `address`, the `host:port` at which the others reach it.
     #[serde(default)]
     pub peers: Vec<PeerEntry>,
 }

@@ -33,7 +33,7 @@ const OTHERS: [&str; 12] = [
 pub struct Environment(BTreeMap<String, String>);
 
 /// Returns the variable of a key: `ROVE_ACCOUNTS_RATE_LIMITS` for `accounts.rate_limits`.
-fn variable(key: &str) -> String {
+pub(super) fn variable(key: &str) -> String {
     format!("{PREFIX}{}", key.replace('.', "_").to_uppercase())
 }
 
@@ -53,13 +53,13 @@ pub fn keys(config: &Config) -> BTreeMap<String, Value> {
     keys
 }
 
-fn table(config: &Config) -> Table {
+pub(super) fn table(config: &Config) -> Table {
     // Cannot fail: the configuration was read from TOML.
     Table::try_from(config).unwrap_or_default()
 }
 
 /// Sets a key, and creates the tables in which it is.
-fn set(table: &mut Table, key: &str, value: Value) {
+pub(super) fn set(table: &mut Table, key: &str, value: Value) {
     match key.split_once('.') {
         None => _ = table.insert(key.to_owned(), value),
         Some((name, rest)) => {

@@ -46,6 +46,7 @@ pub struct MediaSection {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct BucketSection {
+    /// The bucket and a prefix in it: `s3://my-bucket/rove`, `gs://…` or `az://…`.
     pub url: String,
     /// A TOML file with the options that are secret. The admin interface shows the configuration,
     /// so it must have no secrets.

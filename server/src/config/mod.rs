@@ -11,6 +11,8 @@ mod commented;
 mod edit;
 mod environment;
 mod media;
+#[cfg(test)]
+mod reference;
 
 use std::net::{Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};

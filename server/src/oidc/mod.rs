@@ -31,7 +31,7 @@ pub struct OidcSection {
     pub issuer: String,
     /// The ids of the apps at the provider.
     pub client_ids: Vec<String>,
-    /// Whether the first log-in of an identity creates an account.
+    /// Whether the first log-in of an identity creates an account, whatever `[accounts]` says.
     pub sign_up: bool,
     /// More certificate authorities, for a provider in a private network.
     pub ca: Option<PathBuf>,

@@ -14,7 +14,7 @@ mod listen;
 pub(crate) mod logging;
 mod open_files;
 mod peers;
-mod reload;
+pub(crate) mod reload;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};

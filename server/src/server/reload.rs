@@ -26,7 +26,7 @@ use crate::interconnect::{Interconnect, TrustError};
 use crate::tls::{Identity, Served, TlsError};
 
 /// The keys that take effect without a restart. `Reloader::apply` applies them.
-const AT_ONCE: [&str; 26] = [
+pub(crate) const AT_ONCE: [&str; 26] = [
     "advertise",
     "region",
     "tls_cert",
@@ -57,7 +57,7 @@ const AT_ONCE: [&str; 26] = [
 
 /// Returns whether the admin interface can change a key. The others name files and addresses, or
 /// need a restart.
-fn is_settable(key: &str) -> bool {
+pub(crate) fn is_settable(key: &str) -> bool {
     let fixed = ["advertise", "tls_", "next_pins", "cluster."];
     AT_ONCE.contains(&key) && !fixed.iter().any(|start| key.starts_with(start))
 }

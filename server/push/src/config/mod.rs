@@ -50,6 +50,7 @@ pub struct Apns {
     pub key_id: String,
     /// The team's id, 10 characters.
     pub team_id: String,
+    /// The app's bundle id.
     pub topic: String,
     /// Whether tokens of Apple's sandbox are accepted (apps started from Xcode).
     #[serde(default)]
