@@ -190,6 +190,10 @@ async fn settings_take_effect_or_are_named_as_needing_a_restart() {
     assert_eq!(reloaded(&server)["changed"], json!(["max_connections"]));
     let refused = within_patience("an answer", Device::new(&server.address().trust).connecting(&server)).await;
     assert!(refused.is_err(), "alice uses the only connection");
+    let config = dir.path().join("rove.toml");
+    let metrics = rove_tests::server::run(&["admin", "metrics", "--config", config.to_str().unwrap()]);
+    let counted = metrics.lines().find_map(|line| line.strip_prefix("rove_connections_refused_total "));
+    assert!(counted.is_some_and(|count| count != "0"), "{metrics}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

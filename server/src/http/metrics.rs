@@ -27,6 +27,7 @@ use prometheus_client::registry::{Registry, Unit};
 use crate::cluster::{Nodes, Seen};
 use crate::edge::EdgeStats;
 use crate::engine::{Node, Role};
+use crate::limits::Limit;
 use crate::media::Media;
 use crate::push::Push;
 use push::PushCollector;
@@ -368,6 +369,16 @@ impl Collector for EdgeCollector {
         for (limit, count) in stats.refusals.all() {
             ConstCounter::new(count).encode(refused.encode_family(&[("limit", limit)])?)?;
         }
+        f.total(
+            "connections_refused",
+            "Deprecated: the same as rove_refused_total for the limit quic_connections",
+            stats.refusals.at(Limit::QuicConnections),
+        )?;
+        f.total(
+            "connections_refused_per_address",
+            "Deprecated: the same as rove_refused_total for the limit quic_connections_per_network",
+            stats.refusals.at(Limit::QuicConnectionsOfNetwork),
+        )?;
         f.counter("early_sessions", "Sessions that started with early data (0-RTT)", &stats.early_sessions)?;
         f.total(
             "early_rejected",
