@@ -122,6 +122,16 @@ fn posting(line: &str) -> Option<(u64, u64)> {
 }
 
 #[test]
+fn a_replay_works_on_a_server_where_strangers_are_only_invited() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let config = server.dir().join("rove.toml");
+    run(&["admin", "set", "accounts.consent", "ask", "--config", config.to_str().unwrap()]);
+    let report = wait_for_report(replay(&server, &[small_talk(dir.path(), 3, 12)], "max"));
+    assert_eq!(report["acknowledged"], 12);
+}
+
+#[test]
 fn all_clients_receive_the_same_although_the_server_is_killed() {
     let dir = tempfile::tempdir().unwrap();
     let talk = small_talk(dir.path(), 12, 6_000);

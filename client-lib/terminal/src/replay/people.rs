@@ -134,8 +134,16 @@ impl People {
                 file.members[1..].iter().filter_map(|nick| self.clients.get(*nick)).map(Client::account).collect();
             let made = retry(progress, || crate::group::create_with(creator, &file.title, &others)).await;
             let (id, further) = made.map_err(|error| Failure::from(error).prefixed(&file.title))?;
+            // Unless the server has `consent = "open"`, the others are only invited so far.
+            let details = retry(progress, || creator.details(id, AccountId(0))).await?;
+            let are_invited = (details.member_count as usize) < file.members.len();
+            if are_invited {
+                for invited in file.members[1..].iter().filter_map(|nick| self.clients.get(*nick)) {
+                    retry(progress, || invited.accept(id)).await?;
+                }
+            }
             // Members who were added by a later request may not see earlier events.
-            let from = if further == 0 {
+            let from = if further == 0 && !are_invited {
                 Seq(1)
             } else {
                 let details = retry(progress, || creator.details(id, AccountId(0))).await?;
