@@ -31,6 +31,7 @@ const ON_ITS_WAY: u64 = 100;
 pub(crate) struct ReplicaView {
     pub(crate) leads: bool,
     pub(crate) term: u64,
+    pub(crate) elections: u64,
     pub(crate) committed: u64,
     pub(crate) applied: u64,
     pub(crate) state_hash: u64,
@@ -137,6 +138,7 @@ fn parse(text: &str, partitions: u16) -> Vec<ReplicaView> {
         match name {
             "leader" => view.leads = value == 1,
             "term" => view.term = value,
+            "elections_total" => view.elections = value,
             "committed_index" => view.committed = value,
             "applied_index" => view.applied = value,
             "state_hash" => view.state_hash = value,

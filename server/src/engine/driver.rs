@@ -310,6 +310,7 @@ impl Driver {
             },
             leader: status.replica.leader.map(node_of),
             term: status.replica.term,
+            elections: status.replica.elections,
             last: status.replica.last,
             committed: status.replica.committed,
             applied: status.replica.applied,

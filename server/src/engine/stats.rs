@@ -128,6 +128,8 @@ pub struct PartitionStats {
     pub role: Role,
     pub leader: Option<NodeId>,
     pub term: u64,
+    /// Elections that this replica has started, without handovers.
+    pub elections: u64,
     /// The last index of the log.
     pub last: u64,
     /// The last index that is known to be committed.

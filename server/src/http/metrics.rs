@@ -124,6 +124,19 @@ impl Figures<'_> {
         metric.encode(self.0.encode_descriptor(name, help, None, metric.metric_type())?)
     }
 
+    fn totals<L: EncodeLabelSet>(
+        &mut self,
+        name: &str,
+        help: &str,
+        values: impl Iterator<Item = (L, u64)>,
+    ) -> fmt::Result {
+        let mut family = self.0.encode_descriptor(name, help, None, MetricType::Counter)?;
+        for (labels, value) in values {
+            ConstCounter::new(value).encode(family.encode_family(&labels)?)?;
+        }
+        Ok(())
+    }
+
     /// Writes a counter of nanoseconds in seconds.
     fn seconds(&mut self, name: &str, help: &str, nanos: &AtomicU64) -> fmt::Result {
         let metric = ConstCounter::new(Duration::from_nanos(nanos.load(Ordering::Relaxed)).as_secs_f64());
@@ -302,7 +315,12 @@ impl NodeCollector {
         })?;
         each("partition_queued", "Commands that are not applied yet, by partition", None, &|replica| {
             replica.queued as u64
-        })
+        })?;
+        f.totals(
+            "partition_elections",
+            "Elections that this replica has started because it heard no leader, without handovers",
+            replicas.iter().map(|replica| ([("partition", replica.partition.0)], replica.elections)),
+        )
     }
 }
 

@@ -145,9 +145,8 @@ const SLOW_FOR: Duration = Duration::from_secs(8);
 /// Devices that refresh their tokens all the time. Each refresh is a command of the directory, so
 /// its writer soon has as many rounds as it may have.
 const REFRESHING: usize = 24;
-/// Rounds with an election, one after the other, that prove a fault. A node that waits for its
-/// directory has one in every round; a busy machine only now and then.
-const DISTURBED_ROUNDS: u32 = 3;
+/// The wait for the metrics of all nodes. They are read many times a second, also on a slow node.
+const METRICS_WITHIN: Duration = Duration::from_secs(5);
 /// Nodes hand over one partition every 5 s, and at most four have to move.
 const SPREAD_WITHIN: Duration = Duration::from_secs(60);
 
@@ -158,24 +157,30 @@ fn is_spread(arena: &Arena) -> bool {
     led.iter().sum::<usize>() == usize::from(arena.nodes.partitions) + 1 && led[2] - led[0] < 2
 }
 
-/// Returns the new terms of all partitions that no handover explains. The slow node hands the
+/// Returns the elections that the nodes have started. Terms would not do: the slow node hands the
 /// directory over, and another partition may then move to spread the leaders again.
-fn elections(arena: &Arena, node: u64) -> Option<u64> {
-    let terms: u64 = arena.watch.of(node)?.iter().map(|replica| replica.term).sum();
-    let handovers = NODES.map(|node| arena.nodes.log(node).matches("has taken over a leadership").count() as u64);
-    Some(terms.saturating_sub(handovers.iter().sum()))
+async fn elections(arena: &mut Arena) -> Result<u64, String> {
+    let mut sum = None;
+    let all_answer = |arena: &mut Arena| {
+        let of_node = |node| Some(arena.watch.of(node)?.iter().map(|replica| replica.elections).sum::<u64>());
+        sum = NODES.into_iter().map(of_node).sum::<Option<u64>>();
+        sum.is_some()
+    };
+    arena.until("all nodes report their elections", METRICS_WITHIN, all_answer).await?;
+    sum.filter(|sum| *sum > 0).ok_or_else(|| "the metrics lack the elections of the first leaders".to_owned())
 }
 
 /// F19: slows down the syncs of the directory's store on the directory's leader. The partitions
 /// with conversations must not notice: none of them needs an election.
 pub(super) async fn slow_directory(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
-    let (mut fired, mut disturbed) = (0, 0);
-    while fired == 0 || disturbed > 0 || Instant::now() < until {
+    let mut fired = 0;
+    while fired == 0 || Instant::now() < until {
+        // Then the slow node also leads partitions with conversations.
         arena.until("the leaders are spread evenly", SPREAD_WITHIN, |arena| is_spread(arena)).await?;
         let leads =
             |node: &u64| arena.watch.of(*node).is_some_and(|replicas| replicas.first().is_some_and(|one| one.leads));
         let node = NODES.into_iter().find(leads).ok_or("the directory has no leader")?;
-        let before = elections(arena, node);
+        let before = elections(arena).await?;
         let mut refreshing = JoinSet::new();
         for _ in 0..REFRESHING {
             refreshing.spawn(refresh(arena.nodes.home(node).clients, arena.nodes.trust.clone()));
@@ -192,12 +197,11 @@ pub(super) async fn slow_directory(arena: &mut Arena, until: Instant) -> Result<
         if fired == 0 && tracer.has_ended() {
             return Ok(Fired::Skipped("strace is not allowed to attach to a process".to_owned()));
         }
-        let after = elections(arena, node);
+        let after = elections(arena).await?;
         drop(tracer);
         let traced = fs::read_to_string(&out).unwrap_or_default();
-        disturbed = if before.zip(after).is_some_and(|(before, after)| after <= before) { 0 } else { disturbed + 1 };
-        if disturbed == DISTURBED_ROUNDS {
-            return Err(format!("a slow directory causes elections or silences its node: {before:?} → {after:?}"));
+        if after != before {
+            return Err(format!("a slow directory causes elections: {before} → {after}"));
         }
         fired += u64::from(traced.contains("(DELAYED)"));
         arena.accepts_everywhere().await?;

@@ -145,6 +145,9 @@ pub struct ReplicaStatus {
     pub membership: Membership,
     pub leader: Option<GroupMember>,
     pub term: u64,
+    /// Terms that this replica has begun because a majority heard no leader. Handovers are not
+    /// among them.
+    pub elections: u64,
     /// The last index of the log.
     pub last: u64,
     /// The last index known to be committed.

@@ -75,6 +75,8 @@ pub struct Replica {
     commit_unsaved: bool,
     /// The term and the vote in the last write that contains a hard state.
     vote: (u64, GroupMember),
+    /// See [`ReplicaStatus::elections`].
+    elections: u64,
     ticks: u64,
     /// The tick at which each member of the group was last heard.
     heard: BTreeMap<GroupMember, u64>,
@@ -134,6 +136,7 @@ impl Replica {
             restarted,
             commit_unsaved: false,
             vote,
+            elections: 0,
             ticks: 0,
             heard: BTreeMap::new(),
         };
@@ -200,7 +203,11 @@ impl Replica {
             }
             _ => {}
         }
-        match self.raw.step(message) {
+        // An election begins when the pre-vote is won. A handover has no pre-vote.
+        let asked = self.raw.raft.state == StateRole::PreCandidate;
+        let stepped = self.raw.step(message);
+        self.elections += u64::from(asked && self.raw.raft.state == StateRole::Candidate);
+        match stepped {
             Ok(()) | Err(raft::Error::ProposalDropped) => Ok(()),
             Err(raft::Error::StepPeerNotFound) => Err(MessageError::UnknownPeer.into()),
             Err(raft::Error::StepLocalMsg) => Err(MessageError::Kind.into()),
@@ -431,6 +438,7 @@ impl Replica {
             membership: self.membership(),
             leader: self.leader(),
             term: self.raw.raft.term,
+            elections: self.elections,
             last: log.last_index(),
             committed: log.committed,
             applied: if self.has_state() { self.applied } else { 0 },

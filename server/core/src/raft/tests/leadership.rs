@@ -22,6 +22,26 @@ fn a_handover_to_a_dead_voter_ends_and_the_leader_stays() {
 }
 
 #[test]
+fn a_lost_leader_counts_as_an_election_and_a_handover_does_not() {
+    let count =
+        |cluster: &mut Cluster, ids: &[u64]| ids.iter().map(|id| cluster.replica(*id).status().elections).sum::<u64>();
+    let mut cluster = Cluster::new(3);
+    let first = cluster.elect(&ALL);
+    let heir = ALL.into_iter().find(|id| *id != first).unwrap();
+    let before = count(&mut cluster, &ALL);
+    assert!(cluster.replica(first).transfer_leadership(heir));
+    cluster.settle();
+    assert_eq!(cluster.replica(heir).status().role, ReplicaRole::Leader);
+    assert_eq!(count(&mut cluster, &ALL), before);
+
+    let others: Vec<u64> = ALL.into_iter().filter(|id| *id != heir).collect();
+    let before = count(&mut cluster, &others);
+    cluster.crash(heir);
+    cluster.elect(&others);
+    assert!(count(&mut cluster, &others) > before);
+}
+
+#[test]
 fn a_leader_stays_while_the_disks_of_its_followers_are_slow() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.elect(&ALL);
