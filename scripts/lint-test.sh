@@ -33,7 +33,7 @@ echo 'fun main() = println( 1 )' >tests/Spaces.kt
 
 status=0
 fail() { echo "scripts/lint.sh $1" >&2 && status=1; }
-output=$(NO_COLOR=1 scripts/lint.sh 2>&1) && fail "accepts bad files"
+output=$(NO_COLOR=1 ROVE_SKIPPED="" scripts/lint.sh 2>&1) && fail "accepts bad files"
 
 # `rejects TOOL CHECK FINDING…`: the check has failed and printed the findings, or its tool is
 # missing.

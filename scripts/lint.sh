@@ -17,7 +17,7 @@ esac
 
 unlinted=scripts/unlinted.txt
 web=client-lib/web
-cache=$(dirname "$(python_home)")
+cache=$(cache_dir)
 failed=()
 check() { step "$@" || failed+=("$1"); }
 
