@@ -10,7 +10,7 @@ use std::sync::Arc;
 use rove_client_core::client::{self as core, Answer, Command, ItemChange, Shows};
 use rove_client_core::compose::{Message, PostOptions, forwarded};
 use rove_client_core::outbox::{Cancel, Outcome};
-use rove_client_core::timeline::{ItemId, TimelineItem};
+use rove_client_core::timeline::{ItemId, LocalId, TimelineItem};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::{oneshot, watch};
@@ -311,6 +311,7 @@ impl Conversation {
 #[derive(Debug)]
 pub struct PostHandle {
     item: ItemId,
+    pub(crate) local: LocalId,
     outcome: oneshot::Receiver<Result<Outcome, Error>>,
 }
 
@@ -341,7 +342,7 @@ fn queue(client: &Client, command: Command) -> impl Future<Output = Result<PostH
     let queued = client.inner.post(command, sender);
     async move {
         match queued.await? {
-            Answer::Queued(item) => Ok(PostHandle { item, outcome }),
+            Answer::Queued(item, local) => Ok(PostHandle { item, local, outcome }),
             _ => Err(Error::Closed(ErrorCode::None)),
         }
     }

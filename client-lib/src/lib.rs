@@ -34,6 +34,7 @@ mod address;
 mod api;
 mod client;
 mod conversation;
+mod deprecated;
 mod feed;
 mod files;
 mod group;
@@ -57,6 +58,8 @@ pub use address::{DEFAULT_PORT, ServerAddress, Trust};
 pub use bytes::Bytes;
 pub use client::Client;
 pub use conversation::{Conversation, PostHandle};
+#[allow(deprecated, reason = "older programs use them")]
+pub use deprecated::{Conversations, ReceiptInfo};
 pub use feed::Feed;
 pub use files::{AttachedFile, Attachment, MediaDetails, Pixels, Preview, preview_page, thumbhash};
 pub use notices::{ConversationNotice, Notice, Notifications};

@@ -14,6 +14,7 @@ mod clock;
 mod cluster;
 mod conformance;
 mod consent;
+mod deprecated;
 mod durability;
 mod erasure;
 mod files;

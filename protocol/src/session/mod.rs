@@ -16,6 +16,8 @@ mod early;
 mod outstanding;
 pub mod server;
 
+#[allow(deprecated, reason = "older programs use them")]
+pub use crate::deprecated::{EarlyGate, HelloDeadline};
 pub use deadline::FrameDeadline;
 pub use early::{EarlyFilter, acts_early};
 

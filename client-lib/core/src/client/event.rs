@@ -20,7 +20,7 @@ use crate::http::{HttpFailure, HttpRequest};
 use crate::outbox::{Cancel, Draft, Outcome};
 use crate::preference::Flag;
 use crate::store::Change;
-use crate::timeline::{ItemId, TimelineItem};
+use crate::timeline::{ItemId, LocalId, TimelineItem};
 use crate::types::{Carrier, ConnectionState, DeviceInfo, ExportPage, StoredEvent};
 
 /// The id of a connection. The client uses each number once.
@@ -218,7 +218,8 @@ pub enum Command {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
     Done,
-    Queued(ItemId),
+    /// The post is stored: its id in the timeline, and its id in the outbox.
+    Queued(ItemId, LocalId),
     Cancelled(Cancel),
     Body(Bytes),
     /// The first seq in the store.

@@ -331,7 +331,7 @@ impl Client {
             let outcome = Ok(Outcome::Refused(ErrorCode::Cancelled));
             self.actions.push_back(Action::Ended { call, outcome });
         }
-        self.done_when_stored(call, Answer::Queued(item));
+        self.done_when_stored(call, Answer::Queued(item, local));
     }
 
     /// Replaces the text of a post that was never sent.
@@ -355,7 +355,7 @@ impl Client {
         conv.calls.entry(local).or_default().push(call);
         self.outbox_effects(id, effects);
         self.updated.insert(id);
-        self.done_when_stored(call, Answer::Queued(item));
+        self.done_when_stored(call, Answer::Queued(item, local));
     }
 
     pub(super) fn cancel(&mut self, call: CallId, id: ConversationId, item: ItemId) {

@@ -123,7 +123,7 @@ impl Client {
         item: ItemId,
     ) {
         let post = Some((conversation, local));
-        self.writes.waiting.push(Waiting { call, answer: Answer::Queued(item), needs_account: false, post });
+        self.writes.waiting.push(Waiting { call, answer: Answer::Queued(item, local), needs_account: false, post });
     }
 
     pub(super) fn advance_writes(&mut self) {

@@ -58,7 +58,7 @@ impl Shell {
         let post = Command::Post(ROOM, draft(self, "the lake", vec![photo(name, size)]));
         self.command(1, Command::Tagged(PostTag([name; 16]), Box::new(post)));
         self.store();
-        assert!(matches!(self.done(1), Some(Ok(Answer::Queued(_)))));
+        assert!(matches!(self.done(1), Some(Ok(Answer::Queued(..)))));
         ItemId::Post(PostTag([name; 16]))
     }
 

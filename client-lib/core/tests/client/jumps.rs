@@ -230,7 +230,7 @@ fn a_queued_reply_is_only_in_its_thread_also_after_an_edit() {
     world.shell.handle(Input::ConnectionLost { connection, code: ErrorCode::Unavailable, by_peer: true });
     let extensions = Extensions::default().with_thread(Some(Seq(1)));
     let draft = Draft { extensions, mentions: vec![BOB], ..Draft::text(EventKind::Message, Seq(1), "son") };
-    let Ok(Answer::Queued(id)) = world.run(Command::Post(ROOM, draft)) else { panic!("not queued") };
+    let Ok(Answer::Queued(id, _)) = world.run(Command::Post(ROOM, draft)) else { panic!("not queued") };
     world.run(Command::Change(ROOM, id, ItemChange::Edit(Draft::text(EventKind::Message, Seq(0), "soon")))).unwrap();
     for (shows, items) in [(Shows::Timeline(ROOM), 1), (Shows::Thread(ROOM, Seq(1)), 2)] {
         world.open(shows);

@@ -6,6 +6,7 @@
 mod accounts;
 mod carriers;
 mod consent;
+mod decisions;
 mod expiry;
 mod feeds;
 mod files;
@@ -63,7 +64,7 @@ fn a_post_is_sent_only_after_its_number_is_stored() {
     assert!(shell.posts() == 0 && shell.done(1).is_none());
     shell.store();
     assert_eq!(shell.posts(), 1);
-    assert!(matches!(shell.done(1), Some(Ok(Answer::Queued(_)))));
+    assert!(matches!(shell.done(1), Some(Ok(Answer::Queued(..)))));
 }
 
 #[test]
@@ -420,7 +421,7 @@ fn a_paused_client_does_not_use_the_store() {
     shell.command(4, Command::Resume);
     assert_eq!((shell.connections.len(), shell.writes.len()), (connections + 1, 1));
     shell.store();
-    assert!(matches!(shell.done(2), Some(Ok(Answer::Queued(_)))));
+    assert!(matches!(shell.done(2), Some(Ok(Answer::Queued(..)))));
     shell.welcome(&["b"]);
     shell.down(StreamType::Conversation, &opened(1));
     shell.store();
@@ -465,7 +466,7 @@ fn a_refused_message_stays_if_its_retry_fails() {
     let (mut shell, _) = Shell::in_room(&[]);
     shell.command(1, hello());
     shell.store();
-    let Some(Ok(Answer::Queued(item))) = shell.done(1) else { panic!("the post is not queued") };
+    let Some(Ok(Answer::Queued(item, _))) = shell.done(1) else { panic!("the post is not queued") };
     let refused = Refused {
         post_no: PostNo(1),
         code: ErrorCode::Forbidden,

@@ -77,7 +77,7 @@ impl Call<'_> {
         let (outcome, queued) = (client.outcomes.expect(call), client.call_as(call, command));
         drop(turn);
         let item = match queued.await {
-            Ok(Answer::Queued(item)) => item,
+            Ok(Answer::Queued(item, _)) => item,
             failed => {
                 let error = failed.err().unwrap_or(Error::Closed(ErrorCode::None));
                 client.outcomes.resolve(call, Err(error.clone()));
