@@ -19,7 +19,7 @@ use rove_client::{Client, Content, Conversation, Options, Outcome, StoreLocation
 use rove_tests::people::{self, alice_and_bob};
 use rove_tests::server::binary;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Server, within_patience};
+use rove_tests::{Server, until, within_patience};
 
 async fn both_open(alice: &Client, bob: &Client, id: ConversationId) -> (Conversation, Conversation) {
     let (a, b) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
@@ -252,6 +252,65 @@ async fn a_message_to_a_handle_does_not_go_to_a_group_of_that_title() {
     let last = say(&at_mallory, "the end").await;
     wait_for_events(&at_mallory, last).await;
     assert_eq!(texts(&at_mallory).await, ["for the group", "for the first", "the end"]);
+}
+
+/// Waits for the end of a command that succeeds. Returns its standard output.
+async fn output_of(mut command: Command) -> String {
+    let output = tokio::task::spawn_blocking(move || command.output());
+    let output = within_patience("the end of rove", output).await.unwrap().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[tokio::test]
+async fn a_bare_title_reaches_a_joined_group_if_no_account_has_the_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_ACCOUNTS_CONSENT", "ask")]);
+    let alice = profile(&server, dir.path(), "alice").await;
+    let (bob, mallory) = tokio::join!(people::sign_up(&server, "bob"), people::sign_up(&server, "mallory"));
+    let account = bob.find_accounts(&["alice"]).await.unwrap()[0].account;
+    let send = |target: &str, text: &str| ended(rove(&alice, &["send", target, text]).spawn().unwrap());
+    let accept = async |id: ConversationId| output_of(rove(&alice, &["accept", &id.to_string()])).await;
+    let invite = async |by: &Client, title: &str| {
+        let id = by.create_group(title, &[account]).await.unwrap();
+        let requests = || output_of(rove(&alice, &["requests", "--json"]));
+        until("the invitation", async || requests().await.contains(&id.to_string())).await;
+        id
+    };
+
+    let lunch = invite(&bob, "Lunch").await;
+    let (code, error) = send("Lunch", "while invited").await;
+    assert_eq!(code, Some(2), "{error}");
+    accept(lunch).await;
+    // The invitation of a stranger neither gets the message nor makes the title ambiguous.
+    let trap = invite(&mallory, "Lunch").await;
+    assert_eq!(send("Lunch", "at noon").await, (Some(0), String::new()));
+    assert!(output_of(rove(&alice, &["history", "Lunch"])).await.contains("at noon"));
+    let mut tail = rove(&alice, &["tail", "Lunch", "--after", "0"]).spawn().unwrap();
+    let mut lines = BufReader::new(tail.stdout.take().unwrap()).lines();
+    let shown = tokio::task::spawn_blocking(move || lines.any(|line| line.unwrap().contains("at noon")));
+    assert!(within_patience("the message", shown).await.unwrap(), "`rove tail` ended before the message");
+    // An error means that the closed pipe has already ended the command.
+    _ = tail.kill();
+    ended(tail).await;
+    assert_ne!(send("@Lunch", "for an account").await.0, Some(0));
+
+    accept(trap).await;
+    let (code, error) = send("Lunch", "for which").await;
+    assert_eq!(code, Some(2), "{error}");
+    assert!(error.contains(&lunch.to_string()) && error.contains(&trap.to_string()), "{error}");
+    output_of(rove(&alice, &["leave", &trap.to_string()])).await;
+    assert_eq!(send("Lunch", "after leaving the other").await, (Some(0), String::new()));
+
+    // An account comes first, also before a group that the user has joined.
+    accept(invite(&mallory, "bob").await).await;
+    assert_eq!(send("bob", "for bob").await, (Some(0), String::new()));
+    let direct = bob.create_direct("alice").await.unwrap();
+    for (id, expected) in [(lunch, &["at noon", "after leaving the other", "end"][..]), (direct, &["for bob", "end"])] {
+        let at_bob = bob.open_conversation(id).await.unwrap();
+        wait_for_events(&at_bob, say(&at_bob, "end").await).await;
+        assert_eq!(texts(&at_bob).await, expected);
+    }
 }
 
 #[tokio::test]

@@ -13,9 +13,9 @@ use super::error::Failure;
 /// handshake on a bad mobile link.
 pub const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The meaning of a command's target. A plain name is always a handle, never a title. Anyone can
-/// create a group with any title and add the user to it. The group would then receive messages that
-/// are meant for the account with that name.
+/// The meaning of a command's target. A bare name is a handle. It is a title only after the server
+/// has said that no account has this handle, because anyone can create a group with any title.
+/// Otherwise that group would receive messages that are meant for the account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Meaning {
     Id(ConversationId),
@@ -58,6 +58,14 @@ fn listed(meaning: &Meaning, list: &[ConversationSummary]) -> Vec<ConversationId
     found.iter().filter(|summary| !joined || summary.role != Role::None).map(|summary| summary.id).collect()
 }
 
+/// Returns the groups with this title that the user has joined. An invitation does not count: a
+/// stranger could catch messages whose handle has a typing error.
+fn joined_groups(title: &str, list: &[ConversationSummary]) -> Vec<ConversationId> {
+    let mut found = listed(&Meaning::Title(title.to_owned()), list);
+    found.retain(|id| list.iter().any(|it| it.id == *id && it.role != Role::None && it.standing == Standing::Normal));
+    found
+}
+
 /// Opens an existing conversation, and waits for its newest state.
 pub async fn open_synced(client: &Client, target: &str) -> Result<Conversation, Failure> {
     let conversation = client.open_conversation(find_existing(client, target).await?).await?;
@@ -83,7 +91,7 @@ pub async fn find_existing(client: &Client, target: &str) -> Result<Conversation
 
 /// Returns the conversation that `target` names: an id, `#TITLE` for a group, or a handle. The
 /// direct conversation with a handle is created if it does not exist. The user's own handle names
-/// the notes.
+/// the notes. A bare name that no account has is the title of a group that the user has joined.
 ///
 /// # Errors
 /// No conversation or several groups match, or the device was logged out.
@@ -109,15 +117,33 @@ pub async fn find(client: &Client, target: &str) -> Result<ConversationId, Failu
             "there is no group with the title {title:?}: `rove list` shows your conversations"
         ))),
         ([], Meaning::Handle(handle)) => match client.create_direct(&handle).await {
-            Err(Error::NotFound(_))
-                if !listed(&Meaning::Title(handle.clone()), &client.conversation_list_of(Filter::AnyStanding))
-                    .is_empty() =>
-            {
-                Err(Failure::usage(format!("there is no account {handle:?}: for the group, write '#{handle}'")))
-            }
-            made => Ok(made?),
+            Ok(id) => Ok(id),
+            Err(error) => group_instead(target, &handle, error, &client.conversation_list_of(Filter::AnyStanding)),
         },
         (several, _) => Err(ambiguous(target, several)),
+    }
+}
+
+/// Returns the group that `target` names, after the search for the account `name` has failed.
+fn group_instead(
+    target: &str,
+    name: &str,
+    error: Error,
+    list: &[ConversationSummary],
+) -> Result<ConversationId, Failure> {
+    let joined = if target.starts_with('@') { Vec::new() } else { joined_groups(name, list) };
+    let is_title = !listed(&Meaning::Title(name.to_owned()), list).is_empty();
+    match (error, joined.as_slice()) {
+        (Error::NotFound(_), [one]) => Ok(*one),
+        (Error::NotFound(_), []) if is_title => {
+            Err(Failure::usage(format!("there is no account {name:?}: for the group, write '#{name}'")))
+        }
+        (error, []) => Err(error.into()),
+        (Error::NotFound(_), several) => Err(ambiguous(target, several)),
+        // Without an answer of the server, the name may still be a handle.
+        (error, _) => {
+            Err(Failure::from(error).prefixed(&format!("{name:?} may be an account ('#{name}' is the group)")))
+        }
     }
 }
 
@@ -237,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bare_name_is_a_handle_and_never_the_title_of_a_group() {
+    fn a_bare_name_is_first_a_handle() {
         let list = [summary(1, "", "Bob"), summary(2, "bob", ""), summary(3, "tea", ""), summary(4, "tea", "")];
         let found = |target: &str| -> Vec<u8> { listed(&meaning(target), &list).iter().map(|id| id.0[0]).collect() };
         assert_eq!(found("bob"), [1]);
@@ -247,6 +273,35 @@ mod tests {
         assert_eq!(found("#tea"), [3, 4]);
         assert_eq!(found(&"03".repeat(16)), [3]);
         assert_eq!(found("nobody"), [0_u8; 0]);
+    }
+
+    #[test]
+    fn a_name_that_no_account_has_is_the_title_of_a_joined_group() {
+        let outside =
+            |number, standing| ConversationSummary { role: Role::None, standing, ..summary(number, "tea", "") };
+        let mut list = vec![
+            outside(1, Standing::Request(AccountId(9))),
+            outside(2, Standing::Declined(AccountId(9))),
+            outside(3, Standing::Asked),
+            outside(4, Standing::Normal),
+        ];
+        let found = |target, list: &[ConversationSummary]| {
+            group_instead(target, "tea", Error::NotFound("tea".into()), list).map_err(|failure| failure.exit_code())
+        };
+        assert_eq!(found("tea", &[]), Err(5));
+        assert_eq!(found("tea", &list), Err(2));
+        list.push(summary(5, "tea", ""));
+        assert_eq!(found("tea", &list), Ok(ConversationId([5; 16])));
+        assert_eq!(found("@tea", &list), Err(2));
+        list.push(summary(6, "tea", ""));
+        assert_eq!(found("tea", &list), Err(2));
+    }
+
+    #[test]
+    fn a_bare_name_is_no_title_while_the_server_does_not_answer() {
+        let failure = group_instead("tea", "tea", Error::Timeout("a request"), &[summary(1, "tea", "")]).unwrap_err();
+        assert_eq!(failure.exit_code(), 4);
+        assert!(failure.to_string().contains("'#tea'"), "{failure}");
     }
 
     #[test]
