@@ -72,15 +72,6 @@ async fn curl(arguments: &[&str]) -> (u16, Value) {
     (status.parse().unwrap(), serde_json::from_str(body).unwrap_or_default())
 }
 
-/// Reports a test as skipped if a program is not installed.
-fn lacks(program: &str, test: &str) -> bool {
-    let is_missing = std::process::Command::new(program).arg("--version").output().is_err();
-    if is_missing {
-        rove_tests::skipped(test, &format!("{program} is not installed"));
-    }
-    is_missing
-}
-
 async fn event(client: &Client, id: ConversationId, seq: Seq) -> Event {
     let conversation = client.open_conversation(id).await.unwrap();
     wait_for_events(&conversation, seq).await;
@@ -163,7 +154,7 @@ async fn posts_over_http_meet_the_limits_of_the_account() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_7_14_1_a_key_posts_once_on_any_node_although_the_leader_dies() {
-    if lacks("curl", "rove_7_14_1_a_key_posts_once_on_any_node_although_the_leader_dies") {
+    if !rove_tests::tools::has_curl("rove_7_14_1_a_key_posts_once_on_any_node_although_the_leader_dies") {
         return;
     }
     let dir = tempfile::tempdir().unwrap();

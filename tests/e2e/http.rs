@@ -10,17 +10,9 @@
 use std::process::Command;
 
 use rove_tests::people::PASSWORD;
+use rove_tests::tools::{has_curl, has_python, python};
 use rove_tests::{Cluster, Server, until};
 use serde_json::{Value, json};
-
-/// Returns whether `program` runs here. If not, reports that `test` is skipped.
-fn available(test: &str, program: &str, args: &[&str]) -> bool {
-    let runs = Command::new(program).args(args).output().is_ok_and(|output| output.status.success());
-    if !runs {
-        rove_tests::skipped(test, &format!("`{program} {}` fails here", args.join(" ")));
-    }
-    runs
-}
 
 /// Sends a POST request with curl. Returns the status, the HTTP version and the response.
 fn curl_post(server: &Server, version: &str, path: &str, body: &Value) -> (u16, String, Value) {
@@ -54,7 +46,7 @@ fn curl_get(server: &Server, path: &str) -> (u16, String) {
 
 #[test]
 fn curl_signs_up_and_logs_in_over_http_1_1_and_http_2() {
-    if !available("curl_signs_up_and_logs_in_over_http_1_1_and_http_2", "curl", &["--version"]) {
+    if !has_curl("curl_signs_up_and_logs_in_over_http_1_1_and_http_2") {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
@@ -86,7 +78,7 @@ fn curl_signs_up_and_logs_in_over_http_1_1_and_http_2() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_waits_for_its_cluster_answers_health_checks() {
-    if !available("a_node_that_waits_for_its_cluster_answers_health_checks", "curl", &["--version"]) {
+    if !has_curl("a_node_that_waits_for_its_cluster_answers_health_checks") {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
@@ -126,19 +118,14 @@ async fn a_node_that_waits_for_its_cluster_answers_health_checks() {
 
 #[test]
 fn an_independent_client_can_use_http_3_and_rove_1() {
-    // The Python of scripts/tools.sh, if it exists.
-    let python = std::env::var("ROVE_PYTHON").unwrap_or_else(|_| "python3".to_owned());
-    if !available("an_independent_client_can_use_http_3_and_rove_1", &python, &["-c", "import aioquic"]) {
+    if !has_python("an_independent_client_can_use_http_3_and_rove_1", "aioquic") {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let script = rove_tests::folder().join("conformance/http3_check.py");
-    let output = Command::new(&python)
-        .arg(script)
-        .args([server.quic.ip().to_string(), server.quic.port().to_string()])
-        .output()
-        .unwrap();
+    let output =
+        python().arg(script).args([server.quic.ip().to_string(), server.quic.port().to_string()]).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{text}{}", String::from_utf8_lossy(&output.stderr));
     assert!(text.contains("Hello was answered with Welcome"), "{text}");
@@ -147,7 +134,7 @@ fn an_independent_client_can_use_http_3_and_rove_1() {
 #[test]
 fn other_machines_reach_the_admin_interface_with_the_token() {
     const TOKEN: &str = "0123456789abcdef0123456789abcdef";
-    if !available("other_machines_reach_the_admin_interface_with_the_token", "curl", &["--version"]) {
+    if !has_curl("other_machines_reach_the_admin_interface_with_the_token") {
         return;
     }
     let dir = tempfile::tempdir().unwrap();

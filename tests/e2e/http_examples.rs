@@ -134,8 +134,7 @@ fn with_push(dir: &Path) -> Server {
 
 #[test]
 fn every_example_of_the_http_document_runs_as_written() {
-    if !Command::new("curl").arg("--version").output().is_ok_and(|output| output.status.success()) {
-        rove_tests::skipped("every_example_of_the_http_document_runs_as_written", "curl is not installed");
+    if !rove_tests::tools::has_curl("every_example_of_the_http_document_runs_as_written") {
         return;
     }
     let document = document();

@@ -5,9 +5,11 @@
 use rove_client::ids::{ConversationId, Seq};
 use rove_client::registry::{EventKind, Role};
 use rove_client::{Client, ConversationSummary, Options, StoreLocation};
+use rove_import::irc;
 use rove_protocol::message::Event;
 use rove_tests::people::{PASSWORD, sign_up};
 use rove_tests::talk::{say, texts, wait_for_events};
+use rove_tests::tools::irc_logs;
 use rove_tests::{Cluster, Server, answered, until};
 use serde_json::{Value, json};
 
@@ -120,13 +122,26 @@ async fn a_growing_irc_log_is_continued_after_its_node_was_killed() {
     read_up_to(&alice, "port", 601).await;
 }
 
+#[test]
+fn real_logs_are_parsed_without_faults() {
+    let Some(files) = irc_logs("real_logs_are_parsed_without_faults") else { return };
+    let mut sums = irc::Counts::default();
+    let mut posted = 0;
+    for file in files {
+        let transcript = irc::parse(&std::fs::read(file).unwrap());
+        assert_eq!(transcript.faults, []);
+        sums += transcript.counts;
+        posted += transcript.lines.len() as u64;
+    }
+    assert_eq!(sums.messages + sums.actions, posted);
+    assert!(sums.clock_back < 50, "{sums}");
+    assert_eq!(posted + sums.notices + sums.empty + sums.blank + sums.malformed, 12_500);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn real_irc_logs_are_imported_once() {
-    let Ok(logs) = std::fs::read_dir(rove_tests::folder().join("../../shared/data/irc")) else {
-        rove_tests::skipped("real_irc_logs_are_imported_once", "there are no IRC logs beside the repository");
-        return;
-    };
-    let files: Vec<_> = logs.map(|entry| entry.unwrap().path().display().to_string()).collect();
+    let Some(logs) = irc_logs("real_irc_logs_are_imported_once") else { return };
+    let files: Vec<_> = logs.iter().map(|file| file.display().to_string()).collect();
     let is_said = |line: &&str| line.starts_with('[');
     let said: usize =
         files.iter().map(|file| std::fs::read_to_string(file).unwrap().lines().filter(is_said).count()).sum();

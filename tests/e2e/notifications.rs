@@ -86,6 +86,9 @@ async fn sign_up_over_http(server: &Server, handle: &str) -> (Credentials, Strin
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_7_8_1_a_stream_resumes_at_another_node_over_every_http_version() {
+    if !rove_tests::tools::has_curl("rove_7_8_1_a_stream_resumes_at_another_node_over_every_http_version") {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
     let (alice, token) = sign_up_over_http(cluster.node(1), "alice").await;

@@ -359,3 +359,16 @@ fn a_wrong_push_setting_is_named_and_the_server_ends_with_exit_code_2() {
         assert!(message.contains(key), "{text}: {message}");
     }
 }
+
+#[test]
+fn the_advice_for_a_missing_push_key_works() {
+    if !rove_tests::tools::has_openssl("the_advice_for_a_missing_push_key_works") {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("push.pem");
+    let advice = ["genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out"];
+    let made = Command::new("openssl").args(advice).arg(&file).output().unwrap();
+    assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+    rove_push::PushKey::load(&file).unwrap();
+}

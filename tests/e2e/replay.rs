@@ -252,16 +252,10 @@ fn ten_replayed_channels_arrive_although_the_server_is_killed() {
     assert_eq!((input["notices"].as_u64(), input["malformed"].as_u64()), (Some(2 * n), Some(3 * n)), "{report}");
 }
 
-/// Replays ten hours of IRC logs, if they are beside the repository. With all limits, except the
+/// Replays ten hours of IRC logs, those in `ROVE_IRC_LOGS`. With all limits, except the
 /// one for sign-ups: people who chat must not meet them.
 fn ten_hours_of_irc(test: &str, speed: &str) {
-    let logs = rove_tests::folder().join("../../shared/data/irc");
-    let Ok(entries) = std::fs::read_dir(&logs) else {
-        rove_tests::skipped(test, "there are no IRC logs beside the repository");
-        return;
-    };
-    let mut files: Vec<_> = entries.map(|entry| entry.expect("a directory reads").path()).collect();
-    files.sort();
+    let Some(files) = rove_tests::tools::irc_logs(test) else { return };
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let mut replay = replay(&server, &files, speed);

@@ -23,6 +23,10 @@ pub mod server;
 pub mod session;
 pub mod skips;
 pub mod talk;
+pub mod tools;
+
+// See Cargo.toml.
+use regex_syntax as _;
 
 pub use cluster::Cluster;
 pub use people::{alice_and_bob, sign_up};

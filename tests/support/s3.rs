@@ -9,6 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::cluster::own_address;
+use crate::tools::{has_curl, has_python, python};
 use crate::until;
 
 /// The port of the S3 API. The three services behind it have the next ones.
@@ -55,16 +56,11 @@ pub struct S3 {
     processes: Vec<Child>,
 }
 
-fn python() -> Command {
-    Command::new(std::env::var("ROVE_PYTHON").unwrap_or_else(|_| "python3".to_owned()))
-}
-
 impl S3 {
     /// Starts the server in `dir`, and creates `buckets`. If Swift is not installed, returns `None`
     /// and reports the test as skipped.
     pub async fn start(test: &str, dir: &Path, buckets: &[&str]) -> Option<Self> {
-        if !python().args(["-c", "import swift"]).output().is_ok_and(|output| output.status.success()) {
-            crate::skipped(test, "OpenStack Swift is not installed: run `make tools`");
+        if !has_python(test, "swift") || !has_curl(test) {
             return None;
         }
         let mut s3 = Self { dir: dir.join("s3"), address: (own_address(), PORT).into(), processes: Vec::new() };

@@ -15,9 +15,11 @@ const VARIABLE: &str = "ROVE_SKIPPED";
 /// If the file cannot be written. Otherwise the report would be lost.
 pub fn skipped(test: &str, why: &str) {
     let line = format!("skipped  {test}: {why}\n");
-    // `cargo test` captures the output of `eprint!`, but not this.
-    let _ = io::stderr().write_all(line.as_bytes());
-    let Some(path) = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()) else { return };
+    let Some(path) = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()) else {
+        // `cargo test` captures the output of `eprint!`, but not this.
+        let _ = io::stderr().write_all(line.as_bytes());
+        return;
+    };
     // One write for the whole line, because tests run in parallel.
     let written =
         File::options().create(true).append(true).open(&path).and_then(|mut file| file.write_all(line.as_bytes()));

@@ -405,24 +405,6 @@ mod tests {
         );
     }
 
-    #[test]
-    fn real_logs_are_parsed_without_faults() {
-        let here = std::path::PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap());
-        let folder = here.join("../../../shared/data/irc");
-        let Ok(files) = std::fs::read_dir(folder) else { return };
-        let mut sums = Counts::default();
-        let mut posted = 0;
-        for file in files {
-            let transcript = parse(&std::fs::read(file.unwrap().path()).unwrap());
-            assert_eq!(transcript.faults, []);
-            sums += transcript.counts;
-            posted += transcript.lines.len() as u64;
-        }
-        assert_eq!(sums.messages + sums.actions, posted);
-        assert!(sums.clock_back < 50, "{sums}");
-        assert_eq!(posted + sums.notices + sums.empty + sums.blank + sums.malformed, 12_500);
-    }
-
     proptest::proptest! {
         #[test]
         fn every_line_of_any_input_is_counted_once(bytes in proptest::collection::vec(proptest::num::u8::ANY, 0..2_000)) {

@@ -8,13 +8,14 @@ use rove_protocol::ids::Seq;
 use rove_push_fakes::{Fault, Http, Webhook};
 use rove_tests::people::sign_up;
 use rove_tests::talk::say;
+use rove_tests::tools;
 use rove_tests::{Cluster, Server, until, within_patience};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Command;
 
-use super::{Bot, admin, curl, event, lacks, leader};
+use super::{Bot, admin, curl, event, leader};
 use crate::push::people::Person;
 use crate::push::world::{config, status};
 
@@ -98,8 +99,8 @@ async fn rove_7_14_2_a_bot_gets_each_message_although_the_leader_dies() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_bot_answers_and_refuses_a_wrong_signature() {
-    if ["python3", "curl"].iter().any(|program| lacks(program, "the_example_bot_answers_and_refuses_a_wrong_signature"))
-    {
+    let test = "the_example_bot_answers_and_refuses_a_wrong_signature";
+    if !tools::has_python(test, "ssl") || !tools::has_curl(test) {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
@@ -109,7 +110,7 @@ async fn the_example_bot_answers_and_refuses_a_wrong_signature() {
     let section = format!("[push.webhook]\nenabled = true\nports = [{port}]\nca_file = 'cert.pem'\n");
     let server = Server::start_with(dir.path(), &config(dir.path(), "", &[section]));
     let bot = Bot::create(&server, "echo");
-    let mut python = Command::new("python3")
+    let mut python = Command::from(tools::python())
         .arg(rove_tests::folder().join("../docs/samples/echo_bot.py"))
         .current_dir(dir.path())
         .env("ROVE", format!("https://{}", server.https))

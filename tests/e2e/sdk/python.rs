@@ -5,13 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rove_tests::files::write_picture;
-use rove_tests::{Cluster, Server};
+use rove_tests::{Cluster, Server, tools};
 
 use super::{Program, blocks, file, packages};
 
 /// Python with the installed module.
 pub(super) struct Python {
-    program: String,
     modules: PathBuf,
 }
 
@@ -19,18 +18,22 @@ impl Python {
     /// Installs the module in `dir`. If there is no package, returns `None` and reports the test as
     /// skipped.
     pub(super) fn install(test: &str, dir: &Path) -> Option<Self> {
-        let program = std::env::var("ROVE_PYTHON").unwrap_or_else(|_| "python3".to_owned());
+        if !tools::has_python(test, "pip") {
+            return None;
+        }
         let (wheel, modules) = (file(&packages(test)?, ".whl"), dir.join("modules"));
-        let pip = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--root-user-action=ignore"];
-        let installed =
-            Command::new(&program).args(pip).args(["--no-index", "--target"]).arg(&modules).arg(wheel).status();
+        let pip = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check"];
+        // A variable, because an older pip rejects the option.
+        let mut python = tools::python();
+        python.env("PIP_ROOT_USER_ACTION", "ignore");
+        let installed = python.args(pip).args(["--no-index", "--target"]).arg(&modules).arg(wheel).status();
         assert!(installed.expect("Python runs").success(), "the wheel cannot be installed");
-        Some(Self { program, modules })
+        Some(Self { modules })
     }
 
     /// Returns a command that runs a program of `tests/sdk/`.
     pub(super) fn command(&self, program: &str) -> Command {
-        let mut command = Command::new(&self.program);
+        let mut command = tools::python();
         command.env("PYTHONPATH", &self.modules).arg(rove_tests::folder().join("sdk").join(program));
         command
     }
@@ -154,7 +157,7 @@ fn the_sample_test_in_python_passes() {
     let Some(python) = Python::install("the_sample_test_in_python_passes", dir.path()) else { return };
     let server = rove_tests::server::binary("rove-server");
     let mut sample = python.command("../../docs/sdk/samples/python/test_chat.py");
-    assert!(sample.env("PATH", server.parent().unwrap()).status().unwrap().success());
+    assert!(sample.env("PATH", tools::path_with(server.parent().unwrap())).status().unwrap().success());
 }
 
 #[test]

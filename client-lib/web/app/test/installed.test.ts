@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { createServer } from "node:https";
@@ -11,6 +12,7 @@ import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { WebSocketServer } from "ws";
 import { BROWSERS, Terminal, launch, startCluster, startServer, temporaryDirectory } from "../../test/support/index.ts";
+import { isInstalled } from "../../test/support/browsers.ts";
 import { Tab, env } from "./tab.ts";
 
 const isControlled = (tab: Tab) =>
@@ -51,7 +53,9 @@ test(
     const rewrite = (file: string, from: string, to: string) =>
       fs.writeFileSync(join(dir, file), fs.readFileSync(join(dir, file), "utf8").replace(from, to));
     const hash = () =>
-      execFileSync("openssl", ["dgst", "-sha256", "-binary", join(dir, "index.html")]).toString("base64");
+      createHash("sha256")
+        .update(fs.readFileSync(join(dir, "index.html")))
+        .digest("base64");
     const before = hash();
     rewrite("index.html", "<body>", '<body id="new">');
     rewrite("sw.js", before, hash());
@@ -123,7 +127,7 @@ async function startPushService(t: TestContext): Promise<{ tables: string; prefs
 
 test(
   "firefox: a push shows the message while the chat is closed",
-  { skip: !BROWSERS.includes("firefox") },
+  { skip: !BROWSERS.includes("firefox") || !isInstalled("openssl") },
   async (t) => {
     const { tables, prefs } = await startPushService(t);
     const [server] = await startCluster(t, { nodes: 1, tables, env });

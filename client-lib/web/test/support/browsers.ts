@@ -5,18 +5,23 @@ import { PATIENCE_MS, type Scope } from "./basics.ts";
 
 export type BrowserName = "chromium" | "firefox";
 
-const PROGRAMS = { chromium: ["chromium", "chromium-browser", "google-chrome"], firefox: ["firefox-esr", "firefox"] };
+const PROGRAMS = {
+  chromium: ["chromium", "chromium-browser", "google-chrome"],
+  firefox: ["firefox-esr", "firefox"],
+  openssl: ["openssl"],
+};
 
-function find(name: BrowserName): string | undefined {
+function find(name: keyof typeof PROGRAMS): string | undefined {
   const directories = (process.env.PATH ?? "").split(delimiter);
   return PROGRAMS[name].flatMap((file) => directories.map((directory) => join(directory, file))).find(existsSync);
 }
 
-function isInstalled(name: BrowserName): boolean {
+/** Reports a skip if the program is missing. */
+export function isInstalled(name: keyof typeof PROGRAMS): boolean {
   if (find(name)) return true;
-  const line = `skipped  the web tests in ${name}: it is not installed\n`;
-  process.stderr.write(line);
+  const line = `skipped  the web tests with ${name}: ${name} is not installed\n`;
   if (process.env.ROVE_SKIPPED) appendFileSync(process.env.ROVE_SKIPPED, line);
+  else process.stderr.write(line);
   return false;
 }
 

@@ -37,16 +37,3 @@ async fn an_error_names_the_key_and_says_what_to_do() {
         }
     }
 }
-
-#[tokio::test]
-async fn the_advice_for_a_missing_push_key_works() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("push.pem");
-    let made = std::process::Command::new("openssl")
-        .args(["genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out"])
-        .arg(&file)
-        .output();
-    if made.is_ok_and(|made| made.status.success()) {
-        PushKey::load(&file).unwrap();
-    }
-}
