@@ -9,6 +9,7 @@
 //! 4. Every 5 s, it replicates how far each service has come.
 
 mod calls;
+mod takeover;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -96,6 +97,10 @@ enum Done {
         from: MessageId,
         found: Option<Vec<Unsettled>>,
     },
+    TookOver {
+        partition: PartitionId,
+        epoch: u64,
+    },
     /// A command has ended. It dropped a registration or replicated settled ids.
     Command,
 }
@@ -108,6 +113,8 @@ pub(super) struct Leader {
     /// The places for unfinished calls of each bot. Only operators create bots, so there are few.
     places: BTreeMap<AccountId, Arc<Semaphore>>,
     led: BTreeMap<PartitionId, Led>,
+    /// The partitions that this node leads and has not started with, each with an epoch.
+    taking_over: BTreeMap<PartitionId, u64>,
     epoch: u64,
     tasks: JoinSet<Done>,
     /// Pushes that have ended. The queues of the services limit their number.
@@ -127,6 +134,7 @@ impl Leader {
             news,
             places: BTreeMap::new(),
             led: BTreeMap::new(),
+            taking_over: BTreeMap::new(),
             epoch: 0,
             tasks: JoinSet::new(),
             ended: Arc::default(),
@@ -177,16 +185,28 @@ impl Leader {
             }
             leads
         });
+        self.taking_over.retain(|partition, _| now.contains(partition));
         for partition in now {
-            if !self.led.contains_key(&partition) {
-                match self.begin(partition) {
-                    Ok(led) => _ = self.led.insert(partition, led),
-                    Err(error) => tracing::error!(
-                        %partition, %error,
-                        "the partition sends no push notifications: its state cannot be read"
-                    ),
-                }
+            if !self.led.contains_key(&partition) && !self.taking_over.contains_key(&partition) {
+                self.take_over(partition);
             }
+        }
+    }
+
+    fn lead(&mut self, partition: PartitionId) {
+        match self.begin(partition) {
+            Ok(led) => _ = self.led.insert(partition, led),
+            Err(error) => tracing::error!(
+                %partition, %error,
+                "the partition sends no push notifications: its state cannot be read"
+            ),
+        }
+    }
+
+    fn services(&self) -> Vec<u16> {
+        match self.audience {
+            Audience::People => self.push.services().into_iter().map(|service| service as u16).collect(),
+            Audience::Bots => vec![bots::SERVICE],
         }
     }
 
@@ -198,10 +218,7 @@ impl Leader {
         let newest = MessageId::last(read::partition(state, partition)?.map_or(0, |row| row.last_hi));
         let known: BTreeMap<u16, MessageId> = read::push_settled(state, partition)?.into_iter().collect();
         // A service that was only just configured begins with the next message.
-        let services = match self.audience {
-            Audience::People => self.push.services().into_iter().map(|service| service as u16).collect(),
-            Audience::Bots => vec![bots::SERVICE],
-        };
+        let services = self.services();
         let settled: BTreeMap<u16, MessageId> =
             services.into_iter().map(|service| (service, known.get(&service).copied().unwrap_or(newest))).collect();
         let oldest = settled.values().min().copied().unwrap_or(newest);
@@ -313,6 +330,7 @@ impl Leader {
                 }
                 led.planner.searched(from, failed);
             }
+            Some(Done::TookOver { partition, epoch }) => self.took_over(partition, epoch),
             Some(Done::Command) => {}
             None => tracing::error!("a task for push notifications has panicked; this is a bug"),
         }
