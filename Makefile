@@ -2,16 +2,20 @@
 # scripts/bootstrap.sh. CARGO_TARGET_DIR and all other variables of cargo work as usual.
 
 .DEFAULT_GOAL := help
-.PHONY: help bootstrap tools build web sdk run cluster test verify fix bench bench-quick bench-instructions bench-micro bench-load bench-peers fuzz sim faults abuse
+.PHONY: help bootstrap bootstrap-quick tools build web sdk run cluster test test-all test-rest verify fix bench bench-quick bench-instructions bench-micro bench-load bench-peers fuzz sim faults abuse
 MAKEFLAGS += --no-print-directory
 
 help: ## Show this list
 	@awk 'BEGIN { FS = ":.*## " } /^[a-z-]+:.*## / { printf "  make %-18s  %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
-bootstrap: ## Install libclang and build RocksDB (about 5 minutes, once per machine)
+bootstrap: ## Install libclang and build an optimised RocksDB (once per machine)
 	@scripts/bootstrap.sh
 
-tools: ## Install optional tools, without which verify and test skip some checks
+# Debug builds do not need an optimised RocksDB.
+bootstrap-quick:
+	@scripts/bootstrap.sh --quick
+
+tools: ## Install optional tools, without which verify and test-all skip some checks
 	@scripts/tools.sh
 
 build: bootstrap ## Build optimised programs in target/release: rove-server and rove
@@ -24,24 +28,31 @@ web: ## Build the npm package, and the web chat that the next build of the serve
 sdk: ## Build the packages for Python, Kotlin and Swift in target/sdk
 	@scripts/sdk.sh
 
-run: bootstrap ## Demo: start a server and chat (without a terminal, the conversation is scripted)
+run: bootstrap-quick ## Demo: start a server and chat (without a terminal, the conversation is scripted)
 	@scripts/run.sh
 
-cluster: bootstrap ## Demo: start a cluster of three nodes, and kill one while two people talk
+cluster: bootstrap-quick ## Demo: start a cluster of three nodes, and kill one while two people talk
 	@scripts/cluster.sh
 
-test: bootstrap ## Run all tests
+test: bootstrap-quick ## Run the quick tests: unit tests and the main paths with real processes
+	@scripts/test.sh --quick
+
+test-all: bootstrap-quick ## Run all tests: also faults, attacks, SDKs, browsers and released interfaces
 	@scripts/test.sh
 
-verify: bootstrap ## Check format, lints, documentation, dependencies and scripts; changes no files
+test-rest: bootstrap-quick ## Run only the tests that test-all adds to test
+	@scripts/test.sh --rest
+
+verify: bootstrap-quick ## Check format, lints, documentation, dependencies and scripts; changes no files
 	@scripts/verify.sh
 
-fix: bootstrap ## Format the code, and apply the automatic fixes of clippy
+fix: bootstrap-quick ## Format the code, and apply the automatic fixes of clippy
 	@cargo fmt --all
 	@cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	@[ ! -d client-lib/web/node_modules ] || npm --prefix client-lib/web --silent run fix
+	@scripts/lint.sh --fix
 
-bench: bench-micro bench-load ## Run all measurements of benches/RESULTS.md
+bench: bench-micro bench-load ## Run all measurements of docs/reference/performance.md
 
 bench-quick: bootstrap ## Check in a few minutes that nothing became much slower (benches/baseline.json)
 	@scripts/bench-quick.sh
@@ -64,8 +75,8 @@ fuzz: ## Fuzz each target for FUZZ_SECONDS=60 (needs nightly Rust and cargo-fuzz
 sim: ## Simulate a cluster under faults: RUNS=300 STEPS=12000 FAULTS=all; SEED=7 for one run
 	@scripts/sim.sh SEED="$(SEED)" RUNS="$(RUNS)" STEPS="$(STEPS)" FAULTS="$(FAULTS)" BUG="$(BUG)" HISTORY="$(HISTORY)"
 
-faults: bootstrap ## Inject faults into three real nodes: FAULTS_SECONDS=600 FAULTS=F1,F22 SEED=1
+faults: bootstrap-quick ## Inject faults into three real nodes: FAULTS_SECONDS=600 FAULTS=F1,F22 SEED=1
 	@FAULTS_SECONDS="$(FAULTS_SECONDS)" FAULTS="$(FAULTS)" SEED="$(SEED)" scripts/faults.sh
 
-abuse: bootstrap ## Attack a server while ten people use it: ATTACK_SECONDS=10 ATTACKS=idle,posts
+abuse: bootstrap-quick ## Attack a server while ten people use it: ATTACK_SECONDS=10 ATTACKS=idle,posts
 	@ATTACK_SECONDS="$(ATTACK_SECONDS)" ATTACKS="$(ATTACKS)" scripts/abuse.sh

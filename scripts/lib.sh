@@ -20,9 +20,26 @@ build_programs() {
     bin="$(target_dir)/debug"
 }
 
+# Prints the directory with RocksDB and the optional tools.
+cache_dir() { printf '%s\n' "${ROVE_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/rove}"; }
+
+# Adds the programs that scripts/tools.sh has put into the cache to PATH, after those of the system.
+use_tools() { PATH="$PATH:$(cache_dir)/cargo-deny/bin:$(cache_dir)/cargo-nextest/bin"; }
+
+# Prints the oldest version of Rust that the workspace supports.
+oldest_rust() { sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml; }
+# Prints the directory with cargo and rustc of that version: that of scripts/tools.sh, or that of
+# rustup. Fails if there is none.
+oldest_rust_bin() {
+    local rustc
+    rustc="$(cache_dir)/rust-$(oldest_rust)/bin/rustc"
+    [ -x "$rustc" ] || rustc=$(RUSTUP_AUTO_INSTALL=0 rustup which --toolchain "$(oldest_rust).0" rustc 2>/dev/null) || return 1
+    dirname "$rustc"
+}
+
 # The Python environment that scripts/tools.sh creates, and its interpreter. Without it, `python`
 # prints python3.
-python_home() { printf '%s\n' "${ROVE_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/rove}/python"; }
+python_home() { printf '%s\n' "$(cache_dir)/python"; }
 python() {
     local own
     own="$(python_home)/bin/python3"
@@ -33,7 +50,7 @@ python() {
 # Fails if there is none.
 kotlin_home() {
     local home found
-    home="${ROVE_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/rove}/kotlin/libexec/kotlin"
+    home="$(cache_dir)/kotlin/libexec/kotlin"
     if [ ! -e "$home/bin/kotlinc" ]; then
         found=$(command -v kotlinc) || return 1
         home=$(dirname "$(dirname "$(readlink -f "$found")")")
@@ -80,4 +97,53 @@ step() {
     return "$status"
 }
 
-skipped() { printf '%s -- %s %s\n' "$dim" "$plain" "$*" >&2; }
+# `skipped "CHECK: REASON"` reports a check that did not run. After `collect_skips`, the report is
+# kept for `print_skips`. Tests write to the same file, because test runners show them as passed.
+skipped() {
+    if [ -n "${ROVE_SKIPPED:-}" ]; then
+        printf 'skipped  %s\n' "$*" >>"$ROVE_SKIPPED"
+    else
+        printf '%s -- %s %s\n' "$dim" "$plain" "$*" >&2
+    fi
+}
+
+# Collects the skips of this script and its programs. At the exit they are passed to the calling
+# script, if that collects them too.
+collect_skips() {
+    outer_skips=${ROVE_SKIPPED:-/dev/null}
+    ROVE_SKIPPED=$(mktemp "${TMPDIR:-/tmp}/rove-skipped.XXXXXX")
+    export ROVE_SKIPPED
+    trap 'cat "$ROVE_SKIPPED" >>"$outer_skips"; rm -f "$ROVE_SKIPPED"' EXIT
+}
+
+# Prints each reason for a skip once, with the first checks that it concerns.
+print_skips() {
+    LC_ALL=C sort -u "$ROVE_SKIPPED" | awk '
+        {
+            sub(/^skipped +/, "")
+            at = index($0, ": ")
+            why = at ? substr($0, at + 2) : "no reason given"
+            if (!count[why]++) order[++reasons] = why
+            if (count[why] <= 3) checks[why] = checks[why] "\n    " (at ? substr($0, 1, at - 1) : $0)
+        }
+        END {
+            for (i = 1; i <= reasons; i++) {
+                why = order[i]
+                printf "%sskipped: %s%s\n", i == 1 ? "\n" : "", why, checks[why]
+                if (count[why] > 3) printf "    and %d more\n", count[why] - 3
+            }
+        }' >&2
+}
+
+# `conclude WHAT DETAILS [FAILED…]` prints the skips and the result. Fails if anything has failed.
+conclude() {
+    local what=$1 details=$2
+    shift 2
+    print_skips
+    if [ $# -gt 0 ]; then
+        printf '\n%sFAILED%s  %s\n' "$red" "$plain" "$(IFS=, && printf '%s' "$*")" >&2
+        return 1
+    fi
+    [ ! -s "$ROVE_SKIPPED" ] || what+=", except the skipped ones"
+    printf '\n%sPASSED%s  %s: %s\n' "$green" "$plain" "$what" "$details" >&2
+}

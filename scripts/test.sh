@@ -1,73 +1,103 @@
 #!/usr/bin/env bash
-# Runs all tests, including the end-to-end tests with real programs and the examples in the
-# documentation. Arguments are passed to the test runner, for instance a part of a test's name. The
-# last line has the result.
+# Runs tests. The last line has the result.
+#
+#   scripts/test.sh           all tests
+#   scripts/test.sh --quick   the quick tier of tests/tiers.txt, which needs no optional tool
+#   scripts/test.sh --rest    all others
+#   scripts/test.sh NAME…     the Rust tests whose names contain NAME; other arguments of the test
+#                             runner work too
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
-started=$SECONDS
+case ${1:-} in
+    "") tier=all what="all tests" ;;
+    --quick) tier=quick what="the quick tests" ;;
+    --rest) tier=rest what="the tests outside the quick tier" ;;
+    *) tier=named what="the selected tests" ;;
+esac
+[ "$tier" = named ] || set --
+
+use_tools
+collect_skips
 failed=()
-# Tests that are skipped write the reason to this file. Test runners would show them as passed.
-ROVE_SKIPPED="$(mktemp "${TMPDIR:-/tmp}/rove-skipped.XXXXXX")"
-export ROVE_SKIPPED
-ROVE_PYTHON="${ROVE_PYTHON:-$(python)}"
-export ROVE_PYTHON
-if ROVE_KOTLIN="$(kotlin_home)" && [ -e "$(jna)" ]; then
-    ROVE_JNA="$(jna)"
-    export ROVE_KOTLIN ROVE_JNA
-fi
-trap 'rm -f "$ROVE_SKIPPED"' EXIT
+check() { step "$@" || failed+=("$1"); }
+
+# Removes the settings of the user that would reach the programs under test.
+isolate() {
+    local name
+    for name in "${!ROVE_@}"; do
+        case ${name#ROVE_} in
+            BROWSER | CACHE_DIR | CHITCHAT | IRC_LOGS | JNA | OLD_PROGRAMS | PYTHON | SKIPPED | WRITE_*) ;;
+            *) unset "$name" ;;
+        esac
+    done
+    # All servers of the tests are on this machine.
+    unset http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY
+    # An empty configuration of curl hides that of the user.
+    CURL_HOME=$(target_dir)/tmp/curl
+    export CURL_HOME
+    mkdir -p "$CURL_HOME" && : >"$CURL_HOME/.curlrc"
+    # Without nextest, all tests of a program share one process and its limit of open files.
+    ulimit -S -n "$(ulimit -H -n)" 2>/dev/null || ulimit -S -n 10240 2>/dev/null || true
+}
+
+# Tells the tests where the optional tools are, and builds the packages for app developers.
+prepare_sdks() {
+    export ROVE_PYTHON="${ROVE_PYTHON:-$(python)}"
+    if ROVE_KOTLIN="$(kotlin_home)" && [ -e "$(jna)" ]; then
+        ROVE_JNA="$(jna)"
+        export ROVE_KOTLIN ROVE_JNA
+    fi
+    if "$(python)" -c 'import pip' 2>/dev/null; then
+        check "packages of the SDK" scripts/sdk.sh debug
+    else
+        skipped "packages of the SDK: Python with pip is not installed; run \`make tools\`"
+    fi
+}
+
+# No retries: a test that fails sometimes is a bug. 1.5 tests per core run in parallel, because most
+# tests with servers wait for them.
+rust_tests() {
+    local threads=$(($(getconf _NPROCESSORS_ONLN) * 3 / 2)) slow name filter=()
+    if [ "$tier" = quick ] || [ "$tier" = rest ]; then
+        slow=$(scripts/tiers.sh) || return 1
+        filter=(-- --exact)
+        for name in $slow; do
+            if [ "$tier" = quick ]; then filter+=(--skip "$name"); else filter+=("$name"); fi
+        done
+        set -- "${filter[@]}"
+    fi
+    if command -v cargo-nextest >/dev/null; then
+        cargo nextest run --workspace --locked --no-fail-fast --test-threads "$threads" \
+            --status-level slow --final-status-level fail "$@"
+    else
+        RUST_TEST_THREADS=$threads cargo test --workspace --lib --bins --tests --locked --no-fail-fast --quiet "$@"
+    fi
+}
 
 # The npm package in Node and in browsers, and the web chat.
-test_web() {
+web_tests() {
     local reason
     if reason=$(web_tools_missing); then
-        echo "tests of client-lib/web: $reason" >>"$ROVE_SKIPPED"
+        skipped "tests of client-lib/web: $reason"
         return
     fi
-    step "tests in Node" web_npm test || failed+=("tests in Node")
-    step "tests in browsers" web_npm run test:browser || failed+=("tests in browsers")
+    check "tests in Node" web_npm test
+    check "tests in browsers" web_npm run test:browser
 }
 
 # The server embeds the web chat, so it comes first.
-[ $# -gt 0 ] || scripts/web.sh --if-possible || failed+=("web chat")
-# The end-to-end tests need the programs, and the time for building does not count as time for
-# testing.
-if step "build" cargo build --workspace --bins --tests --examples --locked; then
-    # The packages for app developers, with the library that was just built.
-    step "packages of the SDK" scripts/sdk.sh debug || failed+=("packages of the SDK")
-    tests_started=$SECONDS
-    if cargo nextest --version >/dev/null 2>&1; then
-        # No retries: a test that fails sometimes is a bug. Only slow and failed tests are listed.
-        # 1.5 tests per core run in parallel, because most tests with servers wait for them.
-        cores=$(getconf _NPROCESSORS_ONLN)
-        step "tests" cargo nextest run --workspace --locked --no-fail-fast --test-threads $((cores * 3 / 2)) \
-            --status-level slow --final-status-level fail "$@" || failed+=("tests")
-    else
-        step "tests" cargo test --workspace --lib --bins --tests --locked --no-fail-fast --quiet "$@" || failed+=("tests")
-    fi
-    if [ $# -eq 0 ]; then
-        step "documentation tests" cargo test --workspace --doc --locked --quiet || failed+=("documentation tests")
-        test_web
-    fi
-    tests_took=$((SECONDS - tests_started))
-else
-    failed+=("build")
-    tests_took=0
-fi
+[ "$tier" = named ] || scripts/web.sh --if-possible || failed+=("web chat")
+step "build" cargo build --workspace --bins --tests --examples --locked || conclude "" "" "build"
+[ "$tier" = quick ] || prepare_sdks
+built=$SECONDS
 
-skips=$(wc -l <"$ROVE_SKIPPED")
-if [ "$skips" -gt 0 ]; then
-    printf '\n' >&2
-    sort "$ROVE_SKIPPED" >&2
+isolate
+check "tests" rust_tests "$@"
+if [ "$tier" = all ] || [ "$tier" = rest ]; then
+    check "documentation tests" cargo test --workspace --doc --locked --quiet
+    check "released interfaces" scripts/interfaces.sh
+    web_tests
 fi
-if [ ${#failed[@]} -eq 0 ]; then
-    what="all tests"
-    [ "$skips" -eq 0 ] || what="all tests except $skips (skipped, see above)"
-    printf '\n%sPASSED%s  %s: %d s for testing, %d s for building\n' \
-        "$green" "$plain" "$what" "$tests_took" $((SECONDS - started - tests_took)) >&2
-else
-    printf '\n%sFAILED%s  %s\n' "$red" "$plain" "$(IFS=,; printf '%s' "${failed[*]}")" >&2
-    exit 1
-fi
+conclude "$what" "$((SECONDS - built)) s for testing, $built s for building" ${failed[@]+"${failed[@]}"}

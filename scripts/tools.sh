@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# Installs optional tools. Without them, `make verify` and `make test` skip some checks.
+# Installs optional tools. Without them, `make verify` and `make test-all` skip some checks.
 #
-#   apt-get (as root, or with sudo without a password): shellcheck, promtool, two browsers,
-#     iproute2, nftables, Java and JNA
-#   cargo: cargo-deny
-#   pip, in a Python environment in the cache: aioquic for an independent client, parsers,
+#   apt-get (as root, or with sudo without a password): shellcheck, promtool, two browsers, curl,
+#     openssl, strace, iproute2, nftables, Java and JNA
+#   pip, in a Python environment in the cache: aioquic for an independent client, parsers, linters,
 #     OpenStack Swift as an S3 server
-#   micromamba, if it is installed: the Kotlin compiler, in the cache
+#   conda-forge, in the cache, if micromamba or conda is installed: the Kotlin compiler, ktlint,
+#     cargo-deny, cargo-nextest and the oldest supported Rust. Otherwise cargo and rustup install
+#     the last three.
 #   rustup: Rust for browsers and phones
 #
 # Tools that cannot be installed are listed. This is not an error.
@@ -14,6 +15,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
+use_tools
 sudo=()
 [ "$(id -u)" -eq 0 ] || sudo=(sudo -n)
 
@@ -29,17 +31,40 @@ install() {
         </dev/null >/dev/null 2>&1
 }
 
-deny() {
-    cargo deny --version >/dev/null 2>&1 || cargo install --locked --quiet cargo-deny </dev/null >/dev/null 2>&1
+# `from_conda NAME ARGUMENT…` installs packages of conda-forge in a directory of the cache.
+from_conda() {
+    local conda dir
+    conda=$(command -v micromamba || command -v conda) || return 1
+    dir=$(cache_dir)/$1
+    shift
+    "$conda" create -y -q -p "$dir" --override-channels -c conda-forge "$@" </dev/null >/dev/null 2>&1 && return
+    rm -rf "$dir"
+    return 1
 }
 
-aioquic() {
-    python3 -c 'import aioquic' 2>/dev/null && return
-    "$(python)" -c 'import aioquic' 2>/dev/null && return
-    { python3 -m venv "$(python_home)" && "$(python)" -m pip install --quiet aioquic; } </dev/null >/dev/null 2>&1 && return
-    # The tests would use an incomplete environment.
-    rm -rf "$(python_home)"
-    return 1
+# `cargo_tool NAME` installs cargo-NAME. Compiling it takes minutes, so that is the last resort.
+cargo_tool() {
+    cargo "$1" --version >/dev/null 2>&1 || from_conda "cargo-$1" "cargo-$1" ||
+        cargo install --locked --quiet "cargo-$1" </dev/null >/dev/null 2>&1
+}
+
+# Without its dependencies, because the C compiler of the system is enough.
+old_rust() {
+    local version host
+    oldest_rust_bin >/dev/null && return
+    version=$(oldest_rust).0 host=$(rustc -vV | sed -n 's/^host: //p')
+    from_conda "rust-$(oldest_rust)" --no-deps "rust=$version" "rust-std-$host=$version" ||
+        rustup toolchain install --profile minimal "$version" </dev/null >/dev/null 2>&1
+}
+
+# `from_pip PACKAGE…` installs packages in the Python environment, and creates it if necessary.
+from_pip() {
+    if [ ! -x "$(python_home)/bin/python3" ] && ! python3 -m venv "$(python_home)" </dev/null >/dev/null 2>&1; then
+        # The tests would use an incomplete environment.
+        rm -rf "$(python_home)"
+        return 1
+    fi
+    "$(python)" -m pip install --quiet --disable-pip-version-check "$@" </dev/null >/dev/null 2>&1
 }
 
 # Java is a package of the distribution, and the compiler comes from conda-forge. kotlin_home points
@@ -47,31 +72,16 @@ aioquic() {
 kotlin() {
     package default-jdk-headless jar || return 1
     [ -e "$(jna)" ] || package libjna-java jna || return 1
-    kotlin_home >/dev/null && return
-    command -v micromamba >/dev/null || return 1
-    micromamba create -y -q -p "${ROVE_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/rove}/kotlin" -c conda-forge kotlin \
-        </dev/null >/dev/null 2>&1
+    kotlin_home >/dev/null || from_conda kotlin kotlin
+}
+
+ktlint() {
+    [ -e "$(cache_dir)/ktlint/libexec/ktlint/ktlint-cli-all.jar" ] || from_conda ktlint --no-deps ktlint=1.8.0
 }
 
 # The platforms for which `make verify` checks the client library: browsers and phones.
 targets() {
     rustup target add wasm32-unknown-unknown aarch64-linux-android aarch64-apple-ios </dev/null >/dev/null 2>&1
-}
-
-# For scripts/parse.py. Grammars of other versions may report errors in valid code. The environment
-# includes the modules of the system, because the tests use its Python too.
-parsers() {
-    "$(python)" -c 'import tree_sitter, tree_sitter_kotlin, tree_sitter_swift' 2>/dev/null && return
-    if [ ! -x "$(python_home)/bin/python3" ]; then
-        python3 -m venv --system-site-packages "$(python_home)" </dev/null >/dev/null 2>&1 || { rm -rf "$(python_home)" && return 1; }
-    fi
-    "$(python)" -m pip install --quiet tree-sitter==0.27.0 tree-sitter-kotlin==1.1.0 tree-sitter-swift==0.7.4 </dev/null >/dev/null 2>&1
-}
-
-# A real S3 server, for the tests of the object store.
-swift() {
-    "$(python)" -c 'import swift' 2>/dev/null && return
-    [ -x "$(python_home)/bin/python3" ] && "$(python)" -m pip install --quiet swift==2.38.3 </dev/null >/dev/null 2>&1
 }
 
 get() {
@@ -91,9 +101,17 @@ get "firefox" browser
 get "chromium" package chromium chromium
 get "iproute2" package iproute2 ip
 get "nftables" package nftables nft
-get "aioquic" aioquic
-get "parsers of Swift and Kotlin" parsers
-get "OpenStack Swift" swift
-get "cargo-deny" deny
+get "curl" package curl curl
+get "openssl" package openssl openssl
+get "strace" package strace strace
+get "aioquic" from_pip aioquic
+# Grammars and linters of other versions may report errors in valid code.
+get "parsers of Swift and Kotlin" from_pip tree-sitter==0.27.0 tree-sitter-kotlin==1.1.0 tree-sitter-swift==0.7.4
+get "ruff and mypy" from_pip ruff==0.17.8 mypy==2.5.0
+get "OpenStack Swift" from_pip swift==2.38.3
+get "cargo-deny" cargo_tool deny
+get "cargo-nextest" cargo_tool nextest
 get "Kotlin" kotlin
+get "ktlint" ktlint
+get "Rust $(oldest_rust)" old_rust
 get "Rust for browsers and phones" targets

@@ -5,17 +5,27 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
+use_tools
+collect_skips
 failed=()
 check() { step "$@" || failed+=("$1"); }
 
 check "format" cargo fmt --all --check -- -l
 long_comments() {
     ! LC_ALL=C.UTF-8 git grep -nE -e '^[[:space:]]*(//|# )' --and -e '^.{101}' -- \
-        '*.rs' '*.kt' '*.swift' '*.py' '*.ts' '*.tsx' '*.mjs' '*.sh' '*.toml' '*.yml' Makefile .ci/run ':!tests/fixtures'
+        '*.rs' '*.kt' '*.swift' '*.py' '*.ts' '*.tsx' '*.mjs' '*.sh' '*.toml' '*.yml' Makefile '.ci/*' ':!tests/fixtures' ':!tests/interfaces'
 }
 check "comments of at most 100 columns" long_comments
 check "lints" cargo clippy --workspace --all-targets --features rove-benches/micro --locked --keep-going --quiet -- -D warnings
 check "documentation" env RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked --keep-going --quiet
+
+# Compiled by another compiler, so in a separate directory.
+if rust=$(oldest_rust_bin); then
+    check "Rust $(oldest_rust)" env RUSTC="$rust/rustc" "$rust/cargo" check --workspace --all-targets \
+        --target-dir "$(target_dir)/oldest-rust" --locked --keep-going --quiet
+else
+    skipped "Rust $(oldest_rust): this version is not installed; run \`make tools\`"
+fi
 
 # The comparison with other systems is a separate workspace.
 peers=(--manifest-path benches/peers/Cargo.toml)
@@ -51,6 +61,15 @@ else
     check "types and format of client-lib/web" web_npm run check
 fi
 
+check "linters of new files" scripts/lint.sh
+check "test of the linters" scripts/lint-test.sh
+if "$(python)" --version >/dev/null 2>&1; then
+    check "links" "$(python)" scripts/links.py
+    check "test of the check of links" "$(python)" -B scripts/links_test.py
+else
+    skipped "links: Python is not installed"
+fi
+
 check "unused dependencies" scripts/unused-dependencies.sh
 if cargo deny --version >/dev/null 2>&1; then
     check "dependencies" cargo deny --log-level error check bans licenses sources
@@ -60,14 +79,14 @@ if cargo deny --version >/dev/null 2>&1; then
     if compgen -G "${CARGO_HOME:-$HOME/.cargo}/advisory-dbs/*/.git" >/dev/null; then
         check "advisories" cargo deny --log-level error --offline check advisories
     else
-        skipped "advisories: the database could not be fetched"
+        skipped "advisories: the database of advisories could not be fetched"
     fi
 else
-    skipped "dependencies: cargo install --locked cargo-deny"
+    skipped "dependencies: cargo-deny is not installed; run \`make tools\`"
 fi
 
 if command -v shellcheck >/dev/null; then
-    check "scripts" shellcheck --external-sources scripts/*.sh benches/peers/run.sh .ci/run
+    check "scripts" shellcheck --external-sources scripts/*.sh scripts/api/*.sh tests/e2e/fixtures/*.sh benches/peers/run.sh .ci/run .ci/*.sh
 else
     skipped "scripts: install shellcheck"
 fi
@@ -85,9 +104,4 @@ else
     skipped "alerts: install prometheus, which contains promtool"
 fi
 
-if [ ${#failed[@]} -eq 0 ]; then
-    printf '\n%sPASSED%s  all checks in %d s\n' "$green" "$plain" "$SECONDS" >&2
-else
-    printf '\n%sFAILED%s  %s\n' "$red" "$plain" "$(IFS=,; printf '%s' "${failed[*]}")" >&2
-    exit 1
-fi
+conclude "all checks" "$SECONDS s" ${failed[@]+"${failed[@]}"}

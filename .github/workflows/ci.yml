@@ -31,7 +31,11 @@ jobs:
           path: |
             ~/.cargo/registry/index
             ~/.cargo/registry/cache
+            ~/.cache/rove/target
           key: cargo-${{ runner.os }}-${{ hashFiles('Cargo.lock') }}
           restore-keys: cargo-${{ runner.os }}-
-      # The same commands as the README's, and as on anybody's machine.
-      - run: .ci/run
+      # As root, because the tests with network namespaces and disks would be skipped otherwise.
+      - run: sudo -E env "HOME=$HOME" "PATH=$PATH:$CONDA/bin" CARGO_INCREMENTAL=0 .ci/run
+      # The caches are saved without root.
+      - if: always()
+        run: sudo chown -R "$USER" ~/.cache ~/.cargo .
