@@ -7,8 +7,8 @@ use rove_sim::faults::{Fault, Faults};
 use rove_sim::options::{DEFAULT_STEPS, Options};
 use rove_sim::world::World;
 
-/// Runs with all faults in `make test`: every kind of fault takes effect many times.
-const RUNS: u64 = 60;
+/// Runs with all faults in `make test`: about 10 s.
+const RUNS: u64 = 18;
 
 /// Runs with all faults in `make test-all`, including those of `make test`.
 const ALL_RUNS: u64 = 150;
@@ -46,24 +46,26 @@ fn batch_of(faults: Faults, runs: u64, steps: u64) -> Batch {
     batch
 }
 
-fn check_with_all_faults(seeds: RangeInclusive<u64>) {
+/// Runs these seeds with all faults. Each fault of `needed` must take effect.
+fn check_with_all_faults(seeds: RangeInclusive<u64>, needed: Faults) {
     let mut batch = Batch::default();
     for seed in seeds {
         batch.add(run(Options::new(seed)));
     }
-    assert_eq!(batch.problems(Faults::all()), Vec::<String>::new());
+    assert_eq!(batch.problems(needed), Vec::<String>::new());
     assert!(batch.acknowledged > 200 * batch.runs, "{} posts in {} runs", batch.acknowledged, batch.runs);
     assert!(batch.elections > 2 * batch.runs, "{} elections in {} runs", batch.elections, batch.runs);
 }
 
 #[test]
 fn a_batch_of_seeds_holds_every_invariant() {
-    check_with_all_faults(1..=RUNS);
+    // These two are too rare for so few runs.
+    check_with_all_faults(1..=RUNS, Faults::all().without(Fault::Remove).without(Fault::LostState));
 }
 
 #[test]
 fn many_more_seeds_hold_every_invariant() {
-    check_with_all_faults(RUNS + 1..=ALL_RUNS);
+    check_with_all_faults(RUNS + 1..=ALL_RUNS, Faults::all());
 }
 
 #[test]
