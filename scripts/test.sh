@@ -23,7 +23,7 @@ collect_skips
 failed=()
 check() { step "$@" || failed+=("$1"); }
 
-# Removes the settings of the user that would reach the programs under test.
+# Keeps the settings of the user and the machine away from the programs under test.
 isolate() {
     local name
     for name in "${!ROVE_@}"; do
@@ -32,6 +32,8 @@ isolate() {
             *) unset "$name" ;;
         esac
     done
+    # The same cases in each run. Another seed tries others.
+    export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
     # All servers of the tests are on this machine.
     unset http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY
     # An empty configuration of curl hides that of the user.
