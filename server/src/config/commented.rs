@@ -167,7 +167,7 @@ tls_key = "key.pem"
 # pull_members = {pull_members}
 # pull_active = {pull_active}
 
-# Streams of /v1/notifications. Each needs 33 kB and an open file; the node uses at most half of
+# Streams of /v1/notifications. Each needs memory and an open file; the node uses at most half of
 # the files that the system allows. Previews contain the beginning of the newest message.
 # notification_streams = {notification_streams}
 # notification_previews = {notification_previews}
