@@ -247,17 +247,32 @@ impl World {
     }
 }
 
+/// Returns the status of a replica when at most 300 of its entries are not flushed. Otherwise the
+/// length of its log would depend on whether posts or flushes are faster.
+async fn flushed(node: &Node, partition: PartitionId) -> PartitionStats {
+    let caught_up = async {
+        loop {
+            let stats = node.partition_stats()[usize::from(partition.0)];
+            if stats.last <= stats.durable + 300 {
+                return stats;
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, caught_up).await.expect("the state is not flushed")
+}
+
 /// Kills node 3, and posts until the log no longer has the entries that node 3 lacks. Returns the
 /// number of posts.
 async fn leave_behind(world: &mut World, id: ConversationId) -> u64 {
     world.kill(NodeId(3)).await;
-    let partition = usize::from(world.node(1).partition_of(id).0);
+    let partition = world.node(1).partition_of(id);
     let mut number = 0;
     loop {
         number += 1;
         // Large enough that the state has several chunks.
         seq(post_of(world.node(1), id, ALICE, 1, number, vec![7; 4_000].into())).await;
-        let stats = world.node(1).partition_stats()[partition];
+        let stats = flushed(world.node(1), partition).await;
         assert!(stats.log_entries < 1_000, "the log grows while a node is down: {stats:?}");
         if number > 150 && stats.durable > 100 && stats.last - stats.log_entries > 60 {
             return number;
@@ -303,7 +318,7 @@ async fn a_replica_is_built_while_the_log_behind_it_outgrows_the_memory() {
         number += 1;
         seq(post_of(world.node(1), id, ALICE, 1, number, vec![7; 4_000].into())).await;
         let leader = world.node(1).leader(partition).map_or(1, |leader| leader.0);
-        let stats = stats(&world, leader);
+        let stats = flushed(world.node(leader), partition).await;
         assert!(stats.log_entries < 1_000, "the log stays in memory: {stats:?}");
         if begun.is_none() && snapshots(&world) > 0 {
             begun = Some(stats.last);
@@ -464,7 +479,7 @@ async fn an_entry_of_a_newer_release_halts_only_its_partition() {
     world.agree().await;
 }
 
-/// Flips a bit in each block of the files of a node's state.
+/// Changes a byte in each block of the files of a node's state. A second call does not undo this.
 fn damage_state(data: &Path) {
     let files = std::fs::read_dir(data.join("state")).unwrap().map(|entry| entry.unwrap().path());
     for path in files.filter(|path| path.extension().is_some_and(|extension| extension == "sst")) {
@@ -473,7 +488,7 @@ fn damage_state(data: &Path) {
         for at in (0..file.metadata().unwrap().len()).step_by(4_096) {
             let mut byte = [0];
             file.read_exact_at(&mut byte, at).unwrap();
-            file.write_all_at(&[byte[0] ^ 4], at).unwrap();
+            file.write_all_at(&[byte[0].wrapping_add(1)], at).unwrap();
         }
     }
 }
@@ -494,7 +509,12 @@ async fn a_damaged_state_is_replaced_by_copies_while_the_node_votes() {
     };
     let damaged = async {
         damage_state(&world.path(NodeId(3)));
+        let mut number = 1;
         while let Ok(Ok(_)) = world.node(3).read(read).await {
+            // The cache may have all blocks. New posts cause new files and compactions.
+            if let Ok(answer) = propose_post(world.node(1), id, ALICE, 2, number, vec![7; 4_000].into()) {
+                number += u64::from(answer.await.is_ok());
+            }
             damage_state(&world.path(NodeId(3)));
         }
     };
