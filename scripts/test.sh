@@ -28,7 +28,7 @@ isolate() {
     local name
     for name in "${!ROVE_@}"; do
         case ${name#ROVE_} in
-            BROWSER | CACHE_DIR | CHITCHAT | IRC_LOGS | JNA | OLD_PROGRAMS | PYTHON | SKIPPED | WRITE_*) ;;
+            BROWSER | CACHE_DIR | CHITCHAT | IRC_LOGS | JNA | KOTLIN | OLD_PROGRAMS | PYTHON | SKIPPED | WRITE_*) ;;
             *) unset "$name" ;;
         esac
     done
