@@ -523,6 +523,8 @@ async fn a_damaged_state_is_replaced_by_copies_while_the_node_votes() {
     let error = tokio::time::timeout(PATIENCE, runner.failed()).await.expect("the node keeps its damaged state");
     assert!(matches!(error, FatalError::StateDamaged(..)), "{error}");
     world.kill(NodeId(3)).await;
+    // A compaction may have replaced the damaged files in the meantime.
+    damage_state(&world.path(NodeId(3)));
 
     // Nodes 1 and 3 are a majority only if node 3 votes.
     world.kill(NodeId(2)).await;
