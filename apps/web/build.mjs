@@ -1,7 +1,7 @@
 // Builds the page into dist/, and prints the sizes. The package rove-client must be built first.
 
 import { createHash } from "node:crypto";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -31,27 +31,50 @@ async function compile(entry, constants = {}, more = {}) {
   const target = ["chrome123", "firefox128", "safari17.5"];
   const options = { bundle: true, minify: true, write: false, charset: "utf8", legalComments: "none" };
   const input = { absWorkingDir: process.cwd(), entryPoints: [entry] };
-  return (await build({ ...options, ...input, target, define, ...more })).outputFiles;
+  return build({ ...options, ...input, target, define, ...more });
 }
 
-const bundle = async (...what) => (await compile(...what))[0].contents;
+const bundle = async (...what) => (await compile(...what)).outputFiles[0].contents;
 
-/** Adds the scripts: `app.js`, `extras.js` for later, and `shared.js` that both import. */
+const late = (ending) => readdirSync("src/late").filter((name) => name.endsWith(ending));
+
+/**
+ * esbuild makes a chunk for each set of parts that share a file. If all parts import the whole first
+ * screen, that stays one chunk, which compresses best.
+ */
+const oneChunk = {
+  name: "one-chunk",
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /src[\\/]late[\\/][^\\/]+\.ts$/ }, ({ path }) => ({
+      contents: `import "../main.tsx";${readFileSync(path, "utf8")}`,
+      loader: "ts",
+    })),
+};
+
+/** Adds the late parts, and `app.js` with all that runs before the first paint. */
 async function addScripts() {
-  const names = { outdir: "assets", entryNames: "app-[hash]", chunkNames: "[name]-[hash]" };
-  const scripts = await compile("src/main.tsx", { ASSETS: assets }, { format: "esm", splitting: true, ...names });
-  for (const { path, contents } of scripts) {
-    const name = basename(path).split("-")[0].replace("chunk", "shared") + ".js";
-    if (assets[name]) throw new Error(`the page has a second ${name}; import late parts only in later.tsx`);
-    assets[name] = `/assets/${basename(path)}`;
-    files.set(assets[name], contents);
+  const names = { outdir: "assets", entryNames: "[name]-[hash]", chunkNames: "[name]-[hash]" };
+  const options = { format: "esm", splitting: true, metafile: true, plugins: [oneChunk], ...names };
+  const { outputFiles, metafile } = await compile("src/main.tsx", { ASSETS: assets }, options);
+  const addressOf = (path) => `/assets/${basename(path)}`;
+  for (const { path, contents } of outputFiles) files.set(addressOf(path), contents);
+
+  // With the late parts importing it, the first screen is a chunk, and its entry only imports that.
+  const outputs = Object.entries(metafile.outputs);
+  const [first, { imports }] = outputs.find(([, { inputs }]) => inputs["src/main.tsx"]?.bytesInOutput);
+  const [entry] = outputs.find(([, { entryPoint }]) => entryPoint === "src/main.tsx");
+  if (entry !== first) files.delete(addressOf(entry));
+  if (imports.some(({ kind }) => kind !== "dynamic-import")) {
+    throw new Error("the first screen has several scripts; load only files of src/late with import()");
   }
+  assets["app.js"] = addressOf(first);
 }
 
 const { resolve } = createRequire(import.meta.url);
 for (const name of ["worker.js", "rove.wasm"]) addAsset(name, readFileSync(resolve(`rove-client/${name}`)));
 addAsset("icon.svg", icon.svg);
 for (const size of [192, 512]) addAsset(`icon-${size}.png`, icon.png(size));
+for (const name of late(".css")) addAsset(name, await bundle(`src/late/${name}`));
 await addScripts();
 addAsset("app.css", await bundle("src/styles/index.css"));
 
@@ -94,7 +117,7 @@ for (const [address, content] of files) {
   for (const [ending, bytes] of Object.entries(forms)) writeFileSync(`dist/${name}${ending}`, bytes);
   print(name, ...Object.values(forms).map(({ length }) => length));
   sizes.all += forms[".br"].length;
-  if (["app.js", "shared.js", "app.css"].some((it) => assets[it] === address)) sizes.page += forms[".br"].length;
+  if (["app.js", "app.css"].some((it) => assets[it] === address)) sizes.page += forms[".br"].length;
 }
 print("script and style of the page", "", "", sizes.page);
 print("everything", "", "", sizes.all);

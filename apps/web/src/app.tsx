@@ -1,16 +1,15 @@
 import { useEffect, useErrorBoundary, useLayoutEffect } from "preact/hooks";
 import { ChatPage } from "./chat/page.tsx";
 import { Entry } from "./entry/entry.tsx";
-import { Later, showNewChat } from "./later.tsx";
-import { JoinDialog } from "./list/join.tsx";
+import { Later, loadExtras, showNewChat, withExtras } from "./later.tsx";
 import { Sidebar } from "./list/sidebar.tsx";
-import { renewPush } from "./platform/push.ts";
 import { followConversations } from "./state/conversations.ts";
-import { describe } from "./state/errors.ts";
+import { describe, ignore } from "./state/errors.ts";
 import { pendingLink, route } from "./state/route.ts";
 import { connection, failure, phase } from "./state/session.ts";
 import { Empty, Logo } from "./ui/basics.tsx";
-import { Overlays, show } from "./ui/dialog.tsx";
+import { Overlays } from "./ui/dialog.tsx";
+import { t } from "./ui/language.ts";
 import { Notices } from "./ui/notices.tsx";
 
 export function App() {
@@ -20,10 +19,10 @@ export function App() {
     return (
       <main class="empty">
         <Logo />
-        <h1>Rove cannot continue</h1>
+        <h1>{t("Rove cannot continue")}</h1>
         <p role="alert">{describe(error)}</p>
         <a class="button primary" href="/">
-          Start again
+          {t("Start again")}
         </a>
       </main>
     );
@@ -48,8 +47,8 @@ function Workspace() {
   const { conversation, isSettings } = route.value;
   const link = pendingLink.value;
   useLayoutEffect(followConversations, []);
-  useEffect(() => void renewPush(), []);
-  useEffect(() => void (link && show(<JoinDialog link={link} />)), [link]);
+  useEffect(() => void loadExtras().then((it) => it.renewPush(), ignore), []);
+  useEffect(() => void (link && withExtras((it) => it.showJoin(link))), [link]);
 
   return (
     <div class="workspace" data-open={!!conversation || isSettings} data-connection={connection.value.status}>
@@ -68,9 +67,9 @@ function Workspace() {
 function Welcome() {
   return (
     <main class="welcome">
-      <Empty icon="chat" title="Welcome to Rove" text="Choose a conversation, or start a new one.">
+      <Empty icon="chat" title={t("Welcome to Rove")} text={t("Choose a conversation, or start a new one.")}>
         <button class="button primary" onClick={showNewChat}>
-          Start a conversation
+          {t("Start a conversation")}
         </button>
       </Empty>
     </main>

@@ -1,30 +1,69 @@
-// Loads `extras.ts` after the first screen.
+// Loads the parts in `late/`, which the first screen does not need.
 
+import { signal } from "@preact/signals";
 import type { ComponentChild } from "preact";
 import { attempt, describe } from "./state/errors.ts";
 import { useLoad } from "./state/hooks.ts";
 import { Empty } from "./ui/basics.tsx";
+import { t } from "./ui/language.ts";
 
-export type Extras = typeof import("./extras.ts");
-
-let loaded: Extras | undefined;
-
-export async function loadExtras(): Promise<Extras> {
-  return (loaded ??= await import("./extras.ts").catch(() => {
-    throw new Error("a part of the page is missing. Check the connection, and load the page again");
-  }));
+interface LaterProps<Part> {
+  show(part: Part): ComponentChild;
+  /** If true, nothing is shown when the part cannot be loaded. */
+  isOptional?: boolean;
 }
 
-/** Runs an action of the user that needs the extras. */
-export function withExtras(use: (extras: Extras) => unknown): void {
-  void attempt(loadExtras().then(use));
+function loadStyle(href: string | undefined): Promise<unknown> | undefined {
+  if (!href) return undefined;
+  const link = Object.assign(document.createElement("link"), { rel: "stylesheet", href });
+  return new Promise((onload, onerror) => document.head.append(Object.assign(link, { onload, onerror })));
 }
 
-export const showNewChat = () => withExtras((extras) => extras.showNewChat());
+/** Describes the part `late/NAME.ts`, with the style `late/NAME.css` if that exists. */
+export function part<Part>(name: string, script: () => Promise<Part>) {
+  /** A component that reads it is drawn again when the part has arrived. */
+  const loaded = signal<Part>();
+  let loading: Promise<Part> | undefined;
 
-/** Shows a part of the extras, as soon as they are loaded. */
-export function Later({ show }: { show(extras: Extras): ComponentChild }) {
-  const { error } = useLoad(loadExtras, []);
-  if (loaded) return <>{show(loaded)}</>;
-  return error ? <Empty icon="alert" title="This cannot be shown" text={describe(error)} /> : null;
+  const load = () =>
+    (loading ??= Promise.all([script(), loadStyle(ASSETS[`${name}.css`])]).then(
+      ([exports]) => (loaded.value = exports),
+      () => {
+        loading = undefined;
+        throw new Error(t("A part of the page is missing. Check the connection, and load the page again."));
+      },
+    ));
+
+  /** Runs an action of the user that needs the part: at once, if the part is there. */
+  function use(action: (part: Part) => unknown): void {
+    void attempt((async () => action(loaded.peek() ?? (await load())))());
+  }
+
+  /** Shows something of the part, as soon as it is loaded. */
+  function Later({ show, isOptional }: LaterProps<Part>) {
+    const { error } = useLoad(load, []);
+    if (loaded.value) return <>{show(loaded.value)}</>;
+    return error && !isOptional ? (
+      <Empty icon="alert" title={t("This cannot be shown")} text={describe(error)} />
+    ) : null;
+  }
+
+  return { loaded, load, use, Later };
+}
+
+export type Extras = typeof import("./late/extras.ts");
+
+export const {
+  loaded: extras,
+  load: loadExtras,
+  use: withExtras,
+  Later,
+} = part<Extras>("extras", () => import("./late/extras.ts"));
+
+export const showNewChat = () => withExtras((it) => it.showNewChat());
+
+/** Opens a menu of the extras, in place of the browser's own. */
+export function withMenu(event: Event, open: (extras: Extras) => unknown): void {
+  event.preventDefault();
+  withExtras(open);
 }

@@ -1,8 +1,10 @@
+import "./platform/language.ts";
+import "./platform/theme.ts";
 import { render } from "preact";
 import { configure } from "rove-client";
 import { App } from "./app.tsx";
 import { loadExtras } from "./later.tsx";
-import { installServiceWorker, scriptUrl } from "./platform/install.ts";
+import { scriptUrl } from "./platform/install.ts";
 import { ignore } from "./state/errors.ts";
 import { resumeSession } from "./state/session.ts";
 
@@ -16,7 +18,10 @@ configure({
 addEventListener("keydown", (event) => (event.isComposing || event.keyCode === 229) && event.stopPropagation(), true);
 
 // These downloads must not compete with those of the first start.
-void resumeSession().then(() => (loadExtras().catch(ignore), installServiceWorker()));
+resumeSession()
+  .then(loadExtras)
+  .then((it) => it.installServiceWorker())
+  .catch(ignore);
 
 const root = document.getElementById("app")!;
 root.replaceChildren();

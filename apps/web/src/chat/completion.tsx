@@ -4,6 +4,7 @@ import type { Account } from "rove-client";
 import { accountOf } from "../state/accounts.ts";
 import { client } from "../state/session.ts";
 import { Person } from "../ui/basics.tsx";
+import { t } from "../ui/language.ts";
 import { fold, typedMention } from "../ui/spelling.ts";
 import type { Chat } from "./model.ts";
 
@@ -12,7 +13,7 @@ const SHOWN = 6;
 /** 200: each member may cost a request for its names. In larger groups, type the whole handle. */
 const SEARCHED = 200;
 
-const EVERYONE: Account = { id: "everyone", handle: "everyone", name: "Everyone here", isDeleted: false };
+const EVERYONE: Account = { id: "everyone", handle: "everyone", name: t("Everyone here"), isDeleted: false };
 
 /** Returns the members that match the mention at the end of `text`, and where it starts. */
 export function complete(chat: Chat, text: string): { start: number; accounts: Account[] } {
@@ -40,7 +41,7 @@ interface CompletionsProps {
 
 export function Completions({ id, accounts, selected, onPick }: CompletionsProps) {
   return (
-    <div class="completions" id={id} role="listbox" aria-label="People to mention">
+    <div class="completions" id={id} role="listbox" aria-label={t("People to mention")}>
       {accounts.map((account, index) => (
         <div
           key={account.id}

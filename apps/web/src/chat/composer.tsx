@@ -1,25 +1,25 @@
 import type { RefObject } from "preact";
 import { useId, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Account, TimelineItem } from "rove-client";
-import { AttachButton, DropZone, TrayView, pastedFiles } from "../files/attach.tsx";
-import { type Extras, withExtras } from "../later.tsx";
+import { AttachButton, DropZone, pastedFiles } from "../files/attach.tsx";
 import { FirstThumbnail } from "../files/thumbnail.tsx";
 import type { Attached } from "../files/tray.ts";
+import { type Extras, Later, extras, withExtras } from "../later.tsx";
 import { touch } from "../platform/files.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
+import { t } from "../ui/language.ts";
 import { showMenu, showPopup } from "../ui/menu.tsx";
-import { Completions, complete } from "./completion.tsx";
 import { Editor } from "./editor.ts";
 import { type Pane, useChat } from "./model.ts";
 import { EmojiGrid } from "./reactions.tsx";
 import { summarize } from "./text.tsx";
 
 const STYLES = [
-  { icon: "bold", label: "Bold", mark: "**", key: "b" },
-  { icon: "italic", label: "Italic", mark: "__", key: "i" },
-  { icon: "strike", label: "Strikethrough", mark: "~~", key: undefined },
-  { icon: "code", label: "Code", mark: "`", key: undefined },
+  { icon: "bold", label: t("Bold"), mark: "**", key: "b" },
+  { icon: "italic", label: t("Italic"), mark: "__", key: "i" },
+  { icon: "strike", label: t("Strikethrough"), mark: "~~", key: undefined },
+  { icon: "code", label: t("Code"), mark: "`", key: undefined },
 ] as const;
 
 const MARKS = /\*\*|__|~~|`|^> /m;
@@ -44,7 +44,12 @@ export function Composer({ pane }: { pane: Pane }) {
       {!isEdit && <DropZone tray={tray} />}
       <div class="composer">
         <Context editor={editor} />
-        {!isEdit && <TrayView tray={tray} onChange={() => touch.matches || field.current?.focus()} />}
+        {!isEdit && (
+          <Later
+            isOptional
+            show={({ TrayView }) => <TrayView tray={tray} onChange={() => touch.matches || field.current?.focus()} />}
+          />
+        )}
         {recorder ? (
           <recorder.Recorder onEnd={endRecording} />
         ) : (
@@ -82,7 +87,8 @@ function Input({ editor, field, onRecord }: InputProps) {
 
   const listId = useId();
   const [list, setList] = useState({ caret: 0, selected: 0 });
-  const { start, accounts } = complete(chat, text.slice(0, list.caret));
+  const late = extras.value;
+  const { start, accounts } = late?.complete(chat, text.slice(0, list.caret)) ?? { start: 0, accounts: [] };
   const closeList = () => setList({ caret: 0, selected: 0 });
   const mention = ({ handle }: Account) => (insert(`@${handle} `, start, list.caret), closeList());
 
@@ -120,20 +126,22 @@ function Input({ editor, field, onRecord }: InputProps) {
   // The second half of a double click on "Send" must not switch on the microphone.
   const record = ({ detail }: MouseEvent) => detail < 2 && onRecord();
   const styles = STYLES.map((style) => ({ ...style, run: () => surround(style.mark) }));
-  const label = editor.isCaption ? "Caption" : pane.root ? "Reply in thread" : "Message";
+  const label = editor.isCaption ? t("Caption") : pane.root ? t("Reply in thread") : t("Message");
   return (
     <div class="input">
-      {accounts.length > 0 && <Completions id={listId} accounts={accounts} selected={list.selected} onPick={mention} />}
+      {late && accounts.length > 0 && (
+        <late.Completions id={listId} accounts={accounts} selected={list.selected} onPick={mention} />
+      )}
       {!isEdit && <AttachButton tray={tray} />}
       <IconButton
         icon="smile"
-        label="Emoji"
-        onClick={(event) => showPopup(event, "Emoji", <EmojiGrid onPick={insert} />)}
+        label={t("Emoji")}
+        onClick={(event) => showPopup(event, t("Emoji"), <EmojiGrid onPick={insert} />)}
       />
       <textarea
         ref={field}
         rows={1}
-        dir="auto"
+        dir={text ? "auto" : undefined}
         aria-label={label}
         placeholder={label}
         aria-autocomplete="list"
@@ -148,13 +156,13 @@ function Input({ editor, field, onRecord }: InputProps) {
         onKeyDown={onKeyDown}
         onBlur={closeList}
       />
-      <IconButton icon="format" label="Formatting" onClick={(event) => showMenu(event, "Formatting", styles)} />
+      <IconButton icon="format" label={t("Formatting")} onClick={(event) => showMenu(event, t("Formatting"), styles)} />
       {isEmpty && !isEdit ? (
-        <IconButton icon="microphone" label="Record a voice message" onClick={record} />
+        <IconButton icon="microphone" label={t("Record a voice message")} onClick={record} />
       ) : (
         <IconButton
           icon={isEdit ? "check" : "send"}
-          label="Send"
+          label={t("Send")}
           class={text.trim() || editor.isCaption ? "primary" : ""}
           onClick={() => (field.current.focus(), editor.submit())}
         />
@@ -199,19 +207,23 @@ function Context({ editor: { pane, isVerbatim, isCaption } }: { editor: Editor }
           <span class="grow stack">
             <bdi>
               {isEdit
-                ? `Edit ${isCaption ? "caption" : "message"}`
-                : `Reply to ${item.isMine ? "yourself" : item.authorName}`}
+                ? isCaption
+                  ? t("Edit caption")
+                  : t("Edit message")
+                : item.isMine
+                  ? t("Reply to yourself")
+                  : t("Reply to {name}", { name: item.authorName })}
             </bdi>
             <small>{summarize(item)}</small>
           </span>
-          <IconButton icon="close" label="Cancel" onClick={() => (pane.subject.value = undefined)} />
+          <IconButton icon="close" label={t("Cancel")} onClick={() => (pane.subject.value = undefined)} />
         </div>
       )}
       {isVerbatim.value && !isEdit && (
         <div class="subject">
-          <small class="grow">Pasted text is sent as it is, without formatting.</small>
+          <small class="grow">{t("Pasted text is sent as it is, without formatting.")}</small>
           <button class="link" onClick={() => (isVerbatim.value = false)}>
-            Format it
+            {t("Format it")}
           </button>
         </div>
       )}

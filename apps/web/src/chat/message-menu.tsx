@@ -4,7 +4,8 @@ import { useState } from "preact/hooks";
 import type { Conversation, TimelineItem } from "rove-client";
 import { isLink } from "../files/attachments.tsx";
 import { saveAll } from "../files/transfer.tsx";
-import { report, use } from "../list/actions.tsx";
+import { use } from "../list/actions.tsx";
+import { report } from "../list/menus.tsx";
 import { copy } from "../platform/files.ts";
 import { accountOf } from "../state/accounts.ts";
 import { conversations, titleOf } from "../state/conversations.ts";
@@ -15,6 +16,7 @@ import { client } from "../state/session.ts";
 import { ConversationAvatar, LineButton, Person } from "../ui/basics.tsx";
 import { Dialog, confirm, dismiss, show } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
+import { t } from "../ui/language.ts";
 import { showMenu } from "../ui/menu.tsx";
 import { containing } from "../ui/spelling.ts";
 import type { Chat, Pane } from "./model.ts";
@@ -23,13 +25,13 @@ import { EmojiGrid, toggleReaction } from "./reactions.tsx";
 export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: TimelineItem): void {
   const { conversation, summary } = chat;
   const { id, isMine, position, thread } = item;
-  const copyText = !!item.text && ({ icon: "copy", label: "Copy text", run: () => copy(item.text) } as const);
+  const copyText = !!item.text && ({ icon: "copy", label: t("Copy text"), run: () => copy(item.text) } as const);
   const files = item.files.filter((file) => !isLink(file));
   if (!position) {
     const cancel = () => attempt(conversation.cancel(id));
-    return showMenu(event, "Message", [
+    return showMenu(event, t("Message"), [
       copyText,
-      { icon: "trash", label: "Do not send", run: cancel, isDangerous: true },
+      { icon: "trash", label: t("Do not send"), run: cancel, isDangerous: true },
     ]);
   }
 
@@ -39,46 +41,47 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
   const address = `${location.origin}/${addressOf(conversation.id, { at: position, thread })}`;
   const remove = () =>
     confirm({
-      title: "Delete this message?",
-      text: "It is deleted for everybody. This cannot be undone.",
-      submit: "Delete",
+      title: t("Delete this message?"),
+      text: t("It is deleted for everybody. This cannot be undone."),
+      submit: t("Delete"),
       action: () => conversation.delete(id),
     });
   const reportIt = () =>
     attempt(client.accountInfo(item.author).then((author) => report(conversation, author, position)));
   showMenu(
     event,
-    "Message",
+    t("Message"),
     [
-      canPost && { icon: "reply", label: "Reply", run: () => (pane.subject.value = { item }) },
-      canPost && !pane.root && { icon: "thread", label: "Reply in thread", run: () => chat.go({ thread: position }) },
+      canPost && { icon: "reply", label: t("Reply"), run: () => (pane.subject.value = { item }) },
+      canPost &&
+        !pane.root && { icon: "thread", label: t("Reply in thread"), run: () => chat.go({ thread: position }) },
       canPost &&
         isMine && {
           icon: "edit",
-          label: files.length > 0 ? "Edit caption" : "Edit",
+          label: files.length > 0 ? t("Edit caption") : t("Edit"),
           run: () => (pane.subject.value = { item, isEdit: true }),
         },
-      { icon: "forward", label: "Forward", run: () => show(<ForwardDialog item={item} />) },
+      { icon: "forward", label: t("Forward"), run: () => show(<ForwardDialog item={item} />) },
       files.length > 0 && {
         icon: "download",
-        label: files.length > 1 ? "Save all" : "Save",
+        label: files.length > 1 ? t("Save all") : t("file|Save"),
         run: () => saveAll(files),
       },
       copyText,
-      { icon: "link", label: "Copy link", run: () => copy(address) },
+      { icon: "link", label: t("Copy link"), run: () => copy(address) },
       can.edit && {
         icon: "pin",
-        label: isPinned ? "Unpin" : "Pin",
+        label: isPinned ? t("Unpin") : t("Pin"),
         run: () => attempt(isPinned ? conversation.unpin(id) : conversation.pin(id)),
       },
       isMine &&
         !isNotes && {
           icon: "checks",
-          label: "Seen by",
+          label: t("Seen by"),
           run: () => show(<SeenDialog chat={chat} item={item} />),
         },
-      !isMine && { icon: "flag", label: "Report", run: reportIt, isDangerous: true },
-      (isMine || chat.isAdmin.value) && { icon: "trash", label: "Delete", run: remove, isDangerous: true },
+      !isMine && { icon: "flag", label: t("Report"), run: reportIt, isDangerous: true },
+      (isMine || chat.isAdmin.value) && { icon: "trash", label: t("Delete"), run: remove, isDangerous: true },
     ],
     canPost && <EmojiGrid limit={6} onPick={(emoji) => toggleReaction(chat, item, emoji)} />,
   );
@@ -92,13 +95,13 @@ function ForwardDialog({ item }: { item: TimelineItem }) {
   function forward(opening: Promise<Conversation>, title: string) {
     dismiss();
     const sending = use(opening, (target) => target.forward(item));
-    void attempt(sending, `Forwarded to ${title}`);
+    void attempt(sending, t("Forwarded to {title}", { title }));
   }
   return (
-    <Dialog title="Forward to">
-      <Field label="Find a chat" value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
+    <Dialog title={t("Forward to")}>
+      <Field label={t("Find a chat")} value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
       <div class="choices">
-        <LineButton icon="notes" label="Save in Notes" onClick={() => forward(client.notes(), "Notes")} />
+        <LineButton icon="notes" label={t("Save in Notes")} onClick={() => forward(client.notes(), t("Notes"))} />
         {targets.map((summary) => (
           <button key={summary.id} class="line" onClick={() => forward(client.conversation(summary.id), summary.title)}>
             <ConversationAvatar summary={summary} />
@@ -113,7 +116,7 @@ function ForwardDialog({ item }: { item: TimelineItem }) {
 function SeenDialog({ chat, item }: { chat: Chat; item: TimelineItem }) {
   const { value: readers } = useLoad(() => chat.conversation.readBy(item.id), [chat.people.value]);
   return (
-    <Dialog title="Seen by">
+    <Dialog title={t("Seen by")}>
       <ul class="choices">
         {readers?.map((id) => (
           <li key={id} class="line">
@@ -121,7 +124,9 @@ function SeenDialog({ chat, item }: { chat: Chat; item: TimelineItem }) {
           </li>
         ))}
       </ul>
-      {readers?.length === 0 && <p>Nobody yet. People can hide their receipts, and very large groups have none.</p>}
+      {readers?.length === 0 && (
+        <p>{t("Nobody yet. People can hide their receipts, and very large groups have none.")}</p>
+      )}
     </Dialog>
   );
 }

@@ -3,12 +3,13 @@ import { useMemo } from "preact/hooks";
 import type { Replies, TimelineItem } from "rove-client";
 import { Attachments, LinkCard, Upload, isLink } from "../files/attachments.tsx";
 import { FirstThumbnail } from "../files/thumbnail.tsx";
+import { withMenu } from "../later.tsx";
 import { type Explanations, attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { Avatar, IconButton, hueOf } from "../ui/basics.tsx";
-import { count, formatFull, formatMoment, formatTime } from "../ui/format.ts";
+import { formatPercent, formatFull, formatMoment, formatTime } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { showMessageMenu } from "./message-menu.tsx";
+import { plural, t } from "../ui/language.ts";
 import { type Pane, useChat } from "./model.ts";
 import { Reactions, pickReaction } from "./reactions.tsx";
 import { RichText, summarize } from "./text.tsx";
@@ -44,7 +45,7 @@ function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
 
   const isText = kind === "message";
   const showsAuthor = chat.isGroup && !isMine && !continues;
-  const openMenu = (event: Event) => isText && showMessageMenu(event, chat, pane, item);
+  const openMenu = (event: Event) => isText && withMenu(event, (it) => it.showMessageMenu(event, chat, pane, item));
   function onContextMenu(event: MouseEvent) {
     // Links and selected text keep the menu of the browser.
     if (!(event.target as Element).closest("a") && getSelection()?.isCollapsed) openMenu(event);
@@ -64,11 +65,11 @@ function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
       <div class="content">
         <div class="bubble" onContextMenu={onContextMenu}>
           <bdi class={showsAuthor ? "author" : "unseen"} data-hue={hueOf(author)}>
-            {isMine ? "You" : authorName}
+            {isMine ? t("You") : authorName}
           </bdi>
           {item.isForwarded && (
             <small class="forwarded">
-              <Icon name="forward" /> Forwarded
+              <Icon name="forward" /> {t("Forwarded")}
             </small>
           )}
           {isText && !!item.replyTo && item.replyTo !== pane.root && <Quote position={item.replyTo} near={answered} />}
@@ -112,24 +113,34 @@ function Tools({ item, pane, openMenu }: { item: TimelineItem; pane: Pane; openM
     <div class="tools">
       {chat.canPost.value && !!position && (
         <>
-          <IconButton icon="smile" label="React" tabIndex={-1} onClick={(event) => pickReaction(event, chat, item)} />
-          <IconButton icon="reply" label="Reply" tabIndex={-1} onClick={() => (pane.subject.value = { item })} />
+          <IconButton
+            icon="smile"
+            label={t("React")}
+            tabIndex={-1}
+            onClick={(event) => pickReaction(event, chat, item)}
+          />
+          <IconButton icon="reply" label={t("Reply")} tabIndex={-1} onClick={() => (pane.subject.value = { item })} />
           {!pane.root && (
             <IconButton
               icon="thread"
-              label="Reply in thread"
+              label={t("Reply in thread")}
               tabIndex={-1}
               onClick={() => chat.go({ thread: position })}
             />
           )}
         </>
       )}
-      <IconButton icon="more" label="Message options" tabIndex={-1} onClick={openMenu} />
+      <IconButton icon="more" label={t("Message options")} tabIndex={-1} onClick={openMenu} />
     </div>
   );
 }
 
-const RECEIPTS = { Sending: "clock", Sent: "check", Delivered: "checks", Read: "checks" } as const;
+const RECEIPTS = {
+  Sending: { name: "clock", label: t("Sending") },
+  Sent: { name: "check", label: t("Sent") },
+  Delivered: { name: "checks", label: t("Delivered") },
+  Read: { name: "checks", label: t("receipt|Read") },
+} as const;
 
 /** The time and the small signs of a message. */
 function Facts({ item }: { item: TimelineItem }) {
@@ -144,16 +155,16 @@ function Facts({ item }: { item: TimelineItem }) {
   const showsReceipt = item.isMine && item.kind === "message" && item.delivery !== "refused";
   return (
     <span class="facts" data-receipt={showsReceipt ? receipt.value : undefined}>
-      {isPinned && <Icon name="pin" label="Pinned" />}
-      {!!expiresMs && <Icon name="clock" label={`Disappears ${formatFull(expiresMs)}`} />}
-      {item.isAutomatic && <span>automatic</span>}
-      {item.isEdited && item.kind === "message" && <span>edited</span>}
+      {isPinned && <Icon name="pin" label={t("Pinned")} />}
+      {!!expiresMs && <Icon name="clock" label={t("Disappears {time}", { time: formatFull(expiresMs) })} />}
+      {item.isAutomatic && <span>{t("automatic")}</span>}
+      {item.isEdited && item.kind === "message" && <span>{t("edited")}</span>}
       {upload ? (
-        <span>{Math.floor((100 * upload.sent) / (upload.total || 1))}% sent</span>
+        <span>{t("{percent} sent", { percent: formatPercent(upload.sent / (upload.total || 1)) })}</span>
       ) : (
         <time title={formatFull(timeMs)}>{formatTime(timeMs)}</time>
       )}
-      {showsReceipt && <Icon name={RECEIPTS[receipt.value]} label={receipt.value} />}
+      {showsReceipt && <Icon {...RECEIPTS[receipt.value]} />}
     </span>
   );
 }
@@ -166,8 +177,8 @@ function Quote({ position, near }: { position: number; near?: TimelineItem }) {
     <button class="quote" onClick={() => chat.go({ at: position, thread: quoted?.thread })}>
       {quoted && <FirstThumbnail files={quoted.files} />}
       <span class="stack">
-        <bdi>{quoted?.isMine ? "You" : (quoted?.authorName ?? "Reply to")}</bdi>
-        <span>{quoted ? summarize(quoted) : "An earlier message"}</span>
+        <bdi>{quoted?.isMine ? t("You") : (quoted?.authorName ?? t("Reply to"))}</bdi>
+        <span>{quoted ? summarize(quoted) : t("An earlier message")}</span>
       </span>
     </button>
   );
@@ -178,32 +189,32 @@ function ThreadLink({ root, replies }: { root: number; replies: Replies }) {
   return (
     <button class="thread-link" onClick={() => chat.go({ thread: root })}>
       <Icon name="thread" />
-      <b>{count(replies.count, "reply", "replies")}</b>
+      <b>{plural(replies.count, "{count} reply", "{count} replies")}</b>
       <small>{formatMoment(replies.lastMs)}</small>
-      {replies.isUnread && <span class="badge">new</span>}
+      {replies.isUnread && <span class="badge">{t("new")}</span>}
     </button>
   );
 }
 
 const FILE_REFUSALS: Explanations = {
-  forbidden: "You may not send files here now. In a new chat, the other person must accept it first.",
-  bodyTooLarge: "A file is larger than this server allows.",
-  limitExceeded: "Your storage on this server is full. Delete old messages with files to make room.",
-  fileMissing: "The file is no longer on this device. Attach it again.",
+  forbidden: t("You may not send files here now. In a new chat, the other person must accept it first."),
+  bodyTooLarge: t("A file is larger than this server allows."),
+  limitExceeded: t("Your storage on this server is full. Delete old messages with files to make room."),
+  fileMissing: t("The file is no longer on this device. Attach it again."),
 };
 
 function Refusal({ item }: { item: TimelineItem }) {
   const { conversation } = useChat();
-  const special = item.files.length > 0 ? FILE_REFUSALS : { forbidden: "You may not write here now." };
-  const reason = describe({ code: item.refused, message: "the server has refused it" }, special);
+  const special = item.files.length > 0 ? FILE_REFUSALS : { forbidden: t("You may not write here now.") };
+  const reason = describe({ code: item.refused, message: t("The server has refused it.") }, special);
   return (
     <p class="refusal" role="alert">
-      <Icon name="alert" /> Not sent. {reason}
+      <Icon name="alert" /> {t("Not sent. {reason}", { reason })}
       <button class="link" onClick={() => attempt(conversation.retry(item.id))}>
-        Try again
+        {t("Try again")}
       </button>
       <button class="link" onClick={() => attempt(conversation.cancel(item.id))}>
-        Discard
+        {t("Discard")}
       </button>
     </p>
   );

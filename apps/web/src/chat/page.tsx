@@ -3,13 +3,13 @@
 import { useLayoutEffect, useMemo } from "preact/hooks";
 import { ConnectionBanner } from "../list/connection.tsx";
 import { Panel } from "../panel/panel.tsx";
-import { describe } from "../state/errors.ts";
 import { titleOf } from "../state/conversations.ts";
+import { describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { HOME, route } from "../state/route.ts";
 import { client } from "../state/session.ts";
 import { Empty } from "../ui/basics.tsx";
-import { count } from "../ui/format.ts";
+import { plural, t } from "../ui/language.ts";
 import { Composer } from "./composer.tsx";
 import { Header } from "./header.tsx";
 import { Chat, ChatContext, Pane, useChat } from "./model.ts";
@@ -44,9 +44,9 @@ export function ChatPage({ id }: { id: string }) {
   return (
     <main class="chat">
       {!!error && (
-        <Empty icon="alert" title="This conversation cannot be opened" text={describe(error)}>
+        <Empty icon="alert" title={t("This conversation cannot be opened")} text={describe(error)}>
           <a class="button" href={HOME}>
-            Back to chats
+            {t("Back to chats")}
           </a>
         </Empty>
       )}
@@ -66,9 +66,11 @@ function Conversation() {
       <ConnectionBanner />
       {asking.length > 0 && route.value.panel !== "details" && (
         <p class="banner">
-          <span class="grow">{count(asking.length, "person asks", "people ask")} to join.</span>
+          <span class="grow">
+            {plural(asking.length, "{count} person asks to join.", "{count} people ask to join.")}
+          </span>
           <button class="link" onClick={() => chat.go({ panel: "details" })}>
-            Review
+            {t("Review")}
           </button>
         </p>
       )}

@@ -4,6 +4,7 @@ import { attempt } from "../state/errors.ts";
 import { client } from "../state/session.ts";
 import { dismiss } from "../ui/dialog.tsx";
 import { listOf } from "../ui/format.ts";
+import { formatNumber, t } from "../ui/language.ts";
 import { showPopup } from "../ui/menu.tsx";
 import { type Chat, useChat } from "./model.ts";
 
@@ -15,7 +16,7 @@ const EMOJI = (
 
 export function EmojiGrid({ limit, onPick }: { limit?: number; onPick(emoji: string): unknown }) {
   return (
-    <div class="emoji" role="group" aria-label="Emoji">
+    <div class="emoji" role="group" aria-label={t("Emoji")}>
       {EMOJI.slice(0, limit).map((emoji) => (
         <button onClick={() => (dismiss(), onPick(emoji))}>{emoji}</button>
       ))}
@@ -24,7 +25,7 @@ export function EmojiGrid({ limit, onPick }: { limit?: number; onPick(emoji: str
 }
 
 export function pickReaction(event: Event, chat: Chat, item: TimelineItem): void {
-  showPopup(event, "React", <EmojiGrid onPick={(emoji) => toggleReaction(chat, item, emoji)} />);
+  showPopup(event, t("React"), <EmojiGrid onPick={(emoji) => toggleReaction(chat, item, emoji)} />);
 }
 
 export function toggleReaction(
@@ -49,11 +50,11 @@ export function Reactions({ item }: { item: TimelineItem }) {
           key={text}
           class="chip"
           aria-pressed={accounts.includes(client.account)}
-          title={listOf(accounts, (id) => nameOf(id, "You"))}
+          title={listOf(accounts, (id) => nameOf(id, t("You")))}
           disabled={!chat.canPost.value}
           onClick={() => toggleReaction(chat, item, text)}
         >
-          <bdi>{text}</bdi> {accounts.length}
+          <bdi>{text}</bdi> {formatNumber(accounts.length)}
         </button>
       ))}
     </div>

@@ -1,60 +1,11 @@
 // The texts of items. They only ever become text nodes.
 
 import type { ComponentChild } from "preact";
-import type { Role, TextSpan, TimelineItem } from "rove-client";
-import { nameOf } from "../state/accounts.ts";
+import type { TextSpan } from "rove-client";
 import { pendingLink } from "../state/route.ts";
 import { client } from "../state/session.ts";
-import { listOf } from "../ui/format.ts";
 
-export const ROLES: Record<Role, string> = {
-  owner: "Owner",
-  admin: "Admin",
-  member: "Member",
-  readOnly: "Read-only",
-  none: "Not a member",
-  unknown: "Unknown role",
-};
-
-/** Returns an item as plain text, for previews and for the lines about events. */
-export function summarize(item: TimelineItem): string {
-  const author = item.isMine ? "You" : item.authorName || "Somebody";
-  switch (item.kind) {
-    case "message":
-      if (item.files.some(({ kind }) => kind !== "link")) return item.summary;
-      return item.spans.map(({ text }) => text).join("");
-    case "deleted":
-      return "This message was deleted";
-    case "blocked":
-      return "Message of a blocked account";
-    case "created":
-      return item.text ? `${author} created “${item.text}”` : `${author} started this conversation`;
-    case "titleChanged":
-      return `${author} renamed the group to “${item.text}”`;
-    case "settingsChanged":
-      return `${author} ${item.text}`;
-    case "membersChanged":
-    case "rolesChanged":
-      return `${author} ${describeMembers(item)}`;
-    case "missing":
-      return "Some messages are not available to you";
-    default:
-      return "This needs a newer version of Rove";
-  }
-}
-
-function describeMembers({ members, author, kind }: TimelineItem): string {
-  const byAction = new Map<string, string[]>();
-  for (const { account, role } of members) {
-    const isSelf = account === author;
-    let action = `${isSelf ? "became" : "made %"} ${ROLES[role].toLowerCase()}`;
-    if (role === "none") action = isSelf ? "left" : "removed %";
-    else if (kind === "membersChanged") action = isSelf ? "joined" : "added %";
-    byAction.set(action, [...(byAction.get(action) ?? []), account]);
-  }
-  const names = (accounts: string[]) => listOf(accounts, (id) => nameOf(id));
-  return [...byAction].map(([action, accounts]) => action.replace("%", () => names(accounts))).join(", and ");
-}
+export { summarize } from "./summary.ts";
 
 export function RichText({ spans }: { spans: readonly TextSpan[] }) {
   const blocks: TextSpan[][] = [];

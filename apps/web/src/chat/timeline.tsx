@@ -9,6 +9,7 @@ import { route } from "../state/route.ts";
 import { isVisible } from "../state/session.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { daysAgo, formatDay, listOf } from "../ui/format.ts";
+import { plural, t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
 import { announce } from "../ui/notices.tsx";
 import { Message } from "./message.tsx";
@@ -69,7 +70,7 @@ export function Timeline({ pane }: { pane: Pane }) {
         ref={element}
         tabIndex={0}
         role="region"
-        aria-label={root ? "Replies" : "Messages"}
+        aria-label={root ? t("Replies") : t("Messages")}
         onKeyDown={(event) => moveFocus(event, "[data-item]")}
       >
         <div class="items">
@@ -80,7 +81,7 @@ export function Timeline({ pane }: { pane: Pane }) {
             return (
               <Fragment key={item.id}>
                 {isNewDay && item.kind !== "missing" && <p class="divider">{formatDay(item.timeMs)}</p>}
-                {item === firstNew && <p class="divider new">New</p>}
+                {item === firstNew && <p class="divider new">{t("New")}</p>}
                 <Message
                   item={item}
                   pane={pane}
@@ -112,7 +113,7 @@ function useNews(chat: Chat, items: readonly TimelineItem[], isNewest: boolean):
     seen.current = isNewest ? items.at(-1)?.id : undefined;
     if (news.some(({ members }) => members.length > 0)) chat.reloadMembers();
     const last = news.findLast(({ isMine, kind }) => !isMine && kind === "message");
-    if (last) announce(`${last.authorName}: ${summarize(last)}`);
+    if (last) announce(t("{author}: {text}", { author: last.authorName, text: summarize(last) }));
   }, [items]);
 }
 
@@ -126,13 +127,18 @@ function Shortcuts({ viewport, showEnd }: { viewport: Viewport; showEnd(): void 
       {mention && (
         <IconButton
           icon={mention.thread ? "thread" : "at"}
-          label={mention.thread ? "Go to the next unread thread" : "Go to the next mention"}
+          label={mention.thread ? t("Go to the next unread thread") : t("Go to the next mention")}
           onClick={() => chat.go({ at: mention.position, thread: mention.thread })}
           count={unreadMentions.length}
         />
       )}
       {isAway.value && (
-        <IconButton icon="down" label="Go to the newest message" count={pane.root ? 0 : unread} onClick={showEnd} />
+        <IconButton
+          icon="down"
+          label={t("Go to the newest message")}
+          count={pane.root ? 0 : unread}
+          onClick={showEnd}
+        />
       )}
     </div>
   );
@@ -142,7 +148,10 @@ function Typing() {
   const typing = useChat().people.value.flatMap(({ isTyping, account }) => (isTyping ? account : []));
   return (
     <p class="typing">
-      {typing.length > 0 && `${listOf(typing, (id) => nameOf(id))} ${typing.length > 1 ? "are" : "is"} typing…`}
+      {typing.length > 0 &&
+        plural(typing.length, "{names} is typing…", "{names} are typing…", {
+          names: listOf(typing, (id) => nameOf(id)),
+        })}
     </p>
   );
 }

@@ -7,11 +7,12 @@ import { pendingLink } from "../state/route.ts";
 import { begin, farewell } from "../state/session.ts";
 import { Logo } from "../ui/basics.tsx";
 import { Field, Form, PasswordField } from "../ui/form.tsx";
+import { rich, t } from "../ui/language.ts";
 
 const SCREENS = {
-  logIn: { title: "Log in to Rove", Fields: LogIn },
-  signUp: { title: "Create your account", Fields: SignUp },
-  reset: { title: "Set a new password", Fields: Reset },
+  logIn: { title: t("Log in to Rove"), Fields: LogIn },
+  signUp: { title: t("Create your account"), Fields: SignUp },
+  reset: { title: t("Set a new password"), Fields: Reset },
 };
 
 const VERBATIM = { autocapitalize: "none", spellcheck: false, required: true } as const;
@@ -20,7 +21,7 @@ export function Entry() {
   const [screen, setScreen] = useState<keyof typeof SCREENS>(pendingLink.value ? "signUp" : "logIn");
   const { title, Fields } = SCREENS[screen];
   useLayoutEffect(() => document.querySelector("input")?.focus(), [screen]);
-  const notice = farewell || (pendingLink.value && "You are invited to a group. You need an account to join it.");
+  const notice = farewell || (pendingLink.value && t("You are invited to a group. You need an account to join it."));
   const link = (to: typeof screen, text: string) => (
     <button class="link" onClick={() => setScreen(to)}>
       {text}
@@ -37,12 +38,12 @@ export function Entry() {
           </p>
         )}
         <Fields />
-        {screen === "logIn" && link("reset", "Forgot your password?")}
+        {screen === "logIn" && link("reset", t("Forgot your password?"))}
       </div>
       {screen === "logIn" ? (
-        <p>New here? {link("signUp", "Create an account")}</p>
+        <p>{rich(t("New here? {link}"), { link: link("signUp", t("Create an account")) })}</p>
       ) : (
-        <p>Have an account? {link("logIn", "Log in")}</p>
+        <p>{rich(t("Have an account? {link}"), { link: link("logIn", t("Log in")) })}</p>
       )}
     </main>
   );
@@ -53,7 +54,7 @@ function deviceName(): string {
   const find = (...names: string[]) => names.find((name) => navigator.userAgent.includes(name));
   const browser = find("Edg") ? "Edge" : (find("Firefox", "Chrome", "Safari") ?? "Browser");
   const system = find("Android", "iPhone", "iPad", "Windows", "Mac", "Linux");
-  return system ? `${browser} on ${system}` : browser;
+  return system ? t("{browser} on {system}", { browser, system }).replace(/[\u2068\u2069]/g, "") : browser;
 }
 
 async function logIn({ handle = "", password = "" }): Promise<void> {
@@ -61,11 +62,14 @@ async function logIn({ handle = "", password = "" }): Promise<void> {
 }
 
 function LogIn() {
-  const errors = { unauthenticated: "The username or the password is wrong.", revoked: "This account is suspended." };
+  const errors = {
+    unauthenticated: t("The username or the password is wrong."),
+    revoked: t("This account is suspended."),
+  };
   return (
-    <Form submit="Log in" action={logIn} errors={errors}>
-      <Field label="Username" name="handle" autocomplete="username" {...VERBATIM} />
-      <PasswordField label="Password" name="password" />
+    <Form submit={t("Log in")} action={logIn} errors={errors}>
+      <Field label={t("Username")} name="handle" autocomplete="username" {...VERBATIM} />
+      <PasswordField label={t("Password")} name="password" />
     </Form>
   );
 }
@@ -84,23 +88,23 @@ function SignUp() {
     }
   }
   const errors = {
-    nameTaken: "This username is taken, or too similar to another one.",
-    forbidden: "This server needs a valid invitation code, or accepts no new accounts.",
+    nameTaken: t("This username is taken, or too similar to another one."),
+    forbidden: t("This server needs a valid invitation code, or accepts no new accounts."),
   };
   return (
-    <Form submit="Create account" action={signUp} errors={errors}>
-      <Field label="Your name (optional)" name="name" autocomplete="name" />
+    <Form submit={t("Create account")} action={signUp} errors={errors}>
+      <Field label={t("Your name (optional)")} name="name" autocomplete="name" />
       <Field
-        label="Username"
+        label={t("Username")}
         name="handle"
         autocomplete="username"
-        hint="One word. Others find you by it."
+        hint={t("One word. Others find you by it.")}
         {...VERBATIM}
       />
-      <PasswordField label="Password" name="password" isNew />
+      <PasswordField label={t("Password")} name="password" isNew />
       <details open={needsInvitation}>
-        <summary>I have an invitation code</summary>
-        <Field label="Invitation code" name="invitation" {...VERBATIM} required={false} />
+        <summary>{t("I have an invitation code")}</summary>
+        <Field label={t("Invitation code")} name="invitation" {...VERBATIM} required={false} />
       </details>
     </Form>
   );
@@ -110,12 +114,12 @@ function Reset() {
   async function reset({ code = "", password = "" }) {
     await logIn({ handle: await Client.resetPassword(location.origin, code, password), password });
   }
-  const wrong = "This code is wrong, or was already used.";
-  const hint = "One of your recovery codes, or a code from the operator. Your other devices are logged out.";
+  const wrong = t("This code is wrong, or was already used.");
+  const hint = t("One of your recovery codes, or a code from the operator. Your other devices are logged out.");
   return (
-    <Form submit="Set password" action={reset} errors={{ unauthenticated: wrong, forbidden: wrong }}>
-      <Field label="Recovery code" name="code" hint={hint} {...VERBATIM} />
-      <PasswordField label="New password" name="password" isNew />
+    <Form submit={t("Set password")} action={reset} errors={{ unauthenticated: wrong, forbidden: wrong }}>
+      <Field label={t("Recovery code")} name="code" hint={hint} {...VERBATIM} />
+      <PasswordField label={t("New password")} name="password" isNew />
     </Form>
   );
 }

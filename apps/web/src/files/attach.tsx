@@ -1,16 +1,13 @@
-// How files come into a composer, and how they look there.
+// How files come into a composer.
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { withExtras } from "../later.tsx";
 import { chooseFiles, touch } from "../platform/files.ts";
-import { useBlobUrl, useLoad } from "../state/hooks.ts";
 import { Empty, IconButton } from "../ui/basics.tsx";
-import { Switch } from "../ui/form.tsx";
-import { formatLength, formatSize } from "../ui/format.ts";
-import { Icon } from "../ui/icon.tsx";
+import { t } from "../ui/language.ts";
 import { showMenu } from "../ui/menu.tsx";
 import { toast } from "../ui/notices.tsx";
-import { withExtras } from "../later.tsx";
-import { type Attached, type Tray, isMedia, prepare } from "./tray.ts";
+import type { Tray } from "./tray.ts";
 
 /** Takes a photo: on a phone with its camera app, elsewhere in a dialog. */
 export function takePhoto(facing: "user" | "environment", use: (photos: File[]) => void): void {
@@ -25,16 +22,16 @@ export function AttachButton({ tray }: { tray: Tray }) {
     add(files);
   }
   const open = (event: Event) =>
-    showMenu(event, "Attach", [
+    showMenu(event, t("Attach"), [
       {
         icon: "picture",
-        label: "Photos and videos",
+        label: t("Photos and videos"),
         run: () => chooseFiles({ accept: "image/*,video/*", multiple: "" }).then(add),
       },
-      { icon: "file", label: "Files", run: () => chooseFiles({ multiple: "" }).then(addOriginals) },
-      { icon: "camera", label: "Camera", run: () => takePhoto("environment", add) },
+      { icon: "file", label: t("Files"), run: () => chooseFiles({ multiple: "" }).then(addOriginals) },
+      { icon: "camera", label: t("Camera"), run: () => takePhoto("environment", add) },
     ]);
-  return <IconButton icon="attach" label="Attach" onClick={open} />;
+  return <IconButton icon="attach" label={t("Attach")} onClick={open} />;
 }
 
 /** Returns the files of a paste, but not the picture that office programs add to a text. */
@@ -43,7 +40,7 @@ export function pastedFiles(data: DataTransfer | null): File[] {
   return data && !isText ? [...data.files] : [];
 }
 
-const hasFiles = ({ dataTransfer }: DragEvent) => !!dataTransfer?.types.includes("Files");
+const hasFiles = ({ dataTransfer }: DragEvent) => !!dataTransfer?.types.includes(t("Files"));
 
 // Elsewhere on the page, the browser would show a dropped file in place of the chat.
 for (const type of ["dragover", "drop"] as const) {
@@ -68,79 +65,16 @@ export function DropZone({ tray }: { tray: Tray }) {
       setOver(false);
       const items = [...event.dataTransfer!.items];
       const plain = items.filter((item) => !item.webkitGetAsEntry()?.isDirectory);
-      if (plain.length < items.length) toast("A folder cannot be sent. Pack it into a ZIP file first.");
+      if (plain.length < items.length) toast(t("A folder cannot be sent. Pack it into a ZIP file first."));
       tray.add(plain.flatMap((item) => item.getAsFile() ?? []));
     };
     return () => (parent.ondragenter = parent.ondragover = parent.ondragleave = parent.ondrop = null);
   }, []);
   return (
     <div class="drop" ref={zone} hidden={!isOver}>
-      {isOver && <Empty icon="attach" title="Drop files here" text="You can add a caption before you send them." />}
-    </div>
-  );
-}
-
-/** Shows the waiting files. `onChange` follows each addition and removal. */
-export function TrayView({ tray, onChange }: { tray: Tray; onChange(): void }) {
-  const files = tray.files.value;
-  const shown = useRef(files);
-  useLayoutEffect(() => {
-    if (shown.current !== files) onChange();
-    shown.current = files;
-  }, [files]);
-  return (
-    <>
-      {tray.preparations.value.map((preparation) => (
-        <div key={preparation} class="subject">
-          <span class="grow stack">
-            <small>Preparing {preparation.label}…</small>
-            <progress aria-label="Preparing" value={preparation.share} />
-          </span>
-          <IconButton icon="close" label="Stop preparing" onClick={preparation.cancel} />
-        </div>
-      ))}
-      {files.length > 0 && (
-        <div class="tray">
-          <ul aria-label="Attached files">
-            {files.map((file) => (
-              <Waiting key={file} file={file} onRemove={() => tray.remove(file)} />
-            ))}
-          </ul>
-          {!tray.asFiles.value && <Unchanged files={files} />}
-          {files.some(isMedia) && (
-            <Switch
-              label={`Send as ${files.length > 1 ? "files" : "a file"}: full quality, with any location data`}
-              checked={tray.asFiles.value}
-              save={async (isOn) => (tray.asFiles.value = isOn)}
-            />
-          )}
-        </div>
+      {isOver && (
+        <Empty icon="attach" title={t("Drop files here")} text={t("You can add a caption before you send them.")} />
       )}
-    </>
-  );
-}
-
-/** Names the videos, and the pictures whose location cannot be removed, such as HEIC. */
-function Unchanged({ files }: { files: readonly Attached[] }) {
-  const { value = [] } = useLoad(() => Promise.all(files.filter(isMedia).map(prepare)), [files]);
-  const unchanged = value.filter(({ data }) => files.some((file) => file.data === data));
-  if (unchanged.length === 0) return null;
-  return <p role="status">Sent unchanged, with any location data: {unchanged.map(({ name }) => name).join(", ")}</p>;
-}
-
-function Waiting({ file, onRemove }: { file: Attached; onRemove(): void }) {
-  const { data, name, voice } = file;
-  const preview = useBlobUrl(() => prepare(file).then(({ described }) => described?.preview), []);
-  return (
-    <li title={name}>
-      <Icon name={voice ? "microphone" : isMedia(file) ? "picture" : "file"} />
-      <span class="stack">
-        <bdi>{voice ? "Voice message" : name}</bdi>
-        <small>{voice ? formatLength(voice.durationMs) : formatSize(data.size)}</small>
-      </span>
-      {preview && <img src={preview} alt="" draggable={false} />}
-      {preview && data.type.startsWith("video/") && <span class="pill" data-label="Video" />}
-      <IconButton icon="close" label={`Remove ${name}`} onClick={onRemove} />
-    </li>
+    </div>
   );
 }

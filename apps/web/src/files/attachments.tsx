@@ -2,10 +2,11 @@
 
 import type { FileInfo, TimelineItem } from "rove-client";
 import { type Pane, useChat } from "../chat/model.ts";
+import { withExtras } from "../later.tsx";
 import { attempt } from "../state/errors.ts";
 import { formatLength, formatSize } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { withExtras } from "../later.tsx";
+import { t } from "../ui/language.ts";
 import { Sound } from "./sound.tsx";
 import { Thumbnail } from "./thumbnail.tsx";
 import { Failure, Ring, useDownload } from "./transfer.tsx";
@@ -51,7 +52,7 @@ export function Tile({ file, span, onOpen }: { file: FileInfo; span?: number; on
     <button
       class="tile"
       data-span={span}
-      aria-label={`${isVideo ? "Play video" : "Open picture"} ${file.name}`}
+      aria-label={isVideo ? t("Play video {name}", { name: file.name }) : t("Open picture {name}", { name: file.name })}
       onClick={() => onOpen(file)}
     >
       <Thumbnail file={file} />
@@ -79,7 +80,7 @@ function FileCard({ file }: { file: FileInfo }) {
   return (
     <div class="file">
       <button class="file-line" title={file.name} onClick={() => (isBusy ? download.cancel() : download.save(file))}>
-        <span class="unseen">{isBusy ? "Stop saving " : "Save "}</span>
+        <span class="unseen">{isBusy ? t("Stop saving") : t("file|Save")} </span>
         <span class="disc">
           {file.hasPreview && <Thumbnail file={file} />}
           {isBusy ? <Ring share={share} /> : <Icon name="download" />}
@@ -114,14 +115,19 @@ export function LinkCard({ file }: { file: FileInfo }) {
 export function Upload({ item: { id, upload } }: { item: TimelineItem }) {
   const { conversation } = useChat();
   if (!upload) return null;
-  const title = `Cancel sending (${formatProgress(upload.sent, upload.total)})`;
+  const title = t("Cancel sending ({progress})", { progress: formatProgress(upload.sent, upload.total) });
   return (
-    <button class="upload" aria-label="Cancel sending" title={title} onClick={() => attempt(conversation.cancel(id))}>
+    <button
+      class="upload"
+      aria-label={t("Cancel sending")}
+      title={title}
+      onClick={() => attempt(conversation.cancel(id))}
+    >
       <Ring share={upload.sent / (upload.total || 1)} />
     </button>
   );
 }
 
 function formatProgress(done: number, total: number): string {
-  return `${formatSize(done)} of ${formatSize(total)}`;
+  return t("{done} of {total}", { done: formatSize(done), total: formatSize(total) });
 }

@@ -3,6 +3,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { attempt } from "../state/errors.ts";
 import { Dialog, dismiss, show } from "../ui/dialog.tsx";
+import { t } from "../ui/language.ts";
 import { nameOfCapture, useDevice } from "./devices.ts";
 
 export function showCamera(use: (photo: File) => void): void {
@@ -22,10 +23,10 @@ function Camera({ use }: { use(photo: File): void }) {
     canvas.getContext("2d")!.drawImage(video.current!, 0, 0);
     dismiss();
     const data = await canvas.convertToBlob({ type: "image/jpeg", quality: 0.92 });
-    use(new File([data], nameOfCapture("Photo", "jpg"), { type: data.type }));
+    use(new File([data], nameOfCapture(t("Photo"), "jpg"), { type: data.type }));
   }
   return (
-    <Dialog title="Camera">
+    <Dialog title={t("Camera")}>
       {error ? (
         <p class="error" role="alert">
           {error}
@@ -43,10 +44,10 @@ function Camera({ use }: { use(photo: File): void }) {
       )}
       <div class="buttons">
         <button class="button" onClick={dismiss}>
-          Cancel
+          {t("Cancel")}
         </button>
         <button class="button primary" ref={shutter} disabled={!isReady} onClick={() => attempt(shoot())}>
-          Take photo
+          {t("Take photo")}
         </button>
       </div>
     </Dialog>

@@ -1,6 +1,7 @@
 // The camera and the microphone.
 
 import { useLayoutEffect, useState } from "preact/hooks";
+import { t } from "../ui/language.ts";
 
 type Device = "camera" | "microphone";
 
@@ -26,9 +27,16 @@ export function useDevice(device: Device): { stream?: MediaStream; error?: strin
 }
 
 function explain({ name }: Error, device: Device): string {
-  if (name === "NotAllowedError") return `Rove may not use the ${device}. Allow it in the settings of the browser.`;
-  if (name === "NotFoundError") return `This device has no ${device}.`;
-  return `The ${device} cannot be used. Another program may be using it.`;
+  const isCamera = device === "camera";
+  if (name === "NotAllowedError") {
+    return isCamera
+      ? t("Rove may not use the camera. Allow it in the settings of the browser.")
+      : t("Rove may not use the microphone. Allow it in the settings of the browser.");
+  }
+  if (name === "NotFoundError") return isCamera ? t("This device has no camera.") : t("This device has no microphone.");
+  return isCamera
+    ? t("The camera cannot be used. Another program may be using it.")
+    : t("The microphone cannot be used. Another program may be using it.");
 }
 
 /** Returns a name with the local time, such as "Photo 2027-03-01 14.05.09.jpg". */

@@ -7,6 +7,7 @@ import { useChat } from "../chat/model.ts";
 import { attempt } from "../state/errors.ts";
 import { useFeed } from "../state/hooks.ts";
 import { Empty, LineButton } from "../ui/basics.tsx";
+import { t } from "../ui/language.ts";
 import { Card, LinkCard, Tile, isLink, isVisual } from "./attachments.tsx";
 import { showViewer } from "./viewer.tsx";
 
@@ -14,14 +15,24 @@ import { showViewer } from "./viewer.tsx";
 const PAGE = 300;
 
 const TABS = {
-  Pictures: isVisual,
-  Files: (file: FileInfo) => !isVisual(file) && !isLink(file),
-  Links: isLink,
+  pictures: {
+    has: isVisual,
+    name: t("Pictures"),
+    none: t("No pictures yet"),
+    noRecent: t("No pictures in the recent messages"),
+  },
+  files: {
+    has: (file: FileInfo) => !isVisual(file) && !isLink(file),
+    name: t("Files"),
+    none: t("No files yet"),
+    noRecent: t("No files in the recent messages"),
+  },
+  links: { has: isLink, name: t("Links"), none: t("No links yet"), noRecent: t("No links in the recent messages") },
 };
 
 export function Gallery() {
   const chat = useChat();
-  const [tab, setTab] = useState<keyof typeof TABS>("Pictures");
+  const [tab, setTab] = useState<keyof typeof TABS>("pictures");
   const [isComplete, setComplete] = useState(false);
   const { items, feed } = useFeed(() => chat.conversation.timeline(PAGE), []);
   const found = useSignal<readonly TimelineItem[]>([]);
@@ -32,7 +43,7 @@ export function Gallery() {
     found.value = [...(items ?? []).filter(({ files }) => files.length > 0), ...newer];
   }, [items]);
 
-  const shown = found.value.flatMap((item) => item.files.filter(TABS[tab])).reverse();
+  const shown = found.value.flatMap((item) => item.files.filter(TABS[tab].has)).reverse();
   const hasOlder = !!items?.length && !isComplete && items[0]!.kind !== "created";
   function entry(file: FileInfo) {
     if (isVisual(file)) return <Tile file={file} onOpen={() => showViewer(chat, found, file)} />;
@@ -43,7 +54,7 @@ export function Gallery() {
       <div class="chips">
         {(Object.keys(TABS) as (typeof tab)[]).map((name) => (
           <button class="chip" aria-pressed={name === tab} onClick={() => setTab(name)}>
-            {name}
+            {TABS[name].name}
           </button>
         ))}
       </div>
@@ -52,13 +63,11 @@ export function Gallery() {
           <li key={file.id}>{entry(file)}</li>
         ))}
       </ul>
-      {items && shown.length === 0 && (
-        <Empty icon="picture" title={`No ${tab.toLowerCase()} ${hasOlder ? "in the recent messages" : "yet"}`} />
-      )}
+      {items && shown.length === 0 && <Empty icon="picture" title={hasOlder ? TABS[tab].noRecent : TABS[tab].none} />}
       {hasOlder && (
         <LineButton
           icon="down"
-          label="Look in older messages"
+          label={t("Look in older messages")}
           onClick={() => attempt(feed!.older(PAGE).then(setComplete))}
         />
       )}

@@ -3,10 +3,11 @@ import { chooseFiles } from "../platform/files.ts";
 import { attempt } from "../state/errors.ts";
 import type { Parent } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
+import { t } from "../ui/language.ts";
 import { showMenu } from "../ui/menu.tsx";
 import { takePhoto } from "./attach.tsx";
 
-const NO_PICTURE = "This file is not a picture that Rove can use. Choose a JPEG, PNG, WebP or GIF.";
+const NO_PICTURE = t("This file is not a picture that Rove can use. Choose a JPEG, PNG, WebP or GIF.");
 
 interface PictureButtonProps extends Parent {
   label: string;
@@ -20,15 +21,15 @@ export function PictureButton({ label, hasPicture, save, children }: PictureButt
   const [isBusy, setBusy] = useState(false);
   async function change(picture?: Blob) {
     setBusy(true);
-    await attempt(save(picture), picture ? "Picture changed" : "Picture removed", { damaged: NO_PICTURE });
+    await attempt(save(picture), picture ? t("Picture changed") : t("Picture removed"), { damaged: NO_PICTURE });
     setBusy(false);
   }
   const use = ([picture]: File[]) => picture && change(picture);
   const open = (event: Event) =>
     showMenu(event, label, [
-      { icon: "picture", label: "Choose a picture", run: () => chooseFiles({ accept: "image/*" }).then(use) },
-      { icon: "camera", label: "Take a photo", run: () => takePhoto("user", use) },
-      hasPicture && { icon: "trash", label: "Remove picture", run: () => change(), isDangerous: true },
+      { icon: "picture", label: t("Choose a picture"), run: () => chooseFiles({ accept: "image/*" }).then(use) },
+      { icon: "camera", label: t("Take a photo"), run: () => takePhoto("user", use) },
+      hasPicture && { icon: "trash", label: t("Remove picture"), run: () => change(), isDangerous: true },
     ]);
   return (
     <button class="picture-button" aria-label={label} title={label} aria-busy={isBusy} onClick={open}>

@@ -5,6 +5,7 @@ import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { ignore } from "../state/errors.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { HOUR_MS, formatLength } from "../ui/format.ts";
+import { t } from "../ui/language.ts";
 import { toast } from "../ui/notices.tsx";
 import { nameOfCapture, useDevice } from "./devices.ts";
 import { BARS, Wave, silence, toBars } from "./sound.tsx";
@@ -106,18 +107,20 @@ export function Recorder({ onEnd }: RecorderProps) {
   const isPaused = recording?.isPaused.value;
   const levels = Uint8Array.from({ length: BARS }, (_, index) => recording?.levels.at(index - BARS) ?? 0);
   return (
-    <div class="input recorder" ref={bar} role="group" aria-label="Recording" onKeyDown={onKeyDown}>
-      <IconButton icon="trash" label="Discard recording" onClick={() => end("discard")} />
+    <div class="input recorder" ref={bar} role="group" aria-label={t("Recording")} onKeyDown={onKeyDown}>
+      <IconButton icon="trash" label={t("Discard recording")} onClick={() => end("discard")} />
       <span role="timer" data-live={!!recording && !isPaused}>
         {formatLength(recording?.lengthMs.value ?? 0)}
       </span>
-      <span class="grow">{recording ? <Wave levels={levels} /> : <small>Waiting for the microphone…</small>}</span>
+      <span class="grow">
+        {recording ? <Wave levels={levels} /> : <small>{t("Waiting for the microphone…")}</small>}
+      </span>
       <IconButton
         icon={isPaused ? "microphone" : "pause"}
-        label={isPaused ? "Continue recording" : "Pause recording"}
+        label={isPaused ? t("Continue recording") : t("Pause recording")}
         onClick={() => recording?.togglePause()}
       />
-      <IconButton icon="send" label="Send voice message" class="primary" onClick={() => end("send")} />
+      <IconButton icon="send" label={t("Send voice message")} class="primary" onClick={() => end("send")} />
     </div>
   );
 }

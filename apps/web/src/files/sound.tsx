@@ -5,6 +5,7 @@ import type { FileInfo } from "rove-client";
 import { ignore } from "../state/errors.ts";
 import { formatLength, formatSize } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
+import { formatNumber, t } from "../ui/language.ts";
 import { Failure, NOT_SHOWN, Ring, useDownload } from "./transfer.tsx";
 
 /** 40 bars: each is about 5 px wide in a message. */
@@ -52,8 +53,8 @@ export function Sound({ file }: { file: FileInfo }) {
   const faster = () => (audio.current.playbackRate = SPEEDS[SPEEDS.indexOf(speed) + 1] ?? 1);
 
   const share = download.progress.value;
-  const name = file.kind === "voice" ? "voice message" : file.name;
-  const verb = share !== undefined ? "Stop loading" : isPlaying ? "Pause" : "Play";
+  const name = file.kind === "voice" ? t("voice message") : file.name;
+  const action = isPlaying ? t("Pause {name}", { name }) : t("Play {name}", { name });
   const length = lengthMs ? formatLength(lengthMs) : formatSize(file.size);
   const hasStarted = isPlaying || timeMs > 0;
   return (
@@ -67,18 +68,22 @@ export function Sound({ file }: { file: FileInfo }) {
         onError={() => (audio.current.pause(), (download.error.value = NOT_SHOWN))}
       />
       <div class="file-line">
-        <button class="disc" aria-label={`${verb} ${name}`} onClick={toggle}>
+        <button
+          class="disc"
+          aria-label={share === undefined ? action : t("Stop loading {name}", { name })}
+          onClick={toggle}
+        >
           {share !== undefined ? <Ring share={share} /> : <Icon name={isPlaying ? "pause" : "play"} />}
         </button>
         <span class="grow stack">
           {file.kind === "audio" && <bdi title={file.name}>{file.name}</bdi>}
-          <span class="track" style={{ "--share": timeMs / (lengthMs || Infinity) }}>
+          <span class="track" dir="ltr" style={{ "--share": timeMs / (lengthMs || Infinity) }}>
             <Wave levels={file.sketch} />
             <Wave levels={file.sketch} />
             <input
               type="range"
-              aria-label={`Position in ${name}`}
-              aria-valuetext={`${formatLength(timeMs)} of ${length}`}
+              aria-label={t("Position in {name}", { name })}
+              aria-valuetext={t("{done} of {total}", { done: formatLength(timeMs), total: length })}
               max={lengthMs}
               step="any"
               value={timeMs}
@@ -89,8 +94,8 @@ export function Sound({ file }: { file: FileInfo }) {
           <small>{hasStarted ? `${formatLength(timeMs)} / ${length}` : length}</small>
         </span>
         {hasStarted && (
-          <button class="chip" aria-label={`Speed: ${speed}×`} onClick={faster}>
-            {speed}×
+          <button class="chip" aria-label={t("Speed: {speed}×", { speed })} onClick={faster}>
+            {formatNumber(speed)}×
           </button>
         )}
       </div>

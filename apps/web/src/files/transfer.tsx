@@ -6,13 +6,14 @@ import type { FileInfo, FileUrl } from "rove-client";
 import { type Explanations, attempt, describe } from "../state/errors.ts";
 import { client } from "../state/session.ts";
 import { Icon } from "../ui/icon.tsx";
+import { t } from "../ui/language.ts";
 
 const ERRORS: Explanations = {
-  damaged: "This file is damaged, or not safe to show.",
-  notFound: "This file is no longer available.",
+  damaged: t("This file is damaged, or not safe to show."),
+  notFound: t("This file is no longer available."),
 };
 
-export const NOT_SHOWN = "This file cannot be opened here. You can still save it.";
+export const NOT_SHOWN = t("This file cannot be opened here. You can still save it.");
 
 export interface TransferOptions {
   signal: AbortSignal;

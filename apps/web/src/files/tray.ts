@@ -5,7 +5,7 @@ import type { OutgoingFile, SendOptions } from "rove-client";
 import { use } from "../list/actions.tsx";
 import { attempt } from "../state/errors.ts";
 import { client } from "../state/session.ts";
-import { count } from "../ui/format.ts";
+import { plural, t } from "../ui/language.ts";
 import { announce, toast } from "../ui/notices.tsx";
 
 /** The limit of the protocol. */
@@ -55,9 +55,10 @@ export class Tray {
   add(files: readonly (File | Attached)[]): void {
     if (files.length === 0) return;
     const all = [...this.files.value, ...files.map((it) => (it instanceof File ? { data: it, name: it.name } : it))];
-    if (all.length > FILES_PER_MESSAGE) toast(`A message can have ${FILES_PER_MESSAGE} files. The rest was left out.`);
+    if (all.length > FILES_PER_MESSAGE)
+      toast(t("A message can have {limit} files. The rest was left out.", { limit: FILES_PER_MESSAGE }));
     this.files.value = all.slice(0, FILES_PER_MESSAGE);
-    announce(`${count(this.files.value.length, "file")} attached`);
+    announce(plural(this.files.value.length, "{count} file attached", "{count} files attached"));
   }
 
   remove(file: Attached): void {
@@ -70,7 +71,7 @@ export class Tray {
     const [files, asFiles] = [this.files.value, this.asFiles.value];
     files.forEach((file) => this.remove(file));
     const controller = new AbortController();
-    const label = files.length === 1 ? files[0]!.name : count(files.length, "file");
+    const label = files.length === 1 ? files[0]!.name : plural(files.length, "{count} file", "{count} files");
     const preparation = { label, share: signal(0), cancel: () => controller.abort() };
     const onProgress = (done: number, total: number) => void (preparation.share.value = done / (total || 1));
     const outgoing = Promise.all(

@@ -10,6 +10,7 @@ import { client } from "../state/session.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { Modal, dismiss, show } from "../ui/dialog.tsx";
 import { formatFull } from "../ui/format.ts";
+import { isRightToLeft, t } from "../ui/language.ts";
 import { isVisual } from "./attachments.tsx";
 import { PLAYABLE, silence } from "./sound.tsx";
 import { Failure, NOT_SHOWN, Ring, useDownload } from "./transfer.tsx";
@@ -33,9 +34,10 @@ function Viewer({ chat, items, first }: { chat: Chat; items: Items; first: strin
   if (index < 0) return null;
 
   const { item, file } = slides[index]!;
+  const right = isRightToLeft() ? -1 : 1;
   const moveTo = (next: number) => setId(slides[next]?.file.id ?? id);
   function onKeyDown(event: KeyboardEvent) {
-    const next = { ArrowLeft: index - 1, ArrowRight: index + 1, Home: 0, End: slides.length - 1 }[event.key];
+    const next = { ArrowLeft: index - right, ArrowRight: index + right, Home: 0, End: slides.length - 1 }[event.key];
     // A video and an enlarged picture have their own use for these keys.
     if (next === undefined || (event.target as Element).closest("video, [data-zoomed=true]")) return;
     event.preventDefault();
@@ -44,34 +46,36 @@ function Viewer({ chat, items, first }: { chat: Chat; items: Items; first: strin
   const showInChat = () => (dismiss(), chat.go({ at: item.position, thread: item.thread }));
   const share = saving.progress.value;
   return (
-    <Modal label="Pictures and videos" class="viewer" onKeyDown={onKeyDown} onOpen={focusClose}>
+    <Modal label={t("Pictures and videos")} class="viewer" onKeyDown={onKeyDown} onOpen={focusClose}>
       <div class="viewer-bar">
         <span class="grow stack">
-          <bdi>{item.isMine ? "You" : item.authorName}</bdi>
-          <small aria-live="polite">{`${index + 1} of ${slides.length} · ${formatFull(item.timeMs)}`}</small>
+          <bdi>{item.isMine ? t("You") : item.authorName}</bdi>
+          <small aria-live="polite">
+            {t("{done} of {total}", { done: index + 1, total: slides.length })} · {formatFull(item.timeMs)}
+          </small>
         </span>
-        <IconButton icon="chat" label="Show in chat" onClick={showInChat} />
+        <IconButton icon="chat" label={t("Show in chat")} onClick={showInChat} />
         {share === undefined ? (
-          <IconButton icon="download" label="Save" onClick={() => saving.save(file)} />
+          <IconButton icon="download" label={t("file|Save")} onClick={() => saving.save(file)} />
         ) : (
-          <button class="icon-button" aria-label="Stop saving" onClick={saving.cancel}>
+          <button class="icon-button" aria-label={t("Stop saving")} onClick={saving.cancel}>
             <Ring share={share} />
           </button>
         )}
-        <IconButton icon="close" label="Close" onClick={dismiss} />
+        <IconButton icon="close" label={t("Close")} onClick={dismiss} />
       </div>
       <Failure text={saving.error.value} />
-      <Slide key={id} file={file} onSwipe={(by) => moveTo(index + by)} />
+      <Slide key={id} file={file} onSwipe={(by) => moveTo(index + by * right)} />
       <IconButton
         icon="left"
-        label="Previous"
+        label={t("Previous")}
         class="step"
         aria-disabled={index === 0}
         onClick={() => moveTo(index - 1)}
       />
       <IconButton
         icon="right"
-        label="Next"
+        label={t("Next")}
         class="step"
         aria-disabled={index === slides.length - 1}
         onClick={() => moveTo(index + 1)}
@@ -137,7 +141,7 @@ function Slide({ file, onSwipe }: { file: FileInfo; onSwipe(by: number): void })
         />
       )}
       {share !== undefined && (
-        <button class="disc" aria-label="Stop loading" onClick={dismiss}>
+        <button class="disc" aria-label={t("Stop loading")} onClick={dismiss}>
           <Ring share={share} />
         </button>
       )}
@@ -146,7 +150,7 @@ function Slide({ file, onSwipe }: { file: FileInfo; onSwipe(by: number): void })
           <p role="alert">{error}</p>
           {error !== NOT_SHOWN && (
             <button class="button" onClick={load}>
-              Try again
+              {t("Try again")}
             </button>
           )}
         </div>

@@ -1,5 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 import { client, connection } from "../state/session.ts";
+import { t } from "../ui/language.ts";
 
 /** 2 s: most interruptions are over before that, and need no notice. */
 const PATIENCE_MS = 2_000;
@@ -17,9 +18,9 @@ export function ConnectionBanner() {
     <div class="connection" role="status">
       {isLong && !isConnected && (
         <p class="banner warning">
-          <span class="grow">No connection. Your messages are sent when it is back.</span>
+          <span class="grow">{t("No connection. Your messages are sent when it is back.")}</span>
           <button class="link" onClick={() => client.networkChanged()}>
-            Retry
+            {t("Retry")}
           </button>
         </p>
       )}

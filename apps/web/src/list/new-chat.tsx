@@ -3,6 +3,7 @@ import { client } from "../state/session.ts";
 import { LineButton } from "../ui/basics.tsx";
 import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
+import { t } from "../ui/language.ts";
 import { enter } from "./actions.tsx";
 import { JoinDialog } from "./join.tsx";
 import { PeopleFinder, PeoplePicker, idsOf } from "./people.tsx";
@@ -11,10 +12,10 @@ export const showNewChat = () => show(<NewChat />);
 
 function NewChat() {
   return (
-    <Dialog title="New chat">
+    <Dialog title={t("New chat")}>
       <div class="choices">
-        <LineButton icon="group" label="New group" onClick={() => show(<NewGroup />)} />
-        <LineButton icon="link" label="Join with a link" onClick={() => show(<JoinDialog />)} />
+        <LineButton icon="group" label={t("New group")} onClick={() => show(<NewGroup />)} />
+        <LineButton icon="link" label={t("Join with a link")} onClick={() => show(<JoinDialog />)} />
       </div>
       <PeopleFinder onPick={({ handle }) => (dismiss(), attempt(enter(client.createDirect(handle))))} />
     </Dialog>
@@ -24,8 +25,8 @@ function NewChat() {
 function NewGroup() {
   const create = ({ title = "", accounts = "" }) => enter(client.createGroup(title, idsOf(accounts)));
   return (
-    <FormDialog title="New group" submit="Create group" action={create}>
-      <Field label="Group name" name="title" required />
+    <FormDialog title={t("New group")} submit={t("Create group")} action={create}>
+      <Field label={t("Group name")} name="title" required />
       <PeoplePicker />
     </FormDialog>
   );

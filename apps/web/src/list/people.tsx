@@ -9,6 +9,7 @@ import { client } from "../state/session.ts";
 import { Person } from "../ui/basics.tsx";
 import { Field } from "../ui/form.tsx";
 import { Icon } from "../ui/icon.tsx";
+import { t } from "../ui/language.ts";
 import { containing } from "../ui/spelling.ts";
 
 /** 250 ms: a pause in typing, so that not every letter asks the server. */
@@ -49,12 +50,14 @@ export function PeopleFinder({ without = [], onPick }: FinderProps) {
     event.preventDefault();
     if (shown[0]) pick(shown[0]);
   }
-  const hint = text ? isAnswered && "Nobody else has this username." : "Type the whole username to find somebody new.";
+  const hint = text
+    ? isAnswered && t("Nobody else has this username.")
+    : t("Type the whole username to find somebody new.");
   return (
     <>
       <Field
-        label="Find people"
-        placeholder="Name or @username"
+        label={t("Find people")}
+        placeholder={t("Name or @username")}
         autocapitalize="none"
         value={typed}
         onInput={({ currentTarget }) => setTyped(currentTarget.value)}
@@ -90,7 +93,7 @@ export function PeoplePicker({ without = [] }: { without?: readonly string[] }) 
               onClick={() => setChosen(chosen.filter((it) => it !== account))}
             >
               <bdi>{account.name}</bdi>
-              <Icon name="close" label="Remove" />
+              <Icon name="close" label={t("Remove")} />
             </button>
           ))}
         </div>

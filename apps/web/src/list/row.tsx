@@ -1,12 +1,12 @@
 import type { ConversationSummary } from "rove-client";
 import { summarize } from "../chat/text.tsx";
+import { withMenu } from "../later.tsx";
 import { isMuted, titleOf } from "../state/conversations.ts";
 import { addressOf, route } from "../state/route.ts";
 import { ConversationAvatar, IconButton } from "../ui/basics.tsx";
 import { formatMoment } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { showMenu } from "../ui/menu.tsx";
-import { conversationActions } from "./actions.tsx";
+import { formatNumber, t } from "../ui/language.ts";
 
 interface RowProps {
   summary: ConversationSummary;
@@ -21,7 +21,7 @@ export function Row({ summary, isOnline, opensMention }: RowProps) {
   const mention = unreadMentions[0];
   const isOpen = route.value.conversation === id;
   const title = titleOf(summary);
-  const openMenu = (event: Event) => showMenu(event, title, conversationActions(summary));
+  const openMenu = (event: Event) => withMenu(event, (it) => it.showRowMenu(event, summary));
   return (
     <li class="row" data-unread={unread > 0 || isMarkedUnread} onContextMenu={openMenu}>
       <a
@@ -32,45 +32,46 @@ export function Row({ summary, isOnline, opensMention }: RowProps) {
         <span class="grow">
           <span class="row-line">
             <bdi class="row-title">{title}</bdi>
-            {summary.isFavourite && <Icon name="star" label="Favourite" />}
-            {isMuted(summary) && <Icon name="muted" label="Muted" />}
+            {summary.isFavourite && <Icon name="star" label={t("Favourite")} />}
+            {isMuted(summary) && <Icon name="muted" label={t("Muted")} />}
             {last && <time>{formatMoment(last.timeMs)}</time>}
           </span>
           <span class="row-line">
             <span class="grow preview">
               {summary.draft && !isOpen ? (
                 <>
-                  <em>Draft:</em> {summary.draft}
+                  <em>{t("Draft:")}</em> <bdi>{summary.draft}</bdi>
                 </>
               ) : (
-                preview(summary)
+                <bdi>{preview(summary)}</bdi>
               )}
             </span>
-            {summary.queued > 0 && <Icon name="clock" label="Not sent yet" />}
-            {summary.refused && <Icon name="alert" label="Messages were not sent" />}
+            {summary.queued > 0 && <Icon name="clock" label={t("Not sent yet")} />}
+            {summary.refused && <Icon name="alert" label={t("Messages were not sent")} />}
             {mention && (
               <span class="badge">
-                <Icon name="at" label="Mentions or replies for you" />
+                <Icon name="at" label={t("Mentions or replies for you")} />
               </span>
             )}
             {(unread > 0 || isMarkedUnread) && (
               <span class="badge unread" data-quiet={isMuted(summary)}>
-                {unread > 99 ? "99+" : unread || ""}
-                <span class="unseen"> unread</span>
+                {unread > 99 ? t("{count}+", { count: 99 }) : unread > 0 && formatNumber(unread)}
+                <span class="unseen"> {t("unread")}</span>
               </span>
             )}
           </span>
         </span>
       </a>
-      <IconButton icon="more" label={`Options for ${title}`} onClick={openMenu} />
+      <IconButton icon="more" label={t("Options for {title}", { title })} onClick={openMenu} />
     </li>
   );
 }
 
 function preview({ standing, kind, askedBy, last, isNotes }: ConversationSummary): string {
-  if (standing === "asked") return "Waiting for approval";
-  if (askedBy && kind !== "direct") return `Invitation from @${askedBy.handle}`;
+  if (standing === "asked") return t("Waiting for approval");
+  if (askedBy && kind !== "direct") return t("Invitation from @{username}", { username: askedBy.handle });
   if (!last) return "";
   const hasAuthor = last.kind === "message" && !isNotes && (last.isMine || kind !== "direct");
-  return `${hasAuthor ? `${last.isMine ? "You" : last.authorName}: ` : ""}${summarize(last)}`;
+  const text = summarize(last);
+  return hasAuthor ? t("{author}: {text}", { author: last.isMine ? t("You") : last.authorName, text }) : text;
 }

@@ -2,8 +2,8 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Filter } from "rove-client";
-import { showNewChat } from "../later.tsx";
-import { applyUpdate, hasUpdate } from "../platform/install.ts";
+import { Later, showNewChat, withExtras } from "../later.tsx";
+import { hasUpdate } from "../platform/install.ts";
 import { accountOf, usePresence } from "../state/accounts.ts";
 import { attempt } from "../state/errors.ts";
 import { useFeed } from "../state/hooks.ts";
@@ -11,24 +11,25 @@ import { SETTINGS, go } from "../state/route.ts";
 import { client } from "../state/session.ts";
 import { Empty, IconButton, LineButton, Person } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
+import { formatNumber, t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
 import { enter } from "./actions.tsx";
 import { ConnectionBanner } from "./connection.tsx";
 import { Row } from "./row.tsx";
-import { Results, query, scope, searchField } from "./search.tsx";
+import { query, scope, searchField } from "./search.tsx";
 
 type View = Exclude<Filter, "anyStanding" | "direct"> | "mentions";
 
 /** The name of each view, and its text while it is empty. */
 const VIEWS: Record<View, [string, string]> = {
-  all: ["All", "No conversations yet"],
-  unread: ["Unread", "You have read everything"],
-  mentions: ["Mentions", "No unread mentions"],
-  groups: ["Groups", "No groups yet"],
-  favourites: ["Favourites", "No favourites yet"],
-  requests: ["Requests", "No requests"],
-  declined: ["Declined", "Nothing declined"],
-  archived: ["Archived", "Nothing archived"],
+  all: [t("All"), t("No conversations yet")],
+  unread: [t("Unread"), t("You have read everything")],
+  mentions: [t("Mentions"), t("No unread mentions")],
+  groups: [t("Groups"), t("No groups yet")],
+  favourites: [t("Favourites"), t("No favourites yet")],
+  requests: [t("Requests"), t("No requests")],
+  declined: [t("Declined"), t("Nothing declined")],
+  archived: [t("Archived"), t("Nothing archived")],
 };
 const CHIPS: View[] = ["all", "unread", "mentions", "groups", "favourites"];
 
@@ -39,24 +40,24 @@ export function Sidebar() {
   const [view, setView] = useState<View>("all");
   const isChip = CHIPS.includes(view);
   return (
-    <nav class="sidebar" aria-label="Conversations">
+    <nav class="sidebar" aria-label={t("Conversations")}>
       <div class="bar">
-        {!isChip && <IconButton icon="back" label="Back to all chats" onClick={() => setView("all")} />}
-        <h1 class="grow">{isChip ? "Chats" : VIEWS[view][0]}</h1>
-        <IconButton icon="notes" label="Notes" onClick={() => attempt(enter(client.notes()))} />
-        <IconButton icon="plus" label="New chat" class="primary" onClick={showNewChat} />
+        {!isChip && <IconButton icon="back" label={t("Back to all chats")} onClick={() => setView("all")} />}
+        <h1 class="grow">{isChip ? t("Chats") : VIEWS[view][0]}</h1>
+        <IconButton icon="notes" label={t("Notes")} onClick={() => attempt(enter(client.notes()))} />
+        <IconButton icon="plus" label={t("New chat")} class="primary" onClick={showNewChat} />
       </div>
       <ConnectionBanner />
       <SearchField />
       {query.value.trim() ? (
-        <Results />
+        <Later show={({ Results }) => <Results />} />
       ) : (
         <>
           {isChip && (
-            <div class="chips" role="group" aria-label="Filter">
+            <div class="chips" role="group" aria-label={t("Filter")}>
               {CHIPS.map((chip) => (
                 <button class="chip" aria-pressed={chip === view} onClick={() => setView(chip)}>
-                  {chip === "favourites" ? <Icon name="star" label="Favourites" /> : VIEWS[chip][0]}
+                  {chip === "favourites" ? <Icon name="star" label={t("Favourites")} /> : VIEWS[chip][0]}
                 </button>
               ))}
             </div>
@@ -64,10 +65,17 @@ export function Sidebar() {
           <List view={view} setView={setView} />
         </>
       )}
-      {hasUpdate.value && <LineButton icon="download" label="Update Rove" class="note" onClick={applyUpdate} />}
+      {hasUpdate.value && (
+        <LineButton
+          icon="download"
+          label={t("Update Rove")}
+          class="note"
+          onClick={() => withExtras((it) => it.applyUpdate())}
+        />
+      )}
       <button class="line me" onClick={() => go(SETTINGS)}>
         <Person account={accountOf(client.account)} />
-        <Icon name="settings" label="Settings" />
+        <Icon name="settings" label={t("Settings")} />
       </button>
     </nav>
   );
@@ -87,16 +95,21 @@ function SearchField() {
     <div class="search" role="search">
       <Icon name="search" />
       {scope.value && (
-        <button class="chip" aria-pressed="true" title="Search everywhere" onClick={() => (scope.value = undefined)}>
+        <button
+          class="chip"
+          aria-pressed="true"
+          title={t("Search everywhere")}
+          onClick={() => (scope.value = undefined)}
+        >
           <bdi>{scope.value.title}</bdi>
-          <Icon name="close" label="Search everywhere" />
+          <Icon name="close" label={t("Search everywhere")} />
         </button>
       )}
       <input
         ref={searchField}
         type="search"
-        aria-label="Search"
-        placeholder="Search"
+        aria-label={t("Search")}
+        placeholder={t("Search")}
         value={query.value}
         onInput={({ currentTarget }) => (query.value = currentTarget.value)}
         onKeyDown={enterList}
@@ -134,8 +147,8 @@ function List({ view, setView }: { view: View; setView(view: View): void }) {
   return (
     <div class="list" onScroll={loadMore} onKeyDown={(event) => moveFocus(event, "a, .line")}>
       {view === "all" && !!requests && (
-        <LineButton icon="inbox" label="Requests" class="folder" onClick={() => setView("requests")}>
-          <span class="badge">{requests}</span>
+        <LineButton icon="inbox" label={t("Requests")} class="folder" onClick={() => setView("requests")}>
+          <span class="badge">{formatNumber(requests)}</span>
         </LineButton>
       )}
       <ul>
@@ -148,20 +161,20 @@ function List({ view, setView }: { view: View; setView(view: View): void }) {
           />
         ))}
       </ul>
-      {shown?.length === 0 && (
+      {shown?.length === 0 && !(view === "all" && requests) && (
         <Empty icon="chat" title={VIEWS[view][1]}>
           {view === "all" && (
             <button class="button" onClick={showNewChat}>
-              Find people
+              {t("Find people")}
             </button>
           )}
         </Empty>
       )}
       {view === "all" && !!archived && (
-        <LineButton icon="archive" label="Archived" class="folder" onClick={() => setView("archived")} />
+        <LineButton icon="archive" label={t("Archived")} class="folder" onClick={() => setView("archived")} />
       )}
       {view === "all" && !!declined && (
-        <LineButton icon="block" label="Declined" class="folder" onClick={() => setView("declined")} />
+        <LineButton icon="block" label={t("Declined")} class="folder" onClick={() => setView("declined")} />
       )}
     </div>
   );

@@ -3,7 +3,7 @@
 import type { Account, NotifyLevel, Right, Role } from "rove-client";
 import { type Chat, useChat } from "../chat/model.ts";
 import { PictureButton } from "../files/picture-button.tsx";
-import { block, report } from "../list/actions.tsx";
+import { block, report } from "../list/menus.tsx";
 import { titleOf } from "../state/conversations.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
@@ -13,29 +13,30 @@ import { ConversationAvatar, LineButton, Section } from "../ui/basics.tsx";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { type Choices, Field, Select, Switch } from "../ui/form.tsx";
 import { formatDuration, formatFull } from "../ui/format.ts";
+import { t } from "../ui/language.ts";
 import { JoinLink } from "./link.tsx";
 import { Members } from "./members.tsx";
 
 const LEVELS: Choices<NotifyLevel> = [
-  ["default", "Default"],
-  ["all", "All messages"],
-  ["mentions", "Only mentions"],
-  ["muted", "Nothing"],
+  ["default", t("Default")],
+  ["all", t("All messages")],
+  ["mentions", t("Only mentions")],
+  ["muted", t("Nothing")],
 ];
 
 const KEEP_SECONDS = [0, 3_600, 86_400, 7 * 86_400, 30 * 86_400];
 
 const RIGHTS: Choices<Right> = [
-  ["post", "Send messages"],
-  ["add", "Add members"],
-  ["edit", "Edit details and pins"],
-  ["mentionAll", "Mention @everyone"],
+  ["post", t("Send messages")],
+  ["add", t("Add members")],
+  ["edit", t("Edit details and pins")],
+  ["mentionAll", t("Mention @everyone")],
 ];
 
 const HOLDERS: Choices<Role> = [
-  ["member", "Members"],
-  ["admin", "Admins"],
-  ["owner", "Owners"],
+  ["member", t("Members")],
+  ["admin", t("Admins")],
+  ["owner", t("Owners")],
 ];
 
 export function Details() {
@@ -49,7 +50,7 @@ export function Details() {
       <div class="profile">
         {isMember && can.edit ? (
           <PictureButton
-            label="Change group picture"
+            label={t("Change group picture")}
             hasPicture={!!summary.avatar}
             save={(picture) => conversation.setPicture(picture)}
           >
@@ -62,18 +63,18 @@ export function Details() {
         {peer ? <About account={peer} /> : settings.topic && <p dir="auto">{settings.topic}</p>}
         {isMember && can.edit && (
           <button class="button" onClick={() => show(<EditDialog chat={chat} />)}>
-            Edit name and topic
+            {t("Edit name and topic")}
           </button>
         )}
       </div>
       <div class="section">
-        <LineButton icon="picture" label="Pictures and files" onClick={() => chat.go({ panel: "files" })} />
+        <LineButton icon="picture" label={t("Pictures and files")} onClick={() => chat.go({ panel: "files" })} />
       </div>
       <Preferences />
       {isMember && <Members />}
       {isMember && can.add && <JoinLink />}
       {isMember && (
-        <Section title="Who may">
+        <Section title={t("Who may")}>
           {RIGHTS.map(([right, label]) => (
             <Select
               label={label}
@@ -86,14 +87,16 @@ export function Details() {
         </Section>
       )}
       <div class="section">
-        {isMember && <LineButton icon="leave" label="Leave group" class="danger" onClick={() => leave(chat)} />}
+        {isMember && <LineButton icon="leave" label={t("Leave group")} class="danger" onClick={() => leave(chat)} />}
         {peer &&
           (summary.standing === "blocked" ? (
-            <LineButton icon="block" label="Unblock" onClick={() => attempt(client.unblock(peer.id))} />
+            <LineButton icon="block" label={t("Unblock")} onClick={() => attempt(client.unblock(peer.id))} />
           ) : (
-            <LineButton icon="block" label="Block" class="danger" onClick={() => block(peer)} />
+            <LineButton icon="block" label={t("Block")} class="danger" onClick={() => block(peer)} />
           ))}
-        {peer && <LineButton icon="flag" label="Report" class="danger" onClick={() => report(conversation, peer)} />}
+        {peer && (
+          <LineButton icon="flag" label={t("Report")} class="danger" onClick={() => report(conversation, peer)} />
+        )}
       </div>
     </div>
   );
@@ -104,7 +107,7 @@ function About({ account }: { account: Account }) {
   return (
     <>
       <p>
-        @{account.handle} {profile?.isBot && <span class="tag">Bot</span>}
+        <bdi>@{account.handle}</bdi> {profile?.isBot && <span class="tag">{t("Bot")}</span>}
       </p>
       {profile?.status && <p dir="auto">{profile.status.text}</p>}
     </>
@@ -115,23 +118,23 @@ function Preferences() {
   const { conversation, summary } = useChat();
   const { id, notify, notifyUntilMs, isFavourite, settings, can } = summary.value;
   const keep = settings.keepSeconds ?? 0;
-  const keeps = [...new Set([...KEEP_SECONDS, keep])].map((it) => [it, it ? formatDuration(it) : "Off"] as const);
+  const keeps = [...new Set([...KEEP_SECONDS, keep])].map((it) => [it, it ? formatDuration(it) : t("Off")] as const);
   return (
-    <Section title="Settings">
+    <Section title={t("Settings")}>
       <Select
-        label={notifyUntilMs ? `Notify me (until ${formatFull(notifyUntilMs)})` : "Notify me"}
+        label={notifyUntilMs ? t("Notify me (until {time})", { time: formatFull(notifyUntilMs) }) : t("Notify me")}
         choices={LEVELS}
         value={notify}
         save={(level) => client.setNotify(id, level)}
       />
       <Select
-        label="Disappearing messages"
+        label={t("Disappearing messages")}
         choices={keeps}
         value={keep}
         disabled={!can.edit}
         save={(seconds) => conversation.setKeep(seconds || undefined)}
       />
-      <Switch label="Favourite" checked={isFavourite} save={(isSet) => client.setFlag(id, "favourite", isSet)} />
+      <Switch label={t("Favourite")} checked={isFavourite} save={(isSet) => client.setFlag(id, "favourite", isSet)} />
     </Section>
   );
 }
@@ -143,19 +146,19 @@ function EditDialog({ chat: { conversation, summary } }: { chat: Chat }) {
     if (topic !== before.settings.topic) await conversation.setTopic(topic);
   }
   return (
-    <FormDialog title="Edit group" submit="Save" action={save}>
-      <Field label="Group name" name="title" defaultValue={before.title} required />
-      <Field label="Topic" name="topic" defaultValue={before.settings.topic} />
+    <FormDialog title={t("Edit group")} submit={t("Save")} action={save}>
+      <Field label={t("Group name")} name="title" defaultValue={before.title} required />
+      <Field label={t("Topic")} name="topic" defaultValue={before.settings.topic} />
     </FormDialog>
   );
 }
 
 function leave({ conversation }: Chat): void {
   confirm({
-    title: "Leave this group?",
-    text: "You receive no more messages from it. To return, you need a new invitation.",
-    submit: "Leave",
-    errors: { forbidden: "The group needs an owner. Make another member an owner first." },
+    title: t("Leave this group?"),
+    text: t("You receive no more messages from it. To return, you need a new invitation."),
+    submit: t("Leave"),
+    errors: { forbidden: t("The group needs an owner. Make another member an owner first.") },
     action: () => conversation.changeMembers([{ account: client.account, role: "none" }]).then(() => goUp(HOME)),
   });
 }

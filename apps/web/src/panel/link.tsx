@@ -1,11 +1,12 @@
 import type { Conversation, Link } from "rove-client";
 import { useChat } from "../chat/model.ts";
-import { DURATIONS } from "../list/actions.tsx";
+import { DURATIONS } from "../list/menus.tsx";
 import { copy } from "../platform/files.ts";
 import { IconButton, LineButton, Section } from "../ui/basics.tsx";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { Field, Select, Switch, endAfter } from "../ui/form.tsx";
-import { count, formatFull } from "../ui/format.ts";
+import { formatFull } from "../ui/format.ts";
+import { plural, t } from "../ui/language.ts";
 
 /** The join link of a group. */
 export function JoinLink() {
@@ -14,32 +15,33 @@ export function JoinLink() {
   if (!link && !isAdmin.value) return null;
   const revoke = () =>
     confirm({
-      title: "Revoke the link?",
-      text: "Nobody can join with it any more. People who have joined stay.",
-      submit: "Revoke",
+      title: t("Revoke the link?"),
+      text: t("Nobody can join with it any more. People who have joined stay."),
+      submit: t("Revoke"),
       action: () => conversation.revokeLink(),
     });
   return (
-    <Section title="Invitation link">
+    <Section title={t("Invitation link")}>
       {link ? (
         <>
           <div class="setting">
             <input
               class="grow"
               readOnly
-              aria-label="Invitation link"
+              dir="ltr"
+              aria-label={t("Invitation link")}
               value={link.url}
               onFocus={(it) => it.currentTarget.select()}
             />
-            <IconButton icon="copy" label="Copy the link" onClick={() => copy(link.url)} />
+            <IconButton icon="copy" label={t("Copy the link")} onClick={() => copy(link.url)} />
           </div>
           <small class="hint">{describeLink(link)}</small>
-          {isAdmin.value && <LineButton icon="close" label="Revoke link" class="danger" onClick={revoke} />}
+          {isAdmin.value && <LineButton icon="close" label={t("Revoke link")} class="danger" onClick={revoke} />}
         </>
       ) : (
         <LineButton
           icon="link"
-          label="Create a link"
+          label={t("Create a link")}
           onClick={() => show(<LinkDialog conversation={conversation} />)}
         />
       )}
@@ -48,8 +50,10 @@ export function JoinLink() {
 }
 
 function describeLink({ used, maxUses, untilMs, approval }: Link): string {
-  const uses = maxUses ? `Used ${used} of ${count(maxUses, "time")}` : `Used ${count(used, "time")}`;
-  return [uses, untilMs && `valid until ${formatFull(untilMs)}`, approval && "needs approval"]
+  const uses = maxUses
+    ? plural(maxUses, "Used {used} of {count} time", "Used {used} of {count} times", { used })
+    : plural(used, "Used {count} time", "Used {count} times");
+  return [uses, untilMs && t("valid until {time}", { time: formatFull(untilMs) }), approval && t("needs approval")]
     .filter(Boolean)
     .join(" · ");
 }
@@ -62,11 +66,11 @@ function LinkDialog({ conversation }: { conversation: Conversation }) {
       approval: !!approval,
     });
   return (
-    <FormDialog title="Create an invitation link" submit="Create link" action={create}>
-      <p>Everybody who has the link can join, so treat it like a password.</p>
-      <Select label="Valid for" name="duration" choices={[[0, "No time limit"], ...DURATIONS]} />
-      <Field label="Number of uses" name="uses" type="number" min={1} placeholder="No limit" />
-      <Switch label="An admin approves each person" name="approval" />
+    <FormDialog title={t("Create an invitation link")} submit={t("Create link")} action={create}>
+      <p>{t("Everybody who has the link can join, so treat it like a password.")}</p>
+      <Select label={t("Valid for")} name="duration" choices={[[0, t("No time limit")], ...DURATIONS]} />
+      <Field label={t("Number of uses")} name="uses" type="number" min={1} placeholder={t("No limit")} />
+      <Switch label={t("An admin approves each person")} name="approval" />
     </FormDialog>
   );
 }

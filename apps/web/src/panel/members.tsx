@@ -1,20 +1,28 @@
 import { useState } from "preact/hooks";
 import type { Member, Role } from "rove-client";
 import { type Chat, useChat } from "../chat/model.ts";
-import { ROLES } from "../chat/text.tsx";
-import { block, enter, report } from "../list/actions.tsx";
+import { enter } from "../list/actions.tsx";
+import { block, report } from "../list/menus.tsx";
 import { PeoplePicker, idsOf } from "../list/people.tsx";
 import { accountOf, usePresence } from "../state/accounts.ts";
 import { attempt } from "../state/errors.ts";
 import { client } from "../state/session.ts";
 import { IconButton, LineButton, Person, Section } from "../ui/basics.tsx";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
-import { count } from "../ui/format.ts";
+import { plural, t } from "../ui/language.ts";
 import { type Actions, showMenu } from "../ui/menu.tsx";
 import { toast } from "../ui/notices.tsx";
 
 /** Ordered by rank. */
 const RANKS: Role[] = ["owner", "admin", "member", "readOnly"];
+
+const ROLES: Partial<Record<Role, string>> = { owner: t("Owner"), admin: t("Admin"), readOnly: t("Read-only") };
+const PROMOTIONS: Partial<Record<Role, string>> = {
+  owner: t("Make owner"),
+  admin: t("Make admin"),
+  member: t("Make member"),
+  readOnly: t("Make read-only"),
+};
 
 const PAGE = 30;
 
@@ -32,9 +40,9 @@ export function Members() {
   return (
     <>
       <Asking />
-      <Section title={count(total, "member")}>
+      <Section title={plural(total, "{count} member", "{count} members")}>
         {chat.summary.value.can.add && (
-          <LineButton icon="invite" label="Add people" onClick={() => show(<AddDialog chat={chat} />)} />
+          <LineButton icon="invite" label={t("Add people")} onClick={() => show(<AddDialog chat={chat} />)} />
         )}
         <ul>
           {shown.map((member) => {
@@ -43,8 +51,8 @@ export function Members() {
             const isMe = account.id === client.account;
             const content = (
               <>
-                <Person account={account} isOnline={isOnline} detail={isMe ? "you" : status?.text} />
-                {member.role !== "member" && <span class="tag">{ROLES[member.role]}</span>}
+                <Person account={account} isOnline={isOnline} detail={isMe ? t("you") : status?.text} />
+                {member.role !== "member" && <span class="tag">{ROLES[member.role] ?? t("Unknown role")}</span>}
               </>
             );
             return (
@@ -60,7 +68,7 @@ export function Members() {
             );
           })}
         </ul>
-        {shown.length < total && <LineButton icon="down" label="Show more" onClick={showMore} />}
+        {shown.length < total && <LineButton icon="down" label={t("Show more")} onClick={showMore} />}
       </Section>
     </>
   );
@@ -76,38 +84,38 @@ function actions(chat: Chat, member: Member): Actions {
     conversation.changeMembers([{ account: account.id, role }]).then(() => chat.reloadMembers());
   const remove = () =>
     confirm({
-      title: `Remove @${account.handle}?`,
-      text: "They receive no more messages from this group.",
-      submit: "Remove",
+      title: t("Remove @{username}?", { username: account.handle }),
+      text: t("They receive no more messages from this group."),
+      submit: t("Remove"),
       action: () => setRole("none"),
     });
   return [
-    { icon: "chat", label: "Send a message", run: () => attempt(enter(client.createDirect(account.handle))) },
+    { icon: "chat", label: t("Send a message"), run: () => attempt(enter(client.createDirect(account.handle))) },
     ...managed.map(
       (role) =>
         mayManage &&
         role !== member.role &&
         ({
           icon: "key",
-          label: `Make ${ROLES[role].toLowerCase()}`,
+          label: PROMOTIONS[role]!,
           run: () => attempt(setRole(role)),
         } as const),
     ),
-    mayManage && { icon: "leave", label: "Remove from group", run: remove, isDangerous: true },
-    { icon: "block", label: "Block", run: () => block(account), isDangerous: true },
-    { icon: "flag", label: "Report", run: () => report(conversation, account), isDangerous: true },
+    mayManage && { icon: "leave", label: t("Remove from group"), run: remove, isDangerous: true },
+    { icon: "block", label: t("Block"), run: () => block(account), isDangerous: true },
+    { icon: "flag", label: t("Report"), run: () => report(conversation, account), isDangerous: true },
   ];
 }
 
 function AddDialog({ chat }: { chat: Chat }) {
   async function add({ accounts = "" }) {
-    if (!accounts) throw new Error("choose at least one person");
+    if (!accounts) throw new Error(t("Choose at least one person."));
     await chat.conversation.changeMembers(idsOf(accounts).map((account) => ({ account, role: "member" })));
-    toast("Added. People who do not know you yet get an invitation.");
+    toast(t("Added. People who do not know you yet get an invitation."));
     chat.reloadMembers();
   }
   return (
-    <FormDialog title="Add people" submit="Add" action={add}>
+    <FormDialog title={t("Add people")} submit={t("Add")} action={add}>
       <PeoplePicker without={chat.members.value.map(({ account }) => account)} />
     </FormDialog>
   );
@@ -119,18 +127,18 @@ function Asking() {
   const { asking } = summary.value;
   if (asking.length === 0) return null;
   return (
-    <Section title="Asking to join">
+    <Section title={t("Asking to join")}>
       {asking.map((account) => (
         <div key={account.id} class="line">
           <Person account={account} />
           <IconButton
             icon="close"
-            label={`Decline @${account.handle}`}
+            label={t("Decline @{username}", { username: account.handle })}
             onClick={() => attempt(conversation.decline(account.id))}
           />
           <IconButton
             icon="check"
-            label={`Approve @${account.handle}`}
+            label={t("Approve @{username}", { username: account.handle })}
             class="primary"
             onClick={() => attempt(conversation.approve(account.id))}
           />

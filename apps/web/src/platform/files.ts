@@ -1,10 +1,11 @@
 import { attempt } from "../state/errors.ts";
+import { t } from "../ui/language.ts";
 
 /** With a touch screen, Enter starts a new line, and the keyboard opens only on request. */
 export const touch = matchMedia("(pointer: coarse)");
 
 export function copy(text: string): Promise<boolean> {
-  return attempt(navigator.clipboard.writeText(text), "Copied");
+  return attempt(navigator.clipboard.writeText(text), t("Copied"));
 }
 
 /** Lets the browser save a file. */

@@ -1,37 +1,9 @@
 // The page's half of Web Push. `service-worker.ts` shows the notifications.
 
 import { signal } from "@preact/signals";
-import { ignore } from "../state/errors.ts";
-import { client } from "../state/session.ts";
-import { PUSH_CACHE, READER_TOKEN } from "./shared.ts";
-
-/** A key of `localStorage`: the account that has turned notifications on in this browser. */
-const PUSH_ACCOUNT = "pushAccount";
+import { PUSH_CACHE } from "./shared.ts";
 
 export const isPushOn = signal(false);
-
-/** Returns the key with which browsers subscribe, if browser and server have Web Push. */
-export async function pushKey(): Promise<string | undefined> {
-  if (!("PushManager" in window)) return undefined;
-  const { services, public_key } = await (await fetch("/v1/push")).json();
-  return services.includes("webpush") ? public_key : undefined;
-}
-
-export async function enablePush(): Promise<void> {
-  if ((await Notification.requestPermission()) !== "granted") {
-    throw new Error("the browser blocks notifications: allow them in its settings for this site");
-  }
-  await subscribe();
-  localStorage[PUSH_ACCOUNT] = client.account;
-  isPushOn.value = true;
-}
-
-export async function disablePush(): Promise<void> {
-  await client.unregisterPush();
-  localStorage.removeItem(PUSH_ACCOUNT);
-  isPushOn.value = false;
-  await forgetPush();
-}
 
 /** Ends the browser's half. After a log-out without a connection, the server would still push. */
 export async function forgetPush(): Promise<void> {
@@ -39,28 +11,6 @@ export async function forgetPush(): Promise<void> {
   const registration = await navigator.serviceWorker.getRegistration();
   for (const shown of (await registration?.getNotifications()) ?? []) shown.close();
   await (await registration?.pushManager.getSubscription())?.unsubscribe();
-}
-
-/** Registers again at each start, because the browser may have changed the subscription. */
-export async function renewPush(): Promise<void> {
-  isPushOn.value = localStorage[PUSH_ACCOUNT] === client.account && Notification.permission === "granted";
-  if (isPushOn.value) await client.connected().then(subscribe).catch(ignore);
-}
-
-async function subscribe(): Promise<void> {
-  const options = { userVisibleOnly: true, applicationServerKey: await pushKey() };
-  if (!(await navigator.serviceWorker.getRegistration())) throw new Error("this window cannot show notifications");
-  const { pushManager } = await navigator.serviceWorker.ready;
-  const subscription = await pushManager.subscribe(options).catch(async (error: DOMException) => {
-    // The present subscription is for an earlier key of the server.
-    if (error.name !== "InvalidStateError") throw error;
-    await (await pushManager.getSubscription())?.unsubscribe();
-    return pushManager.subscribe(options);
-  });
-  const bytes = (name: PushEncryptionKeyName) => new Uint8Array(subscription.getKey(name)!);
-  const { endpoint } = subscription;
-  const token = await client.registerPush({ endpoint, key: bytes("p256dh"), auth: bytes("auth"), preview: true });
-  await (await caches.open(PUSH_CACHE)).put(READER_TOKEN, new Response(token));
 }
 
 /** Removes the notifications of a conversation that the user has read. */

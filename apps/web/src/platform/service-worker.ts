@@ -4,7 +4,8 @@
 // are closed or the user accepts it, so files of two versions never meet.
 
 import { serveFile } from "rove-client/service-worker";
-import { LAST_TAP, PUSH_CACHE, READER_TOKEN, type Tap } from "./shared.ts";
+import { language, t } from "../ui/language.ts";
+import { LANGUAGE, LANGUAGE_CACHE, LAST_TAP, PUSH_CACHE, READER_TOKEN, type Tap } from "./shared.ts";
 
 /** The files of this version, with their hashes for `integrity`. `build.mjs` inserts them. */
 declare const SHELL: Record<string, string>;
@@ -85,16 +86,20 @@ self.addEventListener("push", (event) => event.waitUntil(notify(event.data.json(
 
 /** Always shows a notification: browsers end a subscription whose pushes show nothing. */
 async function notify(push: Push): Promise<void> {
+  const kept = await caches.match(LANGUAGE, { cacheName: LANGUAGE_CACHE }).catch(() => undefined);
+  Object.assign(language, await kept?.json());
   const details = await loadDetails(push).catch(() => undefined);
   const isDirect = details?.kind === "Direct";
-  const lines = details?.messages.map(({ from, text }) => (isDirect ? text : `${from}: ${text}`));
+  const lines = details?.messages.map(({ from, text }) =>
+    isDirect ? text : t("{author}: {text}", { author: from, text }),
+  );
   const title = (isDirect ? details.messages[0]?.from : details?.title) || push.title || "Rove";
   if (push.badge !== undefined) navigator.setAppBadge?.(push.badge).catch(() => {});
   const tag = push.content.conversation;
   // In Safari, a tag replaces nothing. The new notification repeats the texts of the old ones.
   for (const old of await self.registration.getNotifications({ tag }).catch(() => [])) old.close();
   await self.registration.showNotification(title, {
-    body: lines?.join("\n") || push.body || "New message",
+    body: lines?.join("\n") || push.body || t("New message"),
     tag,
     icon: ASSETS["icon-192.png"],
     silent: !push.sound,

@@ -12,3 +12,9 @@ export interface Tap {
   address: string;
   timeMs: number;
 }
+
+/** The cache in which the page leaves its language for the service worker. */
+export const LANGUAGE_CACHE = "language";
+
+/** The key of the language in that cache, and its address at the server. */
+export const LANGUAGE = "/language.json";

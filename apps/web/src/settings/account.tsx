@@ -9,49 +9,53 @@ import { client, deleteAccount, logOut } from "../state/session.ts";
 import { LineButton, Section } from "../ui/basics.tsx";
 import { Dialog, FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { PasswordField, Switch } from "../ui/form.tsx";
-import { count } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
+import { plural, t } from "../ui/language.ts";
 import { toast } from "../ui/notices.tsx";
 
-const WRONG_PASSWORD = { forbidden: "The password is wrong." };
+const WRONG_PASSWORD = { forbidden: t("The password is wrong.") };
 
 export function AccountSections() {
   const { value: devices, error, reload } = useLoad(() => client.devices(), []);
   const revoke = ({ id, name }: Device) =>
     confirm({
-      title: `Log out ${name || "this device"}?`,
-      text: "It loses access to your account at once.",
-      submit: "Log out device",
+      title: name ? t("Log out {device}?", { device: name }) : t("Log out this device?"),
+      text: t("It loses access to your account at once."),
+      submit: t("Log out device"),
       action: () => client.revokeDevice(id).then(reload),
     });
   return (
     <>
-      <Section title="Devices">
+      <Section title={t("Devices")}>
         {devices?.map((device) => (
           <div key={device.id} class="line">
             <Icon name="device" />
-            <bdi class="grow">{device.name || "Unnamed device"}</bdi>
+            <bdi class="grow">{device.name || t("Unnamed device")}</bdi>
             {device.isThis ? (
-              <span class="tag">This device</span>
+              <span class="tag">{t("This device")}</span>
             ) : (
-              <button class="button" aria-label={`Remove ${device.name}`} onClick={() => revoke(device)}>
-                Remove
+              <button
+                class="button"
+                aria-label={t("Remove {name}", { name: device.name })}
+                onClick={() => revoke(device)}
+              >
+                {t("Remove")}
               </button>
             )}
           </div>
         ))}
         {!!error && <small class="hint">{describe(error)}</small>}
       </Section>
-      <Section title="Account">
-        <LineButton icon="key" label="Change password" onClick={() => show(<PasswordDialog onDone={reload} />)} />
-        <LineButton icon="notes" label="Recovery codes" onClick={() => show(<RecoveryDialog />)} />
+      <Section title={t("Account")}>
+        <LineButton icon="key" label={t("Change password")} onClick={() => show(<PasswordDialog onDone={reload} />)} />
+        <LineButton icon="notes" label={t("Recovery codes")} onClick={() => show(<RecoveryDialog />)} />
         <LineButton
           icon="download"
-          label="Export my data"
-          onClick={() => attempt(exportAccount(), "The export is complete")}
+          label={t("Export my data")}
+          onClick={() => attempt(exportAccount(), t("The export is complete"))}
         />
-        <LineButton icon="leave" label="Log out" onClick={askToLogOut} />
-        <LineButton icon="trash" label="Delete account" class="danger" onClick={() => show(<DeleteDialog />)} />
+        <LineButton icon="leave" label={t("Log out")} onClick={askToLogOut} />
+        <LineButton icon="trash" label={t("Delete account")} class="danger" onClick={() => show(<DeleteDialog />)} />
       </Section>
     </>
   );
@@ -60,14 +64,14 @@ export function AccountSections() {
 function PasswordDialog({ onDone }: { onDone(): void }) {
   async function change({ password = "", next = "", others = "" }) {
     await client.changePassword(password, next, { logOutOthers: !!others });
-    toast("The password is changed. Your old recovery codes no longer work.");
+    toast(t("The password is changed. Your old recovery codes no longer work."));
     onDone();
   }
   return (
-    <FormDialog title="Change password" submit="Change password" action={change} errors={WRONG_PASSWORD}>
-      <PasswordField label="Current password" name="password" />
-      <PasswordField label="New password" name="next" isNew />
-      <Switch label="Log out my other devices" name="others" />
+    <FormDialog title={t("Change password")} submit={t("Change password")} action={change} errors={WRONG_PASSWORD}>
+      <PasswordField label={t("Current password")} name="password" />
+      <PasswordField label={t("New password")} name="next" isNew />
+      <Switch label={t("Log out my other devices")} name="others" />
     </FormDialog>
   );
 }
@@ -75,9 +79,9 @@ function PasswordDialog({ onDone }: { onDone(): void }) {
 function RecoveryDialog() {
   const create = async ({ password = "" }) => show(<Codes codes={await client.recoveryCodes(password)} />);
   return (
-    <FormDialog title="Recovery codes" submit="Create codes" action={create} errors={WRONG_PASSWORD}>
-      <p>If you forget your password, a recovery code lets you set a new one. New codes replace the old ones.</p>
-      <PasswordField label="Password" name="password" />
+    <FormDialog title={t("Recovery codes")} submit={t("Create codes")} action={create} errors={WRONG_PASSWORD}>
+      <p>{t("If you forget your password, a recovery code lets you set a new one. New codes replace the old ones.")}</p>
+      <PasswordField label={t("Password")} name="password" />
     </FormDialog>
   );
 }
@@ -85,8 +89,8 @@ function RecoveryDialog() {
 function Codes({ codes }: { codes: string[] }) {
   const text = `${codes.join("\n")}\n`;
   return (
-    <Dialog title="Your recovery codes">
-      <p>Keep them in a safe place. Each works once, and they are not shown again.</p>
+    <Dialog title={t("Your recovery codes")}>
+      <p>{t("Keep them in a safe place. Each works once, and they are not shown again.")}</p>
       <ul class="codes">
         {codes.map((code) => (
           <li>{code}</li>
@@ -94,10 +98,10 @@ function Codes({ codes }: { codes: string[] }) {
       </ul>
       <div class="buttons">
         <button class="button" onClick={() => copy(text)}>
-          Copy
+          {t("Copy")}
         </button>
         <button class="button primary" onClick={() => download("rove-recovery-codes.txt", [text])}>
-          Save as a file
+          {t("Save as a file")}
         </button>
       </div>
     </Dialog>
@@ -105,7 +109,7 @@ function Codes({ codes }: { codes: string[] }) {
 }
 
 async function exportAccount(): Promise<void> {
-  toast("Preparing the export…");
+  toast(t("Preparing the export…"));
   const parts = [];
   let after: string | undefined;
   do {
@@ -118,11 +122,13 @@ async function exportAccount(): Promise<void> {
 
 function askToLogOut(): void {
   const unsent = conversations.value.reduce((sum, { queued }) => sum + queued, 0);
-  const loss = unsent ? ` ${count(unsent, "unsent message")} will be lost.` : "";
+  const loss = plural(unsent, "{count} unsent message will be lost.", "{count} unsent messages will be lost.");
   confirm({
-    title: "Log out?",
-    text: `Your messages are removed from this browser, and stay in your account.${loss}`,
-    submit: "Log out",
+    title: t("Log out?"),
+    text: [t("Your messages are removed from this browser, and stay in your account."), unsent && loss]
+      .filter(Boolean)
+      .join(" "),
+    submit: t("Log out"),
     action: logOut,
   });
 }
@@ -131,17 +137,18 @@ function DeleteDialog() {
   const action = ({ password = "" }) => deleteAccount(password);
   return (
     <FormDialog
-      title="Delete your account?"
-      submit="Delete account"
+      title={t("Delete your account?")}
+      submit={t("Delete account")}
       action={action}
       errors={WRONG_PASSWORD}
       isDangerous
     >
       <p>
-        All your devices are logged out. After a waiting time, the server erases your account and your messages for
-        good. If you log in before then, you keep them.
+        {t(
+          "All your devices are logged out. After a waiting time, the server erases your account and your messages for good. If you log in before then, you keep them.",
+        )}
       </p>
-      <PasswordField label="Password" name="password" />
+      <PasswordField label={t("Password")} name="password" />
     </FormDialog>
   );
 }

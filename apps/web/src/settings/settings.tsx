@@ -2,8 +2,9 @@
 
 import type { Privacy } from "rove-client";
 import { PictureButton } from "../files/picture-button.tsx";
-import { DURATIONS } from "../list/actions.tsx";
-import { disablePush, enablePush, isPushOn, pushKey } from "../platform/push.ts";
+import { DURATIONS } from "../list/menus.tsx";
+import { isPushOn } from "../platform/push.ts";
+import { disablePush, enablePush, pushKey } from "../platform/subscription.ts";
 import { theme } from "../platform/theme.ts";
 import { accountOf } from "../state/accounts.ts";
 import { attempt, describe } from "../state/errors.ts";
@@ -14,27 +15,28 @@ import { Avatar, IconButton, PageTitle, Person, Section } from "../ui/basics.tsx
 import { FormDialog, show } from "../ui/dialog.tsx";
 import { type Choices, Field, Select, Switch, endAfter } from "../ui/form.tsx";
 import { formatFull } from "../ui/format.ts";
+import { t } from "../ui/language.ts";
 import { AccountSections } from "./account.tsx";
 
 const THEMES: Choices<string> = [
-  ["system", "Like the system"],
-  ["light", "Light"],
-  ["dark", "Dark"],
+  ["system", t("Like the system")],
+  ["light", t("Light")],
+  ["dark", t("Dark")],
 ];
 
 const AUDIENCES: Choices<Privacy["presence"]> = [
-  ["conversations", "People in my chats"],
-  ["contacts", "Only direct chats"],
-  ["nobody", "Nobody"],
+  ["conversations", t("People in my chats")],
+  ["contacts", t("Only direct chats")],
+  ["nobody", t("Nobody")],
 ];
 
 export function Settings() {
   return (
     <main class="settings">
       <header class="bar">
-        <IconButton icon="back" label="Back to chats" class="narrow" onClick={() => goUp(HOME)} />
-        <PageTitle>Settings</PageTitle>
-        <IconButton icon="close" label="Close settings" class="wide" onClick={() => goUp(HOME)} />
+        <IconButton icon="back" label={t("Back to chats")} class="narrow" onClick={() => goUp(HOME)} />
+        <PageTitle>{t("Settings")}</PageTitle>
+        <IconButton icon="close" label={t("Close settings")} class="wide" onClick={() => goUp(HOME)} />
       </header>
       <div class="details">
         <Profile />
@@ -58,43 +60,44 @@ function Profile() {
   const savePicture = (picture?: Blob) => client.setAvatar(picture).then(() => accountOf(id, 0));
   const editName = () =>
     show(
-      <FormDialog title="Your name" submit="Save" action={saveName}>
-        <Field label="Name" name="text" defaultValue={name} hint="Everybody on this server can see it." />
+      <FormDialog title={t("Your name")} submit={t("Save")} action={saveName}>
+        <Field label={t("Name")} name="text" defaultValue={name} hint={t("Everybody on this server can see it.")} />
       </FormDialog>,
     );
   const saveStatus = ({ text = "", duration = "" }) => client.setStatus(text, endAfter(duration)).then(reload);
   const editStatus = () =>
     show(
-      <FormDialog title="Your status" submit="Save" action={saveStatus}>
+      <FormDialog title={t("Your status")} submit={t("Save")} action={saveStatus}>
         <Field
-          label="Status"
+          label={t("Status")}
           name="text"
           defaultValue={status?.text}
-          placeholder="On holiday"
-          hint="Leave it empty for none."
+          placeholder={t("On holiday")}
+          hint={t("Leave it empty for none.")}
         />
-        <Select label="Clear after" name="duration" choices={[[0, "Never"], ...DURATIONS]} />
+        <Select label={t("Clear after")} name="duration" choices={[[0, t("Never")], ...DURATIONS]} />
       </FormDialog>,
     );
 
   return (
     <div class="profile">
-      <PictureButton label="Change your picture" hasPicture={!!avatar} save={savePicture}>
+      <PictureButton label={t("Change your picture")} hasPicture={!!avatar} save={savePicture}>
         <Avatar id={id} name={name} avatar={avatar} />
       </PictureButton>
       <h3 dir="auto">{name || client.handle}</h3>
-      <p>@{handle || client.handle}</p>
+      <p dir="auto">@{handle || client.handle}</p>
       {status && (
         <p>
-          <bdi>{status.text}</bdi> {status.untilMs && <small>until {formatFull(status.untilMs)}</small>}
+          <bdi>{status.text}</bdi>{" "}
+          {status.untilMs && <small>{t("until {time}", { time: formatFull(status.untilMs) })}</small>}
         </p>
       )}
       <div class="buttons">
         <button class="button" onClick={editName}>
-          Change name
+          {t("Change name")}
         </button>
         <button class="button" onClick={editStatus}>
-          Set status
+          {t("Set status")}
         </button>
       </div>
     </div>
@@ -105,18 +108,23 @@ function Browser() {
   const { value: key } = useLoad(async () => (await pushKey()) ?? "", []);
   const why =
     "PushManager" in window
-      ? "This server sends no notifications."
-      : "This browser has no notifications here. On an iPhone, add Rove to the Home Screen first.";
+      ? t("This server sends no notifications.")
+      : t("This browser has no notifications here. On an iPhone, add Rove to the Home Screen first.");
   return (
-    <Section title="This device">
+    <Section title={t("This device")}>
       <Switch
-        label="Notify me of new messages"
+        label={t("Notify me of new messages")}
         checked={isPushOn.value}
         disabled={!key}
         save={(isOn) => (isOn ? enablePush() : disablePush())}
       />
       {key === "" && <small class="hint">{why}</small>}
-      <Select label="Appearance" choices={THEMES} value={theme.value} save={async (name) => (theme.value = name)} />
+      <Select
+        label={t("Appearance")}
+        choices={THEMES}
+        value={theme.value}
+        save={async (name) => (theme.value = name)}
+      />
     </Section>
   );
 }
@@ -127,16 +135,16 @@ function PrivacySection() {
   const save = (change: Partial<Privacy>) => client.setPrivacy({ ...privacy!, ...change }).then(reload);
   return (
     <>
-      <Section title="Privacy">
+      <Section title={t("Privacy")}>
         <Select
-          label="Who sees me online"
+          label={t("Who sees me online")}
           choices={AUDIENCES}
           value={privacy?.presence}
           disabled={!privacy}
           save={(presence) => save({ presence })}
         />
         <Switch
-          label="Show when I type and what I have read"
+          label={t("Show when I type and what I have read")}
           checked={privacy?.activity}
           disabled={!privacy}
           save={(activity) => save({ activity })}
@@ -144,12 +152,12 @@ function PrivacySection() {
         {!!error && <small class="hint">{describe(error)}</small>}
       </Section>
       {!!blocked.value?.length && (
-        <Section title="Blocked accounts">
+        <Section title={t("Blocked accounts")}>
           {blocked.value.map((account) => (
             <div key={account.id} class="line">
               <Person account={account} />
               <button class="button" onClick={() => attempt(client.unblock(account.id).then(blocked.reload))}>
-                Unblock
+                {t("Unblock")}
               </button>
             </div>
           ))}

@@ -3,6 +3,7 @@
 import { type Signal, signal } from "@preact/signals";
 import type { Account, Presence } from "rove-client";
 import { formatMoment } from "../ui/format.ts";
+import { isEnglish, t } from "../ui/language.ts";
 import { ignore } from "./errors.ts";
 import { useFeed } from "./hooks.ts";
 import { client, connection } from "./session.ts";
@@ -23,9 +24,9 @@ export function accountOf(id: string, maxAgeMs = FRESH_MS): Account {
   return entry.account.value;
 }
 
-/** Returns the name of an account for a sentence. */
-export function nameOf(id: string, self = "you"): string {
-  return id === client.account ? self : accountOf(id).name || "Somebody";
+/** Returns the name of an account for a sentence. Only English has one "you" for all sentences. */
+export function nameOf(id: string, self = isEnglish() ? t("you") : ""): string {
+  return id === client.account && self ? self : accountOf(id).name || t("Somebody");
 }
 
 /** Watches up to 100 accounts: two such lists stay below the limit of the client. */
@@ -38,6 +39,6 @@ export function usePresence(accounts: readonly string[]): Map<string, Presence> 
 }
 
 export function describePresence(presence?: Presence): string {
-  const seen = presence?.lastSeenMs && `last seen ${formatMoment(presence.lastSeenMs)}`;
-  return [presence?.isOnline ? "online" : seen, presence?.status?.text].filter(Boolean).join(" · ");
+  const seen = presence?.lastSeenMs && t("last seen {time}", { time: formatMoment(presence.lastSeenMs) });
+  return [presence?.isOnline ? t("online") : seen, presence?.status?.text].filter(Boolean).join(" · ");
 }

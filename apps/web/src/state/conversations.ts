@@ -2,6 +2,7 @@
 
 import { signal } from "@preact/signals";
 import type { ConversationSummary } from "rove-client";
+import { t } from "../ui/language.ts";
 import { announce } from "../ui/notices.tsx";
 import { ignore } from "./errors.ts";
 import { follow } from "./hooks.ts";
@@ -11,7 +12,7 @@ import { client } from "./session.ts";
 export const conversations = signal<readonly ConversationSummary[]>([]);
 
 export function titleOf(summary: ConversationSummary): string {
-  return summary.isNotes ? "Notes" : summary.title || (summary.kind === "direct" ? "…" : "Unnamed group");
+  return summary.isNotes ? t("Notes") : summary.title || (summary.kind === "direct" ? "…" : t("Unnamed group"));
 }
 
 export function isMuted({ notify, notifyUntilMs = Infinity }: ConversationSummary): boolean {
@@ -30,9 +31,9 @@ export function followConversations(): () => void {
     const waiting = list.filter(wantsAttention);
     const before = new Map(conversations.value.map(({ id, unread }) => [id, unread]));
     const news = waiting.find(({ id, unread }) => unread > (before.get(id) ?? unread));
-    if (news && news.id !== route.value.conversation) announce(`New message in ${titleOf(news)}`);
+    if (news && news.id !== route.value.conversation) announce(t("New message in {title}", { title: titleOf(news) }));
     conversations.value = list;
-    document.title = waiting.length ? `(${waiting.length}) Rove` : "Rove";
+    document.title = waiting.length ? t("({count}) Rove", { count: waiting.length }) : "Rove";
     navigator.setAppBadge?.(waiting.length).catch(ignore);
   });
   return () => feed.close();

@@ -1,30 +1,54 @@
 import type { ErrorCode, ErrorKind, RoveError } from "rove-client";
 import { formatDuration } from "../ui/format.ts";
+import { isEnglish, t } from "../ui/language.ts";
 import { toast } from "../ui/notices.tsx";
 
 /** Texts for the user, by the code or the kind of an error. */
 export type Explanations = Partial<Record<ErrorCode | ErrorKind, string>>;
 
 const GENERAL: Explanations = {
-  offline: "There is no connection. Try again when you are online.",
-  forbidden: "You do not have permission to do this.",
-  bodyTooLarge: "The message is too long.",
-  fileMissing: "The file is no longer available.",
-  logReplaced: "It was lost when the server was restored from a backup.",
-  storeFailed: "The browser's storage is full or not available.",
+  offline: t("There is no connection. Try again when you are online."),
+  forbidden: t("You do not have permission to do this."),
+  bodyTooLarge: t("The message is too long."),
+  fileMissing: t("The file is no longer available."),
+  logReplaced: t("It was lost when the server was restored from a backup."),
+  storeFailed: t("The browser's storage is full or not available."),
+};
+
+/** The client and the server explain these in English. A translated page names the kind first. */
+const KINDS: Explanations = {
+  invalidArgument: t("This input is not valid."),
+  invalidInput: t("This input is not valid."),
+  notFound: t("This was not found."),
+  limitExceeded: t("A limit of this server is reached."),
+  tooManyMembers: t("The group is full."),
+  outboxFull: t("Too many messages wait to be sent."),
+  unsupported: t("This server cannot do this."),
+  refused: t("The server has refused it."),
+  damaged: t("This file is damaged, or not safe to show."),
 };
 
 /** Returns a sentence about an error. `special` has the meanings of codes for one call. */
 export function describe(error: unknown, special: Explanations = {}): string {
   const { code, kind, message, retryAfterMs } = error as RoveError;
-  if (retryAfterMs) return `Too many attempts. Try again in ${formatDuration(Math.ceil(retryAfterMs / 1000))}.`;
+  if (retryAfterMs) {
+    return t("Too many attempts. Try again in {duration}.", {
+      duration: formatDuration(Math.ceil(retryAfterMs / 1000)),
+    });
+  }
   // The limits count bytes, so a number would mislead the writers of most scripts.
   const long = /^the (.+) is longer than \d+ bytes/.exec(String(message))?.[1];
-  if (long && !special[code]) return `The ${long} is too long.`;
+  if (long && !special[code])
+    return isEnglish() ? t("The {field} is too long.", { field: long }) : t("The text is too long.");
   const known = special[code] ?? special[kind] ?? GENERAL[code] ?? GENERAL[kind];
+  // The errors of the page and of the browser have no kind, and are sentences already.
+  if (known || !kind) return known ?? String(message);
   // The page says "username" where the server says "handle".
-  const text = String(message).replace(/\b(a|the) handle\b/g, "$1 username");
-  return known ?? text.replace(/^(.)(.*?)\.?$/s, (_, first, rest) => `${first.toUpperCase()}${rest}.`);
+  const detail = message
+    .replace(/\b(a|the) handle\b/g, "$1 username")
+    .replace(/^(.)(.*?)\.?$/s, (_, first, rest) => `${first.toUpperCase()}${rest}.`);
+  if (isEnglish()) return detail;
+  return t("{reason} ({detail})", { reason: KINDS[code] ?? KINDS[kind] ?? t("Something went wrong."), detail });
 }
 
 /** Waits for an action of the user, and shows its error. Returns whether it has succeeded. */

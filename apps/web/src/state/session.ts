@@ -4,6 +4,7 @@ import { signal } from "@preact/signals";
 import { Client, type ConnectionState, type RoveError, onLogIn } from "rove-client";
 import { forgetPush, isPushOn } from "../platform/push.ts";
 import { formatDate } from "../ui/format.ts";
+import { t } from "../ui/language.ts";
 
 /** A key of `localStorage`. It chooses the first screen before the store is open. */
 const LOGGED_IN = "loggedIn";
@@ -58,23 +59,23 @@ async function followConnection(): Promise<void> {
   const { code = "none" } = client.state;
   if (code === "none") return restart("");
   // Only a verdict of the server may empty the store, which can hold unsent messages.
-  if (code === "internal") return void (failure.value = new Error("the client has stopped"));
+  if (code === "internal") return void (failure.value = new Error(t("The client has stopped.")));
   await client.logOut().catch(console.error);
-  await restart("This device was logged out. Log in again to continue.");
+  await restart(t("This device was logged out. Log in again to continue."));
 }
 
 export function logOut(): Promise<void> {
   return leave(async () =>
     (await client.logOut())
       ? ""
-      : "The server could not be reached. Remove this device in the settings of another one.",
+      : t("The server could not be reached. Remove this device in the settings of another one."),
   );
 }
 
 export function deleteAccount(password: string): Promise<void> {
   return leave(async () => {
     const time = formatDate(await client.deleteAccount({ password }));
-    return `Your account will be erased on ${time}. Log in before then to keep it.`;
+    return t("Your account will be erased on {time}. Log in before then to keep it.", { time });
   });
 }
 

@@ -5,6 +5,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Account, ConversationSummary } from "rove-client";
 import { avatarUrl } from "../state/avatars.ts";
 import { Icon, type IconName } from "./icon.tsx";
+import { formatNumber, t } from "./language.ts";
 
 export interface Parent {
   children?: ComponentChildren;
@@ -24,11 +25,11 @@ interface ButtonProps {
 }
 
 export function IconButton({ icon, label, count, class: extra = "", ...rest }: ButtonProps & { count?: number }) {
-  const name = count ? `${label}: ${count}` : label;
+  const name = count ? t("{label}: {count}", { label, count }) : label;
   return (
     <button type="button" class={`icon-button ${extra}`} aria-label={name} title={label} {...rest}>
       <Icon name={icon} />
-      {!!count && <small>{count}</small>}
+      {!!count && <small>{formatNumber(count)}</small>}
     </button>
   );
 }
@@ -69,7 +70,7 @@ export function Avatar({ id, name, avatar, icon, isGroup, isOnline }: AvatarProp
   return (
     <span class="avatar" data-hue={hueOf(id)} data-group={isGroup}>
       {url ? <img src={url} alt="" draggable={false} /> : sign}
-      {isOnline && <span class="online" role="img" aria-label="online" />}
+      {isOnline && <span class="online" role="img" aria-label={t("online")} />}
     </span>
   );
 }
@@ -96,7 +97,11 @@ export function Person({ account, detail, isOnline }: { account: Account; detail
       <Avatar id={account.id} name={account.name} avatar={account.avatar} isOnline={isOnline} />
       <span class="grow stack">
         <bdi>{account.name || "…"}</bdi>
-        <small>{[account.handle && `@${account.handle}`, detail].filter(Boolean).join(" · ")}</small>
+        <small>
+          {account.handle && <bdi>@{account.handle}</bdi>}
+          {account.handle && detail && " · "}
+          {detail && <bdi>{detail}</bdi>}
+        </small>
       </span>
     </>
   );

@@ -6,6 +6,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Explanations } from "../state/errors.ts";
 import { IconButton, type Parent } from "./basics.tsx";
 import { Form } from "./form.tsx";
+import { t } from "./language.ts";
 
 const current = signal<{ key: number; address: string; content: ComponentChild }>();
 let opened = 0;
@@ -64,7 +65,7 @@ export function Dialog({ title, children }: Parent & { title: string }) {
       <div class="sheet">
         <div class="dialog-title">
           <h2 class="grow">{title}</h2>
-          <IconButton icon="close" label="Close" onClick={dismiss} />
+          <IconButton icon="close" label={t("Close")} onClick={dismiss} />
         </div>
         {children}
       </div>

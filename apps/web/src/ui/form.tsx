@@ -2,6 +2,7 @@ import type { InputHTMLAttributes, TargetedEvent } from "preact";
 import { useId, useState } from "preact/hooks";
 import { type Explanations, attempt, describe } from "../state/errors.ts";
 import type { Parent } from "./basics.tsx";
+import { t } from "./language.ts";
 
 interface FormProps extends Parent {
   submit: string;
@@ -43,7 +44,7 @@ export function Form({ submit, action, errors, isDangerous, onCancel, children }
       <div class="buttons">
         {onCancel && (
           <button type="button" class="button" onClick={onCancel}>
-            Cancel
+            {t("Cancel")}
           </button>
         )}
         <button class={`button primary ${isDangerous ? "danger" : ""}`} aria-disabled={state.isBusy}>
@@ -69,7 +70,7 @@ export function Field({ label, hint, ...input }: FieldProps) {
 
 export function PasswordField({ label, name, isNew }: { label: string; name: string; isNew?: boolean }) {
   const rules = isNew
-    ? { autocomplete: "new-password", minLength: 8, hint: "At least 8 characters." }
+    ? { autocomplete: "new-password", minLength: 8, hint: t("At least 8 characters.") }
     : { autocomplete: "current-password" };
   return <Field label={label} name={name} type="password" required {...rules} />;
 }

@@ -1,14 +1,18 @@
-// Times and numbers. The texts are English, in the regional form of the browser if it has one.
+// Times and numbers, in the locale of the browser. Words within sentences follow the language.
+
+import { language, plural, t } from "./language.ts";
+
+export { formatNumber } from "./language.ts";
 
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;
 
-const LOCALE = navigator.language.startsWith("en") ? navigator.language : "en-GB";
+const wordLocale = () => language.locale ?? (navigator.language.startsWith("en") ? navigator.language : "en-GB");
 
 function format(options: Intl.DateTimeFormatOptions): (timeMs: number) => string {
   let formatter: Intl.DateTimeFormat | undefined;
   // Another account chooses some times, and `Intl` throws above the range of `Date`.
-  return (timeMs) => (formatter ??= new Intl.DateTimeFormat(LOCALE, options)).format(Math.min(timeMs, 8e15));
+  return (timeMs) => (formatter ??= new Intl.DateTimeFormat(language.locale, options)).format(Math.min(timeMs, 8e15));
 }
 
 export const formatTime = format({ timeStyle: "short" });
@@ -16,6 +20,7 @@ export const formatDate = format({ dateStyle: "long" });
 export const formatFull = format({ dateStyle: "medium", timeStyle: "short" });
 const formatWeekday = format({ weekday: "long" });
 const formatShortDate = format({ day: "numeric", month: "short" });
+const formatOldDate = format({ day: "numeric", month: "short", year: "numeric" });
 
 /** Returns the number of midnights between a time and now. */
 export function daysAgo(timeMs: number): number {
@@ -24,18 +29,28 @@ export function daysAgo(timeMs: number): number {
 
 export function formatDay(timeMs: number, older = formatDate): string {
   const days = daysAgo(timeMs);
-  return ["Today", "Yesterday"][days] ?? (days > 0 && days < 7 ? formatWeekday : older)(timeMs);
+  return [t("Today"), t("Yesterday")][days] ?? (days > 0 && days < 7 ? formatWeekday : older)(timeMs);
 }
 
-/** Returns the time for today, and otherwise the day. */
+/** Returns the time for today, and otherwise the day. A day of another year has that year. */
 export function formatMoment(timeMs: number): string {
-  return daysAgo(timeMs) === 0 ? formatTime(timeMs) : formatDay(timeMs, formatShortDate);
+  if (daysAgo(timeMs) === 0) return formatTime(timeMs);
+  const isThisYear = new Date(timeMs).getFullYear() === new Date().getFullYear();
+  return formatDay(timeMs, isThisYear ? formatShortDate : formatOldDate);
 }
 
+const UNITS = [
+  ["day", 86_400],
+  ["hour", 3_600],
+  ["minute", 60],
+  ["second", 1],
+] as const;
+
+/** Returns a duration such as "90 minutes" or "3 hours". From two units on, it is rounded. */
 export function formatDuration(seconds: number): string {
-  if (seconds >= 86_400) return count(Math.round(seconds / 86_400), "day");
-  if (seconds >= 3_600) return count(Math.round(seconds / 3_600), "hour");
-  return seconds >= 60 ? count(Math.round(seconds / 60), "minute") : count(seconds, "second");
+  const fits = (length: number) => seconds >= length && (seconds % length === 0 || seconds >= 2 * length);
+  const [unit, length] = UNITS.find((it) => fits(it[1])) ?? UNITS[3];
+  return Math.round(seconds / length).toLocaleString(wordLocale(), { style: "unit", unit, unitDisplay: "long" });
 }
 
 /** Returns the length of a recording, such as "0:07" or "1:02:03". */
@@ -46,18 +61,23 @@ export function formatLength(lengthMs: number): string {
 }
 
 export function formatSize(bytes: number): string {
-  const units = ["B", "kB", "MB", "GB", "TB"];
   let value = Math.round(bytes);
-  for (; value >= 999.5 && units.length > 1; units.shift()) value /= 1000;
-  return `${+value.toFixed(value < 100 ? 1 : 0)} ${units[0]}`;
+  if (value < 1000) return t("{size} B", { size: value });
+  const units = ["kilo", "mega", "giga", "tera"];
+  for (value /= 1000; value >= 999.5 && units.length > 1; units.shift()) value /= 1000;
+  const maximumFractionDigits = value < 100 ? 1 : 0;
+  return value.toLocaleString(language.locale, { style: "unit", unit: `${units[0]}byte`, maximumFractionDigits });
 }
 
-export function count(number: number, one: string, many = `${one}s`): string {
-  return `${number} ${number === 1 ? one : many}`;
+/** Rounds down, so that 100 % means complete. */
+export function formatPercent(share: number): string {
+  return (Math.floor(100 * share) / 100).toLocaleString(language.locale, { style: "percent" });
 }
 
 /** Returns "Ann, Bob and 7 others". It asks for the first few names only. */
 export function listOf(ids: readonly string[], name: (id: string) => string): string {
-  const names = ids.length > 4 ? [...ids.slice(0, 3).map(name), `${ids.length - 3} others`] : ids.map(name);
-  return new Intl.ListFormat(LOCALE).format(names);
+  const others = plural(ids.length - 3, "{count} other", "{count} others");
+  return new Intl.ListFormat(wordLocale()).format(
+    ids.length > 4 ? [...ids.slice(0, 3).map(name), others] : ids.map(name),
+  );
 }

@@ -66,10 +66,18 @@ const PATHS = {
 
 export type IconName = keyof typeof PATHS;
 
+/** These point along the line, so a right-to-left language mirrors them. */
+const MIRRORED: IconName[] = ["back", "forward", "leave", "left", "reply", "right"];
+
 /** An icon. Screen readers skip it unless it has a label. */
 export function Icon({ name, label }: { name: IconName; label?: string }) {
   return (
-    <svg class="icon" viewBox="0 0 24 24" role={label ? "img" : undefined} aria-hidden={!label}>
+    <svg
+      class={MIRRORED.includes(name) ? "icon mirrored" : "icon"}
+      viewBox="0 0 24 24"
+      role={label ? "img" : undefined}
+      aria-hidden={!label}
+    >
       {label && <title>{label}</title>}
       <path d={PATHS[name]} />
     </svg>

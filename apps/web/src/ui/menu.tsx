@@ -1,6 +1,7 @@
 import type { ComponentChild } from "preact";
 import { Modal, dismiss, show } from "./dialog.tsx";
 import { Icon, type IconName } from "./icon.tsx";
+import { isRightToLeft } from "./language.ts";
 
 export interface Action {
   icon: IconName;
@@ -33,11 +34,14 @@ export function showPopup(event: Event, label: string, content: ComponentChild):
   const anchor =
     event.type === "contextmenu"
       ? new DOMRect(clientX, clientY)
-      : (event.currentTarget as Element).getBoundingClientRect();
+      : ((event.currentTarget ?? event.target) as Element).getBoundingClientRect();
   const place = ({ style, offsetWidth, offsetHeight }: HTMLElement) => {
-    const left = anchor.left + offsetWidth + MARGIN < innerWidth ? anchor.left : anchor.right - offsetWidth;
+    const [near, far] = isRightToLeft()
+      ? [innerWidth - anchor.right, innerWidth - anchor.left]
+      : [anchor.left, anchor.right];
+    const start = near + offsetWidth + MARGIN < innerWidth ? near : far - offsetWidth;
     const top = anchor.bottom + offsetHeight + MARGIN < innerHeight ? anchor.bottom : anchor.top - offsetHeight;
-    style.setProperty("--left", `${Math.max(MARGIN, left)}px`);
+    style.setProperty("--start", `${Math.max(MARGIN, start)}px`);
     style.setProperty("--top", `${Math.max(MARGIN, top)}px`);
   };
   show(

@@ -1,0 +1,32 @@
+// The menu of the open conversation.
+
+import { conversationActions } from "../list/menus.tsx";
+import { searchIn } from "../list/search.tsx";
+import { titleOf } from "../state/conversations.ts";
+import { FormDialog, show } from "../ui/dialog.tsx";
+import { Field } from "../ui/form.tsx";
+import { t } from "../ui/language.ts";
+import { showMenu } from "../ui/menu.tsx";
+import type { Chat } from "./model.ts";
+
+export function showHeaderMenu(event: Event, chat: Chat): void {
+  const summary = chat.summary.value;
+  showMenu(event, t("Conversation"), [
+    { icon: "info", label: t("Details and settings"), run: () => chat.go({ panel: "details" }) },
+    { icon: "picture", label: t("Pictures and files"), run: () => chat.go({ panel: "files" }) },
+    { icon: "search", label: t("Search in this chat"), run: () => searchIn(summary.id, titleOf(summary)) },
+    { icon: "clock", label: t("Go to date"), run: () => show(<DateDialog chat={chat} />) },
+    ...conversationActions(summary),
+  ]);
+}
+
+function DateDialog({ chat }: { chat: Chat }) {
+  async function jump({ date = "" }) {
+    chat.go({ at: await chat.conversation.positionAt(Math.max(0, new Date(`${date}T00:00`).getTime())) });
+  }
+  return (
+    <FormDialog title={t("Go to date")} submit={t("Go")} action={jump}>
+      <Field label={t("Date")} name="date" type="date" required />
+    </FormDialog>
+  );
+}

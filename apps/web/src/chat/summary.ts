@@ -1,0 +1,115 @@
+// An item as plain text, for previews and for the lines about events.
+
+import type { FileInfo, Role, TimelineItem } from "rove-client";
+import { nameOf } from "../state/accounts.ts";
+import { formatDuration, listOf } from "../ui/format.ts";
+import { isEnglish, plural, t } from "../ui/language.ts";
+
+/** "You" would need another form of each verb in most languages, so those use the name. */
+function authorOf({ isMine, authorName }: TimelineItem): string {
+  return isMine && isEnglish() ? t("You") : authorName || t("Somebody");
+}
+
+export function summarize(item: TimelineItem): string {
+  const author = authorOf(item);
+  const title = item.text;
+  switch (item.kind) {
+    case "message": {
+      const text = item.spans.map((span) => span.text).join("");
+      const files = describeFiles(item.files.filter(({ kind }) => kind !== "link"));
+      return files && text ? t("{files}: {caption}", { files, caption: text }) : files || text;
+    }
+    case "deleted":
+      return t("This message was deleted");
+    case "blocked":
+      return t("Message of a blocked account");
+    case "created":
+      return title
+        ? t("{author} created “{title}”", { author, title })
+        : t("{author} started this conversation", { author });
+    case "titleChanged":
+      return t("{author} renamed the group to “{title}”", { author, title });
+    case "settingsChanged":
+      return describeSettings(author, item.text);
+    case "membersChanged":
+    case "rolesChanged":
+      return describeMembers(item);
+    case "missing":
+      return t("Some messages are not available to you");
+    default:
+      return t("This needs a newer version of Rove");
+  }
+}
+
+function describeFiles(files: readonly FileInfo[]): string {
+  const [first, second] = files;
+  if (!first) return "";
+  const kind = files.every((file) => file.kind === first.kind) && first.kind;
+  if (kind === "picture") return second ? plural(files.length, "{count} photo", "{count} photos") : t("Photo");
+  if (kind === "video") return second ? plural(files.length, "{count} video", "{count} videos") : t("Video");
+  if (second) return plural(files.length, "{count} file", "{count} files");
+  return kind === "voice" ? t("Voice message") : first.name || t("File");
+}
+
+const UNIT_SECONDS: Record<string, number> = { d: 86_400, h: 3_600, m: 60, s: 1 };
+
+/** The client describes changes of settings in English, as `SettingChange::describe` does. */
+function describeSettings(author: string, changes: string): string {
+  const each = changes.split(/ and (?=[a-z]+ed |made )/).map((change) => describeSetting(author, change));
+  if (each.every(Boolean)) return each.join(" · ");
+  return describeSetting(author, changes) ?? t("{author} changed a setting: {change}", { author, change: changes });
+}
+
+function describeSetting(author: string, change: string): string | undefined {
+  const topic = /^changed the topic to "(.*)"$/s.exec(change)?.[1];
+  if (topic) return t("{author} changed the topic to “{topic}”", { author, topic });
+  const [, number, unit = ""] = /^made new messages disappear after (\d+) (\w)\w+$/.exec(change) ?? [];
+  if (number) {
+    const duration = formatDuration(Number(number) * (UNIT_SECONDS[unit] ?? 1));
+    return t("{author} made new messages disappear after {duration}", { author, duration });
+  }
+  const [, role = "", right] = /^allowed \w+ (members|admins|owners) to (.+)/.exec(change) ?? [];
+  const holders = { members: t("all members"), admins: t("only admins"), owners: t("only owners") }[role] ?? "";
+  const values = { author, holders };
+  return {
+    post: t("{author} allowed {holders} to post", values),
+    "add members": t("{author} allowed {holders} to add members", values),
+    "change settings and pins": t("{author} allowed {holders} to change settings and pins", values),
+    "mention everyone": t("{author} allowed {holders} to mention everyone", values),
+    "removed the topic": t("{author} removed the topic", values),
+    "changed the picture": t("{author} changed the picture", values),
+    "removed the picture": t("{author} removed the picture", values),
+    "pinned a message": t("{author} pinned a message", values),
+    "unpinned a message": t("{author} unpinned a message", values),
+    "turned off disappearing messages": t("{author} turned off disappearing messages", values),
+    "created a join link": t("{author} created a join link", values),
+    "revoked the join link": t("{author} revoked the join link", values),
+  }[right ?? change];
+}
+
+function describeMembers(item: TimelineItem): string {
+  const groups = new Map<string, { role: Role; accounts: string[] }>();
+  for (const { account, role } of item.members) {
+    const isJoin = item.kind === "membersChanged" && role !== "none";
+    const key = `${account === item.author} ${isJoin || role}`;
+    groups.set(key, { role, accounts: [...(groups.get(key)?.accounts ?? []), account] });
+  }
+  return [...groups.values()].map(({ role, accounts }) => describeChange(item, role, accounts)).join(" · ");
+}
+
+function describeChange(item: TimelineItem, role: Role, accounts: string[]): string {
+  const isSelf = accounts[0] === item.author;
+  const values = { author: authorOf(item), names: listOf(accounts, (id) => nameOf(id)) };
+  if (role === "none") return isSelf ? t("{author} left", values) : t("{author} removed {names}", values);
+  if (item.kind === "membersChanged") {
+    return isSelf ? t("{author} joined", values) : t("{author} added {names}", values);
+  }
+  if (role === "owner") return isSelf ? t("{author} became owner", values) : t("{author} made {names} owner", values);
+  if (role === "admin") return isSelf ? t("{author} became admin", values) : t("{author} made {names} admin", values);
+  if (role === "member") {
+    return isSelf ? t("{author} became member", values) : t("{author} made {names} member", values);
+  }
+  return role === "readOnly"
+    ? t("{author} made {names} read-only", values)
+    : t("{author} changed the role of {names}", values);
+}

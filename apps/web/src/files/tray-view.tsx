@@ -1,0 +1,83 @@
+// The files that wait in a composer, as the user sees them.
+
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { useBlobUrl, useLoad } from "../state/hooks.ts";
+import { IconButton } from "../ui/basics.tsx";
+import { Switch } from "../ui/form.tsx";
+import { formatLength, formatSize } from "../ui/format.ts";
+import { Icon } from "../ui/icon.tsx";
+import { plural, t } from "../ui/language.ts";
+import { type Attached, type Tray, isMedia, prepare } from "./tray.ts";
+
+/** Shows the waiting files. `onChange` follows each addition and removal. */
+export function TrayView({ tray, onChange }: { tray: Tray; onChange(): void }) {
+  const files = tray.files.value;
+  const shown = useRef(files);
+  useLayoutEffect(() => {
+    if (shown.current !== files) onChange();
+    shown.current = files;
+  }, [files]);
+  return (
+    <>
+      {tray.preparations.value.map((preparation) => (
+        <div key={preparation} class="subject">
+          <span class="grow stack">
+            <small>{t("Preparing {files}…", { files: preparation.label })}</small>
+            <progress aria-label={t("Preparing")} value={preparation.share} />
+          </span>
+          <IconButton icon="close" label={t("Stop preparing")} onClick={preparation.cancel} />
+        </div>
+      ))}
+      {files.length > 0 && (
+        <div class="tray">
+          <ul aria-label={t("Attached files")}>
+            {files.map((file) => (
+              <Waiting key={file} file={file} onRemove={() => tray.remove(file)} />
+            ))}
+          </ul>
+          {!tray.asFiles.value && <Unchanged files={files} />}
+          {files.some(isMedia) && (
+            <Switch
+              label={plural(
+                files.length,
+                "Send as a file: full quality, with any location data",
+                "Send as files: full quality, with any location data",
+              )}
+              checked={tray.asFiles.value}
+              save={async (isOn) => (tray.asFiles.value = isOn)}
+            />
+          )}
+        </div>
+      )}
+    </>
+  );
+}
+
+/** Names the videos, and the pictures whose location cannot be removed, such as HEIC. */
+function Unchanged({ files }: { files: readonly Attached[] }) {
+  const { value = [] } = useLoad(() => Promise.all(files.filter(isMedia).map(prepare)), [files]);
+  const unchanged = value.filter(({ data }) => files.some((file) => file.data === data));
+  if (unchanged.length === 0) return null;
+  return (
+    <p role="status">
+      {t("Sent unchanged, with any location data: {files}", { files: unchanged.map(({ name }) => name).join(", ") })}
+    </p>
+  );
+}
+
+function Waiting({ file, onRemove }: { file: Attached; onRemove(): void }) {
+  const { data, name, voice } = file;
+  const preview = useBlobUrl(() => prepare(file).then(({ described }) => described?.preview), []);
+  return (
+    <li title={name}>
+      <Icon name={voice ? "microphone" : isMedia(file) ? "picture" : "file"} />
+      <span class="stack">
+        <bdi>{voice ? t("Voice message") : name}</bdi>
+        <small>{voice ? formatLength(voice.durationMs) : formatSize(data.size)}</small>
+      </span>
+      {preview && <img src={preview} alt="" draggable={false} />}
+      {preview && data.type.startsWith("video/") && <span class="pill" data-label={t("Video")} />}
+      <IconButton icon="close" label={t("Remove {name}", { name })} onClick={onRemove} />
+    </li>
+  );
+}

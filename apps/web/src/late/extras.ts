@@ -1,0 +1,23 @@
+// What the first screen does not need, but the next click may. It loads right after the start.
+// The first screen must not import a file that is named here, or that file loads with it.
+
+import "../platform/keyboard.ts";
+import "../platform/taps.ts";
+
+export { Completions, complete } from "../chat/completion.tsx";
+export { showHeaderMenu } from "../chat/header-menu.tsx";
+export { showMessageMenu } from "../chat/message-menu.tsx";
+export { showCamera } from "../files/camera.tsx";
+export { Gallery } from "../files/gallery.tsx";
+export { Recorder } from "../files/recorder.tsx";
+export { TrayView } from "../files/tray-view.tsx";
+export { showViewer } from "../files/viewer.tsx";
+export { showJoin } from "../list/join.tsx";
+export { block, report, showRowMenu } from "../list/menus.tsx";
+export { showNewChat } from "../list/new-chat.tsx";
+export { Results } from "../list/results.tsx";
+export { Details } from "../panel/details.tsx";
+export { Pins } from "../panel/pins.tsx";
+export { renewPush } from "../platform/subscription.ts";
+export { applyUpdate, installServiceWorker } from "../platform/updates.ts";
+export { Settings } from "../settings/settings.tsx";

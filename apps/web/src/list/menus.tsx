@@ -1,0 +1,125 @@
+// The menu of a conversation, and the dialogs for muting, blocking and reporting.
+
+import type { Account, Conversation, ConversationSummary, Flag, NotifyLevel, Report } from "rove-client";
+import { isMuted, titleOf } from "../state/conversations.ts";
+import { attempt } from "../state/errors.ts";
+import { HOME, goUp, route } from "../state/route.ts";
+import { client } from "../state/session.ts";
+import { FormDialog, confirm, show } from "../ui/dialog.tsx";
+import { type Choices, Field, Select, Switch, endAfter } from "../ui/form.tsx";
+import { DAY_MS, HOUR_MS } from "../ui/format.ts";
+import { t } from "../ui/language.ts";
+import { type Actions, showMenu } from "../ui/menu.tsx";
+import { toast } from "../ui/notices.tsx";
+import { use } from "./actions.tsx";
+
+export function showRowMenu(event: Event, summary: ConversationSummary): void {
+  showMenu(event, titleOf(summary), conversationActions(summary));
+}
+
+export function conversationActions(summary: ConversationSummary): Actions {
+  const { id, isFavourite, isArchived, isMarkedUnread, unread, unreadMentions } = summary;
+  const set = (flag: Flag, isSet: boolean, done?: string) => attempt(client.setFlag(id, flag, isSet), done);
+  const markUnread = () => {
+    if (route.value.conversation === id) goUp(HOME);
+    return set("markedUnread", true);
+  };
+  return [
+    unread > 0 || isMarkedUnread || unreadMentions.length > 0
+      ? { icon: "checks", label: t("Mark as read"), run: () => attempt(markRead(summary)) }
+      : { icon: "chat", label: t("Mark as unread"), run: markUnread },
+    {
+      icon: "star",
+      label: isFavourite ? t("Remove from favourites") : t("Add to favourites"),
+      run: () => set("favourite", !isFavourite),
+    },
+    isMuted(summary)
+      ? { icon: "bell", label: t("Unmute"), run: () => attempt(client.setNotify(id, "default")) }
+      : { icon: "muted", label: t("Mute"), run: () => show(<MuteDialog id={id} />) },
+    {
+      icon: "archive",
+      label: isArchived ? t("Unarchive") : t("Archive"),
+      run: () => set("archived", !isArchived, isArchived ? t("Moved to your chats") : t("done|Archived")),
+    },
+  ];
+}
+
+async function markRead({ id, last, unreadMentions }: ConversationSummary): Promise<void> {
+  await client.setFlag(id, "markedUnread", false);
+  await use(client.conversation(id), async (conversation) => {
+    if (last?.position) await conversation.markRead(last.id);
+    if (unreadMentions.some(({ thread }) => thread)) await conversation.markThreadsRead();
+  });
+}
+
+export const DURATIONS: Choices<number> = [
+  [HOUR_MS, "1 hour"],
+  [8 * HOUR_MS, "8 hours"],
+  [DAY_MS, "1 day"],
+  [7 * DAY_MS, "1 week"],
+];
+
+function MuteDialog({ id }: { id: string }) {
+  const mute = ({ duration = "", mentions = "" }) => {
+    const level: NotifyLevel = mentions ? "mentions" : "muted";
+    return client.setNotify(id, level, endAfter(duration));
+  };
+  return (
+    <FormDialog title={t("Mute notifications")} submit={t("Mute")} action={mute}>
+      <Select label={t("For")} name="duration" choices={[[0, t("Until I unmute")], ...DURATIONS]} />
+      <Switch label={t("Still notify me of mentions")} name="mentions" />
+    </FormDialog>
+  );
+}
+
+export function block(account: Account): void {
+  confirm({
+    title: t("Block @{username}?", { username: account.handle }),
+    text: t(
+      "Their direct messages and invitations no longer reach you, and their messages in groups are hidden. They are not told.",
+    ),
+    submit: t("Block"),
+    action: () => client.block(account.id),
+  });
+}
+
+const REASONS: Choices<Report["reason"]> = [
+  ["spam", t("Spam")],
+  ["harassment", t("Harassment or threats")],
+  ["illegal", t("Illegal content")],
+  ["impersonation", t("Pretends to be somebody else")],
+  ["other", t("Something else")],
+];
+
+/** The server accepts 20 messages in a report. */
+const EVIDENCE = 20;
+
+/** Reports one message, or without a position the account's newest messages. */
+export function report(conversation: Conversation, account: Account, position?: number): void {
+  async function send({ reason = "", comment = "", blocks = "" }) {
+    const items = position ? [] : await conversation.items(100);
+    const theirs = items.filter(({ author, kind }) => author === account.id && kind === "message");
+    const positions = position ? [position] : theirs.slice(-EVIDENCE).map((item) => item.position!);
+    const about = { conversation: conversation.id, account: account.id, positions };
+    await client.report({ ...about, reason: reason as Report["reason"], comment });
+    if (blocks) await client.block(account.id);
+    toast(t("The report was sent"));
+  }
+  show(
+    <FormDialog
+      title={t("Report @{username}", { username: account.handle })}
+      submit={t("Report")}
+      action={send}
+      isDangerous
+    >
+      <p>
+        {position
+          ? t("The operators of this server get a copy of this message.")
+          : t("The operators of this server get a copy of their latest messages here.")}
+      </p>
+      <Select label={t("Reason")} name="reason" choices={REASONS} />
+      <Field label={t("Comment (optional)")} name="comment" maxLength={500} />
+      <Switch label={t("Also block this account")} name="blocks" />
+    </FormDialog>,
+  );
+}

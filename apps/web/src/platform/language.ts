@@ -1,0 +1,59 @@
+// Loads the language. `main.tsx` imports this file first, so all other files wait for it.
+
+import { type Language, language } from "../ui/language.ts";
+import { LANGUAGE, LANGUAGE_CACHE } from "./shared.ts";
+
+/** A key of `localStorage`: the tag that the user has chosen. Without it, the browser decides. */
+export const CHOICE = "language";
+/** A key of `localStorage`: the last answer of the server, for a start without a network. */
+const KEPT = "texts";
+
+/** 5 s without any translation, and 0.3 s if an earlier one can stand in. */
+const FIRST_WAIT_MS = 5_000;
+const LATER_WAIT_MS = 300;
+
+/** The answer of `GET /language.json`. */
+export interface Answer extends Language {
+  available: { tag: string; name: string }[];
+}
+
+const choice = localStorage.getItem(CHOICE);
+const wanted = choice ?? navigator.languages.join();
+
+function kept(): Answer | undefined {
+  try {
+    const [key, answer] = JSON.parse(localStorage.getItem(KEPT) ?? "[]") as [string?, Answer?];
+    return key === wanted ? answer : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+async function download(): Promise<Answer> {
+  const response = await fetch(`${LANGUAGE}?wanted=${wanted}`);
+  const answer = (await response.json()) as Answer;
+  if (!response.ok) throw new Error(response.statusText);
+  // The service worker reads the cache. Without storage, the language still works until a reload.
+  void (async () => {
+    localStorage.setItem(KEPT, JSON.stringify([wanted, answer]));
+    await (await caches.open(LANGUAGE_CACHE)).put(LANGUAGE, Response.json(answer));
+  })().catch(console.error);
+  return answer;
+}
+
+/** The newest answer. It never fails. */
+export const newest = download().catch(kept);
+
+let answer = kept();
+if (!/^en\b/.test(wanted)) {
+  const waitMs = answer ? LATER_WAIT_MS : FIRST_WAIT_MS;
+  answer = (await Promise.race([newest, new Promise<undefined>((done) => setTimeout(done, waitMs))])) ?? answer;
+}
+Object.assign(language, answer);
+
+// Dates and numbers follow the browser, in the form that it names for this language if it has one.
+const base = (tag: string): string | undefined => tag.split("-")[0];
+const regional = navigator.languages.find((tag) => base(tag) === base(language.tag));
+if (choice || language.tag !== "en") language.locale = regional ?? language.tag;
+document.documentElement.lang = language.tag;
+document.documentElement.dir = language.direction;
