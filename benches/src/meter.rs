@@ -21,6 +21,7 @@ use crate::process::{cpu_of, resident_of};
 pub struct Meter {
     pids: Vec<u32>,
     cpu: Duration,
+    load: Duration,
     watch: Watch,
 }
 
@@ -29,6 +30,8 @@ pub struct Usage {
     pub elapsed: Duration,
     /// CPU time of the measured processes.
     pub cpu: Duration,
+    /// CPU time of this process.
+    pub load: Duration,
     /// Resident memory of the measured processes at the end, in bytes.
     pub resident: u64,
     pub others: Others,
@@ -41,7 +44,12 @@ impl Meter {
     /// # Errors
     /// Fails if one of the processes does not exist.
     pub fn start(pids: &[u32]) -> io::Result<Self> {
-        Ok(Self { pids: pids.to_vec(), cpu: cpu_of(pids)?, watch: Watch::start() })
+        Ok(Self {
+            pids: pids.to_vec(),
+            cpu: cpu_of(pids)?,
+            load: cpu_of(&[std::process::id()])?,
+            watch: Watch::start(),
+        })
     }
 
     pub fn elapsed(&self) -> Duration {
@@ -59,7 +67,8 @@ impl Meter {
     pub fn stop(self) -> io::Result<Usage> {
         let elapsed = self.elapsed();
         let cpu = cpu_of(&self.pids)?.saturating_sub(self.cpu);
-        Ok(Usage { elapsed, cpu, resident: resident_of(&self.pids)?, others: self.watch.stop(cpu) })
+        let load = cpu_of(&[std::process::id()])?.saturating_sub(self.load);
+        Ok(Usage { elapsed, cpu, load, resident: resident_of(&self.pids)?, others: self.watch.stop(cpu) })
     }
 }
 

@@ -18,6 +18,15 @@ impl Random {
         ((self.number() >> 11) + 1) as f64 / (1_u64 << 53) as f64
     }
 
+    #[cfg(feature = "load")]
+    pub(crate) fn bytes<const N: usize>(&mut self) -> [u8; N] {
+        let mut bytes = [0; N];
+        for chunk in bytes.chunks_mut(8) {
+            chunk.copy_from_slice(&self.number().to_le_bytes()[..chunk.len()]);
+        }
+        bytes
+    }
+
     /// Returns the next number. All numbers are equally likely.
     pub(crate) fn number(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);

@@ -42,6 +42,13 @@ pub fn prose(seed: u64, number: u64) -> Bytes {
     WORDS.slice(start..start + TEXT)
 }
 
+/// Returns a text of [`prose`] that begins with its number.
+pub fn numbered(number: u64) -> String {
+    let mut text = format!("{number} {}", String::from_utf8_lossy(&prose(0, number)));
+    text.truncate(TEXT);
+    text
+}
+
 pub fn post(number: u64) -> Post {
     Post {
         post_no: PostNo(number),

@@ -32,6 +32,9 @@ pub enum LoadError {
     /// The server has lost an acknowledged post.
     #[error("acknowledged posts are LOST: {0}")]
     Lost(String),
+    /// The client core has failed, or an app shows something wrong.
+    #[error("app: {0}")]
+    App(String),
     /// The measurement has no result.
     #[error("nothing was measured: {0}")]
     Nothing(&'static str),
@@ -58,6 +61,7 @@ impl LoadError {
             | Self::SignUp(_)
             | Self::Violation(_)
             | Self::Lost(_)
+            | Self::App(_)
             | Self::Nothing(_) => false,
         }
     }

@@ -87,6 +87,15 @@ impl Server {
     /// # Errors
     /// Fails with the server's log if it does not listen in time.
     pub async fn start(binary: &Path, dir: &Path) -> Result<Self, LoadError> {
+        Self::start_with(binary, dir, &[]).await
+    }
+
+    /// Like [`Server::start`], with more variables in the server's environment.
+    pub(super) async fn start_with(
+        binary: &Path,
+        dir: &Path,
+        variables: &[(String, String)],
+    ) -> Result<Self, LoadError> {
         let path = dir.join("log");
         let log = std::fs::File::create(&path).map_err(io("creating the server's log"))?;
         let started = Instant::now();
@@ -94,6 +103,7 @@ impl Server {
             .arg("serve")
             .arg("--config")
             .arg(dir.join(CONFIG))
+            .envs(variables.iter().cloned())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(log)

@@ -24,6 +24,7 @@ pub struct Service {
     nodes: Vec<Server>,
     binary: PathBuf,
     homes: Vec<PathBuf>,
+    variables: Vec<(String, String)>,
     // Dropping it removes the directory.
     dir: TempDir,
 }
@@ -47,14 +48,32 @@ impl Service {
         };
         // A cluster starts for the first time only when all its nodes run.
         let nodes = try_join_all(homes.iter().map(|home| Server::start(binary, home))).await?;
-        Ok(Self { nodes, binary: binary.to_owned(), homes, dir })
+        Ok(Self { nodes, binary: binary.to_owned(), homes, variables: Vec::new(), dir })
     }
 
     /// Stops all nodes gracefully, and starts them again with their data and addresses.
     pub async fn restart(&mut self) -> Result<(), LoadError> {
+        self.restart_after(|_| Ok(())).await
+    }
+
+    /// Like [`Service::restart`]. While the nodes are stopped, calls `change` with the directory of
+    /// the first one.
+    pub async fn restart_after(&mut self, change: impl FnOnce(&Path) -> std::io::Result<()>) -> Result<(), LoadError> {
         try_join_all(self.nodes.drain(..).map(Server::stop)).await?;
-        self.nodes = try_join_all(self.homes.iter().map(|home| Server::start(&self.binary, home))).await?;
+        change(&self.homes[0]).map_err(io("changing the data of a stopped node"))?;
+        let starts = self.homes.iter().map(|home| Server::start_with(&self.binary, home, &self.variables));
+        self.nodes = try_join_all(starts).await?;
         Ok(())
+    }
+
+    /// Sets a variable in the environment of the nodes, from their next start.
+    pub fn set_variable(&mut self, name: &str, value: &str) {
+        self.variables.push((name.to_owned(), value.to_owned()));
+    }
+
+    /// Waits until all nodes report that they are ready.
+    pub async fn ready(&self) -> Result<(), LoadError> {
+        try_join_all(self.nodes.iter().map(Server::ready)).await.map(drop)
     }
 
     /// Kills a node. `node` is an index into [`Service::nodes`].
@@ -64,7 +83,7 @@ impl Service {
 
     /// Starts a killed node again with its data, and returns when it listens.
     pub async fn revive(&mut self, node: usize) -> Result<(), LoadError> {
-        self.nodes[node] = Server::start(&self.binary, &self.homes[node]).await?;
+        self.nodes[node] = Server::start_with(&self.binary, &self.homes[node], &self.variables).await?;
         Ok(())
     }
 

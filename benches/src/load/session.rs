@@ -1,11 +1,14 @@
 //! Sessions with as few bytes and tasks as possible.
 
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use quinn::{ClientConfig, Endpoint};
 use rove_protocol::ids::{ConversationId, PostNo, RequestId, Seq, WriterId};
+use rove_protocol::limits;
 use rove_protocol::message::{
     Body, ChangeMembers, ControlDown, ConversationDown, ConversationInfo, CreateGroup, Fetch, Heartbeat, Hello,
     InboxOpen, MemberChange, Message, Open, Post, Request, Welcome,
@@ -22,6 +25,13 @@ use super::accounts::Credentials;
 use super::error::{LoadError, io};
 use super::server::Server;
 use super::socket;
+use crate::sample;
+
+/// The writer of [`Session::visit`].
+const VISITOR: WriterId = WriterId([1; 16]);
+/// How long a visit is repeated while the server is busy, and the pause before each repeat.
+const RETRY_FOR: Duration = Duration::from_secs(60);
+const RETRY_AFTER: Duration = Duration::from_millis(20);
 
 /// A socket that many sessions share.
 #[derive(Debug)]
@@ -87,6 +97,15 @@ impl Dialer {
         Ok(Self { endpoint, config, server: address, trust })
     }
 
+    pub(super) fn server(&self) -> SocketAddr {
+        self.server
+    }
+
+    /// Makes a connection, and waits for the end of its handshake.
+    pub(super) async fn connect(&self) -> Result<Connection, LoadError> {
+        Ok(self.connecting(&self.config)?.await.map_err(connect_error)?.into())
+    }
+
     /// Changes the socket, as a phone does that leaves its network.
     pub fn rebind(&self) -> Result<(), LoadError> {
         self.endpoint.rebind(socket::bind()?).map_err(io("changing the socket"))
@@ -97,8 +116,7 @@ impl Dialer {
     /// # Errors
     /// Fails if the connection fails, or if the server answers anything but `Welcome`.
     pub async fn session(&self, credentials: &Credentials) -> Result<Session, LoadError> {
-        let connection = self.connecting(&self.config)?.await.map_err(connect_error)?;
-        hello(connection.into(), credentials).await
+        hello(self.connect().await?, credentials).await
     }
 
     /// Opens a session in a WebSocket, and adds the task that does its I/O to `drivers`.
@@ -276,6 +294,74 @@ impl Session {
         Ok(ConversationInfo::decode_body(answer)?.conversation)
     }
 
+    /// Creates groups without other members. Keeps as many requests in flight as the server allows.
+    pub async fn create_groups(&mut self, nonces: impl Iterator<Item = [u8; 16]>) -> Result<(), LoadError> {
+        let mut in_flight = 0;
+        for nonce in nonces {
+            if in_flight == limits::REQUESTS_IN_FLIGHT {
+                self.response("CreateGroup").await?;
+                in_flight -= 1;
+            }
+            let body = CreateGroup { nonce, title: "load".to_owned(), members: List::default() }.encode_body();
+            self.send_request(Method::CreateGroup, body.into()).await?;
+            in_flight += 1;
+        }
+        for _ in 0..in_flight {
+            self.response("CreateGroup").await?;
+        }
+        Ok(())
+    }
+
+    /// Opens a group, posts the messages with these numbers, and closes it when all are
+    /// acknowledged. The group must have only its creation and the messages of earlier visits.
+    ///
+    /// # Errors
+    /// Fails with [`LoadError::Lost`] if a seq shows that a message is missing or doubled.
+    pub async fn visit(&self, group: ConversationId, mut numbers: Range<u64>) -> Result<(), LoadError> {
+        let started = Instant::now();
+        loop {
+            match self.try_visit(group, &mut numbers).await {
+                Err(error @ LoadError::Refused { .. }) if error.is_temporary() && started.elapsed() < RETRY_FOR => {
+                    tokio::time::sleep(RETRY_AFTER).await;
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// Removes the acknowledged messages from `numbers`.
+    async fn try_visit(&self, group: ConversationId, numbers: &mut Range<u64>) -> Result<(), LoadError> {
+        // The creation has seq 1, so message `n` has seq `n + 1`.
+        let head = Seq(numbers.start);
+        let mut first = Open::new(group, head, head, VISITOR).to_frame();
+        let seed = group.0.iter().fold(0, |seed, byte| (seed << 8) | u64::from(*byte));
+        let mut post = sample::post(0);
+        for number in numbers.clone() {
+            (post.post_no, post.body) = (PostNo(number), sample::prose(seed, number));
+            post.put_frame(&mut first);
+        }
+        let mut stream = Stream::open(&self.connection, StreamType::Conversation, &first).await?;
+        while !numbers.is_empty() {
+            match stream.next(ConversationDown::decode, "the conversation").await? {
+                ConversationDown::Posted(posted) => {
+                    if (posted.post_no.0, posted.seq.0) != (numbers.start, numbers.start + 1) {
+                        return Err(LoadError::Lost(format!(
+                            "post {} of {group} has seq {}",
+                            posted.post_no, posted.seq
+                        )));
+                    }
+                    numbers.start += 1;
+                }
+                ConversationDown::Refused(refused) => {
+                    return Err(LoadError::Refused { what: "Post", code: refused.code });
+                }
+                ConversationDown::Closed(closed) => return Err(LoadError::Refused { what: "Open", code: closed.code }),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
     /// Adds members to a group, at most as many as one request may contain.
     pub async fn add_members(&mut self, group: ConversationId, members: &[Credentials]) -> Result<(), LoadError> {
         let changes = List::from(members.iter().map(as_member).collect::<Vec<_>>());
@@ -283,10 +369,19 @@ impl Session {
         self.request(Method::ChangeMembers, body, "ChangeMembers").await.map(drop)
     }
 
-    async fn request(&mut self, method: Method, body: Bytes, what: &'static str) -> Result<Bytes, LoadError> {
+    /// Returns the body of the response. `what` is the name of the request in errors.
+    pub async fn request(&mut self, method: Method, body: Bytes, what: &'static str) -> Result<Bytes, LoadError> {
+        self.send_request(method, body).await?;
+        self.response(what).await
+    }
+
+    async fn send_request(&mut self, method: Method, body: Bytes) -> Result<(), LoadError> {
         self.requests += 1;
         let request = Request { id: RequestId(self.requests), method, body };
-        self.control.send.write(request.to_frame().into()).await?;
+        Ok(self.control.send.write(request.to_frame().into()).await?)
+    }
+
+    async fn response(&mut self, what: &'static str) -> Result<Bytes, LoadError> {
         loop {
             match self.control.next(ControlDown::decode, "the control stream").await? {
                 ControlDown::Response(response) if response.code == ErrorCode::None => return Ok(response.body),

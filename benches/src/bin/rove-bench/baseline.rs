@@ -40,6 +40,12 @@ pub(crate) const RATIOS: &[Ratio] = &[
     Ratio { name: "delivery_cpu_per_echo_cpu", words: "CPU of a delivery : echo", more: false, tolerance: 1.6 },
     Ratio { name: "p50_per_floor_p50", words: "p50 of a delivery : echo and sync", more: false, tolerance: 4.0 },
     Ratio { name: "p99_per_floor_p99", words: "p99 of a delivery : echo and sync", more: false, tolerance: 4.0 },
+    Ratio { name: "message_cpu_per_echo_cpu", words: "CPU of a message in a pair : echo", more: false, tolerance: 1.8 },
+    Ratio { name: "list_cpu_per_echo_cpu", words: "CPU of a post in a list : echo", more: false, tolerance: 2.0 },
+    Ratio { name: "cold_cpu_per_echo_cpu", words: "CPU of a cold post : echo", more: false, tolerance: 1.8 },
+    Ratio { name: "connect_cpu_many_per_few", words: "CPU of connecting, many : few", more: false, tolerance: 2.0 },
+    Ratio { name: "connect_bytes_many_per_few", words: "bytes of connecting, many : few", more: false, tolerance: 1.5 },
+    Ratio { name: "idle_kb", words: "kB of an idle session", more: false, tolerance: 1.25 },
 ];
 
 /// The names of the ratios that are worse than tolerated.
@@ -81,6 +87,7 @@ impl Baseline {
         };
         let ratios: Map<_, _> = RATIOS.iter().map(|ratio| (ratio.name.to_owned(), entry(ratio))).collect();
         let about = "Ratios of Rove to a bare QUIC echo in the same run; for times, to an echo and a synced write. \
+                     Connecting is compared with 10 conversations, and `idle_kb` is no ratio. \
                      `rove-bench quick` fails if a ratio is worse by more than the factor `tolerance`. \
                      `rove-bench quick --keep` writes this file. \
                      benches/src/bin/rove-bench/baseline.rs explains the tolerances.";

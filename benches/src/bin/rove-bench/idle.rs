@@ -17,17 +17,17 @@ use crate::run::{self, Place};
   rove-bench idle --websocket
   rove-bench --nodes 3 idle")]
 pub(crate) struct Args {
-    /// Sessions, each with its own account; signing one up costs the server a slow hash
+    /// Sessions, each with its own account
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..=60_000))]
-    sessions: u32,
+    pub(crate) sessions: u32,
 
     /// Seconds for which CPU time is measured
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=3_600))]
-    seconds: u64,
+    pub(crate) seconds: u64,
 
     /// Use WebSockets instead of QUIC; each needs an open file (`ulimit -n`)
     #[arg(long)]
-    websocket: bool,
+    pub(crate) websocket: bool,
 }
 
 /// Sessions that are opened before the first measurement of memory. What the server allocates once,
@@ -43,7 +43,7 @@ const HEARTBEAT: Duration = Duration::from_secs(15);
 
 pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
     place
-        .with("", (BEFORE + args.sessions) as usize, async |service, accounts| measure(service, &accounts, args).await)
+        .with_many((BEFORE + args.sessions) as usize, async |service, accounts| measure(service, &accounts, args).await)
         .await
 }
 

@@ -13,19 +13,29 @@
 // error.
 #![allow(clippy::cast_precision_loss)]
 
+mod aims;
 mod backup;
 mod baseline;
 mod catch_up;
+mod compare;
+mod connect;
+mod crowd;
 mod fan_out;
 mod floor;
+mod group;
+mod history;
 mod idle;
 mod latency;
+mod logs;
+mod over_floor;
+mod pairs;
 mod path;
 mod posts;
 mod quick;
 mod recovery;
 mod rest;
 mod run;
+mod search;
 mod storm;
 
 use std::path::PathBuf;
@@ -48,6 +58,14 @@ struct Args {
     #[arg(long, global = true, value_name = "FILE")]
     server_binary: Option<PathBuf>,
 
+    /// Another rove-server binary: run the load on both in turns, and compare their figures
+    #[arg(long, global = true, value_name = "FILE")]
+    against: Option<PathBuf>,
+
+    /// Turns of each binary, with --against; the median counts
+    #[arg(long, global = true, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=99))]
+    turns: u16,
+
     /// Where the server's directory is created; this selects the disk
     #[arg(long, global = true, value_name = "DIR", default_value_os_t = std::env::temp_dir())]
     dir: PathBuf,
@@ -68,6 +86,8 @@ struct Args {
 }
 
 const EXAMPLES: &str = "Examples:
+  rove-bench pairs                            messages per second between real clients
+  rove-bench --against old/rove-server pairs  the same on two programs, in turns
   rove-bench posts                            how many posts per second one node acknowledges
   rove-bench --nodes 3 latency --rate 2000    from a post to its delivery, through three nodes
   rove-bench floor --json floor.json          what quinn and this machine can do
@@ -75,6 +95,20 @@ const EXAMPLES: &str = "Examples:
 
 #[derive(Debug, Subcommand)]
 enum Mode {
+    /// Real clients in pairs, who take turns and mark each message as read
+    Pairs(pairs::Args),
+    /// Real clients who replay real chat logs in groups
+    Logs(logs::Args),
+    /// Time until a post is in the conversation lists of all members of a large group
+    Group(group::Args),
+    /// Time, bytes and CPU time of connecting with many conversations and no news
+    Connect(connect::Args),
+    /// Cold posts per second on one node with a large store, and with an empty one
+    History(history::Args),
+    /// `latency`, as a ratio to the sync of a majority and one round trip
+    OverFloor(latency::Args),
+    /// The loads of real use, compared with their aims in one table
+    Aims(aims::Args),
     /// Acknowledged, and so durable, posts per second: as many as possible, or at a rate
     Posts(posts::Args),
     /// Time from a post to its delivery, at any rate
@@ -89,6 +123,8 @@ enum Mode {
     Storm(storm::Args),
     /// How fast a device reads what it missed while it was offline
     CatchUp(catch_up::Args),
+    /// Time of searches in the whole history of an account, from a new device
+    Search(search::Args),
     /// Cold starts, and the effects of a killed node: silent conversations, and the time until it
     /// is ready again
     Recovery(recovery::Args),
@@ -150,7 +186,8 @@ async fn run_until_signal(args: Args) -> Result<ExitCode, LoadError> {
 
 async fn run(args: Args) -> Result<ExitCode, LoadError> {
     let binary = args.server_binary.map_or_else(server::beside_this_program, Ok)?;
-    let place = Place { binary, dir: args.dir, nodes: args.nodes };
+    let dir = std::path::absolute(args.dir).map_err(io("finding the directory"))?;
+    let place = Place { binary, dir, nodes: args.nodes };
     let finish = |report: Report| {
         let report = report
             .machine(Machine::read(&place.dir))
@@ -160,23 +197,47 @@ async fn run(args: Args) -> Result<ExitCode, LoadError> {
         report.emit(&args.output).map_err(io("writing the report"))?;
         Ok(ExitCode::SUCCESS)
     };
-    match args.mode {
-        Mode::Posts(args) => finish(posts::run(&place, &args).await?),
-        Mode::Latency(args) => finish(latency::run(&place, &args).await?),
-        Mode::Path(args) => finish(path::run(&place, &args).await?),
-        Mode::FanOut(args) => finish(fan_out::run(&place, &args).await?),
-        Mode::Idle(args) => finish(idle::run(&place, &args).await?),
-        Mode::Storm(args) => finish(storm::run(&place, &args).await?),
-        Mode::CatchUp(args) => finish(catch_up::run(&place, &args).await?),
-        Mode::Recovery(args) => finish(recovery::run(&place, &args).await?),
-        Mode::Backup(args) => finish(backup::run(&place, &args).await?),
-        Mode::Rest(args) => finish(rest::run(&place, &args).await?),
-        Mode::Floor(args) => finish(floor::run(&place.dir, &args).await?),
-        Mode::Quick(args) => {
-            let (report, worse) = quick::run(&place, &args).await?;
+    match (&args.mode, &args.against) {
+        (Mode::Quick(args), None) => {
+            let (report, worse) = Box::pin(quick::run(&place, args)).await?;
             finish(report)?;
             if worse.0.is_empty() { Ok(ExitCode::SUCCESS) } else { Ok(ExitCode::FAILURE) }
         }
-        Mode::EchoServer => floor::echo_server().await.map(|()| ExitCode::SUCCESS),
+        (Mode::Aims(aims), other) => {
+            finish(Box::pin(aims::run(&place, aims, other.as_deref().map(|other| (other, args.turns)))).await?)
+        }
+        (Mode::EchoServer, _) => floor::echo_server().await.map(|()| ExitCode::SUCCESS),
+        (mode, None) => finish(Box::pin(measure(&place, mode)).await?),
+        (mode, Some(other)) => {
+            let load = async |place: &Place| Box::pin(measure(place, mode)).await;
+            let figures = compare::in_turns(&place, other, args.turns, load).await?;
+            finish(compare::report(&place, other, args.turns, &figures))
+        }
+    }
+}
+
+async fn measure(place: &Place, mode: &Mode) -> Result<Report, LoadError> {
+    match mode {
+        Mode::Pairs(args) => pairs::run(place, args).await,
+        Mode::Logs(args) => logs::run(place, args).await,
+        Mode::Group(args) => group::run(place, args).await,
+        Mode::Connect(args) => connect::run(place, args).await,
+        Mode::History(args) => history::run(place, args).await,
+        Mode::OverFloor(args) => over_floor::run(place, args).await,
+        Mode::Posts(args) => posts::run(place, args).await,
+        Mode::Latency(args) => latency::run(place, args).await,
+        Mode::Path(args) => path::run(place, args).await,
+        Mode::FanOut(args) => fan_out::run(place, args).await,
+        Mode::Idle(args) => idle::run(place, args).await,
+        Mode::Storm(args) => storm::run(place, args).await,
+        Mode::CatchUp(args) => catch_up::run(place, args).await,
+        Mode::Search(args) => search::run(place, args).await,
+        Mode::Recovery(args) => recovery::run(place, args).await,
+        Mode::Backup(args) => backup::run(place, args).await,
+        Mode::Rest(args) => rest::run(place, args).await,
+        Mode::Floor(args) => floor::run(&place.dir, args).await,
+        Mode::Aims(_) | Mode::Quick(_) | Mode::EchoServer => {
+            Err(LoadError::Nothing("this command does not work with --against"))
+        }
     }
 }

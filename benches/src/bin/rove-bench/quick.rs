@@ -13,8 +13,8 @@ use rove_benches::{Bar, Histogram, Report, digits, rounded, say};
 
 use crate::baseline::{self, Baseline, Verdict};
 use crate::floor::{self, EchoServer};
-use crate::run::{ArrivalArgs, Place, Times};
-use crate::{fan_out, latency, posts};
+use crate::run::{ArrivalArgs, Place, Times, median};
+use crate::{connect, fan_out, group, history, idle, latency, pairs, posts};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -50,6 +50,12 @@ const MEMBERS: u32 = 50;
 const RATE: u32 = 400;
 /// Writers of these posts, and connections for these echoes.
 const WRITERS: u32 = 4;
+/// The loads of real use, at sizes whose set-up takes a second or two. The store is several times
+/// as large as the cache.
+const GROUP: group::Args = group::Args { members: 1_000, posts: 8 };
+const CONVERSATIONS: u32 = 5_000;
+const HISTORY: (u64, u32) = (300_000, 8);
+const IDLE: idle::Args = idle::Args { sessions: 1_000, seconds: 1, websocket: false };
 
 /// The results of one round: a ratio for each name in [`baseline::RATIOS`].
 type Ratios = Vec<(&'static str, f64)>;
@@ -106,7 +112,7 @@ async fn round(place: &Place, args: &Args) -> Result<(Ratios, rove_benches::Othe
     let after = server.measure(ECHO.0, ECHO.1, None, &times).await?;
     let due = server.measure(WRITERS, 64, Some((RATE, arrivals)), &times).await?;
     let syncs = floor::syncs(&place.dir, Duration::from_secs(1)).await?;
-    let latency = latency::Args { rate: RATE, writers: Some(WRITERS), arrivals, times };
+    let latency = latency::Args { rate: RATE, writers: Some(WRITERS), arrivals, times: times.clone() };
     let latency = latency::run(place, &latency).await?;
 
     let of = |report: &Report, key: &str| report.value(key).ok_or_else(nothing);
@@ -116,7 +122,7 @@ async fn round(place: &Place, args: &Args) -> Result<(Ratios, rove_benches::Othe
     let echo_fan_out = f64::midpoint(between.per_second, after.per_second);
     let cpu = |echo: &floor::Echoed| echo.usage.cpu_per_100k(echo.outcome.acknowledged);
     let least = |percent| floor_ms(&due.outcome.times, &syncs, percent);
-    let ratios = vec![
+    let mut ratios = vec![
         ("posts_per_echo", of(&posts, "posts_per_second")? / echo_posts),
         ("deliveries_per_echo", of(&fan_out, "deliveries_per_second")? / echo_fan_out),
         ("post_cpu_per_echo_cpu", of(&posts, "cpu_s_per_100k")? / f64::midpoint(cpu(&before), cpu(&between))),
@@ -124,27 +130,36 @@ async fn round(place: &Place, args: &Args) -> Result<(Ratios, rove_benches::Othe
         ("p50_per_floor_p50", delivered.percentile_ms(50.0) / least(50.0)),
         ("p99_per_floor_p99", delivered.percentile_ms(99.0) / least(99.0)),
     ];
+    ratios.extend(Box::pin(real_use(place, &server, times)).await?);
     Ok((ratios, before.usage.others))
+}
+
+/// Measures the loads of real use, between two measurements of the floor.
+async fn real_use(place: &Place, server: &EchoServer, times: Times) -> Result<Ratios, LoadError> {
+    let echo_cpu = async || {
+        let echo = server.measure(ECHO.0, ECHO.1, None, &times).await?;
+        Ok::<_, LoadError>(echo.usage.cpu_per_100k(echo.outcome.acknowledged))
+    };
+    let before = echo_cpu().await?;
+    let pairs = pairs::run(place, &pairs::Args::lasting(times.clone())).await?;
+    let group = group::run(place, &GROUP).await?;
+    let history = history::Args { messages: HISTORY.0, keep: None, cache_mib: HISTORY.1, times: times.clone() };
+    let history = history::run(place, &history).await?;
+    let echo = f64::midpoint(before, echo_cpu().await?);
+    let connect = connect::run(place, &connect::Args { conversations: CONVERSATIONS, seconds: 1 }).await?;
+    let idle = idle::run(place, &IDLE).await?;
+    let of = |report: &Report, key: &str| report.value(key).ok_or(LoadError::Nothing("a measurement has no result"));
+    Ok(vec![
+        ("message_cpu_per_echo_cpu", of(&pairs, "cpu_s_per_100k")? / echo),
+        ("list_cpu_per_echo_cpu", of(&group, "cpu_s_per_100k")? / echo),
+        ("cold_cpu_per_echo_cpu", of(&history, "large_cpu_s_per_100k")? / echo),
+        ("connect_cpu_many_per_few", of(&connect, "many_per_few_cpu")?),
+        ("connect_bytes_many_per_few", of(&connect, "many_per_few_bytes")?),
+        ("idle_kb", of(&idle, "bytes_per_session")? / 1e3),
+    ])
 }
 
 /// Returns the minimum time of a delivery: one round trip over the network, and one synced write.
 fn floor_ms(echo: &Histogram, syncs: &Histogram, percent: f64) -> f64 {
     echo.percentile_ms(percent) + syncs.percentile_ms(percent)
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    let middle = values.len() / 2;
-    if values.len() % 2 == 1 { values[middle] } else { f64::midpoint(values[middle - 1], values[middle]) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_outlier_does_not_move_the_median() {
-        assert!((median(vec![0.9, 17.0, 1.0]) - 1.0).abs() < f64::EPSILON);
-        assert!((median(vec![1.0, 3.0]) - 2.0).abs() < f64::EPSILON);
-    }
 }

@@ -5,10 +5,12 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use rove_benches::load::error::io;
-use rove_benches::load::{Accounts, Credentials, Dialer, LoadError, Pace, Service, Session};
+use rove_benches::load::{Accounts, Credentials, Dialer, LoadError, Pace, Provider, Service, Session};
 use rove_benches::{
-    Arrivals, Histogram, Meter, Plan, Progress, Report, Schedule, Span, Usage, digits, milliseconds, say,
+    Arrivals, Histogram, Meter, Plan, Progress, Report, Schedule, Span, Usage, digits, milliseconds, sample, say,
 };
+use rove_protocol::ids::ConversationId;
+use rove_protocol::limits;
 use tokio::task::{JoinError, JoinSet};
 
 /// Time limit for answers after the last piece of work. Usually everything is answered long before.
@@ -16,6 +18,8 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// The rate of a schedule whose work is due at once.
 pub(crate) const AT_ONCE: f64 = 1e9;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Servers are at rest if they use at most a tenth of a core for this time.
+const REST: Duration = Duration::from_millis(300);
 
 /// Where to start servers, and how many.
 #[derive(Debug, Clone)]
@@ -38,11 +42,41 @@ impl Place {
         accounts: usize,
         work: impl AsyncFnOnce(&mut Service, Vec<Credentials>) -> Result<T, LoadError>,
     ) -> Result<T, LoadError> {
+        self.start(keys, None, accounts, work).await
+    }
+
+    /// Like [`Place::with`], but quick also for thousands of accounts: they have no passwords.
+    pub(crate) async fn with_many<T>(
+        &self,
+        accounts: usize,
+        work: impl AsyncFnOnce(&mut Service, Vec<Credentials>) -> Result<T, LoadError>,
+    ) -> Result<T, LoadError> {
+        let provider = Provider::start(&self.dir).await?;
+        // All devices have one address.
+        let keys = format!("max_connections_per_address = 100000\n{}", provider.keys());
+        self.start(&keys, Some(&provider), accounts, work).await
+    }
+
+    async fn start<T>(
+        &self,
+        keys: &str,
+        provider: Option<&Provider>,
+        accounts: usize,
+        work: impl AsyncFnOnce(&mut Service, Vec<Credentials>) -> Result<T, LoadError>,
+    ) -> Result<T, LoadError> {
         say(format_args!("starting {} node(s) in {}", self.nodes, self.dir.display()));
         let mut service = Service::start(&self.binary, &self.dir, self.nodes, keys).await?;
         let outcome = async {
-            let accounts = Accounts::connect(service.first()).await?.sign_up(accounts).await?;
+            let mut http = Accounts::connect(service.first()).await?;
+            let accounts = match provider {
+                Some(provider) => http.sign_up_at(provider, accounts).await?,
+                None => http.sign_up(accounts).await?,
+            };
+            drop(http);
             service.restart().await?;
+            if provider.is_some() {
+                service.ready().await?;
+            }
             work(&mut service, accounts).await
         };
         let outcome = outcome.await;
@@ -131,6 +165,30 @@ pub(crate) fn dialers(service: &Service) -> Result<Vec<Dialer>, LoadError> {
     service.nodes().iter().map(Dialer::new).collect()
 }
 
+/// Creates a group of all these accounts. The first one is its owner.
+pub(crate) async fn create_group(dialer: &Dialer, accounts: &[Credentials]) -> Result<ConversationId, LoadError> {
+    let (owner, members) = accounts.split_first().ok_or(LoadError::Nothing("there is no account"))?;
+    let (mut session, mut chunks) = (dialer.session(owner).await?, members.chunks(limits::MEMBERS_PER_REQUEST));
+    let group = session.create_group(name(1), chunks.next().unwrap_or_default()).await?;
+    for members in chunks {
+        session.add_members(group, members).await?;
+    }
+    Ok(group)
+}
+
+/// Waits until the servers have finished the work of the set-up, but at most 30 s.
+pub(crate) async fn at_rest(service: &Service) -> Result<(), LoadError> {
+    let (started, mut progress) = (Instant::now(), Progress::new("waiting until the server rests"));
+    loop {
+        let meter = service.meter()?;
+        tokio::time::sleep(REST).await;
+        if meter.stop().map_err(io("measuring the servers"))?.cpu <= REST / 10 || started.elapsed() > PATIENCE {
+            return Ok(());
+        }
+        progress.at(format_args!("{} s", started.elapsed().as_secs()), format_args!("{} s", PATIENCE.as_secs()));
+    }
+}
+
 /// Measures the servers during the span, then waits until all tasks have ended. Fails as soon as a
 /// task fails.
 pub(crate) async fn measure<T: 'static>(
@@ -202,6 +260,27 @@ pub(crate) fn usage(report: Report, usage: &Usage, count: u64) -> Report {
         .others(usage.others)
 }
 
+/// Adds the CPU time of this program, which competes with the server for the cores.
+pub(crate) fn load_cpu(report: Report, usage: &Usage, count: u64) -> Report {
+    report.number("load CPU, s/100k", "load_cpu_s_per_100k", usage.load.as_secs_f64() / count as f64 * 100_000.0)
+}
+
+/// Fails unless `text` is message `number` of [`sample::numbered`].
+pub(crate) fn check_number(text: &[u8], number: u64) -> Result<(), LoadError> {
+    if text == sample::numbered(number).as_bytes() {
+        return Ok(());
+    }
+    let text = String::from_utf8_lossy(text);
+    Err(LoadError::App(format!("a message is missing, doubled or changed: expected number {number}, got \"{text}\"")))
+}
+
+/// Returns the median of at least one value.
+pub(crate) fn median(mut values: Vec<f64>) -> f64 {
+    values.sort_by(f64::total_cmp);
+    let middle = values.len() / 2;
+    if values.len() % 2 == 1 { values[middle] } else { f64::midpoint(values[middle - 1], values[middle]) }
+}
+
 /// Adds the delays in an open-loop load to the report, so that they are not mistaken for the
 /// server's.
 pub(crate) fn sending_delays(report: Report, sending_delays: &Histogram) -> Report {
@@ -216,4 +295,22 @@ pub(crate) fn sending_delays(report: Report, sending_delays: &Histogram) -> Repo
 
 pub(crate) fn beat(sessions: &mut [Session]) {
     sessions.iter_mut().for_each(Session::heartbeat);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outlier_does_not_move_the_median() {
+        assert!((median(vec![0.9, 17.0, 1.0]) - 1.0).abs() < f64::EPSILON);
+        assert!((median(vec![1.0, 3.0]) - 2.0).abs() < f64::EPSILON);
+    }
+
+    #[test]
+    fn only_the_next_message_passes_the_check() {
+        let passes = |text: &str| check_number(text.as_bytes(), 7).is_ok();
+        assert_eq!([6, 7, 8].map(|number| passes(&sample::numbered(number))), [false, true, false]);
+        assert!(!passes(&sample::numbered(7)[..100]));
+    }
 }

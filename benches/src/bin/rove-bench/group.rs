@@ -1,0 +1,137 @@
+//! Measures a large group whose members are all online and look at their conversation lists.
+//!
+//! One member posts. The next post follows when every list has shown this one, and a pause is over.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rove_benches::load::error::io;
+use rove_benches::load::{App, Credentials, Dialer, LoadError, Service};
+use rove_benches::{Histogram, Progress, Report, milliseconds, sample};
+use rove_client_core::timeline::Content;
+use rove_protocol::limits;
+use tokio::sync::mpsc;
+
+use crate::crowd::{self, Crowd, Ticket};
+use crate::run::{self, Place};
+
+#[derive(Debug, Clone, clap::Args)]
+#[command(after_help = "Examples:
+  rove-bench group                        10,000 members
+  rove-bench --nodes 3 group --members 600 --posts 20")]
+pub(crate) struct Args {
+    /// Members, with the author; each has an account and a device
+    #[arg(long, default_value_t = limits::MEMBERS, value_parser = clap::value_parser!(u32).range(2..=i64::from(limits::MEMBERS)))]
+    pub(crate) members: u32,
+
+    /// Measured posts; one more comes before them
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=1_000))]
+    pub(crate) posts: u16,
+}
+
+/// The pause after a post is in all lists. The acknowledgements of its packets arrive meanwhile.
+const PAUSE: Duration = Duration::from_millis(300);
+/// Time limit for a post to reach the next list.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
+    place.with_many(args.members as usize, async |service, accounts| measure(service, &accounts, args).await).await
+}
+
+async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
+    let dialers = crowd::dialers(service, accounts.len())?;
+    let (group, members) = (run::create_group(&dialers[0], accounts).await?, &accounts[1..]);
+    // Each member reports one post at a time.
+    let (shown, mut arrivals) = mpsc::channel(members.len());
+    let (mut crowd, last) = (Crowd::new(), u64::from(args.posts) + 1);
+    for (member, dialer) in members.iter().zip(&dialers[1..]) {
+        crowd.spawn(|ticket| look(ticket, member.clone(), dialer.clone(), last, shown.clone()));
+    }
+    crowd.gather("connecting members").await?;
+    crowd.release();
+    let mut author = App::new(&accounts[0], dialers[0].clone())?;
+    author.until("the author's session", App::is_synced).await?;
+    author.open(group)?;
+
+    let (mut in_all, mut in_one, mut meter) = (Histogram::new(), Histogram::new(), None);
+    let mut progress = Progress::new("posting");
+    for number in 1..=last {
+        let posted = Instant::now();
+        author.post(&sample::numbered(number))?;
+        let arrived = crowd.during(author.during(collect(&mut arrivals, members.len()))).await???;
+        crowd.during(author.during(tokio::time::sleep(PAUSE))).await??;
+        if meter.is_none() {
+            meter = Some(service.meter()?);
+        } else {
+            in_all.extend(arrived.iter().max().map(|last| last.saturating_duration_since(posted)));
+            in_one.extend(arrived.iter().map(|at| at.saturating_duration_since(posted)));
+        }
+        progress.at(number, last);
+    }
+    let usage = meter.ok_or(LoadError::Nothing("there was no post"))?.stop().map_err(io("measuring the servers"))?;
+    crowd.gather("checking the lists").await?;
+    let reconnects = crowd.finish().await?.iter().sum::<u64>() + author.core().stats().reconnects;
+
+    let per_post = |time: Duration| milliseconds(time) / f64::from(args.posts);
+    let what = format!("{}, {} members online, who look at their lists", service.words(), args.members);
+    let report = Report::new("group", what)
+        .times("post → in all lists", "in_all_lists", &in_all)
+        .times("post → in a list", "in_a_list", &in_one)
+        .figure("reconnects", reconnects.to_string(), "reconnects", reconnects)
+        .number("server CPU, ms/post", "cpu_ms_per_post", per_post(usage.cpu))
+        .number("load CPU, ms/post", "load_cpu_ms_per_post", per_post(usage.load));
+    Ok(run::usage(report, &usage, in_one.count())
+        .note("All devices share the load's threads, so the times include most of the load's CPU time.")
+        .config("members", args.members)
+        .config("posts", args.posts))
+}
+
+/// Returns the times at which a post has appeared in this number of lists.
+async fn collect(arrivals: &mut mpsc::Receiver<Instant>, lists: usize) -> Result<Vec<Instant>, LoadError> {
+    let mut times = Vec::with_capacity(lists);
+    while times.len() < lists {
+        let left = lists - times.len();
+        if tokio::time::timeout(PATIENCE, arrivals.recv_many(&mut times, left)).await.unwrap_or(0) == 0 {
+            return Err(LoadError::App(format!("a post is missing in {left} of {lists} lists")));
+        }
+    }
+    Ok(times)
+}
+
+/// Runs the app of a member, until its list has shown the posts up to `last`. Returns its
+/// reconnects.
+async fn look(
+    ticket: Ticket,
+    member: Credentials,
+    dialer: Arc<Dialer>,
+    last: u64,
+    shown: mpsc::Sender<Instant>,
+) -> Result<u64, LoadError> {
+    let turn = ticket.turn().await?;
+    let mut app = App::new(&member, dialer)?;
+    app.until("the group in the list", |app| app.is_synced() && !app.list().is_empty()).await?;
+    drop(turn);
+    app.during(ticket.meet()).await?;
+    let mut before = String::new();
+    for number in 1..=last {
+        let text = loop {
+            match last_text(&app) {
+                Some(text) if text != before => break text.to_owned(),
+                _ => app.step().await?,
+            }
+        };
+        shown.try_send(Instant::now()).map_err(|_| LoadError::Ended("the load"))?;
+        run::check_number(text.as_bytes(), number)?;
+        before = text;
+    }
+    app.until("the number of unread messages", |app| app.list().iter().any(|row| row.unread == last)).await?;
+    app.during(ticket.meet()).await?;
+    Ok(app.core().stats().reconnects)
+}
+
+fn last_text(app: &App) -> Option<&str> {
+    match &app.list().first()?.last.as_ref()?.content {
+        Content::Text(text) => Some(text),
+        _ => None,
+    }
+}
