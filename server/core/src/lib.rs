@@ -16,6 +16,8 @@
 //!   decides which nodes lead and serve.
 //! - [`fanout`] decides which sessions receive an event, [`presence`] which accounts are online,
 //!   and [`push`] which members get a push notification.
+//! - [`marks`] gathers read positions and receipts.
+//! - [`inbox`] decides when a session gets an entry for its list of conversations, and reads it.
 //! - [`media`] decides where files are kept.
 //! - [`backup`] cuts a state into the chunks of a backup, and corrects a restored state.
 
@@ -26,6 +28,8 @@ pub mod command;
 pub mod conversation;
 pub mod directory;
 pub mod fanout;
+pub mod inbox;
+pub mod marks;
 pub mod media;
 pub mod node;
 pub mod partition;

@@ -117,7 +117,7 @@ impl Datagrams {
         }
         let ack = HeartbeatAck {
             number: heartbeat.number,
-            inbox_version: subscriber.inbox_version(),
+            inbox_version: subscriber.inbox_version(hub.now_ms()),
             presence_version: self.updates.version(),
         };
         self.session.connection.send_datagram(ack.to_frame().into());

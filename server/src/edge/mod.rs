@@ -30,20 +30,24 @@ mod carriers;
 mod control;
 mod conversation;
 mod datagrams;
+mod deliveries;
 mod early;
 mod entitlement;
 mod entry;
 mod fetch;
 mod files;
+mod find_people;
 mod frames;
 mod groups;
 mod hub;
 mod identity;
 mod inbox;
+mod marks;
 mod notifications;
 mod pending;
 mod people;
 mod profiles;
+mod search;
 mod server_id;
 mod session;
 mod stall;
@@ -114,6 +118,8 @@ pub struct EdgeConfig {
     pub max_per_address: usize,
     /// Limit of the connections that are WebSockets. Each needs an open file.
     pub max_websockets: usize,
+    /// Limit of the scans of searches that run at once. Each uses one core.
+    pub search_concurrency: usize,
     pub consents: Consents,
     /// The lifetimes of the HTTP tokens that sessions request.
     pub lifetimes: Lifetimes,
@@ -145,6 +151,7 @@ impl Default for EdgeConfig {
             max_connections: 100_000,
             max_per_address: 10_000,
             max_websockets: 100_000,
+            search_concurrency: 1,
             consents: Consents::default(),
             lifetimes: Lifetimes::default(),
             retry_above: 256,
@@ -169,13 +176,14 @@ pub struct EdgeLimits(Arc<Shared>);
 
 impl EdgeLimits {
     /// Sets [`EdgeConfig::max_connections`], [`EdgeConfig::max_per_address`],
-    /// [`EdgeConfig::drain`], [`EdgeConfig::consents`] and [`EdgeConfig::lifetimes`]. Existing
-    /// connections stay open.
+    /// [`EdgeConfig::drain`], [`EdgeConfig::consents`], [`EdgeConfig::lifetimes`] and
+    /// [`EdgeConfig::search_concurrency`]. Existing connections stay open.
     pub fn set(&self, config: &EdgeConfig) {
         *self.0.consents.lock() = config.consents;
         *self.0.lifetimes.lock() = config.lifetimes;
         self.0.places.set_share(share(config.max_connections, config.max_per_address));
         *self.0.drain.lock() = config.drain;
+        self.0.scans.set_concurrency(config.search_concurrency);
     }
 }
 
@@ -192,6 +200,7 @@ pub(crate) struct Shared {
     consents: Mutex<Consents>,
     /// The current value of [`EdgeConfig::lifetimes`].
     lifetimes: Mutex<Lifetimes>,
+    scans: search::Scans,
     hub: Arc<Hub>,
     node: Node,
     http: ServeHttp,
@@ -267,6 +276,7 @@ impl Edge {
         let (drain, consents) = (Mutex::new(config.drain), Mutex::new(config.consents));
         let shared = Arc::new(Shared {
             lifetimes: Mutex::new(config.lifetimes),
+            scans: search::Scans::new(config.search_concurrency),
             config,
             places,
             websockets,
@@ -320,9 +330,10 @@ impl Edge {
 pub(crate) fn attach(hub: &Hub, node: &Node) {
     for partition in (1..=node.partitions()).map(PartitionId) {
         if let Ok(Some(row)) = read::partition(node.state(), partition) {
-            hub.raise(partition, MessageId::last(row.last_hi));
+            hub.published().raise(partition, MessageId::last(row.last_hi));
         }
     }
+    hub.scale_member_cache(node.state().cache_scale());
     hub.attach(node.shards().clone(), Box::new(node.clone()));
 }
 

@@ -6,12 +6,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use rove_core::apply_version::WITH_FENCES;
 use rove_core::command::ConversationCommand;
-use rove_core::conversation::{ConversationRow, MemberRow, ReadError, Standing as MemberStanding, read};
+use rove_core::conversation::{MemberRow, ReadError, read};
+pub(super) use rove_core::inbox::View;
 use rove_core::store::StateRead;
 use rove_protocol::frame::put_frame;
-use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, PostNo, Seq, WriterId};
-use rove_protocol::message::{KnownEvent, LineStanding, Message as _, Unavailable};
-use rove_protocol::registry::{ConversationKind, ErrorCode, FrameType, Standing, UnavailableReason};
+use rove_protocol::ids::{ConversationId, PartitionId, PostNo, Seq, WriterId};
+use rove_protocol::message::{KnownEvent, Message as _, Unavailable};
+use rove_protocol::registry::{ErrorCode, FrameType, UnavailableReason};
 
 use super::control;
 use super::session::Session;
@@ -23,82 +24,6 @@ const BEHIND_WAIT: Duration = Duration::from_secs(2);
 
 /// The wait before a linearizable read is repeated. A partition has a new leader within a second.
 const CONFIRM_EVERY: Duration = Duration::from_millis(500);
-
-#[derive(Debug, Clone)]
-pub(super) struct View {
-    pub(super) row: ConversationRow,
-    pub(super) member: MemberRow,
-}
-
-impl View {
-    /// Returns `None` if the conversation does not exist or the account was never a member.
-    pub(super) fn read(
-        store: &impl StateRead,
-        partition: PartitionId,
-        id: ConversationId,
-        account: AccountId,
-    ) -> Result<Option<Self>, ReadError> {
-        let Some(row) = read::conversation(store, partition, id)? else { return Ok(None) };
-        let member = read::member(store, partition, id, account)?;
-        Ok(member.map(|member| Self { row, member }))
-    }
-
-    /// Returns the last seq that this account may see.
-    pub(super) fn end(&self) -> Seq {
-        self.member.end(self.row.head)
-    }
-
-    /// Returns the read position for clients. Nothing is unread for an account that has left.
-    pub(super) fn read_position(&self) -> Seq {
-        if self.member.has_left() { self.member.read.max(self.end()) } else { self.member.read }
-    }
-
-    /// Returns the relation of the account to the conversation, unless it is simply a member.
-    /// `has_blocked` tells whether the account blocks another one, whose invitations have no
-    /// effect.
-    pub(super) fn standing(
-        &self,
-        account: AccountId,
-        has_blocked: impl FnOnce(AccountId) -> bool,
-    ) -> Option<LineStanding> {
-        let (row, peer) = (&self.row, self.row.peer_of(account));
-        let (standing, by) = match self.member.standing {
-            MemberStanding::Invited { by, .. } if !has_blocked(by) => (Standing::Invited, by),
-            MemberStanding::Invited { by, .. } | MemberStanding::Declined { by, .. } => (Standing::Declined, by),
-            MemberStanding::Asked => (Standing::Asked, peer),
-            MemberStanding::Joined if row.is_blocked_by(account) => (Standing::Blocked, peer),
-            _ if row.is_declined_by(account) => (Standing::Declined, peer),
-            _ if row.asker() == Some(peer) => (Standing::Invited, peer),
-            // The invitation was withdrawn.
-            _ if row.kind == ConversationKind::Group && self.member.left == Some(Seq(0)) => (Standing::Declined, peer),
-            MemberStanding::Joined => return None,
-        };
-        Some(LineStanding { standing, by })
-    }
-
-    /// Returns the id of the last change without an event that concerns this account.
-    pub(super) fn changed(&self) -> MessageId {
-        if self.member.is_member() { self.member.changed.max(self.row.changed) } else { self.member.changed }
-    }
-
-    /// Returns the id of the last event or change of state that concerns this account.
-    pub(super) fn newest(
-        &self,
-        store: &impl StateRead,
-        partition: PartitionId,
-        id: ConversationId,
-    ) -> Result<MessageId, ReadError> {
-        let head = self.end();
-        let last = match (head != self.row.head).then(|| read::event(store, partition, id, head)).transpose()?.flatten()
-        {
-            // The account has left, and the log has newer events that it may not see.
-            Some(event) => read::EventPrefix::of(&event.body)?.message_id,
-            None if head == Seq(0) => MessageId(0),
-            None => self.row.last_message_id,
-        };
-        Ok(last.max(self.changed()))
-    }
-}
 
 /// The next events of a conversation stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -13,6 +13,7 @@ use rove_core::cluster::placement::{DIRECTORY, ShardMap};
 use rove_core::cluster::steady_clock::Others;
 use rove_core::command::{ConversationCommand, ConversationOutcome, Envelope};
 use rove_core::directory::{DirectoryCommand, DirectoryOutcome, DirectoryRead};
+use rove_core::inbox::SharedRows;
 use rove_core::node::Event;
 use rove_protocol::ids::{AccountId, ConversationId, NodeId, PartitionId};
 use tokio::sync::mpsc::Sender;
@@ -40,7 +41,7 @@ use crate::limits::Refusals;
 use crate::storage::damaged::{Damage, Store, StoreFiles};
 use crate::storage::quarantine::Quarantine;
 use crate::storage::runs::RunRecord;
-use crate::storage::state::StateDb;
+use crate::storage::state::{StateDb, StateSnapshot};
 use crate::storage::stores::Stores;
 
 /// The largest encoded command, in bytes. The largest command that a frame can cause creates a
@@ -244,6 +245,14 @@ impl Node {
         f: impl FnOnce(&StateDb) -> T + Send + 'static,
     ) -> Result<T, CallError> {
         self.0.reads.state(&self.0.shared.stats, self.1.as_ref(), f).await
+    }
+
+    /// Runs a short read on a snapshot that it shares with other such reads.
+    pub(crate) async fn read_shared<T: Send + 'static>(
+        &self,
+        f: impl FnOnce(&SharedRows<StateSnapshot<'_>>) -> T + Send + 'static,
+    ) -> Result<T, CallError> {
+        self.0.reads.shared(&self.0.shared.stats, f).await
     }
 
     pub async fn read_directory<T: Send + 'static>(

@@ -88,6 +88,11 @@ pub(crate) fn members_end(partition: PartitionId, id: ConversationId) -> Vec<u8>
     key(partition, table::MEMBER, &[&id.0, &u64::MAX.to_be_bytes()])
 }
 
+/// Returns whether a key is that of a member's row.
+pub(crate) fn is_member(key: &[u8]) -> bool {
+    key.get(2) == Some(&table::MEMBER)
+}
+
 pub(crate) fn membership(partition: PartitionId, account: AccountId, id: ConversationId) -> Vec<u8> {
     key(partition, table::MEMBERSHIP, &[&account.0.to_be_bytes(), &id.0])
 }

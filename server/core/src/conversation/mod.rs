@@ -7,7 +7,7 @@
 //! The commands are implemented in `post` (posts), `members` (conversations and their members),
 //! `marks` (read positions, mentions, preferences), `consent` (requests, invitations, blocks),
 //! `settings`, `links`, `messages` (`@everyone`, expiry), `edits` (their mentions), `threads`,
-//! `files`, `reports` and `purge`.
+//! `history` (for new members), `files`, `reports` and `purge`.
 //! The edge reads the state through [`read`].
 
 mod cache;
@@ -16,6 +16,8 @@ mod edits;
 mod erase;
 mod erase_account;
 mod files;
+mod gates;
+mod history;
 mod import;
 mod keys;
 mod links;
@@ -28,6 +30,7 @@ mod purge;
 pub mod read;
 mod reports;
 mod rows;
+pub mod search;
 mod services;
 mod settings;
 #[cfg(test)]
@@ -41,6 +44,7 @@ use crate::store::StoreError;
 use crate::versioned::VersionedError;
 
 pub use erase_account::{ErasureStep, erasure_step};
+pub(crate) use keys::is_member as is_member_key;
 pub use keys::{partition as partition_key, partition_range};
 pub use machine::PartitionMachine;
 pub use purge::{PurgeCount, PurgeStep, purge_step};

@@ -3,8 +3,11 @@
 
 mod backup;
 mod files;
+mod links;
 mod related;
+mod threads;
 mod unread;
+mod unsettled;
 
 use bytes::Bytes;
 use rove_protocol::error::DecodeError;
@@ -15,13 +18,16 @@ use rove_protocol::wire::{Reader, Wire};
 
 use super::rows::event::EventRow;
 use super::rows::{BlockRow, PushRow, Row, WriterRow};
-use super::{ConversationRow, MemberRow, PartitionRow, PrivacyRow, ReadError, ReportRow, Services, keys};
+use super::{ConversationRow, MemberRow, PartitionRow, PrivacyRow, ReadError, ReportRow, keys};
 use crate::store::StateRead;
 
 pub(crate) use backup::{Age, age, events_first, gates};
 pub use files::{HeldFile, file, files, may_upload, used, visible_file};
+pub use links::link_preview;
 pub use related::{edited, expired, follows, last_edit, related, thread_of, wanted_mentions};
+pub use threads::{ThreadCursor, ThreadSearch};
 pub use unread::unread;
+pub use unsettled::{Unsettled, UnsettledPage, unsettled, unsettled_among};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredEvent {
@@ -119,6 +125,25 @@ pub fn memberships(
     failed.map_or(Ok(()), Err)
 }
 
+/// Returns a page of [`memberships`]: those after `after`, ascending, at most `limit` but at least
+/// one.
+pub fn memberships_after(
+    store: &impl StateRead,
+    partition: PartitionId,
+    account: AccountId,
+    after: Option<ConversationId>,
+    limit: usize,
+) -> Result<Vec<ConversationId>, ReadError> {
+    let (first, to) = keys::membership_range(partition, account);
+    let from = after.map_or(first, |after| [keys::membership(partition, account, after), vec![0]].concat());
+    let mut ids = Vec::new();
+    store.scan(&from, &to, false, &mut |key, _| {
+        ids.push(keys::conversation_of(key));
+        ids.len() < limit
+    })?;
+    ids.into_iter().collect::<Option<_>>().ok_or(ReadError::Inconsistent("a membership's key is too short"))
+}
+
 /// Returns the last post number of a writer in a conversation, or 0.
 pub fn last_post_no(
     store: &impl StateRead,
@@ -209,65 +234,6 @@ fn all<R: Row>(
         }
     })?;
     failed.map_or(Ok(()), Err)
-}
-
-/// A conversation with events whose push notifications are not settled.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Unsettled {
-    pub conversation: ConversationId,
-    /// The events after this seq are not settled.
-    pub after: Seq,
-    /// The events from this message id on are not settled.
-    pub since: MessageId,
-    pub services: Services,
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct UnsettledPage {
-    pub found: Vec<Unsettled>,
-    /// The last examined conversation, from which the search continues. `None` at the end.
-    pub next: Option<ConversationId>,
-}
-
-/// Searches at most `limit` conversations after `from` for events that are not settled. `settled`
-/// is the result of [`push_settled`].
-pub fn unsettled(
-    store: &impl StateRead,
-    partition: PartitionId,
-    settled: &[(u16, MessageId)],
-    from: Option<ConversationId>,
-    limit: usize,
-) -> Result<UnsettledPage, ReadError> {
-    let (first, end) = keys::conversations(partition, from);
-    let (mut looked_at, mut last) = (0, None);
-    let mut behind = Vec::new();
-    let mut failed = None;
-    store.scan(&first, &end, false, &mut |key, value| {
-        let id = keys::conversation_of(key).ok_or(ReadError::Inconsistent("a conversation's key is too short"));
-        match id.and_then(|id| ConversationRow::decode(value).map(|row| (id, row))) {
-            Ok((id, row)) => {
-                last = Some(id);
-                let services = settled.iter().filter(|(_, up_to)| row.last_message_id > *up_to);
-                if let Some(oldest) = services.clone().map(|(_, up_to)| *up_to).min() {
-                    behind.push((id, oldest, services.map(|(service, _)| *service).collect()));
-                }
-                looked_at += 1;
-                looked_at < limit
-            }
-            Err(error) => {
-                failed = Some(error);
-                false
-            }
-        }
-    })?;
-    failed.map_or(Ok(()), Err)?;
-    let mut found = Vec::with_capacity(behind.len());
-    for (conversation, oldest, services) in behind {
-        let since = MessageId(oldest.0.saturating_add(1));
-        let first = seq_at(store, partition, conversation, Anchor::MessageId, since.0)?;
-        found.push(Unsettled { conversation, after: Seq(first.0.saturating_sub(1)), since, services });
-    }
-    Ok(UnsettledPage { found, next: last.filter(|_| looked_at == limit) })
 }
 
 pub fn event(
@@ -386,18 +352,21 @@ impl EventPrefix {
 /// each range, ascending, without overlap.
 ///
 /// All other seqs up to `head` are unavailable to the member. The events that added and removed the
-/// member are visible. Events that are hidden from the member are not.
+/// member are visible, and so is the history that a group has shared with it. Events that are hidden
+/// from the member are not.
 #[must_use]
 pub fn visible(member: &MemberRow, head: Seq) -> Vec<(Seq, Seq)> {
-    let present = (member.joined, member.left.unwrap_or(head));
-    let mut ranges: Vec<(Seq, Seq)> = Vec::with_capacity(member.earlier.len() + 1);
-    for (first, last) in member.earlier.iter().copied().chain([present]) {
+    let mut parts = member.shared();
+    parts.extend(member.earlier.iter().copied().chain([(member.joined, member.left.unwrap_or(head))]));
+    parts.sort_unstable();
+    let mut ranges: Vec<(Seq, Seq)> = Vec::with_capacity(parts.len());
+    for (first, last) in parts {
         let last = last.min(head);
         if first > last {
             continue;
         }
         match ranges.last_mut() {
-            // The member was removed and added again by two consecutive events: this is one range.
+            // Stays and shared history can touch or overlap.
             Some(before) if first.0 <= before.1.0 + 1 => before.1 = before.1.max(last),
             _ => ranges.push((first, last)),
         }

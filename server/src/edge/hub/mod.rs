@@ -8,28 +8,21 @@
 //! 2. The conversation is added to the *dirty set* of each session whose account is a member. A
 //!    dirty set lists the conversations that have changed since the session's inbox stream last
 //!    read them. The notification streams of the HTTP API have dirty sets too ([`notified`]).
-//! 3. Each session is woken once. Its streams then copy and read what they have room for.
+//! 3. Each stream that has something to do is woken once. It copies and reads what it has room for.
 //!
 //! The hub queues nothing for a client and writes to no stream.
 //!
-//! # The order that inboxes rely on
-//!
-//! A device keeps one *inbox cursor* for each partition: the largest message id up to which it has
-//! received all entries (D10). So an inbox may send a change only when all changes of the partition
-//! with smaller ids are in the dirty sets. Otherwise the inbox cursor could move past a change that
-//! was never sent. Therefore:
-//!
-//! - `publish` first adds to the dirty sets, then raises [`Hub::published`], then wakes the
-//!   sessions.
-//! - An inbox first reads `published`, then takes its dirty set, then reads the rows. It puts
-//!   conversations back that are newer than `published`.
+//! Inboxes rely on the order of these steps: see [`rove_core::inbox`].
 //!
 //! # Members of conversations
 //!
 //! Members that are not cached are read from the store, on the thread of the state writer: applying
 //! the event has just read the rows next to them. This happens only while a client is connected,
-//! and once for each conversation until the cache evicts it.
+//! and once for each conversation until the cache evicts it. The members of a large group are
+//! usually cached by then: the first client that opens it has loaded them on the read pool.
 
+mod deliveries;
+mod doubts;
 mod live;
 mod members;
 mod notified;
@@ -38,7 +31,7 @@ mod presence;
 mod registry;
 mod subscriber;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
@@ -48,7 +41,8 @@ use rove_core::cluster::placement::ShardMap;
 use rove_core::command::Effect;
 use rove_core::conversation::PrivacyRow;
 use rove_core::fanout::{PullThreshold, audience};
-use rove_core::presence::PresenceTable;
+use rove_core::inbox::{Changes, Published, SearchLimits};
+use rove_core::presence::{Deliveries, PresenceTable};
 use rove_protocol::frame::put_frame;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, Seq, SessionId};
 use rove_protocol::registry::{ErrorCode, FrameType, StreamMode};
@@ -101,9 +95,9 @@ pub struct Hub {
     people: RwLock<People>,
     registry: RwLock<Registry>,
     notified: RwLock<Notified>,
-    /// By partition: the largest message id up to which all changes are in the dirty sets.
-    published: Box<[AtomicU64]>,
+    published: Published,
     presence: Mutex<PresenceTable>,
+    deliveries: Mutex<Deliveries>,
     peers: OnceLock<Arc<dyn PresencePeers>>,
     /// Notified when there are presence changes for the other nodes.
     presence_news: Notify,
@@ -130,9 +124,10 @@ impl Hub {
             people: RwLock::default(),
             registry: RwLock::default(),
             notified: RwLock::default(),
-            published: (0..=config.partitions).map(|_| AtomicU64::new(0)).collect(),
+            published: Published::new(config.partitions, SearchLimits::of_node(config.partitions)),
             // The start time rises with each start of the node, as an incarnation must.
             presence: Mutex::new(PresenceTable::new(started_ms, heartbeat_ms)),
+            deliveries: Mutex::default(),
             peers: OnceLock::new(),
             presence_news: Notify::new(),
             state: OnceLock::new(),
@@ -182,8 +177,8 @@ impl Hub {
     pub(super) fn attach(&self, shards: ShardMap, state: Box<dyn HubState>) {
         let _ = self.shards.set(shards);
         let _ = self.state.set(state);
-        for partition in 1..self.published.len() {
-            self.load_people(PartitionId(u16::try_from(partition).unwrap_or(u16::MAX)));
+        for partition in self.published.partitions() {
+            self.load_people(partition);
         }
     }
 
@@ -229,17 +224,8 @@ impl Hub {
         self.presence.lock().unwatch(subscriber.session);
     }
 
-    /// Returns the largest message id of the partition up to which all changes are in the dirty
-    /// sets.
-    pub(super) fn published(&self, partition: PartitionId) -> MessageId {
-        MessageId(self.published.get(usize::from(partition.0)).map_or(0, |id| id.load(Ordering::Acquire)))
-    }
-
-    /// Raises the result of [`Hub::published`] to at least `id`.
-    pub(super) fn raise(&self, partition: PartitionId, id: MessageId) {
-        if let Some(published) = self.published.get(usize::from(partition.0)) {
-            published.fetch_max(id.0, Ordering::AcqRel);
-        }
+    pub(super) fn published(&self) -> &Published {
+        &self.published
     }
 
     pub(super) fn open(self: &Arc<Self>, conversation: ConversationId) -> OpenLive {
@@ -249,19 +235,20 @@ impl Hub {
         OpenLive { hub: self.clone(), conversation, live: slot.live.clone() }
     }
 
-    /// Returns the members of a conversation, from the cache or the store. Only the partition's
-    /// writer may call this: any other caller could cache a list that the writer is changing.
+    /// Returns the members of a conversation, from the cache or the store.
     fn members(&self, partition: PartitionId, conversation: ConversationId) -> Option<Members> {
         if let Some(members) = self.cached_members(conversation) {
             return Some(members);
         }
-        let members = self.read_members(partition, conversation)?;
-        Some(self.members.lock().insert(conversation, members))
+        let version = self.members.lock().version(conversation);
+        self.stats.member_loads.inc();
+        let members = self.state.get()?.members(partition, conversation)?;
+        Some(self.members.lock().insert_if_current(conversation, members, version))
     }
 
-    fn read_members(&self, partition: PartitionId, conversation: ConversationId) -> Option<Group> {
-        self.stats.member_loads.inc();
-        self.state.get()?.members(partition, conversation)
+    /// Lets the cache of members keep `scale` times as many.
+    pub(super) fn scale_member_cache(&self, scale: usize) {
+        self.members.lock().set_limit(members::CACHED_MEMBERSHIPS.saturating_mul(scale));
     }
 
     pub(super) fn cached_members(&self, conversation: ConversationId) -> Option<Members> {
@@ -275,10 +262,7 @@ impl Hub {
         if member_count <= pull.members {
             return StreamMode::Live;
         }
-        let cached = self.cached_members(conversation);
-        let Some(members) = cached.or_else(|| self.read_members(partition, conversation).map(Arc::new)) else {
-            return StreamMode::Live;
-        };
+        let Some(members) = self.members(partition, conversation) else { return StreamMode::Live };
         let mut active = 0;
         audience(&**members, &self.registry.read().accounts, &mut |_| active += 1);
         pull.mode(member_count, active)
@@ -291,12 +275,9 @@ impl Hub {
 
 #[derive(Default)]
 struct Publication {
-    newest: u64,
-    changed: BTreeSet<ConversationId>,
     lives: BTreeMap<ConversationId, Arc<Live>>,
     /// The last event of each conversation. A change of members that follows belongs to it.
     seqs: BTreeMap<ConversationId, Seq>,
-    woken: BTreeMap<SessionId, Arc<Subscriber>>,
 }
 
 impl Publication {
@@ -306,25 +287,49 @@ impl Publication {
         }
         self.lives.get(&conversation)
     }
+}
 
-    fn mark(&mut self, subscriber: &Arc<Subscriber>, conversation: ConversationId) {
-        if subscriber.mark(conversation) {
-            self.woken.entry(subscriber.session).or_insert_with(|| subscriber.clone());
+impl Hub {
+    /// Adds changes to the dirty sets. Returns the subscribers to wake.
+    fn mark(&self, partition: PartitionId, changes: &Changes, registry: &Registry) -> Vec<Arc<Subscriber>> {
+        self.published.record(partition, changes, |conversation, followed| {
+            let mut members = Vec::new();
+            audience(&**self.members(partition, conversation)?, followed, &mut |account| members.push(account));
+            Some(members)
+        });
+        let (notified, now_ms, mut woken) = (self.notified.read(), self.now_ms(), Vec::new());
+        if registry.is_empty() && notified.is_empty() {
+            return woken;
         }
+        let mut mark = |subscribers: &[Arc<Subscriber>], conversation, change| {
+            let is_due_earlier = |one: &&Arc<Subscriber>| one.mark((partition, conversation), change, now_ms);
+            woken.extend(subscribers.iter().filter(is_due_earlier).cloned());
+        };
+        for &(account, conversation, _, change) in &changes.of_accounts {
+            mark(registry.of(account), conversation, change);
+            mark(notified.of(account), conversation, change);
+        }
+        for (&conversation, &(_, change)) in &changes.of_members {
+            let Some(members) = self.members(partition, conversation) else { continue };
+            audience(&**members, &registry.accounts, &mut |account| mark(registry.of(account), conversation, change));
+            audience(&**members, &notified.accounts, &mut |account| mark(notified.of(account), conversation, change));
+        }
+        woken
     }
 }
 
 impl EffectSink for Hub {
     fn publish(&self, partition: PartitionId, effects: &[Effect]) {
-        let (registry, notified) = (self.registry.read(), self.notified.read());
-        let of = |account: AccountId| registry.of(account).iter().chain(notified.of(account));
+        let registry = self.registry.read();
         let (mut publication, now) = (Publication::default(), Instant::now());
         for effect in effects {
             match effect {
-                Effect::Answer { .. } | Effect::FilesAttached { .. } | Effect::FilesFreed { .. } | Effect::Purged => {}
-                Effect::Event { conversation, seq, message_id, body } => {
-                    publication.newest = publication.newest.max(message_id.0);
-                    publication.changed.insert(*conversation);
+                Effect::Answer { .. }
+                | Effect::Shared { .. }
+                | Effect::FilesAttached { .. }
+                | Effect::FilesFreed { .. }
+                | Effect::Purged => {}
+                Effect::Event { conversation, seq, body, .. } => {
                     publication.seqs.insert(*conversation, *seq);
                     if let Some(live) = publication.live(self, *conversation) {
                         let mut frame = Vec::with_capacity(body.len() + 8);
@@ -338,9 +343,7 @@ impl EffectSink for Hub {
                     if let Some(live) = publication.live(self, *conversation) {
                         live.members(seq, changes);
                     }
-                    // A removed account is no longer among the members, but must be notified too.
                     for (account, _) in changes {
-                        of(*account).for_each(|subscriber| publication.mark(subscriber, *conversation));
                         self.presence_depends_on(*account, &registry);
                     }
                 }
@@ -349,23 +352,15 @@ impl EffectSink for Hub {
                         live.forget();
                     }
                 }
-                Effect::Read { conversation, account, read, changed } => {
+                Effect::Read { conversation, account, read, .. } => {
                     if let Some(live) = publication.live(self, *conversation) {
                         live.mark(*account, *read, *read);
                     }
-                    publication.newest = publication.newest.max(changed.0);
-                    of(*account).for_each(|subscriber| publication.mark(subscriber, *conversation));
                 }
-                Effect::Own { conversation, account, changed, hidden } => {
-                    publication.newest = publication.newest.max(changed.0);
+                Effect::Own { conversation, account, hidden, .. } => {
                     if let Some(live) = publication.live(self, *conversation) {
                         live.hide(*account, hidden);
                     }
-                    of(*account).for_each(|subscriber| publication.mark(subscriber, *conversation));
-                }
-                Effect::Shared { conversation, changed } => {
-                    publication.newest = publication.newest.max(changed.0);
-                    publication.changed.insert(*conversation);
                 }
                 Effect::Consent { conversation, peers, consent } => {
                     self.people.write().set_consent(partition, *peers, *consent);
@@ -383,27 +378,20 @@ impl EffectSink for Hub {
                 }
             }
         }
-        if !registry.is_empty() || !notified.is_empty() {
-            for conversation in std::mem::take(&mut publication.changed) {
-                let Some(members) = self.members(partition, conversation) else { continue };
-                audience(&**members, &registry.accounts, &mut |account| {
-                    registry.of(account).iter().for_each(|session| publication.mark(session, conversation));
-                });
-                audience(&**members, &notified.accounts, &mut |account| {
-                    notified.of(account).iter().for_each(|stream| publication.mark(stream, conversation));
-                });
-            }
-        }
-        drop((registry, notified));
         // The order matters: see the module's documentation.
-        self.raise(partition, MessageId(publication.newest));
+        let changes = Changes::of(effects);
+        let woken = self.mark(partition, &changes, &registry);
+        drop(registry);
+        self.published.raise(partition, changes.newest);
         publication.lives.values().for_each(|live| live.wake());
-        publication.woken.values().for_each(|subscriber| subscriber.inbox_wake.notify_one());
+        for subscriber in woken {
+            subscriber.inbox_wake.notify_one();
+        }
     }
 
     fn reset(&self, partition: PartitionId, last_hi: u64) {
         // The new state may have other members than the cache.
-        *self.members.lock() = MemberCache::new(members::CACHED_MEMBERSHIPS);
+        self.members.lock().clear();
         self.load_people(partition);
         let lives: Vec<Arc<Live>> = {
             let mut lives = self.lives.lock();
@@ -415,18 +403,19 @@ impl EffectSink for Hub {
         for live in lives {
             live.end();
         }
-        let registry = self.registry.read();
-        for subscriber in registry.all() {
-            subscriber.mark_all();
-        }
-        for stream in self.notified.read().all() {
-            stream.link.close(ErrorCode::Behind, "the state was replaced by a newer one");
-        }
         // The order matters: see the module's documentation.
-        self.raise(partition, MessageId::last(last_hi));
+        self.published.reset(partition);
+        let (registry, notified) = (self.registry.read(), self.notified.read());
+        for subscriber in registry.all().chain(notified.all()) {
+            subscriber.mark_partition(partition);
+        }
+        self.published.raise(partition, MessageId::last(last_hi));
+        for stream in notified.all() {
+            stream.inbox_wake.notify_one();
+        }
         for subscriber in registry.all() {
             subscriber.inbox_wake.notify_one();
-            subscriber.watch_again.notify_one();
+            subscriber.watch_again.about_all();
         }
     }
 }
@@ -464,6 +453,9 @@ impl OpenLive {
     pub(crate) fn mark_and_wake(&self, account: AccountId, delivered: Seq, read: Seq) {
         if self.live.mark(account, delivered, read) {
             self.live.wake();
+            if self.live.is_mutual() {
+                self.hub.remember_delivery(self.conversation, account, delivered);
+            }
         }
     }
 }

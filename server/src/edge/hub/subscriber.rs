@@ -6,33 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rove_core::fanout::Held;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, SessionId};
+use rove_core::inbox::{Change, Dirty, Inbox, Place, Published, Step, Taken};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, SessionId};
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::Notify;
 
+use super::doubts::Doubts;
 use crate::edge::profiles::ChangedProfiles;
-
-/// Limit of a dirty set. A session with more changes checks all of its conversations.
-const DIRTY: usize = 1_024;
 
 pub(crate) trait Link: Send + Sync {
     fn close(&self, code: ErrorCode, reason: &str);
     fn datagram(&self, datagram: Bytes);
-}
-
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Dirty {
-    pub(crate) conversations: BTreeSet<ConversationId>,
-    /// Whether there were too many changes to list. Then everything after the inbox cursors is
-    /// checked.
-    pub(crate) all: bool,
-    pub(crate) version: u64,
-}
-
-#[derive(Debug, Default)]
-struct Inbox {
-    listening: bool,
-    dirty: Dirty,
 }
 
 /// An authenticated session, or a notification stream.
@@ -41,16 +25,17 @@ pub(crate) struct Subscriber {
     pub(crate) account: AccountId,
     pub(crate) device: DeviceId,
     pub(crate) link: Box<dyn Link>,
-    /// Notified when the inbox has changed.
+    /// Notified when the dirty set is due earlier than before.
     pub(crate) inbox_wake: Notify,
     pub(crate) presence_wake: Notify,
     /// Notified when other accounts may show their presence to this one than before.
-    pub(crate) watch_again: Notify,
+    pub(crate) watch_again: Doubts,
     /// The accounts that the client wants to watch.
     /// Locked during a check, so that an older result never replaces a newer one.
     pub(crate) watched: tokio::sync::Mutex<BTreeSet<AccountId>>,
     pub(crate) profiles: ChangedProfiles,
-    inbox: Mutex<Inbox>,
+    /// `None` without an inbox stream.
+    dirty: Mutex<Option<Dirty>>,
     open: Mutex<BTreeMap<ConversationId, (Held, usize)>>,
 }
 
@@ -63,56 +48,46 @@ impl Subscriber {
             link,
             inbox_wake: Notify::new(),
             presence_wake: Notify::new(),
-            watch_again: Notify::new(),
+            watch_again: Doubts::default(),
             watched: tokio::sync::Mutex::default(),
             profiles: ChangedProfiles::default(),
-            inbox: Mutex::default(),
+            dirty: Mutex::default(),
             open: Mutex::default(),
         }
     }
 
     /// Starts to collect changes for the inbox stream.
-    pub(crate) fn listen(&self) {
-        *self.inbox.lock() = Inbox { listening: true, dirty: Dirty::default() };
+    pub(crate) fn listen(&self, now_ms: u64) {
+        *self.dirty.lock() = Some(Dirty::new(now_ms));
     }
 
     pub(crate) fn stop_listening(&self) {
-        *self.inbox.lock() = Inbox::default();
+        *self.dirty.lock() = None;
     }
 
-    /// Marks a conversation as changed. Returns false if there is no inbox stream.
-    pub(crate) fn mark(&self, conversation: ConversationId) -> bool {
-        let inbox = &mut *self.inbox.lock();
-        if !inbox.listening {
-            return false;
-        }
-        inbox.dirty.version += 1;
-        if !inbox.dirty.all && inbox.dirty.conversations.insert(conversation) && inbox.dirty.conversations.len() > DIRTY
-        {
-            inbox.dirty.conversations = BTreeSet::new();
-            inbox.dirty.all = true;
-        }
-        true
+    /// Marks a conversation as changed, if there is an inbox stream. Returns whether to wake it.
+    pub(crate) fn mark(&self, place: Place, change: Change, now_ms: u64) -> bool {
+        let held = self.held(place.1);
+        self.dirty.lock().as_mut().is_some_and(|dirty| dirty.mark(place, change, held, now_ms))
     }
 
-    /// Marks every conversation as changed, if there is an inbox stream.
-    pub(crate) fn mark_all(&self) {
-        let inbox = &mut *self.inbox.lock();
-        if inbox.listening {
-            inbox.dirty.version += 1;
-            inbox.dirty.conversations = BTreeSet::new();
-            inbox.dirty.all = true;
+    /// Marks a whole partition as changed, if there is an inbox stream.
+    pub(crate) fn mark_partition(&self, partition: PartitionId) {
+        if let Some(dirty) = &mut *self.dirty.lock() {
+            dirty.mark_partition(partition);
         }
     }
 
-    pub(crate) fn take_dirty(&self) -> Dirty {
-        let inbox = &mut *self.inbox.lock();
-        let version = inbox.dirty.version;
-        std::mem::replace(&mut inbox.dirty, Dirty { version, ..Dirty::default() })
+    pub(crate) fn poll(&self, inbox: &mut Inbox, published: &Published, now_ms: u64) -> Step {
+        self.dirty.lock().as_mut().map_or(Step::Wait(None), |dirty| inbox.poll(dirty, published, now_ms))
     }
 
-    pub(crate) fn inbox_version(&self) -> u64 {
-        self.inbox.lock().dirty.version
+    pub(crate) fn take_dirty(&self, now_ms: u64) -> Taken {
+        self.dirty.lock().as_mut().map(|dirty| dirty.take(now_ms)).unwrap_or_default()
+    }
+
+    pub(crate) fn inbox_version(&self, now_ms: u64) -> u64 {
+        self.dirty.lock().as_ref().map_or(0, |dirty| dirty.version(now_ms))
     }
 
     pub(crate) fn opened(&self, conversation: ConversationId, held: Held) {
@@ -129,6 +104,10 @@ impl Subscriber {
             if *streams == 0 {
                 open.remove(&conversation);
             }
+        }
+        drop(open);
+        if self.dirty.lock().as_mut().is_some_and(|dirty| dirty.closed(conversation)) {
+            self.inbox_wake.notify_one();
         }
     }
 
@@ -172,28 +151,13 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_conversation_that_changes_often_is_reported_once() {
+    fn only_an_inbox_stream_is_woken_and_only_once() {
         let (subscriber, _) = subscriber(1, 1, 1);
-        assert!(!subscriber.mark(conversation(1)), "there is no inbox stream");
-        subscriber.listen();
-        for _ in 0..5 {
-            assert!(subscriber.mark(conversation(1)));
-        }
-        let dirty = subscriber.take_dirty();
-        assert_eq!((dirty.conversations.len(), dirty.all, dirty.version), (1, false, 5));
-        assert_eq!(subscriber.take_dirty(), Dirty { version: 5, ..Dirty::default() });
-    }
-
-    #[test]
-    fn the_dirty_set_is_bounded() {
-        let (subscriber, _) = subscriber(1, 1, 1);
-        subscriber.listen();
-        for id in 0..5_000 {
-            subscriber.mark(conversation(id));
-        }
-        let dirty = subscriber.take_dirty();
-        assert!(dirty.all && dirty.conversations.len() <= DIRTY);
-        assert!(!subscriber.take_dirty().all);
+        let mark = || subscriber.mark((PartitionId(1), conversation(1)), Change::Post, 0);
+        assert!(!mark());
+        subscriber.listen(0);
+        assert_eq!([mark(), mark()], [true, false]);
+        assert_eq!(subscriber.take_dirty(0).conversations.len(), 1);
     }
 
     #[test]

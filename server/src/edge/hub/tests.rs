@@ -1,3 +1,4 @@
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -37,7 +38,7 @@ impl HubState for State {
 fn join(hub: &Arc<Hub>, session: u64, account: u64) -> (Arc<Subscriber>, Arc<Fake>) {
     let (subscriber, fake) = subscriber(session, account, account * 10 + session);
     hub.register(&subscriber);
-    subscriber.listen();
+    subscriber.listen(0);
     (subscriber, fake)
 }
 
@@ -51,7 +52,7 @@ fn event(seq: u64) -> Effect {
 }
 
 fn is_dirty(subscriber: &Subscriber) -> bool {
-    !subscriber.take_dirty().conversations.is_empty()
+    !subscriber.take_dirty(0).conversations.is_empty()
 }
 
 #[test]
@@ -62,8 +63,8 @@ fn an_event_marks_the_sessions_of_members_only() {
     let (carol, _) = join(&hub, 3, 3);
     hub.publish(PARTITION, &[event(1), event(2)]);
     assert!(is_dirty(&phone) && is_dirty(&laptop) && !is_dirty(&carol));
-    assert_eq!(hub.published(PARTITION), MessageId(200));
-    assert_eq!(hub.published(PartitionId(2)), MessageId(0));
+    assert_eq!(hub.published().id(PARTITION), MessageId(200));
+    assert_eq!(hub.published().id(PartitionId(2)), MessageId(0));
 }
 
 #[tokio::test]
@@ -143,7 +144,7 @@ fn a_newer_session_of_a_device_closes_the_older_and_stays() {
     hub.unregister(&older);
     assert_eq!(*alive.closed.lock(), None);
     assert!(hub.presence.lock().is_online(AccountId(1)));
-    newer.listen();
+    newer.listen(0);
     hub.publish(PARTITION, &[event(1)]);
     assert!(is_dirty(&newer));
 }
@@ -161,10 +162,10 @@ fn rove_7_8_6_a_notification_stream_does_not_count_as_a_session() {
     let hub = hub();
     let (phone, session) = join(&hub, 1, 1);
     let (stream, _) = subscriber(2, 1, phone.device.0);
-    stream.listen();
+    stream.listen(0);
     hub.add_notified(&stream, 10).unwrap();
     let (bobs, bobs_link) = subscriber(3, 2, 20);
-    bobs.listen();
+    bobs.listen(0);
     hub.add_notified(&bobs, 10).unwrap();
     hub.publish(PARTITION, &[event(1)]);
     assert!(is_dirty(&phone) && is_dirty(&stream) && is_dirty(&bobs));
@@ -206,7 +207,7 @@ fn a_crowded_conversation_is_pulled_only_while_enough_members_are_active() {
 }
 
 #[tokio::test]
-async fn a_state_reset_ends_open_conversations_and_marks_everything_dirty() {
+async fn a_state_reset_ends_open_conversations_and_marks_its_partition() {
     let hub = hub();
     let (alice, _) = join(&hub, 1, 1);
     let partition = ShardMap::even(6).of_conversation(CHAT);
@@ -214,15 +215,40 @@ async fn a_state_reset_ends_open_conversations_and_marks_everything_dirty() {
     let mut changed = before.subscribe();
     hub.reset(PartitionId(if partition.0 == 1 { 2 } else { 1 }), 5);
     assert!(!before.has_ended(), "only another partition was reset");
-    alice.take_dirty();
+    alice.take_dirty(0);
     hub.reset(partition, 7);
     changed.changed().await.unwrap();
-    assert!(before.has_ended() && alice.take_dirty().all);
-    assert_eq!(hub.published(partition).0 >> MessageId::SHARD_BITS, 7);
+    assert!(before.has_ended() && alice.take_dirty(0).partitions == [partition].into());
+    assert_eq!(hub.published().id(partition).0 >> MessageId::SHARD_BITS, 7);
     assert!(hub.cached_members(CHAT).is_none());
     let after = hub.open(CHAT);
     assert!(!after.has_ended(), "it uses the new state");
     drop(before);
     hub.publish(partition, &[event(9)]);
     assert_eq!(after.head(), Seq(9), "closing the old one does not close the new one");
+}
+
+#[test]
+fn the_members_of_a_large_group_are_read_once_for_all_who_open_it() {
+    let hub = hub();
+    let _session = join(&hub, 1, 1);
+    for _ in 0..10 {
+        hub.mode(PARTITION, CHAT, 2);
+    }
+    hub.publish(PARTITION, &[event(1)]);
+    assert_eq!(hub.stats.member_loads.get(), 1);
+}
+
+#[test]
+fn a_change_of_a_watched_account_puts_only_that_one_in_doubt() {
+    let hub = hub();
+    let (alice, _) = join(&hub, 1, 1);
+    let watched = BTreeSet::from([2, 3].map(AccountId));
+    hub.watch(&alice, &watched, BTreeSet::new());
+    let leaves = |account| Effect::Members { conversation: CHAT, changes: vec![(AccountId(account), Role::None)] };
+    hub.publish(PARTITION, &[leaves(2)]);
+    assert_eq!(alice.watch_again.take(&watched), [AccountId(2)].into());
+    hub.publish(PARTITION, &[leaves(1)]);
+    assert_eq!(alice.watch_again.take(&watched), watched);
+    assert!(alice.watch_again.take(&watched).is_empty());
 }

@@ -1,7 +1,7 @@
 //! Notification streams: the inbox for programs that need to know of new messages but do not chat.
 //!
 //! A [`Feed`] sends the newest state of each conversation of an account, at least once. It works
-//! like the inbox of `rove/1` (`super::inbox`):
+//! like the inbox of `rove/1` ([`rove_core::inbox`]):
 //!
 //! 1. The hub adds changed conversations to the feed's dirty set. Nothing else is queued for a
 //!    client.
@@ -15,23 +15,23 @@
 mod cursors;
 mod notice;
 
-use rove_core::apply_version::WITH_MESSAGE_COUNTS;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use rove_core::apply_version::WITH_MESSAGE_COUNTS;
 use rove_core::command::Actor;
 use rove_core::conversation::read;
+use rove_core::inbox::{Change, ENTRIES, Place, Search, retry_ms};
 use rove_core::push::look::People as _;
-use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId};
+use rove_protocol::ids::{AccountId, MessageId, PartitionId};
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::control;
 use super::hub::{Full, Hub, Link, Subscriber};
-use super::inbox::{LINES, PUBLISHING, changed_since, unread_groups};
 use crate::engine::{CallError, Node};
 use crate::metrics::Counted;
 
@@ -45,6 +45,8 @@ pub(crate) use notice::{Notice, Person};
 const GATHER: Duration = Duration::from_millis(200);
 /// How long a replica may take to reach the client's cursors. Replication takes milliseconds.
 const BEHIND: Duration = Duration::from_secs(5);
+/// How long to wait while the hub publishes a change. That takes microseconds in a small group.
+const PUBLISHING: Duration = Duration::from_millis(1);
 
 #[derive(Default)]
 struct Ending {
@@ -63,11 +65,11 @@ impl Link for Arc<Ending> {
 
 /// Conversations that must be read next.
 enum Due {
-    /// Every conversation of this partition that changed after the cursor.
-    Partition(PartitionId),
-    /// The groups of this partition with unread messages, because a block has begun or ended.
-    UnreadGroups(PartitionId),
-    Some(Vec<ConversationId>),
+    /// The conversations that changed after the cursors.
+    Changed(Search),
+    /// The groups with unread messages, because a block has begun or ended.
+    UnreadGroups(Search),
+    Some(Vec<Place>),
 }
 
 /// The changes up to one moment that were not sent yet.
@@ -75,7 +77,7 @@ struct Batch {
     published: Vec<MessageId>,
     due: VecDeque<Due>,
     /// Conversations that are newer than `published`.
-    newer: Vec<ConversationId>,
+    newer: Vec<Place>,
 }
 
 #[derive(Debug)]
@@ -128,8 +130,10 @@ impl Feed {
         let link = Box::new(ending.clone());
         let subscriber = Arc::new(Subscriber::new(hub.next_session(), actor.account, actor.device, link));
         // From here on no change is missed. A change during the first batch may be sent twice.
-        subscriber.listen();
-        subscriber.mark_all();
+        subscriber.listen(hub.now_ms());
+        for partition in hub.published().partitions() {
+            subscriber.mark_partition(partition);
+        }
         if let Err(full) = hub.add_notified(&subscriber, room) {
             hub.stats().notification_streams_refused.inc();
             return Err(full);
@@ -138,7 +142,7 @@ impl Feed {
         // Older apply versions give no message id to a change of the read position, so the cursors
         // cannot find its changes.
         let whole = !resumes || node.apply_version() < WITH_MESSAGE_COUNTS;
-        let cursors = cursors.unwrap_or_else(|| Cursors::at(actor.account, &published(hub, node)));
+        let cursors = cursors.unwrap_or_else(|| Cursors::at(actor.account, &published(hub)));
         Ok(Self {
             hub: hub.clone(),
             node: node.for_account(actor.account, hub.stats().refusals.clone()),
@@ -187,14 +191,8 @@ impl Feed {
             }
             let Some(batch) = &mut self.batch else { return Ok(None) };
             match batch.due.pop_front() {
-                Some(Due::Partition(partition)) => {
-                    let changed = Box::pin(self.changed_in(partition)).await?;
-                    self.put_first(&changed);
-                }
-                Some(Due::UnreadGroups(partition)) => {
-                    let groups = Box::pin(self.unread_in(partition)).await?;
-                    self.put_first(&groups);
-                }
+                Some(Due::Changed(search)) => Box::pin(self.search(search, Due::Changed)).await?,
+                Some(Due::UnreadGroups(search)) => Box::pin(self.search(search, Due::UnreadGroups)).await?,
                 Some(Due::Some(conversations)) => {
                     let notices = Box::pin(self.notices(&conversations)).await?;
                     if notices.is_some() {
@@ -206,10 +204,11 @@ impl Feed {
                     if batch.newer.is_empty() {
                         // Not earlier: a newer conversation may also have older, unsent changes.
                         self.cursors.raise(&batch.published);
+                        self.whole = self.node.apply_version() < WITH_MESSAGE_COUNTS;
                         return Ok(Some(FeedItem::Synced(self.cursors.clone())));
                     }
-                    for conversation in batch.newer {
-                        self.subscriber.mark(conversation);
+                    for place in batch.newer {
+                        self.subscriber.mark(place, Change::Own, self.hub.now_ms());
                     }
                     // Waits until the hub has published the newer changes.
                     let _ = tokio::time::timeout(PUBLISHING, self.subscriber.inbox_wake.notified()).await;
@@ -218,16 +217,18 @@ impl Feed {
         }
     }
 
-    /// Starts a batch with all changes so far. The order of the steps matters: see [`super::hub`].
+    /// Starts a batch with all changes so far. The order of the steps matters: see
+    /// [`rove_core::inbox`].
     fn begin(&mut self) -> Option<Batch> {
-        let published = published(&self.hub, &self.node);
-        let dirty = self.subscriber.take_dirty();
+        let published = published(&self.hub);
+        let dirty = self.subscriber.take_dirty(self.hub.now_ms());
         self.woken = false;
-        let due: VecDeque<Due> = if dirty.all {
-            (0..published.len()).map(|index| Due::Partition(partition(index))).collect()
-        } else {
-            chunks(&Vec::from_iter(dirty.conversations)).collect()
-        };
+        let after = |partition| (partition, if self.whole { MessageId(0) } else { self.cursors.after(partition) });
+        let search = Search::changed(self.subscriber.account, dirty.partitions.iter().copied().map(after));
+        let mut listed = Vec::from_iter(dirty.conversations);
+        // The search finds these too.
+        listed.retain(|(partition, _)| !dirty.partitions.contains(partition));
+        let due: VecDeque<Due> = chunks(&listed).chain((!search.is_done()).then_some(Due::Changed(search))).collect();
         if due.is_empty() {
             return None;
         }
@@ -235,12 +236,19 @@ impl Feed {
         Some(Batch { published, due, newer: Vec::new() })
     }
 
-    fn put_first(&mut self, conversations: &[ConversationId]) {
+    /// Reads one page of a search, and puts its results and the rest of the search first.
+    async fn search(&mut self, search: Search, rest: fn(Search) -> Due) -> Result<(), ErrorCode> {
+        let page = patiently(self.subscriber.account, || {
+            let (mut search, hub) = (search.clone(), self.hub.clone());
+            self.node.read(move |state| search.page(state, hub.published()).map(|found| (search, found)))
+        });
+        let (search, found) = control::state(page.await)?;
         if let Some(batch) = &mut self.batch {
-            for due in chunks(conversations).rev() {
+            for due in chunks(&found).chain((!search.is_done()).then(|| rest(search))).rev() {
                 batch.due.push_front(due);
             }
         }
+        Ok(())
     }
 
     /// Waits until this replica has everything that the cursors cover. After a restore from a
@@ -261,36 +269,25 @@ impl Feed {
     }
 
     async fn is_behind(&self, partition: PartitionId) -> Result<bool, ErrorCode> {
-        let row = control::state(self.node.read(move |state| read::partition(state, partition)).await)?;
+        let row = patiently(self.subscriber.account, || self.node.read(move |state| read::partition(state, partition)));
+        let row = control::state(row.await)?;
         Ok(self.cursors.after(partition) > MessageId::last(row.map_or(0, |row| row.last_hi)))
     }
 
-    async fn changed_in(&self, partition: PartitionId) -> Result<Vec<ConversationId>, ErrorCode> {
-        let account = self.subscriber.account;
-        let after = if self.whole { MessageId(0) } else { self.cursors.after(partition) };
-        let changed = self.node.read(move |state| changed_since(state, partition, account, after));
-        control::state(changed.await)
-    }
-
-    async fn unread_in(&self, partition: PartitionId) -> Result<Vec<ConversationId>, ErrorCode> {
-        let account = self.subscriber.account;
-        control::state(self.node.read(move |state| unread_groups(state, partition, account)).await)
-    }
-
-    async fn notices(&mut self, conversations: &[ConversationId]) -> Result<Option<FeedItem>, ErrorCode> {
+    async fn notices(&mut self, conversations: &[Place]) -> Result<Option<FeedItem>, ErrorCode> {
         let Some(batch) = &mut self.batch else { return Ok(None) };
         let node = &self.node;
-        let wanted: Vec<_> = conversations.iter().map(|id| (node.partition_of(*id), *id)).collect();
-        let published: BTreeMap<_, _> =
-            batch.published.iter().enumerate().map(|(index, id)| (partition(index), *id)).collect();
         let (account, wants) = (self.subscriber.account, Wants { previews: self.previews, now_ms: node.now_ms() });
-        let blocked = self.hub.blocked_by(account);
-        let found = node.read(move |state| notice::notices(state, account, &wanted, &published, wants, &blocked));
+        let found = patiently(account, || {
+            let (wanted, published) = (conversations.to_vec(), batch.published.clone());
+            let blocked = self.hub.blocked_by(account);
+            node.read(move |state| notice::notices(&state.snapshot(), account, &wanted, &published, wants, &blocked))
+        });
         let mut found = control::state(found.await)?;
         batch.newer.append(&mut found.newer);
         if found.blocks.iter().any(|(partition, id)| !self.cursors.covers(*partition, *id)) {
             batch.due.retain(|due| !matches!(due, Due::UnreadGroups(_)));
-            batch.due.extend((0..batch.published.len()).map(|index| Due::UnreadGroups(partition(index))));
+            batch.due.push_back(Due::UnreadGroups(Search::unread_groups(account, self.hub.published())));
         }
         // A removal is sent once, and only if the client knows the conversation.
         found.notices.retain(|notice| {
@@ -302,7 +299,11 @@ impl Feed {
         let mut names: Vec<AccountId> = found.notices.iter().flat_map(Notice::names).collect();
         names.sort_unstable();
         names.dedup();
-        let people = node.read_directory(move |directory| directory.accounts(&names)).await.map_err(CallError::code)?;
+        let people = patiently(account, || {
+            let names = names.clone();
+            node.read_directory(move |directory| directory.accounts(&names))
+        });
+        let people = people.await.map_err(CallError::code)?;
         let people = people.map_err(|error| {
             tracing::error!(%error, "accounts cannot be read");
             ErrorCode::Internal
@@ -313,10 +314,25 @@ impl Feed {
     }
 }
 
-fn chunks(conversations: &[ConversationId]) -> impl DoubleEndedIterator<Item = Due> {
-    conversations.chunks(LINES).map(|chunk| Due::Some(chunk.to_vec()))
+/// Repeats a read until the read pool has room for it.
+async fn patiently<T, F>(account: AccountId, read: impl Fn() -> F) -> Result<T, CallError>
+where
+    F: Future<Output = Result<T, CallError>>,
+{
+    let mut refusals = 0_u32;
+    loop {
+        match read().await {
+            Err(CallError::ReadsBusy) => refusals = refusals.saturating_add(1),
+            result => return result,
+        }
+        tokio::time::sleep(Duration::from_millis(retry_ms(account, refusals))).await;
+    }
 }
 
-fn published(hub: &Hub, node: &Node) -> Vec<MessageId> {
-    (0..usize::from(node.partitions())).map(|index| hub.published(partition(index))).collect()
+fn chunks(conversations: &[Place]) -> impl DoubleEndedIterator<Item = Due> {
+    conversations.chunks(ENTRIES).map(|chunk| Due::Some(chunk.to_vec()))
+}
+
+fn published(hub: &Hub) -> Vec<MessageId> {
+    hub.published().partitions().map(|partition| hub.published().id(partition)).collect()
 }

@@ -1,16 +1,14 @@
 //! Builds the notice that a notification stream sends for one conversation.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use rove_core::conversation::{ReadError, read};
 use rove_core::fanout::Held;
+use rove_core::inbox::{Entry, Place, entries};
 use rove_core::store::StateRead;
-use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
+use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event, InboxLine, LineDetails, Preferences};
 use rove_protocol::registry::{EventKind, NotifyLevel, Role, Standing};
 
-use super::super::inbox::{Entries, lines};
 use crate::readable;
 
 /// The length of a preview in characters. An on-screen notification has room for this many.
@@ -61,21 +59,30 @@ pub(super) struct Wants {
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub(super) notices: Vec<Notice>,
-    pub(super) newer: Vec<ConversationId>,
+    pub(super) newer: Vec<Place>,
     /// The last change of each block among the conversations.
     pub(super) blocks: Vec<(PartitionId, MessageId)>,
 }
 
+/// Reads notices from a snapshot. `published` starts with partition 1.
 pub(super) fn notices(
     store: &impl StateRead,
     account: AccountId,
-    wanted: &[(PartitionId, ConversationId)],
-    published: &BTreeMap<PartitionId, MessageId>,
+    wanted: &[Place],
+    published: &[MessageId],
     wants: Wants,
     blocked: &[AccountId],
 ) -> Result<Batch, ReadError> {
-    let wanted: Vec<_> = wanted.iter().map(|(partition, id)| (*partition, *id, Held::Closed)).collect();
-    let Entries { lines, newer, blocks } = lines(store, account, &wanted, published, blocked)?;
+    let wanted: Vec<_> = wanted.iter().map(|place| (*place, Held::Closed)).collect();
+    let (mut lines, mut newer, mut blocks) = (Vec::new(), Vec::new(), Vec::new());
+    for Entry { line, id, block } in entries(store, account, &wanted, blocked)? {
+        if published.get(usize::from(line.partition.0).wrapping_sub(1)).is_none_or(|published| id > *published) {
+            newer.push((line.partition, line.conversation));
+        } else {
+            blocks.extend((block > MessageId(0)).then_some((line.partition, block)));
+            lines.push(line);
+        }
+    }
     // There is nothing to tell of an invitation, and of conversations that the account does not
     // want.
     let is_wanted = |line: &InboxLine| {

@@ -207,15 +207,15 @@ async fn rove_7_8_4_a_stream_ends_when_its_device_is_revoked() {
 }
 
 #[tokio::test]
-async fn a_stream_ends_when_the_state_is_replaced_and_can_be_resumed() {
+async fn a_stream_continues_when_the_state_is_replaced() {
     let server = Server::start().await;
     let (alice, bob) = (server.sign_up("alice").await, server.sign_up("bob").await);
     let mut events = server.events(alice.secret("access_token"), None).await;
-    let (_, id) = events.synced().await;
+    events.synced().await;
     server.hub.reset(PartitionId(1), 0);
-    assert_eq!(events.end().await, "behind");
     server.direct(&bob, &alice).await;
-    assert_eq!(server.events(alice.secret("access_token"), Some(&id)).await.synced().await.0.len(), 1);
+    // The reset alone may have caused a batch without notices.
+    while events.synced().await.0.is_empty() {}
 }
 
 #[tokio::test]

@@ -1,0 +1,115 @@
+//! Builds the inbox entry of one conversation for one account.
+
+use bytes::Bytes;
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
+use rove_protocol::message::{
+    AccountRef, Asking, Body as _, Field, InboxLine, LastMessage, LineDetails, Preferences, Unread, UnreadMention,
+};
+use rove_protocol::registry::{ConversationKind, LineExtension, Role};
+use rove_protocol::wire::Wire as _;
+
+use super::View;
+use crate::conversation::read::StoredEvent;
+use crate::conversation::{MemberRow, Mention, ReadError, read};
+use crate::fanout::{Held, inline};
+use crate::store::StateRead;
+
+/// Reads one inbox entry. An account that has left sees the log up to the event that removed it.
+pub(super) fn line(
+    store: &impl StateRead,
+    partition: PartitionId,
+    id: ConversationId,
+    view: &View,
+    account: AccountId,
+    held: Held,
+    blocked: &[AccountId],
+) -> Result<InboxLine, ReadError> {
+    let head = view.end();
+    let event =
+        if held == Held::Closed || head != view.row.head { read::event(store, partition, id, head)? } else { None };
+    let last_message_id = match &event {
+        Some(event) if head != view.row.head => read::EventPrefix::of(&event.body)?.message_id,
+        // The account was invited, and has seen nothing yet.
+        _ if head == Seq(0) => MessageId(0),
+        _ => view.row.last_message_id,
+    };
+    let standing = view.standing(account, |other| blocked.binary_search(&other).is_ok());
+    let changed = Some(view.changed()).filter(|changed| *changed > last_message_id);
+    let details = if view.member.is_member() {
+        LineDetails { changed, standing, ..details(store, partition, id, view, account, held, blocked)? }
+    } else if view.member.has_left() {
+        // Clients take the preferences only from an entry with `Unread`.
+        let unread = Some(Unread { messages: 0, mentions: Vec::new().into() });
+        LineDetails { changed, standing, unread, preferences: preferences(&view.member), ..LineDetails::default() }
+    } else {
+        LineDetails { changed: changed.filter(|_| standing.is_some()), standing, ..LineDetails::default() }
+    };
+    let mut extensions = details.extensions();
+    if let Some(last) = details.last_message.as_ref().filter(|_| held == Held::Closed)
+        && let Some(edit) = read::last_edit(store, (partition, id), last.seq)?
+        && edit.seq != head
+        && view.member.may_see(edit.seq)
+    {
+        let edit = LastMessage { seq: edit.seq, event: inlined(edit, held) };
+        extensions = extensions.with(LineExtension::LastEdit.0, edit.encode_body().into());
+    }
+    if view.member.is_member() && view.row.kind == ConversationKind::Group {
+        extensions = extensions.with(LineExtension::Members.0, view.row.member_count.to_bytes());
+    }
+    Ok(InboxLine {
+        conversation: id,
+        partition,
+        kind: view.row.kind,
+        role: if view.member.is_member() { view.member.role } else { Role::None },
+        peer: view.row.peer_of(account),
+        title: view.row.title_for(&view.member),
+        head,
+        last_message_id,
+        read: view.read_position(),
+        event: event.filter(|_| view.member.may_see(head)).and_then(|event| inlined(event, held)),
+        extensions,
+    })
+}
+
+/// Returns unread counts, the last message, preferences and settings for a member.
+fn details(
+    store: &impl StateRead,
+    partition: PartitionId,
+    id: ConversationId,
+    View { row, member }: &View,
+    account: AccountId,
+    held: Held,
+    blocked: &[AccountId],
+) -> Result<LineDetails, ReadError> {
+    let mention = |one: &Mention| UnreadMention { seq: one.seq, thread: one.thread, author: one.author };
+    let has_blocked = |other: AccountId| blocked.binary_search(&other).is_ok();
+    let mentions = read::wanted_mentions(store, (partition, id), row, (account, member), &has_blocked)?;
+    let messages = read::unread(store, (partition, id), row, (account, member), blocked)?;
+    let unread = Unread { messages, mentions: mentions.iter().map(mention).collect() };
+    let last_message = match row.last_message {
+        seq if seq == row.head || !member.may_see(seq) => None,
+        seq => {
+            let event = if held == Held::Closed { read::event(store, partition, id, seq)? } else { None };
+            Some(LastMessage { seq, event: event.and_then(|event| inlined(event, held)) })
+        }
+    };
+    let accounts = row.asking.iter().map(|account| AccountRef { account: *account });
+    let may_approve = member.role.may_manage() && !row.asking.is_empty();
+    Ok(LineDetails {
+        unread: Some(unread),
+        last_message,
+        settings: Some(row.settings_for(member)).filter(|settings| !settings.fields.is_empty()),
+        asking: may_approve.then(|| Asking { accounts: accounts.collect() }),
+        preferences: preferences(member),
+        ..LineDetails::default()
+    })
+}
+
+fn preferences(member: &MemberRow) -> Option<Preferences> {
+    let preferences = member.preferences.iter().map(Field::from).collect();
+    (!member.preferences.is_empty()).then_some(Preferences { preferences })
+}
+
+fn inlined(event: StoredEvent, held: Held) -> Option<Bytes> {
+    inline(event.body.len(), held).then_some(event.body)
+}

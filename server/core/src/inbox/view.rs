@@ -1,0 +1,81 @@
+//! What an account may see of a conversation.
+
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
+use rove_protocol::message::LineStanding;
+use rove_protocol::registry::{ConversationKind, Standing};
+
+use crate::conversation::{ConversationRow, MemberRow, ReadError, Standing as MemberStanding, read};
+use crate::store::StateRead;
+
+/// The rows of a conversation and of one of its present or former members.
+#[derive(Debug, Clone)]
+pub struct View {
+    pub row: ConversationRow,
+    pub member: MemberRow,
+}
+
+impl View {
+    /// Returns `None` if the conversation does not exist or the account was never a member.
+    pub fn read(
+        store: &impl StateRead,
+        partition: PartitionId,
+        id: ConversationId,
+        account: AccountId,
+    ) -> Result<Option<Self>, ReadError> {
+        let Some(row) = read::conversation(store, partition, id)? else { return Ok(None) };
+        let member = read::member(store, partition, id, account)?;
+        Ok(member.map(|member| Self { row, member }))
+    }
+
+    /// Returns the last seq that this account may see.
+    pub fn end(&self) -> Seq {
+        self.member.end(self.row.head)
+    }
+
+    /// Returns the read position for clients. Nothing is unread for an account that has left.
+    pub fn read_position(&self) -> Seq {
+        if self.member.has_left() { self.member.read.max(self.end()) } else { self.member.read }
+    }
+
+    /// Returns the relation of the account to the conversation, unless it is simply a member.
+    /// `has_blocked` tells whether the account blocks another one, whose invitations have no
+    /// effect.
+    pub fn standing(&self, account: AccountId, has_blocked: impl FnOnce(AccountId) -> bool) -> Option<LineStanding> {
+        let (row, peer) = (&self.row, self.row.peer_of(account));
+        let (standing, by) = match self.member.standing {
+            MemberStanding::Invited { by, .. } if !has_blocked(by) => (Standing::Invited, by),
+            MemberStanding::Invited { by, .. } | MemberStanding::Declined { by, .. } => (Standing::Declined, by),
+            MemberStanding::Asked => (Standing::Asked, peer),
+            MemberStanding::Joined if row.is_blocked_by(account) => (Standing::Blocked, peer),
+            _ if row.is_declined_by(account) => (Standing::Declined, peer),
+            _ if row.asker() == Some(peer) => (Standing::Invited, peer),
+            // The invitation was withdrawn.
+            _ if row.kind == ConversationKind::Group && self.member.left == Some(Seq(0)) => (Standing::Declined, peer),
+            MemberStanding::Joined => return None,
+        };
+        Some(LineStanding { standing, by })
+    }
+
+    /// Returns the id of the last change without an event that concerns this account.
+    pub fn changed(&self) -> MessageId {
+        if self.member.is_member() { self.member.changed.max(self.row.changed) } else { self.member.changed }
+    }
+
+    /// Returns the id of the last event or change of state that concerns this account.
+    pub fn newest(
+        &self,
+        store: &impl StateRead,
+        partition: PartitionId,
+        id: ConversationId,
+    ) -> Result<MessageId, ReadError> {
+        let head = self.end();
+        let last = match (head != self.row.head).then(|| read::event(store, partition, id, head)).transpose()?.flatten()
+        {
+            // The account has left, and the log has newer events that it may not see.
+            Some(event) => read::EventPrefix::of(&event.body)?.message_id,
+            None if head == Seq(0) => MessageId(0),
+            None => self.row.last_message_id,
+        };
+        Ok(last.max(self.changed()))
+    }
+}
