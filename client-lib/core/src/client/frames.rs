@@ -36,8 +36,11 @@ impl Client {
                 Frame::Control(ControlDown::Response(response), _) => conversations.answered(io, response)?,
                 Frame::Control(ControlDown::ProfilesChanged(changed), _) => conversations.profiles_changed(&changed),
                 Frame::Control(ControlDown::GoAway(going), _) => link.going_away(io, connection, &going),
-                Frame::Control(ControlDown::Closed(closed), _) | Frame::Inbox(InboxDown::Closed(closed)) => {
-                    link.refused(io, connection, closed.code);
+                Frame::Control(ControlDown::Closed(closed), _) => link.refused(io, connection, closed.code),
+                Frame::Inbox(InboxDown::Closed(closed)) => {
+                    if !conversations.reopens_inbox(io, id, closed.code) {
+                        link.refused(io, connection, closed.code);
+                    }
                 }
                 Frame::Inbox(InboxDown::InboxLine(line)) => conversations.inbox_line(io, line),
                 Frame::Inbox(InboxDown::InboxSynced(synced)) => conversations.inbox_synced(io, synced.version),

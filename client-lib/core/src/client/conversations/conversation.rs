@@ -46,6 +46,8 @@ pub struct Conversation {
     compared: Option<ConnectionId>,
     /// The cursor in the store.
     pub(super) stored: Seq,
+    /// The last seq that `MarkDelivered` has named in this session.
+    pub(super) reported: Seq,
     pub(super) unread: Unread,
     /// The head of the last inbox entry with the mentions. Older events do not change them.
     pub(super) listed: Seq,
@@ -92,6 +94,7 @@ impl Conversation {
         }
         Self {
             stored: row.held.cursor,
+            reported: Seq(0),
             row,
             outbox,
             receipts: Receipts::default(),
@@ -302,7 +305,10 @@ impl Conversations {
             return Next::Reopen;
         }
         conv.compared = session;
-        conv.row.role = opened.role;
+        // An inbox entry with a newer role may have overtaken this frame.
+        if opened.head >= conv.row.held.head {
+            conv.row.role = opened.role;
+        }
         conv.row.member_count = opened.member_count;
         conv.row.read = conv.row.read.max(opened.read);
         conv.read_confirmed = conv.read_confirmed.max(opened.read);
@@ -339,7 +345,7 @@ impl Conversations {
     pub(super) fn forget(&mut self, io: &mut Io, id: ConversationId) {
         let Some(conv) = self.all.get_mut(&id) else { return };
         conv.row.held.replaced();
-        conv.stored = Seq(0);
+        (conv.stored, conv.reported) = (Seq(0), Seq(0));
         conv.row.last_event = Bytes::new();
         conv.row.last_message_id = MessageId(0);
         (conv.row.read, conv.row.read_sent, conv.read_confirmed) = (Seq(0), Seq(0), Seq(0));

@@ -5,16 +5,23 @@ use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{
     Body, Event, InboxLine, InboxOpen, LastMessage, LineDetails, PartitionCursor, Preferences,
 };
-use rove_protocol::registry::{ContentType, ConversationKind, LineExtension, Role};
+use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, LineExtension, Role};
+use rove_protocol::session::client as machines;
 
 use super::Conversations;
-use crate::client::StreamId;
-use crate::client::io::Io;
+use crate::client::io::{Io, Kind};
+use crate::client::{Action, StreamId};
 use crate::consent::Standing;
 use crate::inbox::InboxCursors;
 use crate::store::Change;
 use crate::timeline::is_in_timeline;
 use crate::unread;
+
+/// The shortest wait before an inbox is opened again that the server has closed. It doubles each
+/// time.
+const REOPEN_MS: u64 = 100;
+/// Limit of attempts in a row: 6 to 13 s in all. After them another node may serve better.
+const REOPENS: u32 = 6;
 
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
@@ -24,9 +31,20 @@ pub(super) struct Inbox {
     pub(super) is_synced: bool,
     /// When the last answered heartbeat of the session was sent, and the version in its answer.
     pub(super) announced: Option<(u64, u64)>,
+    /// How often the server has closed the inbox since the last `InboxSynced` of the session.
+    closures: u32,
+    reopen_ms: Option<u64>,
 }
 
 impl Inbox {
+    pub(super) fn new(cursors: InboxCursors) -> Self {
+        Self { cursors, ..Self::default() }
+    }
+
+    pub(super) fn session_over(&mut self) {
+        (self.is_synced, self.announced, self.closures, self.reopen_ms) = (false, None, 0, None);
+    }
+
     /// Returns whether all changes are known to have arrived that the node had at this time.
     pub(super) fn has_all_before(&self, at_ms: u64) -> bool {
         self.is_synced && self.announced.is_some_and(|(sent_ms, version)| at_ms <= sent_ms && version <= self.version)
@@ -40,6 +58,32 @@ impl Conversations {
         let cursor = |(partition, message_id)| PartitionCursor { partition, message_id };
         let open = InboxOpen { cursors: self.inbox.cursors.cursors().map(cursor).collect() };
         io.put(stream, &open);
+    }
+
+    /// Handles `Closed`, which older servers send when they have no room for a read. Returns false
+    /// if the session has to end.
+    pub(crate) fn reopens_inbox(&mut self, io: &mut Io, stream: StreamId, code: ErrorCode) -> bool {
+        let inbox = &mut self.inbox;
+        if !matches!(code, ErrorCode::Busy | ErrorCode::Unavailable | ErrorCode::Behind) || inbox.closures >= REOPENS {
+            return false;
+        }
+        io.end_stream(stream, Action::Finish);
+        let wait_ms = REOPEN_MS << inbox.closures;
+        inbox.closures += 1;
+        inbox.reopen_ms = Some(io.now_ms() + wait_ms + io.random() % wait_ms);
+        // The new stream counts its versions from the beginning.
+        (inbox.is_synced, inbox.announced) = (false, None);
+        true
+    }
+
+    pub(super) fn advance_inbox(&mut self, io: &mut Io) {
+        let (Some(at_ms), Some(connection)) = (self.inbox.reopen_ms, self.connection) else { return };
+        if io.now_ms() < at_ms {
+            return io.wake_at(at_ms);
+        }
+        self.inbox.reopen_ms = None;
+        let stream = io.open_stream(connection, Kind::Inbox(machines::Inbox::new()));
+        self.open_inbox(io, stream);
     }
 
     pub(crate) fn inbox_line(&mut self, io: &mut Io, line: InboxLine) {
@@ -56,6 +100,7 @@ impl Conversations {
         // The version may be lower than before: each node starts to count with the session.
         self.inbox.version = version;
         self.inbox.is_synced = true;
+        self.inbox.closures = 0;
         for (partition, id) in self.inbox.cursors.synced() {
             io.write(Change::Inbox(partition, id));
         }
@@ -84,6 +129,7 @@ impl Conversations {
         row.partition = line.partition;
         row.kind = if line.kind == ConversationKind::Direct { line.kind } else { ConversationKind::Group };
         row.role = line.role;
+        row.member_count = line.member_count().unwrap_or(row.member_count);
         row.title = line.title;
         row.peer = line.peer;
         row.settings = details.settings.clone().unwrap_or_default();
@@ -104,12 +150,16 @@ impl Conversations {
         if let Some(edit) = line.extensions.get(LineExtension::LastEdit.0) {
             self.listed_edit(id, edit.clone());
         }
+        if self.feeds.shows_authors(id) {
+            self.request_last_author(io, id);
+        }
         self.unarchive_by_line(io, id, line.head, details);
         if self.conv(id).is_uncounted() {
             self.counting.uncounted.insert(id);
         }
         self.caught_up(io, id);
         self.updated.insert(id);
+        self.plan_report(io, id);
         // There may be a `Mark` to send, or new events of a large group to fetch.
         self.wake(io, id);
     }

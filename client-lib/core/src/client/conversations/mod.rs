@@ -12,6 +12,7 @@
 //! | `mentions` | mentions and unread threads |
 //! | `expiry` | disappearing messages |
 //! | `conversation` | how events, posts and receipts change a conversation |
+//! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `typing` | who is typing |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
@@ -27,6 +28,7 @@
 mod consent;
 mod conversation;
 mod decisions;
+mod deliveries;
 mod expiry;
 mod feeds;
 mod files;
@@ -108,6 +110,7 @@ pub(super) struct Conversations {
     profiles: Profiles,
     requests: requests::Requests,
     decisions: decisions::Decisions,
+    deliveries: deliveries::Deliveries,
     preferences: preferences::Preferences,
     subscriptions: subscriptions::Subscriptions,
     fetches: history::Fetches,
@@ -132,7 +135,7 @@ impl Conversations {
             last_local: loaded.last_local,
             expiring: loaded.expiring,
             stats: ClientStats { writers_minted: u64::from(loaded.was_copy), ..ClientStats::default() },
-            inbox: Inbox { cursors: InboxCursors::new(cursors), ..Inbox::default() },
+            inbox: Inbox::new(InboxCursors::new(cursors)),
             healing: Healing::new(restore.first().map_or(0, |(_, time)| time.0)),
             profiles: Profiles::new(loaded.names),
             ..Self::default()
@@ -232,10 +235,11 @@ impl Conversations {
             // The next session repeats what was not answered.
             LinkEvent::Ended => {
                 (self.connection, self.session) = (None, None);
-                (self.inbox.is_synced, self.inbox.announced) = (false, None);
+                self.inbox.session_over();
                 self.subscriptions_lost(io);
                 self.requests_lost();
                 self.fetches_lost();
+                self.deliveries = deliveries::Deliveries::default();
                 self.preferences_lost();
                 self.profiles.session_over();
                 self.healing.session_over();
@@ -269,11 +273,13 @@ impl Conversations {
     /// Does the work that is due, except for the control stream. Uploads go to `places` with the
     /// access token. They stop without `places`.
     pub(super) fn advance(&mut self, io: &mut Io, places: Option<&Places>, token: &str) {
+        self.advance_inbox(io);
         self.advance_expiry(io);
         self.advance_healing(io);
         self.advance_subscriptions(io);
         self.advance_files(io, places, token);
         self.advance_preferences(io);
+        self.advance_deliveries(io);
         self.advance_fetches(io);
         self.time_out_calls(io);
     }
@@ -292,7 +298,8 @@ impl Conversations {
     /// Answers [`Command::Settle`](super::Command::Settle) when the server has acknowledged
     /// everything, or if there is no session.
     pub(super) fn advance_settling(&mut self, io: &mut Io) {
-        if !self.settling.is_empty() && (self.session.is_none() || self.all.values().all(|conv| conv.is_settled())) {
+        let is_settled = || !self.is_reporting() && self.all.values().all(|conv| conv.is_settled());
+        if !self.settling.is_empty() && (self.session.is_none() || is_settled()) {
             for call in std::mem::take(&mut self.settling) {
                 io.done(call, Ok(Answer::Done));
             }
