@@ -248,7 +248,7 @@ async fn the_names_of_a_bot_get_accounts_only_for_new_messages() {
 /// The real parser of the clients reads what the importer writes.
 #[test]
 fn rendered_texts_show_their_characters_in_their_styles() {
-    let parts: Vec<_> = "a|é|字| |\n|*|**|_|__|~~|`|```|> |.|(|https://a.org/b".split('|').collect();
+    let parts: Vec<_> = "a|é|字| |\n|*|**|_|__|~|~~|`|```|> |.|(|https://a.org/b".split('|').collect();
     let mut state = 1u64;
     let mut dice = |sides: usize| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);

@@ -8,8 +8,16 @@ use rove_text::{EVERYONE, Mention, is_within_word, link, mentions};
 
 /// The fewest backticks of a fence around a block of code.
 const FENCE: usize = 3;
-/// The marks for bold, italic and struck text.
-const MARKS: [&str; 3] = ["**", "__", "~~"];
+/// The marks for bold, italic and struck text: the double ones, and then the single ones.
+const MARKS: [&str; 6] = ["**", "__", "~~", "*", "_", "~"];
+/// The index of the first single mark.
+const SINGLE: usize = 3;
+/// The punctuation after which a single mark can open.
+const OPENERS: &str = "([{\"'«“‘„¿¡—–「『（，。、：！？";
+/// The word joiner. A single mark beside it is text.
+const JOINER: char = '\u{2060}';
+/// The sign that replaces the `-` or `*` before an item of a list.
+const BULLET: &str = "•";
 
 /// A part of a text that looks the same throughout.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,10 +91,24 @@ pub(crate) fn spans_with(text: &str, formatted: bool, resolve: Resolve<'_>) -> V
             spans.push(code, SpanKind::CodeBlock, Style::default());
         } else {
             let quoted = line.strip_prefix("> ");
-            spans.tokens(tokens(quoted.unwrap_or(line), true), Style { quote: quoted.is_some(), ..Style::default() });
+            let (line, style) = (quoted.unwrap_or(line), Style { quote: quoted.is_some(), ..Style::default() });
+            let item = list_item(line);
+            if let Some((indentation, _)) = item {
+                spans.push(&[indentation, BULLET].concat(), SpanKind::Text, style);
+            }
+            spans.tokens(tokens(item.map_or(line, |(_, rest)| rest), true), style);
         }
     }
     spans.0
+}
+
+/// Splits an item of a list into its indentation and the text after its `-` or `*`.
+fn list_item(line: &str) -> Option<(&str, &str)> {
+    let item = line.trim_start_matches([' ', '\t']);
+    let rest = item.strip_prefix(['-', '*']).filter(|rest| rest.starts_with(' '))?;
+    // `* * *` is a rule, and no list.
+    let has_text = rest.contains(|letter: char| !letter.is_whitespace() && !matches!(letter, '-' | '*'));
+    has_text.then_some((&line[..line.len() - item.len()], rest))
 }
 
 /// Returns the number of backticks that begin a line after its indentation, and the rest.
@@ -122,11 +144,13 @@ impl Spans<'_> {
     }
 
     fn tokens(&mut self, tokens: Vec<Token<'_>>, mut style: Style) {
+        let mut is_on = [false; MARKS.len()];
         for token in tokens {
             match token {
-                Token::Mark(0) => style.bold = !style.bold,
-                Token::Mark(1) => style.italic = !style.italic,
-                Token::Mark(_) => style.struck = !style.struck,
+                Token::Mark(mark) => {
+                    is_on[mark] = !is_on[mark];
+                    [style.bold, style.italic, style.struck] = [0, 1, 2].map(|it| is_on[it] || is_on[SINGLE + it]);
+                }
                 Token::Part(text, SpanKind::Text) => self.text(text, style),
                 Token::Part(text, kind) => self.push(text, kind, style),
             }
@@ -152,24 +176,70 @@ enum Token<'a> {
     Mark(usize),
 }
 
+/// An opening mark. It stays text until its closing mark is found.
+#[derive(Clone, Copy)]
+struct Opening {
+    token: usize,
+    /// The place in the line after the mark.
+    end: usize,
+}
+
+fn is_visible(letter: char) -> bool {
+    !letter.is_whitespace()
+}
+
+/// Single marks are common in names, paths and formulas, so they need a clear border of a word.
+fn may_open(mark: usize, before: &str, after: &str, follows_opening: bool) -> bool {
+    let has_border = if mark < SINGLE {
+        !is_within_word(before, after, true)
+    } else {
+        let is_inside = before.ends_with(|last| is_visible(last) && !OPENERS.contains(last));
+        // `*.rs` and `~/src` are paths.
+        (follows_opening || !is_inside) && !after.starts_with(['.', '/', JOINER])
+    };
+    has_border && after.starts_with(is_visible)
+}
+
+fn may_close(mark: usize, before: &str, after: &str) -> bool {
+    let has_border = if mark < SINGLE {
+        !is_within_word(before, after, false)
+    } else {
+        !before.ends_with(JOINER) && !after.starts_with(|next: char| next.is_alphanumeric() || next == JOINER)
+    };
+    has_border && before.ends_with(is_visible)
+}
+
+/// Returns the link that begins a formatted text. Addresses can end with `_`, so a single mark at
+/// the end belongs to the link unless that mark is open.
+fn marked_link(text: &str, mut is_open: [bool; MARKS.len()]) -> Option<&str> {
+    let mut found = link(text, &MARKS[..SINGLE])?;
+    while let Some(mark) = (SINGLE..MARKS.len()).find(|mark| is_open[*mark] && found.ends_with(MARKS[*mark])) {
+        is_open[mark] = false;
+        let Some(shorter) = link(&found[..found.len() - 1], &MARKS[..SINGLE]) else { break };
+        found = shorter;
+    }
+    Some(found)
+}
+
 /// Finds the links of a line and, if it is formatted, its code and its pairs of marks.
 fn tokens(line: &str, formatted: bool) -> Vec<Token<'_>> {
     let mut tokens = Vec::new();
-    // The token of each opening mark. It stays text until its closing mark is found.
-    let mut open = [None; MARKS.len()];
-    let (mut done, mut at) = (0, 0);
+    let mut open = [None::<Opening>; MARKS.len()];
+    // `word` is the start of the last letter, link or code.
+    let (mut done, mut at, mut word) = (0, 0, 0);
     while let Some(letter) = line[at..].chars().next() {
         let (before, rest) = line.split_at(at);
         let run = &rest[..rest.len() - rest.trim_start_matches(letter).len()];
         let after = &rest[run.len()..];
-        let is_visible = |letter: char| !letter.is_whitespace();
         let found = if let Some(mark) = MARKS.iter().position(|mark| formatted && *mark == run) {
-            let closes = before.ends_with(is_visible) && !is_within_word(before, after, false);
-            if let Some(opening) = open[mark].take_if(|_| closes) {
-                tokens[opening] = Token::Mark(mark);
+            let follows_opening = open.iter().flatten().any(|opening| opening.end == at);
+            let closes = may_close(mark, before, after);
+            // `*_*` is a face, so single marks need a word between them.
+            if let Some(opening) = open[mark].take_if(|opening| closes && (mark < SINGLE || word >= opening.end)) {
+                tokens[opening.token] = Token::Mark(mark);
                 Some((Token::Mark(mark), run.len()))
-            } else if !is_within_word(before, after, true) && after.starts_with(is_visible) {
-                open[mark] = Some(tokens.len() + 1);
+            } else if may_open(mark, before, after, follows_opening) {
+                open[mark] = Some(Opening { token: tokens.len() + 1, end: at + run.len() });
                 Some((Token::Part(run, SpanKind::Text), run.len()))
             } else {
                 None
@@ -179,9 +249,12 @@ fn tokens(line: &str, formatted: bool) -> Vec<Token<'_>> {
         } else if before.ends_with(|last: char| last.is_ascii_alphanumeric()) {
             None
         } else {
-            link(rest, if formatted { &MARKS[..] } else { &[] })
-                .map(|link| (Token::Part(link, SpanKind::Link), link.len()))
+            let link = if formatted { marked_link(rest, open.map(|it| it.is_some())) } else { link(rest, &[]) };
+            link.map(|link| (Token::Part(link, SpanKind::Link), link.len()))
         };
+        if letter.is_alphanumeric() || letter == '`' || !letter.is_ascii() {
+            word = at;
+        }
         if let Some((token, length)) = found {
             tokens.extend([Token::Part(&line[done..at], SpanKind::Text), token]);
             at += length;
@@ -203,13 +276,13 @@ mod tests {
 
     #[test]
     fn the_longest_texts_of_open_marks_stay_one_span() {
-        for unit in ["*", "`", "**a ", "```a\n", "@", "http://. "] {
+        for unit in ["*", "`", "**a ", "_a ", "*_~", "```a\n", "@", "http://. "] {
             let text = unit.repeat(limits::BODY / unit.len());
             assert_eq!(spans(&text, true), [Span { text, kind: SpanKind::Text, style: Style::default() }]);
         }
     }
 
-    const TEXTS: &str = r"(\*\*|__|~~|```|> |http://|[*`@＠ \n.()é€田]|é){0,40}";
+    const TEXTS: &str = r"(\*\*|__|~~|```|> |http://|[-*_~`@＠ \n.()é€田]|é){0,40}";
 
     fn joined(text: &str, formatted: bool) -> String {
         spans(text, formatted).into_iter().map(|span| span.text).collect()
@@ -223,7 +296,7 @@ mod tests {
 
         #[test]
         fn formatting_removes_only_marks(text in TEXTS) {
-            let words = |text: &str| text.replace(['*', '_', '~', '`', '>', ' ', '\n'], "");
+            let words = |text: &str| text.replace(['*', '_', '~', '-', '•', '`', '>', ' ', '\n'], "");
             prop_assert_eq!(words(&joined(&text, true)), words(&text));
         }
     }

@@ -129,7 +129,7 @@ pub struct SendArgs {
     #[arg(long, value_name = "SEQ", value_parser = clap::value_parser!(u64).range(1..))]
     thread: Option<u64>,
 
-    /// Format the text: **bold**, __italic__, ~~struck~~, `code` and > quotes
+    /// Format the text: *bold*, _italic_, ~struck~, `code`, > quotes and - lists
     #[arg(long)]
     format: bool,
 

@@ -140,10 +140,13 @@ impl Writer {
     fn end_line(&mut self) {
         let mut pieces = trimmed(std::mem::take(&mut self.line));
         escape(&mut pieces);
+        escape_single_marks(&mut pieces);
         let line = marked(&pieces);
         if self.is_quote && !line.trim().is_empty() {
             self.text.push_str("> ");
-        } else if line.starts_with("> ") {
+        }
+        // A leading `- ` may become a bullet. A leading `* ` can also be a footnote or an action.
+        if line.trim_start().starts_with("* ") || (!self.is_quote && line.starts_with("> ")) {
             self.text.push(JOINER);
         }
         self.text.extend([&line, "\n"]);
@@ -191,7 +194,9 @@ fn escape(pieces: &mut [Piece]) {
         while let Some(letter) = rest.chars().next() {
             let (run, after) = rest.split_at(rest.len() - rest.trim_start_matches(letter).len());
             let is_word = |letter: char| letter.is_ascii_alphanumeric();
-            let belongs = letter.is_alphanumeric() || (letter.is_ascii_graphic() && !"<>\"`".contains(letter));
+            // A backtick ends a link, but the sign that replaces it is a letter.
+            let is_letter = letter.is_alphanumeric() || (letter == '`' && has_backticks);
+            let belongs = is_letter || (letter.is_ascii_graphic() && !"<>\"`".contains(letter));
             is_link = (is_link && belongs) || begins_link(&text, rest);
             // Within a word or a link, these characters are no marks.
             let is_inside = (is_link || text.ends_with(is_word)) && after.starts_with(is_word);
@@ -207,10 +212,36 @@ fn escape(pieces: &mut [Piece]) {
                 text.extend(is_cut.then_some(JOINER));
                 text.push_str(run);
             }
-            is_link &= !text[length..].contains([JOINER, GRAVE]);
+            is_link &= !text[length..].contains(JOINER);
             rest = after;
         }
         piece.text = text;
+    }
+}
+
+/// Puts a joiner before each single `*`, `_` or `~` that could open a style.
+fn escape_single_marks(pieces: &mut [Piece]) {
+    for mark in ['*', '_', '~'] {
+        let texts = pieces.iter().filter(|piece| !piece.is_code);
+        if texts.map(|piece| piece.text.matches(mark).count()).sum::<usize>() < 2 {
+            continue;
+        }
+        for piece in pieces.iter_mut().filter(|piece| !piece.is_code) {
+            let (mut text, mut link_end) = (String::new(), 0);
+            for (at, letter) in piece.text.char_indices() {
+                let (before, rest) = piece.text.split_at(at);
+                if at >= link_end && begins_link(before, rest) {
+                    link_end = at + rove_text::link(rest, &MARKS).map_or(0, str::len);
+                }
+                let is_inside = before.ends_with(|last: char| last.is_alphanumeric() || [mark, JOINER].contains(&last));
+                let is_opening = |after: &str| !after.starts_with([mark, JOINER, ' ']);
+                if at >= link_end && !is_inside && rest.strip_prefix(mark).is_some_and(is_opening) {
+                    text.push(JOINER);
+                }
+                text.push(letter);
+            }
+            piece.text = text;
+        }
     }
 }
 
