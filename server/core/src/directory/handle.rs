@@ -44,15 +44,21 @@ pub enum HandleError {
     #[error("the handle is too long; it may have at most {} bytes", limits::HANDLE)]
     TooLong,
     /// The character is not allowed in a handle, or not at its beginning.
-    #[error(
-        "a handle may not {verb} {0:?} (U+{code:04X}); use letters and digits of any script, and \
-         ASCII punctuation except @ and :",
-        verb = if is_identifying(*.0) && !forbidden(*.0) { "begin with" } else { "contain" },
-        code = u32::from(*.0)
-    )]
+    #[error("{}", refusal(*.0))]
     Character(char),
     #[error("the handle `everyone` is reserved, because @everyone addresses a whole group; choose another one")]
     Reserved,
+}
+
+/// Explains a refused character. Only one that may be invisible or confusing gets its code.
+fn refusal(bad: char) -> String {
+    let verb = if is_identifying(bad) && !forbidden(bad) { "begin with" } else { "contain" };
+    let name = match bad {
+        ' ' => return "a handle may not contain spaces; write it as one word, such as anna_berg".to_owned(),
+        '!'..='~' => format!("{bad:?}"),
+        _ => format!("{bad:?} (U+{:04X})", u32::from(bad)),
+    };
+    format!("a handle may not {verb} {name}; use letters, digits and signs such as _ . -")
 }
 
 impl Handle {
@@ -339,6 +345,8 @@ mod tests {
         }
         let error = Handle::parse("alice\u{3164}").unwrap_err().to_string();
         assert!(error.contains("(U+3164)"), "{error}");
+        let error = Handle::parse("anna berg").unwrap_err().to_string();
+        assert!(error.starts_with("a handle may not contain spaces;"), "{error}");
         assert_eq!(Handle::parse("\u{301}alice"), Err(HandleError::Character('\u{301}')));
     }
 
