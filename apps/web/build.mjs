@@ -7,6 +7,7 @@ import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { build } from "esbuild";
+import { emojiData } from "./emoji.mjs";
 import * as icon from "./icon.mjs";
 
 /** 50 kB with Brotli: the first screen, Preact, and the part of the package in the tab. */
@@ -72,6 +73,7 @@ async function addScripts() {
 
 const { resolve } = createRequire(import.meta.url);
 for (const name of ["worker.js", "rove.wasm"]) addAsset(name, readFileSync(resolve(`rove-client/${name}`)));
+addAsset("emoji.json", emojiData());
 addAsset("icon.svg", icon.svg);
 for (const size of [192, 512]) addAsset(`icon-${size}.png`, icon.png(size));
 for (const name of late(".css")) addAsset(name, await bundle(`src/late/${name}`));
@@ -87,6 +89,9 @@ files.set(
   "/sw.js",
   await bundle("src/platform/service-worker.ts", { ASSETS: assets, SHELL: shell }, { format: "iife" }),
 );
+
+// The template for translators. The page does not load it, so the service worker keeps no copy.
+files.set("/template.json", readFileSync("languages/en.json"));
 
 const manifest = {
   id: "/",

@@ -76,12 +76,12 @@ for (const name of BROWSERS) {
       await bothHave("half a thought");
     });
 
-    await step("the Back button closes the menu of the page that it leaves", async () => {
+    await step("the Back button closes a menu", async () => {
       await alice.click("Conversation options");
       await alice.element("[role=menu]");
       await alice.page.evaluate(() => history.back());
       await alice.misses("", "[role=menu]");
-      await alice.enter("bob");
+      await alice.sees("bob", ".identity");
     });
 
     await step("two tabs show the same, and the second continues without the first", async () => {
@@ -132,7 +132,7 @@ for (const name of BROWSERS) {
     await alice.sees("Create your account", "h1");
     await alice.fill({ Username: "alice smith", Password: PASSWORD });
     await alice.click("Create account");
-    await alice.sees("A username may not contain", "[role=alert]");
+    await alice.sees("A username may not contain spaces", "[role=alert]");
     await alice.fill({ Username: " @alice " });
     await alice.click("Create account");
     await alice.connected();

@@ -245,9 +245,9 @@ async function manage({ step, server, browser, alice, bob, invitation }: World, 
   });
 
   await step("somebody without an account joins with a link, and is approved", async () => {
-    await alice.click("Create a link", "An admin approves");
+    await alice.click("Create a join link", "An admin approves");
     await alice.submit("Create link");
-    const field = await alice.element("input", "Invitation link");
+    const field = await alice.element("input", "Join link");
     const link = await field.evaluate((input) => (input as HTMLInputElement).value);
     const dora = await Tab.open(await browser.createBrowserContext(), `${server.url}/j${new URL(link).hash}`);
     await dora.sees("You are invited", ".note");
@@ -255,7 +255,7 @@ async function manage({ step, server, browser, alice, bob, invitation }: World, 
     await dora.fill({ Username: "dora", Password: PASSWORD, "Invitation code": invitation() });
     await dora.click("Create account");
     await dora.sees("Join a group", "h2");
-    await dora.submit("Join");
+    await dora.submit("Ask to join");
     await dora.sees("An admin must approve");
     await alice.sees("Asking to join", "h3");
     await alice.page.$eval(".details", (details) => details.scrollTo(0, 0));
@@ -394,7 +394,7 @@ async function organize({ step, alice }: World, direct: Conversation, group: Con
     await alice.misses("", ".sidebar");
     await alice.press(".text", "life jackets", "tap");
     await alice.press(".message:focus-within button", "React", "tap");
-    await alice.press(".emoji button", "✅", "tap");
+    await alice.press(".emoji button", "check mark button", "tap");
     await itemOf(group, "the reaction", ({ reactions }) => reactions[0]?.text === "✅");
     // A phone opens its camera app, through a file chooser.
     await choose(alice, [fileOf("snap.txt", "")], "Attach", "Camera");

@@ -1,18 +1,21 @@
 import type { RefObject } from "preact";
 import { useId, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Account, TimelineItem } from "rove-client";
+import type { TimelineItem } from "rove-client";
+import { emoji, showPicker } from "../emoji/popup.tsx";
 import { AttachButton, DropZone, pastedFiles } from "../files/attach.tsx";
 import { FirstThumbnail } from "../files/thumbnail.tsx";
 import type { Attached } from "../files/tray.ts";
 import { type Extras, Later, extras, withExtras } from "../later.tsx";
 import { touch } from "../platform/files.ts";
+import { ignore } from "../state/errors.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
-import { showMenu, showPopup } from "../ui/menu.tsx";
-import { Editor } from "./editor.ts";
+import { showMenu } from "../ui/menu.tsx";
+import type { Choice } from "./completion.tsx";
+import { EMOJI_NAME, Editor } from "./editor.ts";
+import { replace } from "./field.ts";
 import { type Pane, useChat } from "./model.ts";
-import { EmojiGrid } from "./reactions.tsx";
 import { summarize } from "./text.tsx";
 
 const STYLES = [
@@ -22,7 +25,8 @@ const STYLES = [
   { icon: "code", label: t("Code"), mark: "`", key: undefined },
 ] as const;
 
-const MARKS = /\*\*|__|~~|`|^> /m;
+/** What formatting could change in a pasted text: marks, lists and the names of emoji. */
+const MARKS = /\*\*|__|~~|`|^> |^[ \t]*[-*] |(?<![\w/=-])([*_~:])\S.*\1/m;
 
 export function Composer({ pane }: { pane: Pane }) {
   const chat = useChat();
@@ -73,35 +77,36 @@ function Input({ editor, field, onRecord }: InputProps) {
   const isEmpty = !text && !editor.isCaption;
   useField(field, editor);
 
-  /** Replaces a range, by default the selection. */
-  function insert(piece: string, from = field.current.selectionStart, to = field.current.selectionEnd) {
-    field.current.setRangeText(piece, from, to, "end");
-    field.current.focus();
-    editor.type(field.current.value);
-  }
-  function surround(mark: string) {
-    const { selectionStart: from, selectionEnd: to } = field.current;
-    insert(mark + text.slice(from, to) + mark);
-    field.current.setSelectionRange(from + mark.length, to + mark.length);
-  }
+  const insert = (piece: string, from?: number, to?: number) => replace(field.current, piece, from, to);
+  const toggle = (mark: string) =>
+    withExtras(({ toggleMark }) => {
+      const { value, selectionStart, selectionEnd } = field.current;
+      const { piece, start, end, selection } = toggleMark(value, selectionStart, selectionEnd, mark);
+      insert(piece, start, end);
+      field.current.setSelectionRange(...selection);
+    });
 
   const listId = useId();
   const [list, setList] = useState({ caret: 0, selected: 0 });
   const late = extras.value;
-  const { start, accounts } = late?.complete(chat, text.slice(0, list.caret)) ?? { start: 0, accounts: [] };
+  const before = text.slice(0, list.caret);
+  const offer =
+    late?.offerMentions(chat, pane, before) ??
+    (editor.isFormatted ? emoji.loaded.value?.offerEmoji(before) : undefined);
   const closeList = () => setList({ caret: 0, selected: 0 });
-  const mention = ({ handle }: Account) => (insert(`@${handle} `, start, list.caret), closeList());
+  const choose = (choice: Choice) => (insert(choice.insert, offer!.start, list.caret), choice.onPick?.(), closeList());
 
   /** Returns what a key does, if it is not the usual. */
   function actionOf({ key, shiftKey, ctrlKey, metaKey }: KeyboardEvent): (() => unknown) | undefined {
     const style = (ctrlKey || metaKey) && STYLES.find((it) => it.key === key);
-    if (style) return () => surround(style.mark);
-    if (accounts.length > 0) {
-      const move = (by: number) => () => setList({ ...list, selected: (list.selected + by) % accounts.length });
-      const pick = () => mention(accounts[list.selected] ?? accounts[0]!);
+    if (style) return () => toggle(style.mark);
+    if (offer) {
+      const { choices } = offer;
+      const move = (by: number) => () => setList({ ...list, selected: (list.selected + by) % choices.length });
+      const pick = () => choose(choices[list.selected] ?? choices[0]!);
       return {
         ArrowDown: move(1),
-        ArrowUp: move(accounts.length - 1),
+        ArrowUp: move(choices.length - 1),
         Enter: pick,
         Tab: pick,
         Escape: closeList,
@@ -117,6 +122,12 @@ function Input({ editor, field, onRecord }: InputProps) {
     const action = actionOf(event);
     if (action) (event.preventDefault(), action());
   }
+  function onInput({ data }: InputEvent) {
+    const { value, selectionStart: caret } = field.current;
+    editor.type(value);
+    setList({ caret, selected: 0 });
+    if (editor.isFormatted) expandName(field.current, data);
+  }
   function onPaste(event: ClipboardEvent) {
     const files = isEdit ? [] : pastedFiles(event.clipboardData);
     if (files.length > 0) (event.preventDefault(), tray.add(files));
@@ -125,19 +136,13 @@ function Input({ editor, field, onRecord }: InputProps) {
 
   // The second half of a double click on "Send" must not switch on the microphone.
   const record = ({ detail }: MouseEvent) => detail < 2 && onRecord();
-  const styles = STYLES.map((style) => ({ ...style, run: () => surround(style.mark) }));
+  const styles = STYLES.map((style) => ({ ...style, run: () => toggle(style.mark) }));
   const label = editor.isCaption ? t("Caption") : pane.root ? t("Reply in thread") : t("Message");
   return (
     <div class="input">
-      {late && accounts.length > 0 && (
-        <late.Completions id={listId} accounts={accounts} selected={list.selected} onPick={mention} />
-      )}
+      {late && offer && <late.Completions id={listId} offer={offer} selected={list.selected} onPick={choose} />}
       {!isEdit && <AttachButton tray={tray} />}
-      <IconButton
-        icon="smile"
-        label={t("Emoji")}
-        onClick={(event) => showPopup(event, t("Emoji"), <EmojiGrid onPick={insert} />)}
-      />
+      <IconButton icon="smile" label={t("Emoji")} onClick={(event) => showPicker(event, t("Emoji"), insert)} />
       <textarea
         ref={field}
         rows={1}
@@ -145,13 +150,10 @@ function Input({ editor, field, onRecord }: InputProps) {
         aria-label={label}
         placeholder={label}
         aria-autocomplete="list"
-        aria-controls={accounts.length > 0 ? listId : undefined}
-        aria-activedescendant={accounts.length > 0 ? `${listId}-${list.selected}` : undefined}
+        aria-controls={offer && listId}
+        aria-activedescendant={offer && `${listId}-${list.selected}`}
         value={text}
-        onInput={({ currentTarget }) => {
-          editor.type(currentTarget.value);
-          setList({ caret: currentTarget.selectionStart, selected: 0 });
-        }}
+        onInput={onInput}
         onPaste={onPaste}
         onKeyDown={onKeyDown}
         onBlur={closeList}
@@ -169,6 +171,18 @@ function Input({ editor, field, onRecord }: InputProps) {
       )}
     </div>
   );
+}
+
+/** Loads the names of emoji when one begins, and replaces a name when its last colon is typed. */
+function expandName(field: HTMLTextAreaElement, typed: string | null): void {
+  if (!EMOJI_NAME.test(field.value)) return;
+  emoji.load().catch(ignore);
+  if (typed !== ":") return;
+  // A browser runs no editing command within the event of another.
+  setTimeout(() => {
+    const name = emoji.loaded.value?.finishName(field.value.slice(0, field.selectionStart));
+    if (name && document.activeElement === field) replace(field, name.emoji, name.start, name.end);
+  });
 }
 
 /** Handles the focus and the height of the field, and saves the draft when the composer goes. */
@@ -197,7 +211,9 @@ function useField(field: RefObject<HTMLTextAreaElement>, editor: Editor): void {
 
 /** The lines above the field: what it answers or edits, and whether marks count. */
 function Context({ editor: { pane, isVerbatim, isCaption } }: { editor: Editor }) {
-  const { item, isEdit } = pane.subject.value ?? {};
+  const { item: chosen, isEdit } = pane.subject.value ?? {};
+  // The message can be edited or deleted while the user writes.
+  const item = chosen && (pane.items.value.find(({ id }) => id === chosen.id) ?? chosen);
   return (
     <>
       {item && (
@@ -214,7 +230,7 @@ function Context({ editor: { pane, isVerbatim, isCaption } }: { editor: Editor }
                   ? t("Reply to yourself")
                   : t("Reply to {name}", { name: item.authorName })}
             </bdi>
-            <small>{summarize(item)}</small>
+            <small dir="auto">{summarize(item)}</small>
           </span>
           <IconButton icon="close" label={t("Cancel")} onClick={() => (pane.subject.value = undefined)} />
         </div>

@@ -2,12 +2,19 @@
 
 import { signal } from "@preact/signals";
 import type { TimelineItem } from "rove-client";
+import { emoji } from "../emoji/popup.tsx";
 import { Tray } from "../files/tray.ts";
 import { attempt, ignore } from "../state/errors.ts";
 import type { Chat, Pane } from "./model.ts";
 
 /** 400 ms: a pause in typing, so that not every key writes to the store. */
 const SAVE_MS = 400;
+
+/** 2 s: the longest wait for the list of emoji. After it, a name is sent as text. */
+const EMOJI_MS = 2_000;
+
+/** What may be the name of an emoji, or its beginning. */
+export const EMOJI_NAME = /(?<![a-z\d:]):[\w+-]/i;
 
 /** The client stores one draft for a conversation. Those of threads last as long as the page. */
 const threadDrafts = new Map<string, string>();
@@ -66,16 +73,27 @@ export class Editor {
     else this.chat.conversation.saveDraft(this.#draft).catch(ignore);
   };
 
+  /** True if marks and the names of emoji count in the text. */
+  get isFormatted(): boolean {
+    const { item, isEdit } = this.pane.subject.value ?? {};
+    return isEdit ? item!.isFormatted : !this.isVerbatim.value;
+  }
+
   async submit(): Promise<void> {
+    if (this.isFormatted && EMOJI_NAME.test(this.text.value)) {
+      const loading = emoji.load().then((it) => it.loadFor(this.text.value));
+      await Promise.race([loading.catch(ignore), new Promise((resolve) => setTimeout(resolve, EMOJI_MS))]);
+    }
     const { conversation } = this.chat;
     const { subject, sent, root } = this.pane;
     const about = subject.value;
-    const text = this.text.value.trimEnd();
+    const typed = this.text.value.trimEnd();
+    const text = (this.isFormatted && emoji.loaded.value?.withEmoji(typed)) || typed;
     const { isCaption } = this;
     if (!text && !isCaption) return;
     subject.value = undefined;
     if (about?.isEdit) {
-      if (text !== about.item.text) await attempt(conversation.edit(about.item.id, text));
+      if (typed !== about.item.text) await attempt(conversation.edit(about.item.id, text));
       return;
     }
     const options = { replyTo: about?.item.id, thread: root, formatted: !this.isVerbatim.value };

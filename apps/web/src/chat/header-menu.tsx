@@ -2,11 +2,13 @@
 
 import { conversationActions } from "../list/menus.tsx";
 import { searchIn } from "../list/search.tsx";
+import { touch } from "../platform/files.ts";
 import { titleOf } from "../state/conversations.ts";
 import { FormDialog, show } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
 import { t } from "../ui/language.ts";
 import { showMenu } from "../ui/menu.tsx";
+import { showKeys } from "./keys.tsx";
 import type { Chat } from "./model.ts";
 
 export function showHeaderMenu(event: Event, chat: Chat): void {
@@ -16,6 +18,7 @@ export function showHeaderMenu(event: Event, chat: Chat): void {
     { icon: "picture", label: t("Pictures and files"), run: () => chat.go({ panel: "files" }) },
     { icon: "search", label: t("Search in this chat"), run: () => searchIn(summary.id, titleOf(summary)) },
     { icon: "clock", label: t("Go to date"), run: () => show(<DateDialog chat={chat} />) },
+    !touch.matches && { icon: "device", label: t("Keyboard shortcuts"), run: showKeys },
     ...conversationActions(summary),
   ]);
 }

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import type { Conversation, TimelineItem } from "rove-client";
 import { isLink } from "../files/attachments.tsx";
 import { saveAll } from "../files/transfer.tsx";
+import { showProfile } from "../later.tsx";
 import { use } from "../list/actions.tsx";
 import { report } from "../list/menus.tsx";
 import { copy } from "../platform/files.ts";
@@ -13,26 +14,35 @@ import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { addressOf } from "../state/route.ts";
 import { client } from "../state/session.ts";
-import { ConversationAvatar, LineButton, Person } from "../ui/basics.tsx";
+import { ConversationAvatar, IconButton, LineButton, Person } from "../ui/basics.tsx";
 import { Dialog, confirm, dismiss, show } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
 import { t } from "../ui/language.ts";
 import { showMenu } from "../ui/menu.tsx";
 import { containing } from "../ui/spelling.ts";
 import type { Chat, Pane } from "./model.ts";
-import { EmojiGrid, toggleReaction } from "./reactions.tsx";
+import { Excerpt } from "./quote.tsx";
+import { pickReaction, toggleReaction } from "./reactions.tsx";
 
 export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: TimelineItem): void {
   const { conversation, summary } = chat;
   const { id, isMine, position, thread } = item;
   const copyText = !!item.text && ({ icon: "copy", label: t("Copy text"), run: () => copy(item.text) } as const);
   const files = item.files.filter((file) => !isLink(file));
+  // On a phone, the menu is a sheet that can cover its message.
+  const excerpt = (
+    <div class="quote narrow">
+      <Excerpt item={item} />
+    </div>
+  );
   if (!position) {
     const cancel = () => attempt(conversation.cancel(id));
-    return showMenu(event, t("Message"), [
-      copyText,
-      { icon: "trash", label: t("Do not send"), run: cancel, isDangerous: true },
-    ]);
+    return showMenu(
+      event,
+      t("Message"),
+      [copyText, { icon: "trash", label: t("Do not send"), run: cancel, isDangerous: true }],
+      excerpt,
+    );
   }
 
   const canPost = chat.canPost.value;
@@ -80,10 +90,27 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
           label: t("Seen by"),
           run: () => show(<SeenDialog chat={chat} item={item} />),
         },
+      !isMine && { icon: "info", label: t("Show the author"), run: () => showProfile(item.author) },
       !isMine && { icon: "flag", label: t("Report"), run: reportIt, isDangerous: true },
       (isMine || chat.isAdmin.value) && { icon: "trash", label: t("Delete"), run: remove, isDangerous: true },
     ],
-    canPost && <EmojiGrid limit={6} onPick={(emoji) => toggleReaction(chat, item, emoji)} />,
+    <>
+      {excerpt}
+      {canPost && <QuickReactions chat={chat} item={item} />}
+    </>,
+  );
+}
+
+const QUICK = ["👍", "❤️", "😂", "😮", "😢", "🙏"];
+
+function QuickReactions({ chat, item }: { chat: Chat; item: TimelineItem }) {
+  return (
+    <div class="emoji quick" role="group" aria-label={t("Emoji")}>
+      {QUICK.map((emoji) => (
+        <button onClick={() => (dismiss(), void toggleReaction(chat, item, emoji))}>{emoji}</button>
+      ))}
+      <IconButton icon="plus" label={t("More emoji")} onClick={(event) => pickReaction(event, chat, item)} />
+    </div>
   );
 }
 

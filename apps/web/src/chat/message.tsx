@@ -2,17 +2,16 @@ import { useComputed } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import type { Replies, TimelineItem } from "rove-client";
 import { Attachments, LinkCard, Upload, isLink } from "../files/attachments.tsx";
-import { FirstThumbnail } from "../files/thumbnail.tsx";
-import { withMenu } from "../later.tsx";
+import { showProfile, withMenu } from "../later.tsx";
 import { type Explanations, attempt, describe } from "../state/errors.ts";
-import { useLoad } from "../state/hooks.ts";
 import { Avatar, IconButton, hueOf } from "../ui/basics.tsx";
 import { formatPercent, formatFull, formatMoment, formatTime } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
 import { plural, t } from "../ui/language.ts";
 import { type Pane, useChat } from "./model.ts";
+import { Quote } from "./quote.tsx";
 import { Reactions, pickReaction } from "./reactions.tsx";
-import { RichText, summarize } from "./text.tsx";
+import { RichText, isForMe, summarize } from "./text.tsx";
 
 interface MessageProps {
   item: TimelineItem;
@@ -50,7 +49,9 @@ function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
     // Links and selected text keep the menu of the browser.
     if (!(event.target as Element).closest("a") && getSelection()?.isCollapsed) openMenu(event);
   }
-  const flags = { mine: isMine, continues, target: isTarget, mentioned: item.mentionsMe };
+  const mentioned = item.mentionsMe && item.spans.some(isForMe);
+  const flags = { mine: isMine, continues, target: isTarget, mentioned, answers: item.mentionsMe && !mentioned };
+  const showAuthor = () => showProfile(author);
   return (
     <article
       class={["message", ...Object.entries(flags).flatMap(([name, isSet]) => (isSet ? name : []))].join(" ")}
@@ -60,13 +61,19 @@ function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
       onKeyDown={(event) => event.key === "Enter" && event.target === event.currentTarget && openMenu(event)}
     >
       {chat.isGroup && !isMine && (
-        <div class="gutter">{showsAuthor && <Avatar id={author} name={authorName} avatar={item.authorAvatar} />}</div>
+        <div class="gutter" onClick={showsAuthor ? showAuthor : undefined}>
+          {showsAuthor && <Avatar id={author} name={authorName} avatar={item.authorAvatar} />}
+        </div>
       )}
       <div class="content">
         <div class="bubble" onContextMenu={onContextMenu}>
-          <bdi class={showsAuthor ? "author" : "unseen"} data-hue={hueOf(author)}>
-            {isMine ? t("You") : authorName}
-          </bdi>
+          {showsAuthor && authorName ? (
+            <button class="author" data-hue={hueOf(author)} tabIndex={-1} onClick={showAuthor}>
+              <bdi>{authorName}</bdi>
+            </button>
+          ) : (
+            <bdi class="unseen">{isMine ? t("You") : authorName}</bdi>
+          )}
           {item.isForwarded && (
             <small class="forwarded">
               <Icon name="forward" /> {t("Forwarded")}
@@ -166,21 +173,6 @@ function Facts({ item }: { item: TimelineItem }) {
       )}
       {showsReceipt && <Icon {...RECEIPTS[receipt.value]} />}
     </span>
-  );
-}
-
-function Quote({ position, near }: { position: number; near?: TimelineItem }) {
-  const chat = useChat();
-  const { value: far } = useLoad(() => (near ? undefined : chat.conversation.message(position)), [!near]);
-  const quoted = near ?? far;
-  return (
-    <button class="quote" onClick={() => chat.go({ at: position, thread: quoted?.thread })}>
-      {quoted && <FirstThumbnail files={quoted.files} />}
-      <span class="stack">
-        <bdi>{quoted?.isMine ? t("You") : (quoted?.authorName ?? t("Reply to"))}</bdi>
-        <span>{quoted ? summarize(quoted) : t("An earlier message")}</span>
-      </span>
-    </button>
   );
 }
 

@@ -1,31 +1,14 @@
 import type { TimelineItem } from "rove-client";
+import { showPicker } from "../emoji/popup.tsx";
 import { nameOf } from "../state/accounts.ts";
 import { attempt } from "../state/errors.ts";
 import { client } from "../state/session.ts";
-import { dismiss } from "../ui/dialog.tsx";
 import { listOf } from "../ui/format.ts";
 import { formatNumber, t } from "../ui/language.ts";
-import { showPopup } from "../ui/menu.tsx";
 import { type Chat, useChat } from "./model.ts";
 
-/** The first six are also in the menu of a message. The system's keyboard has all others. */
-const EMOJI = (
-  "👍 ❤️ 😂 😮 😢 🙏 🎉 👀 ✅ 🔥 👏 🙌 💯 🚀 👋 👌 😀 😊 😉 😍 😎 🤔 😅 🤣 🙂 🙃 😴 🥳 😭 😡 🤯 🤷 " +
-  "👎 💪 🤝 🤞 ❌ ❓ ⭐ 💡 ☕ 🍕 🍻 🎂 ☀️ 🌈 🌱 🐈"
-).split(" ");
-
-export function EmojiGrid({ limit, onPick }: { limit?: number; onPick(emoji: string): unknown }) {
-  return (
-    <div class="emoji" role="group" aria-label={t("Emoji")}>
-      {EMOJI.slice(0, limit).map((emoji) => (
-        <button onClick={() => (dismiss(), onPick(emoji))}>{emoji}</button>
-      ))}
-    </div>
-  );
-}
-
 export function pickReaction(event: Event, chat: Chat, item: TimelineItem): void {
-  showPopup(event, t("React"), <EmojiGrid onPick={(emoji) => toggleReaction(chat, item, emoji)} />);
+  showPicker(event, t("React"), (emoji) => toggleReaction(chat, item, emoji));
 }
 
 export function toggleReaction(

@@ -46,9 +46,9 @@ export class Scroller {
     this.#settle();
   }
 
-  /** Scrolls a row into the upper part of the screen. */
-  show(row: HTMLElement): void {
-    this.element.scrollTop = row.offsetTop - this.element.clientHeight / 3;
+  /** Scrolls a row to `offset` pixels below the top, by default into the upper part of the screen. */
+  show(row: HTMLElement, offset = this.element.clientHeight / 3): void {
+    this.element.scrollTop = row.offsetTop - offset;
     this.#settle();
   }
 

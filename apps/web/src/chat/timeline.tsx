@@ -33,18 +33,18 @@ export function Timeline({ pane }: { pane: Pane }) {
   // The line above the unread messages stays while they are read, until the user writes or leaves.
   const { read, unread } = useMemo(() => chat.summary.peek(), [isVisible.value, pane.sent.value]);
 
+  const viewport = useMemo(() => new Viewport(chat, pane), []);
   // The position around which the feed is opened. Without one, it shows the newest messages.
-  const [origin, setOrigin] = useState({ position: at });
+  const [origin, setOrigin] = useState(() => ({ position: at ?? viewport.resume() }));
   const { items = [], feed } = useFeed(() => {
     if (root) return conversation.thread(root);
     return origin.position
-      ? conversation.timelineAt(origin.position)
+      ? conversation.timelineAt(origin.position, 2 * FIRST)
       : conversation.timeline(Math.min(FIRST + unread, MOST));
   }, [origin]);
   pane.items.value = items;
 
   const element = useRef<HTMLDivElement>(null);
-  const viewport = useMemo(() => new Viewport(chat, pane), []);
   function jump(target: Target) {
     viewport.target = target;
     const isLoaded = typeof target === "number" ? viewport.covers(target) : feed?.isNewest;
@@ -94,6 +94,7 @@ export function Timeline({ pane }: { pane: Pane }) {
           })}
         </div>
       </div>
+      <FloatingDate viewport={viewport} />
       <Shortcuts viewport={viewport} showEnd={() => jump("end")} />
       {!root && <Typing />}
     </div>
@@ -115,6 +116,16 @@ function useNews(chat: Chat, items: readonly TimelineItem[], isNewest: boolean):
     const last = news.findLast(({ isMine, kind }) => !isMine && kind === "message");
     if (last) announce(t("{author}: {text}", { author: last.authorName, text: summarize(last) }));
   }, [items]);
+}
+
+/** Screen readers have the dates between the messages. */
+function FloatingDate({ viewport }: { viewport: Viewport }) {
+  const timeMs = viewport.dayMs.value;
+  return timeMs === undefined ? null : (
+    <p class="floating-date" aria-hidden="true">
+      {formatDay(timeMs)}
+    </p>
+  );
 }
 
 function Shortcuts({ viewport, showEnd }: { viewport: Viewport; showEnd(): void }) {

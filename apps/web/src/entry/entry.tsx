@@ -8,6 +8,7 @@ import { begin, farewell } from "../state/session.ts";
 import { Logo } from "../ui/basics.tsx";
 import { Field, Form, PasswordField } from "../ui/form.tsx";
 import { rich, t } from "../ui/language.ts";
+import { lacksCodes } from "./recovery.tsx";
 
 const SCREENS = {
   logIn: { title: t("Log in to Rove"), Fields: LogIn },
@@ -81,6 +82,7 @@ function SignUp() {
       const options = { deviceName: deviceName(), invitation: invitation || undefined };
       const client = await Client.signUp(location.origin, handle, password, options);
       if (name) await attempt(client.setName(name));
+      lacksCodes.value = client.account;
       begin(client);
     } catch (error) {
       if ((error as RoveError).code === "forbidden") setNeedsInvitation(true);

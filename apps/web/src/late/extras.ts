@@ -4,8 +4,10 @@
 import "../platform/keyboard.ts";
 import "../platform/taps.ts";
 
-export { Completions, complete } from "../chat/completion.tsx";
+export { Completions, offerMentions } from "../chat/completion.tsx";
 export { showHeaderMenu } from "../chat/header-menu.tsx";
+export { showKeys } from "../chat/keys.tsx";
+export { toggleMark } from "../chat/marks.ts";
 export { showMessageMenu } from "../chat/message-menu.tsx";
 export { showCamera } from "../files/camera.tsx";
 export { Gallery } from "../files/gallery.tsx";
@@ -15,9 +17,14 @@ export { showViewer } from "../files/viewer.tsx";
 export { showJoin } from "../list/join.tsx";
 export { block, report, showRowMenu } from "../list/menus.tsx";
 export { showNewChat } from "../list/new-chat.tsx";
+export { showProfile } from "../list/profile.tsx";
 export { Results } from "../list/results.tsx";
+export { Threads } from "../list/threads.tsx";
 export { Details } from "../panel/details.tsx";
 export { Pins } from "../panel/pins.tsx";
+export { followAlerts } from "../platform/alerts.ts";
 export { renewPush } from "../platform/subscription.ts";
 export { applyUpdate, installServiceWorker } from "../platform/updates.ts";
+export { showRecovery } from "../settings/account.tsx";
+export { NotificationOffer } from "../settings/notifications.tsx";
 export { Settings } from "../settings/settings.tsx";

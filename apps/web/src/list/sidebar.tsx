@@ -2,9 +2,11 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Filter } from "rove-client";
+import { RecoveryOffer } from "../entry/recovery.tsx";
 import { Later, showNewChat, withExtras } from "../later.tsx";
 import { hasUpdate } from "../platform/install.ts";
 import { accountOf, usePresence } from "../state/accounts.ts";
+import { requests as waiting } from "../state/conversations.ts";
 import { attempt } from "../state/errors.ts";
 import { useFeed } from "../state/hooks.ts";
 import { SETTINGS, go } from "../state/route.ts";
@@ -16,7 +18,7 @@ import { moveFocus } from "../ui/menu.tsx";
 import { enter } from "./actions.tsx";
 import { ConnectionBanner } from "./connection.tsx";
 import { Row } from "./row.tsx";
-import { query, scope, searchField } from "./search.tsx";
+import { endSearch, filters, opensFirst, query, scope, searchField } from "./search.tsx";
 
 type View = Exclude<Filter, "anyStanding" | "direct"> | "mentions";
 
@@ -37,19 +39,20 @@ const CHIPS: View[] = ["all", "unread", "mentions", "groups", "favourites"];
 const PAGE = 100;
 
 export function Sidebar() {
-  const [view, setView] = useState<View>("all");
-  const isChip = CHIPS.includes(view);
+  const [view, setView] = useState<View | "threads">("all");
+  const isChip = CHIPS.includes(view as View);
   return (
     <nav class="sidebar" aria-label={t("Conversations")}>
       <div class="bar">
         {!isChip && <IconButton icon="back" label={t("Back to all chats")} onClick={() => setView("all")} />}
-        <h1 class="grow">{isChip ? t("Chats") : VIEWS[view][0]}</h1>
+        <h1 class="grow">{isChip ? t("Chats") : view === "threads" ? t("Threads") : VIEWS[view][0]}</h1>
+        {isChip && <IconButton icon="thread" label={t("Threads")} onClick={() => setView("threads")} />}
         <IconButton icon="notes" label={t("Notes")} onClick={() => attempt(enter(client.notes()))} />
         <IconButton icon="plus" label={t("New chat")} class="primary" onClick={showNewChat} />
       </div>
       <ConnectionBanner />
       <SearchField />
-      {query.value.trim() ? (
+      {query.value.trim() || filters.value ? (
         <Later show={({ Results }) => <Results />} />
       ) : (
         <>
@@ -62,9 +65,10 @@ export function Sidebar() {
               ))}
             </div>
           )}
-          <List view={view} setView={setView} />
+          {view === "threads" ? <Later show={({ Threads }) => <Threads />} /> : <List view={view} setView={setView} />}
         </>
       )}
+      <Later isOptional show={({ NotificationOffer }) => <NotificationOffer />} />
       {hasUpdate.value && (
         <LineButton
           icon="download"
@@ -73,6 +77,7 @@ export function Sidebar() {
           onClick={() => withExtras((it) => it.applyUpdate())}
         />
       )}
+      <RecoveryOffer />
       <button class="line me" onClick={() => go(SETTINGS)}>
         <Person account={accountOf(client.account)} />
         <Icon name="settings" label={t("Settings")} />
@@ -111,14 +116,22 @@ function SearchField() {
         aria-label={t("Search")}
         placeholder={t("Search")}
         value={query.value}
-        onInput={({ currentTarget }) => (query.value = currentTarget.value)}
-        onKeyDown={enterList}
+        onInput={({ currentTarget }) => ((query.value = currentTarget.value), (opensFirst.value = false))}
+        onKeyDown={onSearchKey}
+      />
+      <IconButton
+        icon={filters.value ? "close" : "filter"}
+        label={filters.value ? t("End the search") : t("Search with filters")}
+        onClick={() => (filters.value ? endSearch() : (filters.value = {}))}
       />
     </div>
   );
 }
 
-function enterList(event: KeyboardEvent): void {
+function onSearchKey(event: KeyboardEvent): void {
+  if (event.isComposing) return;
+  if (event.key === "Enter") opensFirst.value = !!(query.value.trim() || filters.value);
+  if (event.key === "Escape") endSearch();
   if (event.key !== "ArrowDown") return;
   event.preventDefault();
   document.querySelector<HTMLElement>(".sidebar .list :is(a, .line)")?.focus();
@@ -127,7 +140,7 @@ function enterList(event: KeyboardEvent): void {
 function List({ view, setView }: { view: View; setView(view: View): void }) {
   const filter = view === "mentions" ? "all" : view;
   const { items, feed } = useFeed(() => client.conversations(filter), [filter]);
-  const requests = useFeed(() => client.conversations("requests"), []).items?.length;
+  const requests = waiting.value.length;
   const declined = useFeed(() => client.conversations("declined"), []).items?.length;
   const archived = useFeed(() => client.conversations("archived"), []).items?.length;
   const presence = usePresence(items?.flatMap(({ peer }) => peer?.id ?? []) ?? []);

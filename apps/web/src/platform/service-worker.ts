@@ -5,7 +5,16 @@
 
 import { serveFile } from "rove-client/service-worker";
 import { language, t } from "../ui/language.ts";
-import { LANGUAGE, LANGUAGE_CACHE, LAST_TAP, PUSH_CACHE, READER_TOKEN, type Tap } from "./shared.ts";
+import {
+  ALERTS,
+  type Alerts,
+  LANGUAGE,
+  LANGUAGE_CACHE,
+  LAST_TAP,
+  PUSH_CACHE,
+  READER_TOKEN,
+  type Tap,
+} from "./shared.ts";
 
 /** The files of this version, with their hashes for `integrity`. `build.mjs` inserts them. */
 declare const SHELL: Record<string, string>;
@@ -51,13 +60,18 @@ const DETAILS_MS = 5_000;
 /** The page names all other files by their hashes, so its own hash identifies the version. */
 const CACHE = `shell-${SHELL["/"]}`;
 
+/** The only file that is kept at its first use, and not at the installation. */
+const EMOJI = ASSETS["emoji.json"];
+
 /** Fails if the server has another version of the file, as during an upgrade of a cluster. */
 async function download(path: string, cache: RequestCache): Promise<void> {
   await (await caches.open(CACHE)).add(new Request(path, { integrity: SHELL[path], cache }));
 }
 
 self.addEventListener("install", (event) => {
-  event.waitUntil(Promise.all(Object.keys(SHELL).map((path) => download(path, "default"))));
+  // A version gets the emoji at once only if an earlier one has needed them.
+  const install = async (path: string) => (path !== EMOJI || (await caches.match(path))) && download(path, "default");
+  event.waitUntil(Promise.all(Object.keys(SHELL).map(install)));
 });
 
 self.addEventListener("message", () => void self.skipWaiting());
@@ -74,7 +88,9 @@ self.addEventListener("fetch", (event) => {
   const { origin, pathname } = new URL(event.request.url);
   const path = pathname === "/j" ? "/" : pathname;
   if (origin !== location.origin || event.request.method !== "GET" || !SHELL[path]) return;
-  const cached = caches.match(path, { cacheName: CACHE, ignoreVary: true });
+  const match = () => caches.match(path, { cacheName: CACHE, ignoreVary: true });
+  const keep = () => download(path, "default").then(match, () => undefined);
+  const cached = path === EMOJI ? match().then((response) => response ?? keep()) : match();
   event.respondWith(cached.then((response) => response ?? fetch(event.request)));
   // The security policy in the headers of these two names the nodes of the cluster, which change.
   if (path === "/" || path === ASSETS["worker.js"]) {
@@ -86,25 +102,32 @@ self.addEventListener("push", (event) => event.waitUntil(notify(event.data.json(
 
 /** Always shows a notification: browsers end a subscription whose pushes show nothing. */
 async function notify(push: Push): Promise<void> {
-  const kept = await caches.match(LANGUAGE, { cacheName: LANGUAGE_CACHE }).catch(() => undefined);
-  Object.assign(language, await kept?.json());
-  const details = await loadDetails(push).catch(() => undefined);
+  Object.assign(language, await readNote(LANGUAGE_CACHE, LANGUAGE));
+  const { hasSound = true, hasPreview = true }: Partial<Alerts> = await readNote(PUSH_CACHE, ALERTS);
+  const sound = push.sound && hasSound;
+  const details = hasPreview ? await loadDetails(push).catch(() => undefined) : undefined;
   const isDirect = details?.kind === "Direct";
   const lines = details?.messages.map(({ from, text }) =>
     isDirect ? text : t("{author}: {text}", { author: from, text }),
   );
-  const title = (isDirect ? details.messages[0]?.from : details?.title) || push.title || "Rove";
+  const title = (isDirect ? details.messages[0]?.from : details?.title) || (hasPreview && push.title) || "Rove";
   if (push.badge !== undefined) navigator.setAppBadge?.(push.badge).catch(() => {});
   const tag = push.content.conversation;
   // In Safari, a tag replaces nothing. The new notification repeats the texts of the old ones.
   for (const old of await self.registration.getNotifications({ tag }).catch(() => [])) old.close();
   await self.registration.showNotification(title, {
-    body: lines?.join("\n") || push.body || t("New message"),
+    body: lines?.join("\n") || (hasPreview && push.body) || t("New message"),
     tag,
     icon: ASSETS["icon-192.png"],
-    silent: !push.sound,
-    ...{ renotify: push.sound },
+    silent: !sound,
+    ...{ renotify: sound },
   });
+}
+
+/** Returns what the page has left in a cache, or an empty object. */
+function readNote(cacheName: string, key: string): Promise<object> {
+  const note = caches.match(key, { cacheName }).then((response) => response?.json() ?? {});
+  return note.catch(() => ({}));
 }
 
 async function loadDetails({ content: { conversation, push } }: Push): Promise<Details | undefined> {

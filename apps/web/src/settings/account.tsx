@@ -1,6 +1,7 @@
 // Devices, password, recovery codes, and the end of a session or of the account.
 
 import type { Device } from "rove-client";
+import { lacksCodes } from "../entry/recovery.tsx";
 import { copy, download } from "../platform/files.ts";
 import { conversations } from "../state/conversations.ts";
 import { attempt, describe } from "../state/errors.ts";
@@ -48,7 +49,7 @@ export function AccountSections() {
       </Section>
       <Section title={t("Account")}>
         <LineButton icon="key" label={t("Change password")} onClick={() => show(<PasswordDialog onDone={reload} />)} />
-        <LineButton icon="notes" label={t("Recovery codes")} onClick={() => show(<RecoveryDialog />)} />
+        <LineButton icon="notes" label={t("Recovery codes")} onClick={showRecovery} />
         <LineButton
           icon="download"
           label={t("Export my data")}
@@ -76,8 +77,13 @@ function PasswordDialog({ onDone }: { onDone(): void }) {
   );
 }
 
+export const showRecovery = () => show(<RecoveryDialog />);
+
 function RecoveryDialog() {
-  const create = async ({ password = "" }) => show(<Codes codes={await client.recoveryCodes(password)} />);
+  async function create({ password = "" }) {
+    show(<Codes codes={await client.recoveryCodes(password)} />);
+    lacksCodes.value = "";
+  }
   return (
     <FormDialog title={t("Recovery codes")} submit={t("Create codes")} action={create} errors={WRONG_PASSWORD}>
       <p>{t("If you forget your password, a recovery code lets you set a new one. New codes replace the old ones.")}</p>

@@ -1,22 +1,23 @@
 // The settings of the account and of this browser.
 
 import type { Privacy } from "rove-client";
+import { showKeys } from "../chat/keys.tsx";
 import { PictureButton } from "../files/picture-button.tsx";
 import { DURATIONS } from "../list/menus.tsx";
-import { isPushOn } from "../platform/push.ts";
-import { disablePush, enablePush, pushKey } from "../platform/subscription.ts";
 import { theme } from "../platform/theme.ts";
 import { accountOf } from "../state/accounts.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { HOME, goUp } from "../state/route.ts";
 import { client } from "../state/session.ts";
-import { Avatar, IconButton, PageTitle, Person, Section } from "../ui/basics.tsx";
+import { Avatar, IconButton, LineButton, PageTitle, Person, Section } from "../ui/basics.tsx";
 import { FormDialog, show } from "../ui/dialog.tsx";
 import { type Choices, Field, Select, Switch, endAfter } from "../ui/form.tsx";
 import { formatFull } from "../ui/format.ts";
 import { t } from "../ui/language.ts";
 import { AccountSections } from "./account.tsx";
+import { LanguageSelect } from "./language.tsx";
+import { NotificationSection } from "./notifications.tsx";
 
 const THEMES: Choices<string> = [
   ["system", t("Like the system")],
@@ -40,6 +41,7 @@ export function Settings() {
       </header>
       <div class="details">
         <Profile />
+        <NotificationSection />
         <Browser />
         <PrivacySection />
         <AccountSections />
@@ -105,26 +107,16 @@ function Profile() {
 }
 
 function Browser() {
-  const { value: key } = useLoad(async () => (await pushKey()) ?? "", []);
-  const why =
-    "PushManager" in window
-      ? t("This server sends no notifications.")
-      : t("This browser has no notifications here. On an iPhone, add Rove to the Home Screen first.");
   return (
     <Section title={t("This device")}>
-      <Switch
-        label={t("Notify me of new messages")}
-        checked={isPushOn.value}
-        disabled={!key}
-        save={(isOn) => (isOn ? enablePush() : disablePush())}
-      />
-      {key === "" && <small class="hint">{why}</small>}
+      <LanguageSelect />
       <Select
         label={t("Appearance")}
         choices={THEMES}
         value={theme.value}
         save={async (name) => (theme.value = name)}
       />
+      <LineButton icon="device" label={t("Keyboard shortcuts")} onClick={showKeys} />
     </Section>
   );
 }

@@ -23,7 +23,7 @@ export const SETTINGS = "#/settings";
 export const pendingLink = signal(sessionStorage.getItem("link") ?? "");
 pendingLink.subscribe((link) => sessionStorage.setItem("link", link));
 if (location.pathname === "/j") {
-  pendingLink.value = `https://${location.host}/j${location.hash}`;
+  pendingLink.value = `${location.origin}/j${location.hash}`;
   // The link is a secret, and must not stay in the history.
   history.replaceState(null, "", "/");
 }
@@ -49,6 +49,30 @@ addEventListener("hashchange", ({ oldURL }) => {
   route.value = parse();
 });
 
+/**
+ * An overlay has an entry of its own in the history, with the address of its page, so that Back
+ * closes only the overlay. The entry stays when the overlay is closed otherwise, because removing it
+ * would race with the next navigation. That navigation replaces it, and Back skips it.
+ */
+const isLayer = (): boolean => !!history.state?.isLayer;
+
+/** The address of the present entry, if that was made for an overlay. */
+let layer = isLayer() ? location.hash : undefined;
+
+export function addLayer(): void {
+  if (!isLayer()) history.pushState({ ...history.state, isLayer: true }, "");
+  layer = location.hash;
+}
+
+/** Calls `close` when Back leaves the entry of an overlay. It returns whether one was open. */
+export function onBack(close: () => boolean): void {
+  addEventListener("popstate", () => {
+    const hasLeft = layer === location.hash && !isLayer();
+    layer = isLayer() ? location.hash : undefined;
+    if (hasLeft && !close()) history.back();
+  });
+}
+
 export function addressOf(conversation: string, place: Place = {}): string {
   const query = Object.entries(place).flatMap(([name, value]) => (value ? `${name}=${value}` : []));
   return `#/c/${conversation}${query.length ? "?" : ""}${query.join("&")}`;
@@ -56,12 +80,16 @@ export function addressOf(conversation: string, place: Place = {}): string {
 
 export function go(address: string): void {
   if (address === location.hash) route.value = parse();
-  else location.hash = address;
+  else if (isLayer()) {
+    history.replaceState(null, "");
+    location.replace(address);
+  } else location.hash = address;
 }
 
 /** Goes to an enclosing page. If the user came from there, the history does not grow. */
 export function goUp(address: string): void {
-  if (history.state?.from === address) return history.back();
+  if (history.state?.from === address) return history.go(isLayer() ? -2 : -1);
   history.replaceState({}, "", address);
+  layer = undefined;
   route.value = parse();
 }

@@ -4,6 +4,7 @@ import { signal } from "@preact/signals";
 import { type ComponentChild, Fragment } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Explanations } from "../state/errors.ts";
+import { addLayer, onBack } from "../state/route.ts";
 import { IconButton, type Parent } from "./basics.tsx";
 import { Form } from "./form.tsx";
 import { t } from "./language.ts";
@@ -14,6 +15,7 @@ let opened = 0;
 /** Shows a dialog or a menu, in place of the present one. */
 export function show(content: ComponentChild): void {
   dismiss();
+  addLayer();
   current.value = { key: opened++, address: location.hash, content };
 }
 
@@ -23,7 +25,9 @@ export function dismiss(): void {
   current.value = undefined;
 }
 
-// A dialog belongs to its page, and the browser's Back button can leave that page.
+onBack(() => !!current.value && (dismiss(), true));
+
+// A dialog belongs to its page, and a notification or the history can leave that page.
 addEventListener("hashchange", () => current.value?.address === location.hash || dismiss());
 
 export function Overlays() {

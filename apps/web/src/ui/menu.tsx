@@ -22,7 +22,8 @@ export function moveFocus(event: KeyboardEvent, selector: string): void {
   const at = all.findIndex((element) => element.contains(event.target as Node));
   const last = all.length - 1;
   const next = { ArrowDown: at + 1, ArrowUp: at < 0 ? last : at - 1, Home: 0, End: last }[event.key];
-  if (next === undefined) return;
+  // With Alt, the arrows change the chat.
+  if (next === undefined || event.altKey) return;
   event.preventDefault();
   all[next]?.focus();
 }

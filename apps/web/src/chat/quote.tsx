@@ -1,0 +1,52 @@
+import { useLayoutEffect, useState } from "preact/hooks";
+import type { TimelineItem } from "rove-client";
+import { FirstThumbnail } from "../files/thumbnail.tsx";
+import { ignore } from "../state/errors.ts";
+import { useLoad } from "../state/hooks.ts";
+import { t } from "../ui/language.ts";
+import { useChat } from "./model.ts";
+import { summarize } from "./text.tsx";
+
+/** Returns the message at a position, and follows its edits, its deletion and its expiry. */
+export function useMessage(position: number | undefined): TimelineItem | undefined {
+  const { conversation } = useChat();
+  const { value: first } = useLoad(async () => (position ? conversation.message(position) : undefined), [position]);
+  const [live, setLive] = useState<{ item?: TimelineItem }>();
+  useLayoutEffect(() => {
+    if (!first) return;
+    const feed = first.thread ? conversation.thread(first.thread) : conversation.timelineAt(first.position!, 1);
+    (async () => {
+      for await (const items of feed) {
+        const item = items.find(({ id }) => id === first.id);
+        setLive((before) => (item || before) && { item });
+      }
+    })().catch(ignore);
+    return () => (feed.close(), setLive(undefined));
+  }, [first]);
+  return live ? live.item : first;
+}
+
+/** The message that a reply answers. `near` is that message, if the timeline has it. */
+export function Quote({ position, near }: { position: number; near?: TimelineItem }) {
+  const chat = useChat();
+  const far = useMessage(near ? undefined : position);
+  const quoted = near ?? far;
+  return (
+    <button class="quote" onClick={() => chat.go({ at: position, thread: quoted?.thread })}>
+      <Excerpt item={quoted} />
+    </button>
+  );
+}
+
+/** The author and the first line of a message. */
+export function Excerpt({ item }: { item?: TimelineItem }) {
+  return (
+    <>
+      {item && <FirstThumbnail files={item.files} />}
+      <span class="stack">
+        <bdi>{item?.isMine ? t("You") : (item?.authorName ?? t("Reply to"))}</bdi>
+        <span dir="auto">{item ? summarize(item) : t("An earlier message")}</span>
+      </span>
+    </>
+  );
+}

@@ -1,0 +1,21 @@
+// After a sign-up, offers recovery codes until the user has created or declined them.
+
+import { signal } from "@preact/signals";
+import { withExtras } from "../later.tsx";
+import { client } from "../state/session.ts";
+import { IconButton, LineButton } from "../ui/basics.tsx";
+import { t } from "../ui/language.ts";
+
+/** The id of the account that was created in this browser and has no codes yet. */
+export const lacksCodes = signal(localStorage.getItem("lacksCodes") ?? "");
+lacksCodes.subscribe((account) => localStorage.setItem("lacksCodes", account));
+
+export function RecoveryOffer() {
+  if (lacksCodes.value !== client.account) return null;
+  return (
+    <div class="recovery">
+      <LineButton icon="key" label={t("Get recovery codes")} onClick={() => withExtras((it) => it.showRecovery())} />
+      <IconButton icon="close" label={t("Skip recovery codes")} onClick={() => (lacksCodes.value = "")} />
+    </div>
+  );
+}
