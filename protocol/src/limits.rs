@@ -95,6 +95,10 @@ pub const ASKING: usize = 100;
 pub const UNREAD_EVERYONE: usize = 8;
 /// Followers of a thread. A reply may change the row of each, like a mention.
 pub const THREAD_FOLLOWERS: usize = 64;
+/// Threads in one response. With the largest numbers, they still fit into a frame.
+pub const LISTED_THREADS: usize = 500;
+/// Bytes of a group's picture in one preview of a join link. The rest of the frame is for a title.
+pub const PICTURE_PART: usize = 30_000;
 /// Seqs for which one fetch requests the related events. Each costs the server a seek.
 pub const RELATED_TARGETS: u64 = 128;
 /// Files of one message.
@@ -111,3 +115,11 @@ pub const LINK_URL: usize = 2_048;
 pub const LINK_DESCRIPTION: usize = 512;
 /// Length of the JPEG of an account or a group.
 pub const AVATAR: usize = 128 * 1024;
+/// Length of the words of a search: a long sentence in any script.
+pub const SEARCH_TEXT: usize = 1_024;
+/// Hits in the response to a search. As many short messages fit into a frame.
+pub const SEARCH_HITS: u32 = 100;
+/// Accounts in one page of a search for people. With the longest names, they fit into a frame.
+pub const FOUND_PEOPLE: u32 = 50;
+/// Conversations in one report of deliveries: about 3 KB.
+pub const DELIVERIES: usize = 128;

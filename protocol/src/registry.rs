@@ -13,8 +13,8 @@ use std::fmt;
 pub const ALPN: &[u8] = b"rove/1";
 
 /// The highest minor version of `rove/1` that this library supports. Since 1, servers answer
-/// [`FrameType::Confirm`]; since 2, [`FrameType::FetchRelated`].
-pub const MINOR: u16 = 2;
+/// [`FrameType::Confirm`]; since 2, [`FrameType::FetchRelated`]; since 3, [`Method::Search`].
+pub const MINOR: u16 = 3;
 
 /// Returns whether `value` is grease: reserved, and without a meaning.
 pub const fn is_grease(value: u64) -> bool {
@@ -193,6 +193,18 @@ registry! {
         MarkThread = 0x13,
         /// Replaces the tokens of the device for the HTTP API.
         NewTokens = 0x14,
+        /// Searches the messages of the account, newest first.
+        Search = 0x15,
+        /// Finds accounts by name, among the members of the account's conversations.
+        FindPeople = 0x1a,
+        /// Reports how far the device has stored conversations that it has not opened.
+        MarkDelivered = 0x1b,
+        /// Like `CreateGroup`, with the rule for the history of new members.
+        CreateGroupWith = 0x1c,
+        /// Returns the title, the size and the picture of the group of a join link.
+        PreviewLink = 0x1d,
+        /// Returns the threads that the account follows.
+        GetThreads = 0x1e,
     }
 }
 
@@ -379,6 +391,8 @@ registry! {
         Standing = 0x0e,
         /// The last edit of the last message, if it is not the event at the head: a `LastMessage`.
         LastEdit = 0x10,
+        /// Only for the members of a group: the number of its members, as a varint.
+        Members = 0x20,
     }
 }
 
@@ -476,6 +490,8 @@ registry! {
         Link = 0x0a,
         /// The seconds after which new messages disappear.
         Keep = 0x0b,
+        /// The byte 1 if new members see the earlier events that were written with this value.
+        History = 0x0c,
     }
 }
 

@@ -152,7 +152,7 @@ fn every_frame_and_method_lists_its_errors() {
 }
 
 /// The documents with requirements, in order.
-const DOCUMENTS: [&str; 10] = [
+const DOCUMENTS: [&str; 11] = [
     "framing.md",
     "streams.md",
     "messages.md",
@@ -163,6 +163,7 @@ const DOCUMENTS: [&str; 10] = [
     "carriers.md",
     "files.md",
     "text.md",
+    "search.md",
 ];
 
 /// Returns the ids of all requirements, in the order of the documents.

@@ -159,6 +159,10 @@ fn limits_of_code() -> BTreeMap<String, u64> {
         LINK_URL,
         LINK_DESCRIPTION,
         AVATAR,
+        FOUND_PEOPLE,
+        DELIVERIES,
+        SEARCH_TEXT,
+        SEARCH_HITS,
     )
 }
 

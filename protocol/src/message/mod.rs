@@ -5,8 +5,10 @@
 
 mod conversation;
 mod datagram;
+mod delivery;
 mod event;
 mod fetch;
+mod find_people;
 mod hello;
 mod inbox;
 mod people;
@@ -15,6 +17,7 @@ mod profile;
 mod push;
 mod request;
 mod restore;
+mod search;
 mod settings;
 mod thread;
 
@@ -28,8 +31,10 @@ use crate::wire::{Reader, Wire};
 
 pub use conversation::{Closed, Confirm, Confirmed, Fence, KnownEvent, Mark, Open, Opened, Receipt, Unavailable};
 pub use datagram::{Heartbeat, HeartbeatAck, Presence, PresenceItem, Typing};
+pub use delivery::{Delivered, MarkDelivered};
 pub use event::{Created, Event, MemberChange, MembersChanged, SettingsChanged};
 pub use fetch::{Fetch, FetchRelated, Page};
+pub use find_people::{FindPeople, FoundPeople, FoundPerson};
 pub use hello::{Alternative, GoAway, Hello, Limits, Suspend, Welcome};
 pub use inbox::{
     InboxLine, InboxOpen, InboxSynced, LastMessage, LineDetails, PartitionCursor, Preferences, Unread, UnreadMention,
@@ -39,12 +44,14 @@ pub use post::{Post, Posted, Refused};
 pub use profile::{AvatarId, GetProfiles, Profile, ProfileExtras, Profiles, ProfilesChanged, SetProfile, Status};
 pub use push::{PushRegistered, QuietHours, RegisterPush};
 pub use request::{
-    AccountInfo, AccountRef, Accounts, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup, Field, FindAccounts,
-    GetAccounts, GetConversation, HandleRef, MemberInfo, Notify, Request, Response, SetPreferences, Watch,
+    AccountInfo, AccountRef, Accounts, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup, CreateGroupWith,
+    Field, FindAccounts, GetAccounts, GetConversation, HandleRef, MemberInfo, Notify, Request, Response,
+    SetPreferences, Watch,
 };
 pub use restore::{NewTokens, Restore, Tokens};
-pub use settings::{Asking, ChangeSettings, Join, JoinLink, Joined, Right, Settings};
-pub use thread::{MarkThread, ThreadState};
+pub use search::{Search, SearchHit, SearchPage};
+pub use settings::{Asking, ChangeSettings, Join, JoinLink, Joined, LinkPreview, PreviewLink, Right, Settings};
+pub use thread::{GetThreads, MarkThread, ThreadInfo, ThreadState, Threads};
 
 /// Calls a macro with the names of all messages and their parts, for tests, fuzzing and benchmarks.
 /// Add new messages here; a test compares the list with the specification.
@@ -67,12 +74,17 @@ macro_rules! for_each_message {
                 MembersChanged SettingsChanged Unread LastMessage Preferences Notify KnownEvent
                 AnswerRequest Block Report SetPrivacy GetPrivacy LineStanding SetProfile GetProfiles
                 Profiles ChangeSettings Settings JoinLink Join Joined Asking MarkThread ThreadState
+                CreateGroupWith PreviewLink LinkPreview GetThreads Threads
+                FindPeople FoundPeople MarkDelivered
                 PostFiles Attachments GroupPicture Restore NewTokens Tokens
+                Search SearchPage
             }
             // Items of lists.
             items {
                 Alternative PartitionCursor MemberChange MemberInfo AccountRef HandleRef
-                AccountInfo PresenceItem UnreadMention Field EventRef Profile FileRef FileInfo
+                FoundPerson Delivered
+                AccountInfo PresenceItem UnreadMention Field EventRef Profile FileRef FileInfo ThreadInfo
+                SearchHit
             }
             // Fields that are structs. They have no extensions.
             plain { Limits QuietHours Status }

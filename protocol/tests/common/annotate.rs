@@ -72,7 +72,7 @@ macro_rules! bytes {
     )*};
 }
 bytes!(Bytes: |value| value, [u8; 16]: |value| value, ConversationId: |value| value.0, WriterId: |value| value.0);
-bytes!(FileHash: |value| value.0, FileKey: |value| value.0);
+bytes!(FileHash: |value| value.0, FileKey: |value| value.0, [u8; 8]: |value| value);
 
 macro_rules! named {
     ($($type:ty),*) => {$(

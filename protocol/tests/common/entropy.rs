@@ -249,6 +249,28 @@ make_struct! {
     Asking { accounts = |e| e.list(limits::ASKING) }
     MarkThread { conversation, thread, read, follow = |e| bool::make(e).then(|| Make::make(e)) }
     ThreadState { following }
+    CreateGroupWith {
+        nonce, title = |e| e.text(limits::TITLE), members = |e| e.list(limits::MEMBERS_PER_REQUEST), shares_history,
+    }
+    PreviewLink { conversation, secret, offset }
+    LinkPreview {
+        title = |e| e.text(limits::TITLE), member_count, is_member, approval, shares_history, picture_id,
+        picture_size = |e| e.int(0, limits::AVATAR as u64) as u32, picture = |e| e.bytes(0, 200),
+    }
+    GetThreads { limit = |e| e.int(1, limits::LISTED_THREADS as u64) as u32, cursor = |e| e.bytes(0, 24) }
+    ThreadInfo { conversation, root, last, last_ms, unread }
+    Threads { threads = |e| e.list(limits::LISTED_THREADS), cursor = |e| e.bytes(0, 24) }
+    FindPeople {
+        text = |e| e.text(limits::TITLE), conversation = |e| bool::make(e).then(|| Make::make(e)), skip,
+        limit = |e| e.int(1, limits::FOUND_PEOPLE.into()) as u32,
+    }
+    FoundPerson {
+        account, handle = |e| e.text(limits::HANDLE), name = |e| e.text(limits::TITLE),
+        avatar = |e| bool::make(e).then(|| Make::make(e)), role,
+    }
+    FoundPeople { people = |e| e.list(6), total, complete }
+    Delivered { conversation, delivered }
+    MarkDelivered { conversations = |e| e.list(limits::DELIVERIES) }
     FileRef { sha256, size }
     PostFiles { files = |e| e.filled_list(limits::FILES_PER_POST) }
     FileInfo {
@@ -335,3 +357,35 @@ impl Make for Tokens {
 fields! { Restore { restored_ms, backup_ms } }
 fields! { NewTokens {} }
 fields! { Tokens { access_token, access_expires_in_s, refresh_token } }
+
+impl Make for Search {
+    fn make(e: &mut Entropy<'_>) -> Self {
+        let mut search = Self::new(e.text(limits::SEARCH_TEXT));
+        search.conversation = bool::make(e).then(|| Make::make(e));
+        search.author = bool::make(e).then(|| Make::make(e));
+        (search.files, search.from_ms) = (Make::make(e), Make::make(e));
+        (search.before_ms, search.before_id) = (Make::make(e), Make::make(e));
+        search.limit = e.int(1, u64::from(limits::SEARCH_HITS)) as u32;
+        search
+    }
+}
+
+impl Make for SearchHit {
+    fn make(e: &mut Entropy<'_>) -> Self {
+        Self::new(Make::make(e), e.bytes(0, 300), Make::make(e))
+    }
+}
+
+impl Make for SearchPage {
+    fn make(e: &mut Entropy<'_>) -> Self {
+        let mut page = Self::default();
+        (page.hits, page.done) = (e.list(6), Make::make(e));
+        (page.before_ms, page.before_id) = (Make::make(e), Make::make(e));
+        (page.searched, page.total) = (Make::make(e), Make::make(e));
+        page
+    }
+}
+
+fields! { Search { text, conversation, author, files, from_ms, before_ms, before_id, limit } }
+fields! { SearchHit { conversation, event, edited } }
+fields! { SearchPage { hits, done, before_ms, before_id, searched, total } }

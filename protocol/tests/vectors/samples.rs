@@ -476,6 +476,7 @@ pub fn bodies() -> Vec<Sample> {
     .chain(bodies_of_notifications())
     .chain(bodies_of_consent())
     .chain(bodies_of_profiles())
+    .chain(bodies_of_people())
     .chain(bodies_of_settings())
     .chain(bodies_of_files())
     .collect()
@@ -509,6 +510,11 @@ fn bodies_of_settings() -> Vec<Sample> {
     settings.set_pins(&[Seq(9), Seq(300)]);
     let link = JoinLink { secret, until_ms: 0, max_uses: 10, used: 3, approval: true };
     let mark = MarkThread { conversation, thread: Seq(2), read: Seq(9), follow: Some(true) };
+    let members = vec![member(43, Role::Member)].into();
+    let create = CreateGroupWith { nonce: [0x11; 16], title: "Lunch".into(), members, shares_history: true };
+    let preview = LinkPreview { title: "Lunch".into(), member_count: 12, approval: true, ..LinkPreview::default() };
+    let thread = ThreadInfo { conversation, root: Seq(2), last: Seq(9), last_ms: 1_800_000_000_000, unread: 3 };
+    let threads = Threads { threads: vec![thread].into(), cursor: Bytes::new() };
     vec![
         ("ChangeSettings", "A topic and a pin.", ChangeSettings { conversation, changes }.encode_body()),
         ("Settings", "Only admins post. The messages 9 and 300 are pinned.", settings.encode_body()),
@@ -518,6 +524,24 @@ fn bodies_of_settings() -> Vec<Sample> {
         ("Asking", "One account.", Asking { accounts: vec![account(43)].into() }.encode_body()),
         ("MarkThread", "Reads and follows a thread.", mark.encode_body()),
         ("ThreadState", "The account follows the thread.", ThreadState { following: true }.encode_body()),
+        ("CreateGroupWith", "New members will see the history.", create.encode_body()),
+        ("PreviewLink", "The first request for a link.", PreviewLink { conversation, secret, offset: 0 }.encode_body()),
+        ("LinkPreview", "Twelve members, and no picture.", preview.encode_body()),
+        ("GetThreads", "The newest twenty.", GetThreads { limit: 20, cursor: Bytes::new() }.encode_body()),
+        ("Threads", "One thread with three unread replies.", threads.encode_body()),
+    ]
+}
+
+fn bodies_of_people() -> Vec<Sample> {
+    let find = FindPeople { text: "bo".into(), conversation: Some(CONVERSATION), skip: 0, limit: 20 };
+    let (handle, name) = ("bob".into(), "Bob".into());
+    let bob = FoundPerson { account: AccountId(43), handle, name, avatar: Some([7; 8]), role: Role::Member };
+    let found = FoundPeople { people: vec![bob].into(), total: 1, complete: true };
+    let conversations = vec![Delivered { conversation: CONVERSATION, delivered: Seq(9) }].into();
+    vec![
+        ("FindPeople", "The first page, in one group.", find.encode_body()),
+        ("FoundPeople", "One member, who has an avatar.", found.encode_body()),
+        ("MarkDelivered", "The device has stored 9 events.", MarkDelivered { conversations }.encode_body()),
     ]
 }
 
@@ -587,7 +611,23 @@ fn bodies_of_notifications() -> Vec<Sample> {
         ),
         ("Notify", "The value of a preference.", muted().encode_body()),
         ("Restore", "The value of an extension of Welcome.", restore().encode_body()),
+        ("Search", "The first request for the messages of one author.", search().encode_body()),
+        ("SearchPage", "One edited message. Older ones are not searched yet.", search_page().encode_body()),
         ("NewTokens", "It has no fields.", NewTokens::default().encode_body()),
         ("Tokens", "Real tokens are longer.", Tokens::new("Bq7c".into(), 900, "x0Tn".into()).encode_body()),
     ]
+}
+
+fn search() -> Search {
+    let mut search = Search::new("hotel".into());
+    (search.author, search.limit) = (Some(AccountId(7)), 50);
+    search
+}
+
+fn search_page() -> SearchPage {
+    let (mut page, found) = (SearchPage::default(), event(9));
+    page.hits = vec![SearchHit::new(CONVERSATION, found.encode_body().into(), true)].into();
+    (page.before_ms, page.before_id) = (found.time_ms, found.message_id);
+    (page.searched, page.total) = (1, 9);
+    page
 }

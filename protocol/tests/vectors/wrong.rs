@@ -341,6 +341,8 @@ pub fn bodies() -> Vec<(&'static str, Wrong)> {
         ("CreateDirect", body("no bytes", "The peer is missing.", Vec::new())),
         ("CreateDirect", body("an unknown odd extension", "Critical in bodies too.", vec![43, 3, 0])),
         ("CreateDirect", body("an unknown even extension", "Skipped.", vec![43, 2, 1, 9])),
+        ("FindPeople", body("a page of no people", "At least 1.", vec![0, 0, 0, 0])),
+        ("FindPeople", body("a page of 51 people", "At most 50.", vec![0, 0, 0, 51])),
         (
             "CreateGroup",
             body(

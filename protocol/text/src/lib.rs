@@ -6,6 +6,7 @@
 mod borders;
 mod forms;
 mod link;
+mod matcher;
 mod mention;
 mod search;
 mod spelling;
@@ -16,6 +17,7 @@ mod words;
 pub use borders::{cut, cut_chars, is_within_word};
 pub use forms::{nfc, nfd, password, skeleton};
 pub use link::link;
+pub use matcher::Matcher;
 pub use mention::{AT, Candidate, EVERYONE, Mention, may_begin_mention, may_end_mention, mentions};
 pub use search::{Excerpt, Query, Term};
 pub use spelling::{emoji, fold, handle_key, name_key};

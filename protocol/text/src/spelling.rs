@@ -83,11 +83,15 @@ fn push_spaced(out: &mut String, letter: char) {
     }
 }
 
+/// Returns whether a character is folded together with the one before it. In NFD, the vowel and the
+/// final letter of a Korean syllable follow like marks.
+pub(crate) fn follows(next: char) -> bool {
+    matches!(next, '\u{1161}'..='\u{11ff}') || Class::of(next) == Class::Mark
+}
+
 /// Passes each folded character to `each`, with the place of the letter and the marks that it comes
 /// from.
 pub(crate) fn each_folded(text: &str, each: &mut dyn FnMut(char, Range<usize>)) {
-    // In NFD, the vowel and the final letter of a Korean syllable follow like marks.
-    let follows = |next: char| matches!(next, '\u{1161}'..='\u{11ff}') || Class::of(next) == Class::Mark;
     let mut letters = text.char_indices().peekable();
     while let Some((start, first)) = letters.next() {
         let mut end = start + first.len_utf8();

@@ -73,6 +73,8 @@ pub struct Accounts {
     /// cores.
     pub hash_concurrency: usize,
     pub hash_queue: usize,
+    /// Limit of searches that scan at once. Each uses one core. 0 means a quarter of the cores.
+    pub search_concurrency: usize,
     pub access_token_minutes: u64,
     pub refresh_token_days: u64,
     pub erase_after_days: u64,
@@ -87,6 +89,7 @@ impl Default for Accounts {
             rate_limits: true,
             hash_concurrency: 0,
             hash_queue: HashLimits::default().queued,
+            search_concurrency: 0,
             access_token_minutes: lifetimes.access_ms / 60_000,
             refresh_token_days: lifetimes.refresh_ms / 86_400_000,
             // Time to return from a holiday and find that a thief has deleted the account.
@@ -106,6 +109,10 @@ impl Accounts {
                 &self.hash_concurrency,
                 "use 0 for half of the cores, or a number of cores",
             ));
+        }
+        if self.search_concurrency > 256 {
+            let advice = "use 0 for a quarter of the cores, or a number of cores up to 256";
+            return Err(wrong("accounts.search_concurrency", &self.search_concurrency, advice));
         }
         if self.hash_queue > 65_536 {
             return Err(wrong(
@@ -131,6 +138,14 @@ impl Accounts {
         let defaults = HashLimits::default();
         let concurrent = if self.hash_concurrency == 0 { defaults.concurrent } else { self.hash_concurrency };
         HashLimits { concurrent, queued: self.hash_queue }
+    }
+
+    /// Returns how many searches may scan at once.
+    pub fn searches(&self) -> usize {
+        match self.search_concurrency {
+            0 => std::thread::available_parallelism().map_or(1, |cores| (cores.get() / 4).max(1)),
+            set => set,
+        }
     }
 
     pub fn lifetimes(&self) -> Lifetimes {

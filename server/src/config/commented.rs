@@ -159,11 +159,16 @@ tls_key = "key.pem"
 # The number of partitions (Raft groups) for conversations. Never change it for existing data.
 # partitions = {partitions}
 
+# The cache for the files of conversations, in MiB. Decoded rows take up to half of it in
+# addition. 0 means an eighth of the memory of the machine or the container, and at least 64 MiB.
+# cache_mib = {cache_mib}
+
 # Seconds between two flushes to disk, at most. A restart replays the log since the last flush.
 # flush_s = {flush_s}
 
-# Seconds after which the text of a deleted message is in no file: a week. The node rewrites all its
-# files once or twice in this time. Use the same value on every node.
+# Seconds after which the text of a deleted message is in no file: a week. The node reads all its
+# files once or twice in this time, and rewrites those with old data. Use the same value on every
+# node.
 # erase_within_s = {erase_within_s}
 
 # Days after which each new message disappears, with its files. 0 keeps messages for ever. Existing
@@ -192,6 +197,9 @@ tls_key = "key.pem"
 # The web chat at /. web_dir names a directory with another page, which is read at the start.
 # web_chat = true
 # web_dir = ""
+
+# A directory with translations of the web chat, such as de.json. It is read at the start.
+# web_languages_dir = ""
 
 # Pages on other origins that may call the HTTP API, such as ["https://app.example"]; ["*"] allows
 # all. The nodes of the cluster and pages on localhost always may.
@@ -230,6 +238,10 @@ tls_key = "key.pem"
 # hash_concurrency = {hash_concurrency}
 # hash_queue = {hash_queue}
 
+# Searches of messages that scan at once. Each uses a core; 0 means a quarter of the cores, and at
+# least one.
+# search_concurrency = {search_concurrency}
+
 # The life of tokens.
 # access_token_minutes = {access_minutes}
 # refresh_token_days = {refresh_days}
@@ -266,6 +278,7 @@ tls_key = "key.pem"
         media = media(&defaults.media),
         node_id = defaults.node_id,
         partitions = defaults.partitions,
+        cache_mib = defaults.cache_mib,
         flush_s = defaults.flush_s,
         erase_within_s = defaults.erase_within_s,
         keep_days = defaults.keep_days,
@@ -281,6 +294,7 @@ tls_key = "key.pem"
         log_level = defaults.log_level,
         rate_limits = accounts.rate_limits,
         hash_concurrency = accounts.hash_concurrency,
+        search_concurrency = accounts.search_concurrency,
         hash_queue = accounts.hash_queue,
         access_minutes = accounts.access_token_minutes,
         refresh_days = accounts.refresh_token_days,
@@ -312,7 +326,7 @@ mod tests {
         let all = uncommented(&text).replace("advertise = \"chat.example:7683\"", "advertise = \"\"");
         assert_eq!(load(&all).unwrap(), Config::default());
         let written: toml::Table = toml::from_str(&all).unwrap();
-        assert_eq!(written.len(), 31, "every key is written");
+        assert_eq!(written.len(), 32, "every key is written");
         assert_eq!(written["accounts"].as_table().unwrap().len(), 8);
         assert_eq!(written["media"].as_table().unwrap().len(), 13);
     }

@@ -15,14 +15,16 @@ use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::limits;
 use rove_protocol::message::{
     AccountInfo, Accounts, AnswerRequest, Block, Body, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup,
-    Event, FindAccounts, GetAccounts, GetConversation, GetPrivacy, GetProfiles, MemberChange, MemberInfo,
-    MembersChanged, NewTokens, PushRegistered, RegisterPush, Report, Request, Response, SetPreferences, SetPrivacy,
-    SetProfile, Watch,
+    CreateGroupWith, Event, FindAccounts, GetAccounts, GetConversation, GetPrivacy, GetProfiles, MemberChange,
+    MemberInfo, MembersChanged, NewTokens, PushRegistered, RegisterPush, Report, Request, Response, SetPreferences,
+    SetPrivacy, SetProfile, Watch,
 };
 use rove_protocol::registry::{ErrorCode, Method, Role};
 use rove_protocol::wire::List;
 
+use super::deliveries;
 use super::entitlement;
+use super::find_people;
 use super::groups;
 use super::people;
 use super::profiles;
@@ -86,7 +88,11 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
     let code = |error: DecodeError| error.code();
     match request.method {
         Method::CreateDirect => create_direct(session, CreateDirect::decode_body(body).map_err(code)?).await,
-        Method::CreateGroup => create_group(session, CreateGroup::decode_body(body).map_err(code)?).await,
+        Method::CreateGroup => {
+            let CreateGroup { nonce, title, members } = Body::decode_body(body).map_err(code)?;
+            create_group(session, CreateGroupWith { nonce, title, members, shares_history: false }).await
+        }
+        Method::CreateGroupWith => create_group(session, Body::decode_body(body).map_err(code)?).await,
         Method::ChangeMembers => change_members(session, ChangeMembers::decode_body(body).map_err(code)?).await,
         Method::GetConversation => get_conversation(session, GetConversation::decode_body(body).map_err(code)?).await,
         Method::FindAccounts => find_accounts(session, FindAccounts::decode_body(body).map_err(code)?).await,
@@ -102,11 +108,16 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
         }
         Method::ChangeSettings => groups::change_settings(session, Body::decode_body(body).map_err(code)?).await,
         Method::Join => groups::join(session, Body::decode_body(body).map_err(code)?).await,
+        Method::PreviewLink => groups::preview_link(session, Body::decode_body(body).map_err(code)?).await,
+        Method::GetThreads => groups::get_threads(session, Body::decode_body(body).map_err(code)?).await,
         Method::MarkThread => groups::mark_thread(session, Body::decode_body(body).map_err(code)?).await,
+        Method::FindPeople => find_people::find(session, Body::decode_body(body).map_err(code)?).await,
+        Method::MarkDelivered => deliveries::mark(session, Body::decode_body(body).map_err(code)?).await,
         Method::SetProfile => profiles::set(session, SetProfile::decode_body(body).map_err(code)?).await,
         Method::GetProfiles => profiles::get(session, GetProfiles::decode_body(body).map_err(code)?).await,
         Method::RegisterPush => register_push(session, RegisterPush::decode_body(body).map_err(code)?).await,
         Method::SetPreferences => set_preferences(session, SetPreferences::decode_body(body).map_err(code)?).await,
+        Method::Search => super::search::answer(session, Body::decode_body(body).map_err(code)?).await,
         Method::NewTokens => {
             NewTokens::decode_body(body).map_err(code)?;
             tokens::issue(session).await
@@ -122,7 +133,10 @@ async fn create_direct(session: &Session, create: CreateDirect) -> Reply {
     propose(session, ConversationId::direct(session.account(), create.peer), &command).await
 }
 
-async fn create_group(session: &Session, create: CreateGroup) -> Reply {
+async fn create_group(session: &Session, create: CreateGroupWith) -> Reply {
+    if create.shares_history {
+        groups::must_share_history(session)?;
+    }
     let members = changes(&create.members);
     session.edge.hub.limits().change(session.account(), members.len(), session.node.now_ms())?;
     let accounts: Vec<AccountId> = members.iter().map(|(account, _)| *account).collect();
@@ -130,7 +144,10 @@ async fn create_group(session: &Session, create: CreateGroup) -> Reply {
     let id = ConversationId::group(session.account(), create.nonce);
     let command =
         ConversationCommand::CreateGroup { actor: session.actor(), nonce: create.nonce, title: create.title, members };
-    let command = people::asking(session, accounts, command).await?;
+    let mut command = people::asking(session, accounts, command).await?;
+    if create.shares_history {
+        command = ConversationCommand::WithHistory { command: Box::new(command) };
+    }
     match propose(session, id, &command).await {
         // The group exists, and its creator has left. Return the part that the creator may still
         // see.
@@ -304,13 +321,18 @@ async fn watch(session: &Arc<Session>, watch: Watch) -> Reply {
     Ok(Vec::new())
 }
 
-/// Finds out who shows their presence to the session now. While this fails, all accounts are
-/// hidden.
+/// Finds out whether the accounts in doubt show their presence to the session now. While this
+/// fails, they are hidden.
 pub(super) async fn watch_again(session: Arc<Session>) {
     let watched = session.subscriber.watched.lock().await;
-    let shown = entitlement::shown(&session, watched.clone()).await;
-    let shown = shown.inspect_err(|_| session.subscriber.watch_again.notify_one()).unwrap_or_default();
-    session.edge.hub.hide(&session.subscriber, &watched, &*watched - &shown);
+    let doubted = session.subscriber.watch_again.take(&watched);
+    if doubted.is_empty() {
+        return;
+    }
+    let shown = entitlement::shown(&session, doubted.clone()).await;
+    let shown = shown.inspect_err(|_| session.subscriber.watch_again.about_all()).unwrap_or_default();
+    let hidden = session.edge.hub.hidden(&session.subscriber, &*watched - &doubted);
+    session.edge.hub.hide(&session.subscriber, &watched, &hidden | &(&doubted - &shown));
 }
 
 /// Returns `NotFound` unless all of these accounts exist, and none is erased.

@@ -57,6 +57,10 @@ metrics! {
         notices_sent: Counter,
         /// Pages of history served.
         pages: Counter,
+        /// Scans of searches that run.
+        searches_running: Gauge,
+        /// Time of the scan for one request of a search.
+        search_duration_seconds: Timings,
         /// Datagrams accepted from clients.
         datagrams: Counter,
         /// Datagrams dropped because a session exceeded its rate limit.

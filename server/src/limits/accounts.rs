@@ -3,14 +3,16 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use rove_protocol::ids::{AccountId, ConversationId};
 
 use super::quotas::Quotas;
 use super::table::{
-    CALLS, CHANGED_MEMBERS, CHANGES, FILE_REQUESTS, NEW_UPLOADS, POSTED_KIB, POSTS, POSTS_DURING_FLOOD,
-    POSTS_IN_CONVERSATION, PROFILES, REPORTS, STRANGERS, TRANSFER_TOKENS, UNKNOWN_ACCOUNTS,
+    CALLS, CHANGED_MEMBERS, CHANGES, FILE_REQUESTS, NEW_UPLOADS, PEOPLE_SEARCHES, POSTED_KIB, POSTS,
+    POSTS_DURING_FLOOD, POSTS_IN_CONVERSATION, PROFILES, REPORTS, SEARCH_MS, SEARCHED_PEOPLE, STRANGERS,
+    TRANSFER_TOKENS, UNKNOWN_ACCOUNTS,
 };
 use super::{Buckets, Limit, Refusals, TooOften};
 
@@ -38,8 +40,10 @@ struct Tables {
     during_flood: Buckets<AccountId>,
     changes: Buckets<AccountId>,
     unknown: Buckets<AccountId>,
+    people_searches: Buckets<AccountId>,
     strangers: Buckets<AccountId>,
     reports: Buckets<AccountId>,
+    search_ms: Buckets<AccountId>,
     profiles: Buckets<AccountId>,
     file_requests: Buckets<AccountId>,
     new_uploads: Buckets<AccountId>,
@@ -57,8 +61,10 @@ impl AccountLimits {
             during_flood: Buckets::new(POSTS_DURING_FLOOD),
             changes: Buckets::new(CHANGES),
             unknown: Buckets::new(UNKNOWN_ACCOUNTS),
+            people_searches: Buckets::new(PEOPLE_SEARCHES),
             strangers: Buckets::new(STRANGERS),
             reports: Buckets::new(REPORTS),
+            search_ms: Buckets::new(SEARCH_MS),
             profiles: Buckets::new(PROFILES),
             file_requests: Buckets::new(FILE_REQUESTS),
             new_uploads: Buckets::new(NEW_UPLOADS),
@@ -126,6 +132,19 @@ impl AccountLimits {
         self.take(Limit::Reports, |tables| &mut tables.reports, account, 1, now_ms)
     }
 
+    /// Checks that an account has time left for a search of messages.
+    pub(crate) fn scan(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::SearchTime, |tables| &mut tables.search_ms, account, 0, now_ms)
+    }
+
+    /// Counts the time that a search of messages has taken.
+    pub(crate) fn scanned(&self, account: AccountId, time: Duration, now_ms: u64) {
+        if self.enabled.load(Ordering::Relaxed) {
+            let ms = u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
+            self.tables.lock().search_ms.take_many(account, ms.into(), now_ms);
+        }
+    }
+
     /// Counts a change of the name, the status or the avatar.
     pub(crate) fn profile(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
         self.take(Limit::Profiles, |tables| &mut tables.profiles, account, 1, now_ms)
@@ -152,6 +171,18 @@ impl AccountLimits {
     /// has found all is refused too. Otherwise the refusal would tell which accounts exist.
     pub(crate) fn search(&self, account: AccountId, unknown: usize, now_ms: u64) -> Result<(), TooOften> {
         self.take(Limit::UnknownAccounts, |tables| &mut tables.unknown, account, unknown as u64, now_ms)
+    }
+
+    /// Counts a search for people before it begins.
+    pub(crate) fn find_people(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::PeopleSearches, |tables| &mut tables.people_searches, account, 1, now_ms)
+    }
+
+    /// Counts the rows that a search for people has read.
+    pub(crate) fn read_people(&self, account: AccountId, rows: usize, now_ms: u64) {
+        if rows >= SEARCHED_PEOPLE && self.enabled.load(Ordering::Relaxed) {
+            self.tables.lock().people_searches.take_many(account, (rows / SEARCHED_PEOPLE) as u64, now_ms);
+        }
     }
 
     /// Takes all tokens if there is one, and later calls wait for the rest. This suits limits whose
@@ -247,6 +278,14 @@ mod tests {
     }
 
     #[test]
+    fn a_search_for_people_costs_by_its_size_and_delays_no_other_request() {
+        let limits = AccountLimits::new(true, Arc::default());
+        let search = |_: &u32| limits.find_people(ALICE, NOW).map(|()| limits.read_people(ALICE, 10_000, NOW)).is_ok();
+        assert_eq!((0..999).take_while(search).count(), 29);
+        assert!(limits.call(ALICE, 1, NOW).is_ok() && limits.find_people(AccountId(2), NOW).is_ok());
+    }
+
+    #[test]
     fn no_request_asks_more_strangers_than_are_left() {
         let limits = AccountLimits::new(true, Arc::default());
         let (burst, every_ms) = (u64::from(STRANGERS.burst), STRANGERS.every_ms);
@@ -262,6 +301,21 @@ mod tests {
         let limits = AccountLimits::new(true, Arc::default());
         let large = (0..10_000).take_while(|_| limits.call(ALICE, 10, NOW).is_ok()).count();
         assert_eq!(large, CALLS.burst as usize / 10);
+    }
+
+    #[test]
+    fn searches_without_pause_get_a_quarter_of_a_core_and_use_no_other_limit() {
+        let (limits, mut now_ms, mut scanned_ms) = (AccountLimits::new(true, Arc::default()), NOW, 0_u64);
+        while now_ms < NOW + 1_000_000 {
+            if let Err(TooOften(wait_ms)) = limits.scan(ALICE, now_ms) {
+                assert!(limits.scan(AccountId(2), now_ms).is_ok() && limits.post(ALICE, CHAT, 1, now_ms).is_ok());
+                now_ms += wait_ms;
+            } else {
+                (now_ms, scanned_ms) = (now_ms + 50, scanned_ms + 50);
+                limits.scanned(ALICE, Duration::from_millis(50), now_ms);
+            }
+        }
+        assert!(scanned_ms.abs_diff(60_000 + 250_000) < 1_000, "{scanned_ms} ms");
     }
 
     #[test]

@@ -49,6 +49,13 @@ pub(crate) const READS_PER_ACCOUNT: usize = 256;
 /// Reads of all accounts that wait. A cached read takes tens of microseconds, so this is some tens
 /// of milliseconds of work. Authentication and the operator have a queue of their own of this size.
 pub(crate) const READS: usize = 4_096;
+/// Searches of one account that run or wait. A person who types makes a few at once.
+pub(crate) const SEARCHES_PER_ACCOUNT: usize = 4;
+/// Accounts with searches that run or wait. With one core, the last one waits some seconds.
+pub(crate) const SEARCHING_ACCOUNTS: usize = 128;
+/// Milliseconds that the searches of an account scan: a quarter of a core. The burst is dozens of
+/// searches through a million messages.
+pub(crate) const SEARCH_MS: Rate = Rate { burst: 60_000, every_ms: 4 };
 
 /// Failed log-ins from one network. An office behind one address does not reach the limit.
 pub(crate) const FAILED_LOG_INS: Rate = Rate { burst: 30, every_ms: 4_000 };
@@ -108,6 +115,11 @@ pub(crate) const CHANGED_MEMBERS: usize = 25;
 /// Searches of an account for handles and ids that do not exist. The burst is an address book. Only
 /// a few ids of 8 million a day belong to accounts, so trying them finds few.
 pub(crate) const UNKNOWN_ACCOUNTS: Rate = Rate { burst: 2_000, every_ms: 10_000 };
+/// Searches of an account for people. A search counts once more for each [`SEARCHED_PEOPLE`]
+/// members that it reads. So the largest group can be searched 29 times at once, and then once a
+/// second.
+pub(crate) const PEOPLE_SEARCHES: Rate = Rate { burst: 600, every_ms: 50 };
+pub(crate) const SEARCHED_PEOPLE: usize = 500;
 
 /// Requests of an account for files. The burst is a long gallery, and the rate is 100 previews a
 /// second or 400 MiB in pieces.
@@ -174,8 +186,11 @@ mod tests {
             Limit::PostedInDay => ("posted data", "account, on all nodes together", day, AGAIN),
             Limit::Calls => ("requests in a session", "account", calls, LIMITED),
             Limit::Reads => ("reads that wait; accounts take turns", "account", format!("{READS_PER_ACCOUNT}, of {READS} in all"), BUSY),
+            Limit::Searches => ("searches of messages that run or wait; accounts take turns", "account", format!("{SEARCHES_PER_ACCOUNT}, for {SEARCHING_ACCOUNTS} accounts; `search_concurrency` run at once"), "`Busy`"),
+            Limit::SearchTime => ("time that searches scan", "account", rate_in(" ms", SEARCH_MS), "`RateLimited`"),
             Limit::Changes => ("new groups, changes of members and settings, uses of links, blocks", "account", changes, LIMITED),
             Limit::UnknownAccounts => ("searches for accounts that do not exist", "account", rate(UNKNOWN_ACCOUNTS), LIMITED),
+            Limit::PeopleSearches => ("searches for people by name", "account", format!("{}; each {SEARCHED_PEOPLE} members count as one more", rate(PEOPLE_SEARCHES)), LIMITED),
             Limit::Strangers => ("requests and invitations to strangers", "account", rate(STRANGERS), "`RateLimited`; `LimitExceeded` for more in one request"),
             Limit::Reports => ("reports to the operators", "account", rate(REPORTS), LIMITED),
             Limit::Profiles => ("changes of the name, the status or the avatar", "account", rate(PROFILES), LIMITED),

@@ -46,7 +46,7 @@ use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
 use crate::engine::{FatalError, Node, NodeRunner, StartError};
 use crate::erasure;
 use crate::expiry::Expiry;
-use crate::http::{self, Api, ApiConfig, ApiSlot, Files, TcpTls, TrustedProxies, Web};
+use crate::http::{self, Api, ApiConfig, ApiSlot, Files, Languages, TcpTls, TrustedProxies, Web};
 use crate::interconnect::{Interconnect, InterconnectError};
 use crate::invitations::Inviter;
 use crate::media::{Buckets, Media};
@@ -115,6 +115,8 @@ pub(crate) enum RunError {
     EndpointSecret { path: PathBuf, source: io::Error },
     #[error("web_dir = {path}: {source}; name a directory with the files of a page")]
     WebDir { path: PathBuf, source: io::Error },
+    #[error(transparent)]
+    Language(#[from] http::LanguageError),
     #[error("--ready-file {path}: {source}")]
     ReadyFile { path: PathBuf, source: io::Error },
 }
@@ -305,19 +307,24 @@ fn endpoint_secret(config: &Config) -> Result<EndpointSecret, RunError> {
 
 fn web(config: &Config, served: &Arc<Served>) -> Result<Web, RunError> {
     let dir = &config.web_dir;
-    let files = if !config.web_chat {
+    let mut files = if !config.web_chat {
         Files::default()
     } else if dir.as_os_str().is_empty() {
         Files::embedded()
     } else {
         Files::read(dir).map_err(|source| RunError::WebDir { path: dir.clone(), source })?
     };
+    let mut languages = Languages::default();
+    if config.web_chat {
+        languages = Languages::read(&config.web_languages_dir)?;
+        languages.add_to(&mut files);
+    }
     let is_not_built = config.web_chat && files.is_empty();
     if is_not_built {
         tracing::warn!("{}", Web::NOT_BUILT);
     }
     let (origins, certificate) = (config.web_origins.clone(), Some(served.clone()));
-    Ok(Web { files, is_not_built, origins, plain: config.development, certificate })
+    Ok(Web { files, languages, is_not_built, origins, plain: config.development, certificate })
 }
 
 fn api_config(config: &Config) -> ApiConfig {
@@ -340,6 +347,7 @@ fn edge_limits(config: &Config) -> EdgeConfig {
     EdgeConfig {
         max_connections: config.max_connections,
         max_per_address: config.max_connections_per_address,
+        search_concurrency: config.accounts.searches(),
         consents: config.accounts.consent,
         lifetimes: config.accounts.lifetimes(),
         drain: Duration::from_secs(config.drain_s),

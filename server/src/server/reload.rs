@@ -28,7 +28,7 @@ use crate::interconnect::{Interconnect, TrustError};
 use crate::tls::{self, Identity, Served, TlsError};
 
 /// The keys that take effect without a restart. `Reloader::apply` applies them.
-const AT_ONCE: [&str; 31] = [
+const AT_ONCE: [&str; 32] = [
     "advertise",
     "region",
     "tls_cert",
@@ -49,6 +49,7 @@ const AT_ONCE: [&str; 31] = [
     "accounts.consent",
     "accounts.hash_concurrency",
     "accounts.hash_queue",
+    "accounts.search_concurrency",
     "accounts.access_token_minutes",
     "accounts.refresh_token_days",
     "accounts.erase_after_days",

@@ -17,7 +17,9 @@
 
 mod database;
 mod generation;
+mod options;
 mod salvage;
+mod scrub;
 mod snapshot;
 #[cfg(test)]
 mod tests;
@@ -25,10 +27,7 @@ mod tests;
 use std::path::Path;
 
 use bytes::Bytes;
-use rocksdb::{
-    BlockBasedOptions, BottommostLevelCompaction, Cache, CompactOptions, DB, DBCompressionType, DBRawIterator,
-    FlushOptions, LruCacheOptions, Options, ReadOptions, ReadTier, WriteOptions,
-};
+use rocksdb::{DB, DBRawIterator, FlushOptions, ReadOptions, ReadTier, WriteOptions};
 use rove_core::conversation::{PartitionRow, partition_key, read};
 use rove_core::store::{Op, StateRead, StateStore, StoreError, WriteBatch};
 use rove_protocol::ids::PartitionId;
@@ -38,73 +37,8 @@ use generation::{Generations, Table};
 
 use crate::storage::damaged::Damage;
 
+pub use options::StateOptions;
 pub use snapshot::{Capture, Staging};
-
-/// Memory and threads for the state. All other settings of RocksDB are fixed in this file.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StateOptions {
-    /// Bytes for cached blocks: data, indexes and filters.
-    pub block_cache: usize,
-    /// Bytes of a memtable. A full memtable is flushed, and up to three can wait for that.
-    pub write_buffer: usize,
-    pub background_jobs: usize,
-}
-
-impl Default for StateOptions {
-    /// A cache of 64 MiB holds the recent events of a few hundred thousand conversations. A
-    /// memtable of 32 MiB holds about 60,000 posts, so it is flushed once a second at full load.
-    /// Two threads suit the cores of a small server: one flushes, one compacts.
-    fn default() -> Self {
-        Self { block_cache: 64 << 20, write_buffer: 32 << 20, background_jobs: 2 }
-    }
-}
-
-/// Files in one step of [`StateDb::scrub`]: about 500 MB, which delay a stop by a few seconds.
-const SCRUBBED_FILES: usize = 8;
-
-impl StateOptions {
-    fn database(&self) -> Options {
-        let mut table = BlockBasedOptions::default();
-        let mut cache = LruCacheOptions::default();
-        cache.set_capacity(self.block_cache);
-        // Four shards. A block that is larger than a shard is never kept, and the filter of a file
-        // with small rows has several MB. With the default of 64, each look-up read it again.
-        cache.set_num_shard_bits(2);
-        table.set_block_cache(&Cache::new_lru_cache_opts(&cache));
-        // Indexes and filters count against the cache, so that memory does not grow with the state.
-        // Those of the newest level stay cached, because every read needs them.
-        table.set_cache_index_and_filter_blocks(true);
-        table.set_pin_l0_filter_and_index_blocks_in_cache(true);
-        // Ten bits: a look-up of a missing key (a gate, a new writer) reads the disk in one of a
-        // hundred cases.
-        table.set_bloom_filter(10.0, false);
-        // Reads of history are sequential. Blocks of 16 KiB compress better than those of 4 KiB,
-        // and need fewer reads.
-        table.set_block_size(16 << 10);
-        table.set_format_version(5);
-
-        let mut options = Options::default();
-        options.create_if_missing(true);
-        options.set_block_based_table_factory(&table);
-        options.set_compression_type(DBCompressionType::Lz4);
-        options.set_write_buffer_size(self.write_buffer);
-        options.set_max_write_buffer_number(4);
-        options.set_level_compaction_dynamic_level_bytes(true);
-        options.set_max_background_jobs(self.background_jobs.try_into().unwrap_or(i32::MAX));
-        // Syncs files while they are written, so that one large sync does not delay those of the
-        // Raft log.
-        options.set_bytes_per_sync(1 << 20);
-        // Only one column family has data. If there is ever a second one, both must be flushed
-        // together.
-        options.set_atomic_flush(true);
-        // After a disk error or a wrong checksum, RocksDB rejects all writes, and the node stops.
-        options.set_paranoid_checks(true);
-        options.set_max_open_files(1_024);
-        options.set_keep_log_file_num(4);
-        options.set_max_log_file_size(4 << 20);
-        options
-    }
-}
 
 /// The conversation state of all partitions of this node.
 ///
@@ -117,6 +51,7 @@ pub struct StateDb {
     /// entries need not.
     staged: WriteOptions,
     generations: Generations,
+    cache_scale: usize,
 }
 
 impl std::fmt::Debug for StateDb {
@@ -132,14 +67,15 @@ impl StateDb {
     /// The directory is in use, cannot be read, is corrupt, or has an unknown layout.
     pub fn open(path: &Path, options: &StateOptions) -> Result<Self, StoreError> {
         let db = DB::open(&options.database(), path).map_err(error)?;
+        db.set_options(&options::AFTER_OPENING).map_err(error)?;
         let generations = Generations::open(&db, &unlogged())?;
-        Ok(Self::new(db, generations))
+        Ok(Self::new(db, generations, options.cache_scale))
     }
 
-    fn new(db: DB, generations: Generations) -> Self {
+    fn new(db: DB, generations: Generations, cache_scale: usize) -> Self {
         let mut staged = unlogged();
         staged.set_low_pri(true);
-        Self { db: Database::new(db), unlogged: unlogged(), staged, generations }
+        Self { db: Database::new(db), unlogged: unlogged(), staged, generations, cache_scale }
     }
 
     /// Returns whether files of the state were found to be damaged. The node must then replace its
@@ -155,14 +91,21 @@ impl StateDb {
             db: &self.db,
             snapshot: self.db.snapshot(),
             table: table.clone(),
-            fills_cache: true,
+            caches_gets: true,
+            caches_scans: true,
         })
     }
 
     /// Like [`StateDb::snapshot`], for a reader of all rows. Its reads displace nothing from the
     /// cache.
     pub fn snapshot_for_scans(&self) -> StateSnapshot<'_> {
-        StateSnapshot { fills_cache: false, ..self.snapshot() }
+        StateSnapshot { caches_gets: false, caches_scans: false, ..self.snapshot() }
+    }
+
+    /// Like [`StateDb::snapshot`], for a search. Its scans of events displace nothing from the
+    /// cache, but the single rows that each of its requests reads stay there.
+    pub fn snapshot_for_searches(&self) -> StateSnapshot<'_> {
+        StateSnapshot { caches_scans: false, ..self.snapshot() }
     }
 
     /// Makes all previous writes durable. Blocks for milliseconds up to a second; other threads can
@@ -176,25 +119,9 @@ impl StateDb {
         self.db.flush_opt(&options).map_err(|source| self.db.error(source))
     }
 
-    /// Rewrites all files without the old values of rows, in steps, as long as `goes_on` returns
-    /// true. Returns whether it has finished. Other threads can read and write.
-    pub fn scrub(&self, goes_on: impl Fn() -> bool) -> Result<bool, StoreError> {
-        let files = self.db.live_files().map_err(|source| self.db.error(source))?;
-        let mut keys: Vec<Vec<u8>> = files.into_iter().filter_map(|file| file.start_key).collect();
-        keys.sort_unstable();
-        let mut options = CompactOptions::default();
-        options.set_exclusive_manual_compaction(false);
-        options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
-        let mut from = None;
-        for to in keys.iter().step_by(SCRUBBED_FILES).skip(1).map(Some).chain([None]) {
-            if !goes_on() {
-                return Ok(false);
-            }
-            self.db.compact_range_opt(from, to, &options);
-            from = to;
-        }
-        // A compaction returns no error, but the next flush does.
-        self.flush().map(|()| true)
+    /// Returns [`StateOptions::cache_scale`].
+    pub fn cache_scale(&self) -> usize {
+        self.cache_scale
     }
 
     /// Returns the index of the last entry of `partition` whose effects are on disk, or 0. RocksDB
@@ -283,21 +210,22 @@ pub struct StateSnapshot<'a> {
     db: &'a Database,
     snapshot: rocksdb::Snapshot<'a>,
     table: Table,
-    fills_cache: bool,
+    caches_gets: bool,
+    caches_scans: bool,
 }
 
 impl StateSnapshot<'_> {
-    fn options(&self) -> ReadOptions {
+    fn options(&self, fills_cache: bool) -> ReadOptions {
         let mut options = ReadOptions::default();
         options.set_snapshot(&self.snapshot);
-        options.fill_cache(self.fills_cache);
+        options.fill_cache(fills_cache);
         options
     }
 }
 
 impl StateRead for StateSnapshot<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        get(self.db, &self.table.physical(key)?, &self.options())
+        get(self.db, &self.table.physical(key)?, &self.options(self.caches_gets))
     }
 
     fn scan(
@@ -310,7 +238,7 @@ impl StateRead for StateSnapshot<'_> {
         if from >= to {
             return Ok(());
         }
-        scan(self.db, rows(self.db, self.options(), self.table.range(from, to)?)?, descending, visit)
+        scan(self.db, rows(self.db, self.options(self.caches_scans), self.table.range(from, to)?)?, descending, visit)
     }
 }
 

@@ -42,11 +42,16 @@ impl EventRow {
     }
 
     pub(crate) fn read(bytes: Bytes) -> Result<Self, ReadError> {
+        Self::header(&bytes).map(|(start, messages)| Self { bytes, start, messages })
+    }
+
+    /// Returns the offset of the frame's body in a row, and the number of messages if it has one.
+    pub(crate) fn header(bytes: &[u8]) -> Result<(usize, Option<u64>), ReadError> {
         let corrupt = |error| ReadError::Corrupt { table: "event", error };
         match bytes.first() {
-            Some(&FIRST) => Ok(Self { bytes, start: 1, messages: None }),
+            Some(&FIRST) => Ok((1, None)),
             Some(&SECOND) => match varint_prefix(&bytes[1..]) {
-                Ok(Some((messages, length))) => Ok(Self { bytes, start: 1 + length, messages: Some(messages) }),
+                Ok(Some((messages, length))) => Ok((1 + length, Some(messages))),
                 _ => Err(corrupt(VersionedError::Malformed(SECOND))),
             },
             Some(&other) => Err(corrupt(VersionedError::Version(other))),
