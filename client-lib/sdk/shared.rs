@@ -7,12 +7,14 @@ pub(crate) use rove_client_core::error::Error;
 pub(crate) use rove_client_core::feed::timeline::{End, LINES};
 pub(crate) use rove_client_core::files::{Attachment, Progress};
 pub(crate) use rove_client_core::format::{Span, SpanKind, spans};
-pub(crate) use rove_client_core::join::{GroupLink, Joined, LinkOptions};
+pub(crate) use rove_client_core::join::{GroupLink, GroupPreview, Joined, LinkOptions};
 pub(crate) use rove_client_core::outbox::Cancel;
+pub(crate) use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub(crate) use rove_client_core::preference::Flag;
 pub(crate) use rove_client_core::push::{PushRegistration, PushTarget};
-pub(crate) use rove_client_core::search::{Found, Part, Wanted};
-pub(crate) use rove_client_core::settings::SettingChange;
+pub(crate) use rove_client_core::search::{Found, Part, Partial, SearchQuery, SearchResults, Wanted};
+pub(crate) use rove_client_core::settings::{History, SettingChange};
+pub(crate) use rove_client_core::threads::FollowedThread;
 pub(crate) use rove_client_core::timeline::{Content, Delivery, ItemId, Replies, TimelineItem};
 pub(crate) use rove_client_core::types::*;
 pub(crate) use rove_protocol::file::{FileHash, FileInfo, FileKey, GroupPicture, segments};
@@ -44,13 +46,26 @@ fn lowest_role(summary: &ConversationSummary, right: Right) -> Role {
     summary.settings.lowest_role(right, summary.member_count)
 }
 
+/// `server` is `HOST:PORT`, or the origin of a page that has no TLS.
 pub(crate) fn link_url(server: &str, conversation: ConversationId, link: &JoinLink) -> String {
-    GroupLink { server: server.to_owned(), conversation, secret: link.secret }.to_string()
+    let plain = server.strip_prefix("http://");
+    let url = GroupLink { server: plain.unwrap_or(server).to_owned(), conversation, secret: link.secret }.to_string();
+    if plain.is_some() { ["http", url.trim_start_matches("https")].concat() } else { url }
 }
 
 pub(crate) fn newer(mut trace: Vec<TraceEntry>, after: u64) -> Vec<TraceEntry> {
     trace.retain(|entry| entry.number > after);
     trace
+}
+
+/// The options of a search in the history, in the order of their definition.
+type HistoryOptions =
+    (Option<ConversationId>, Option<AccountId>, Option<u64>, Option<u64>, bool, bool, usize, Option<String>);
+
+pub(crate) fn search_query(text: &str, options: HistoryOptions) -> SearchQuery {
+    let mut it = SearchQuery::new(text);
+    (it.conversation, it.author, it.from_ms, it.until_ms, it.files, it.local, it.limit, it.after) = options;
+    it
 }
 
 fn text_of(content: &Content) -> String {

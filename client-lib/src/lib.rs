@@ -70,12 +70,14 @@ pub use rove_client_core::error::{Error, ErrorKind, Obstacle, describe, describe
 pub use rove_client_core::feed::Change;
 pub use rove_client_core::files::{AvatarId, Format, Progress, clean_name};
 pub use rove_client_core::format::{Span, SpanKind, Style, spans};
-pub use rove_client_core::join::{GroupLink, Joined, LinkOptions};
+pub use rove_client_core::join::{GroupLink, GroupPreview, Joined, LinkOptions};
 pub use rove_client_core::outbox::{Cancel, Outcome};
+pub use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub use rove_client_core::preference::Flag;
 pub use rove_client_core::push::{PushRegistration, PushTarget};
-pub use rove_client_core::search::{Found, Part, Wanted};
-pub use rove_client_core::settings::{SettingChange, describe_seconds};
+pub use rove_client_core::search::{Found, Part, Partial, SearchQuery, SearchResults, Wanted};
+pub use rove_client_core::settings::{History, SettingChange, describe_seconds};
+pub use rove_client_core::threads::FollowedThread;
 pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, Replies, TimelineItem};
 pub use rove_client_core::types::{
     AccountInfo, Carrier, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DELETED_ACCOUNT,

@@ -16,5 +16,6 @@ pub mod explain;
 pub mod files;
 pub mod group;
 pub mod mute;
+pub mod search;
 pub mod ui;
 pub mod wrap;

@@ -1,7 +1,7 @@
-//! Full-text search in the local store.
+//! Full-text search, in the local store and on the server.
 
 use rove_client_core::client::{Query, Rows};
-use rove_client_core::search::{Entry, Found, Wanted, shown};
+use rove_client_core::search::{Entry, Filters, Found, SearchQuery, SearchResults, Wanted, shown};
 use rove_client_core::types::ConnectionState;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Body as _, Event};
@@ -39,13 +39,52 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::InvalidArgument`] for a store in memory.
-    pub async fn search(&self, mut wanted: Wanted) -> Result<Vec<Found>, Error> {
+    pub async fn search(&self, wanted: Wanted) -> Result<Vec<Found>, Error> {
+        self.search_filtered(wanted, Filters::NONE).await
+    }
+
+    /// Takes one step of a search in all messages of the account, newest first. Words match and
+    /// messages are left out as in [`Client::search`].
+    ///
+    /// The first step returns at once, with the matches on this device as a preview. In each later
+    /// step, the server searches a further part of the history. Without a connection, or with an
+    /// older server, the device answers, and [`SearchResults::partial`] says so.
+    /// [`Conversation::timeline_at`](crate::Conversation::timeline_at) shows a match at its place.
+    ///
+    /// ```no_run
+    /// # async fn example(client: rove_client::Client) -> Result<(), rove_client::Error> {
+    /// let mut query = rove_client::SearchQuery::new("hotel");
+    /// loop {
+    ///     let step = client.search_history(&query).await?;
+    ///     step.messages.iter().for_each(|found| println!("{:?}", found.item.text()));
+    ///     let Some(next) = step.next else { return Ok(()) };
+    ///     query.after = Some(next);
+    /// }
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// [`Error::TooLong`] for a text of more than 1,024 bytes, and `RateLimited` if the account has
+    /// searched too much. The step can then be repeated.
+    pub async fn search_history(&self, query: &SearchQuery) -> Result<SearchResults, Error> {
+        let stored = |wanted, filters| async move {
+            match self.search_filtered(wanted, filters).await {
+                // A store in memory has no index.
+                Err(Error::InvalidArgument(_)) => Ok(Vec::new()),
+                found => found,
+            }
+        };
+        self.api().search_history(query, stored).await
+    }
+
+    async fn search_filtered(&self, mut wanted: Wanted, filters: Filters) -> Result<Vec<Found>, Error> {
         let mut all = Vec::new();
         // An app takes a short page for the last one, so older matches replace hidden ones.
         loop {
             let page = self.search_store(&wanted).await?;
             let next = page.last().filter(|_| page.len() == wanted.limit).map(|last| last.item.message_id);
-            all.extend(page.into_iter().filter_map(|found| self.inner.client().found(&wanted, found)));
+            let passing = page.into_iter().filter(|found| filters.pass(found));
+            all.extend(passing.filter_map(|found| self.inner.client().found(&wanted, found)));
             match next {
                 Some(before) if all.len() < wanted.limit => wanted.before = before,
                 _ => break,

@@ -429,6 +429,8 @@ async fn control(
                 if let Some(ControlUp::Request(request)) = ControlUp::decode(frame?).unwrap() {
                     let answer = if [Method::SetPreferences, Method::RegisterPush].contains(&request.method) {
                         world.lock().answer_own(&request)
+                    } else if request.method == Method::Search {
+                        Err(ErrorCode::Unsupported)
                     } else {
                         Ok(Accounts { accounts: List::default() }.encode_body())
                     };

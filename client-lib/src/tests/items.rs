@@ -112,3 +112,18 @@ async fn a_queued_message_is_still_forwarded_after_a_restart() {
         assert_eq!(marks, [(queued[0].id, true, true), (queued[1].id, false, false)]);
     }
 }
+
+#[tokio::test]
+async fn a_server_without_the_search_gives_a_partial_result() {
+    let (fake, folder) = (Fake::start(), Folder::new());
+    fake.world.lock().others_post("a boat");
+    let client = logged_in(&fake.address, folder.options());
+    wait_for_events(&room(&client).await, 1).await;
+    let mut query = crate::SearchQuery::new("boat");
+    query.after = client.search_history(&query).await.unwrap().next;
+    soon(client.connected()).await.unwrap();
+    let results = soon(client.search_history(&query)).await.unwrap();
+    assert_eq!((results.messages.len(), results.partial, results.next), (1, Some(crate::Partial::OldServer), None));
+    query.after = Some("12".to_owned());
+    assert!(matches!(client.search_history(&query).await, Err(crate::Error::InvalidArgument(_))));
+}

@@ -5,13 +5,17 @@ import type * as T from "./types.ts";
 export interface Calls {
   "trace": { args: { after?: number }; result: T.TraceEntry[] };
   "join": { args: { link: string }; result: T.Joined };
+  "previewLink": { args: { link: string }; result: T.GroupPreview };
+  "followedThreads": { args: { limit?: number }; result: T.FollowedThread[] };
   "setNotify": { args: { conversation: string; level: T.NotifyLevel; untilMs?: number }; result: void };
   "setFlag": { args: { conversation: string; flag: T.Flag; isSet: boolean }; result: void };
   "refusedMessages": { args: { conversation: string }; result: number };
   "unsent": { args: Record<never, never>; result: T.Unsent };
   "sendQueued": { args: { timeoutMs: number }; result: T.Unsent };
   "search": { args: T.SearchOptions & { text: string }; result: T.FoundMessage[] };
+  "searchHistory": { args: T.HistorySearchOptions & { text: string }; result: T.SearchResults };
   "findAccounts": { args: { handles: readonly string[] }; result: T.Account[] };
+  "findPeople": { args: T.PeopleOptions & { text: string }; result: T.FoundPeople };
   "accountInfo": { args: { account: string }; result: T.Account };
   "profile": { args: { account: string }; result: T.Profile };
   "setName": { args: { text: string }; result: void };
@@ -51,6 +55,7 @@ export interface Calls {
   "setTopic": { args: { text: string } & { conversation: string }; result: void };
   "setRight": { args: { right: T.Right; role?: T.Role } & { conversation: string }; result: void };
   "setKeep": { args: { seconds?: number } & { conversation: string }; result: void };
+  "setHistory": { args: { history: T.History } & { conversation: string }; result: void };
   "pin": { args: { item: string } & { conversation: string }; result: void };
   "unpin": { args: { item: string } & { conversation: string }; result: void };
   "createLink": { args: T.LinkOptions & { conversation: string }; result: string };
@@ -72,7 +77,7 @@ export interface Calls {
   "conversation": { args: { conversation: string }; result: string };
   "createDirect": { args: { handle: string }; result: string };
   /** The tab chooses the nonce, so that a repeat returns the same group. */
-  "createGroup": { args: { nonce: Uint8Array; title: string; members: readonly string[] }; result: string };
+  "createGroup": { args: { nonce: Uint8Array; title: string; members: readonly string[]; history?: T.History }; result: string };
   "notes": { args: Record<never, never>; result: string };
   "send": { args: Posting & T.SendOptions & { text: string; files?: readonly SealedFile[] }; result: string };
   "forward": { args: Posting & { text: string; formatted: boolean; id?: string }; result: string };

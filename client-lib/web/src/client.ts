@@ -185,11 +185,13 @@ export class Client {
     return this.#open(this.#caller.call("createDirect", { handle }));
   }
 
-  /** Creates a group with these accounts, at most 500. This account becomes its owner. */
-  createGroup(title: string, members: readonly string[] = []): Promise<Conversation> {
-    return this.#open(
-      this.#caller.call("createGroup", { title, members, nonce: crypto.getRandomValues(new Uint8Array(16)) }),
-    );
+  /**
+   * Creates a group with these accounts, at most 500. This account becomes its owner. Without
+   * `history`, new members see only the events from their join on.
+   */
+  createGroup(title: string, members: readonly string[] = [], history?: T.History): Promise<Conversation> {
+    const nonce = crypto.getRandomValues(new Uint8Array(16));
+    return this.#open(this.#caller.call("createGroup", { title, members, history, nonce }));
   }
 
   /** Opens the account's notes: a group without other members. The first call creates it. */
@@ -334,6 +336,22 @@ export class Client {
   }
 
   /**
+   * Returns the title, the picture and the size of a link's group, without joining it. It fails
+   * like `join`, and with the code `unsupported` if the server is too old.
+   */
+  async previewLink(link: string): Promise<T.GroupPreview> {
+    return this.#caller.call("previewLink", { link });
+  }
+
+  /**
+   * Asks the server for the threads that this account follows in all its conversations, the one
+   * with the newest reply first. It returns at most 500.
+   */
+  async followedThreads(limit = 20): Promise<T.FollowedThread[]> {
+    return this.#caller.call("followedThreads", { limit });
+  }
+
+  /**
    * Sets which messages of a conversation notify this account, on all its devices. The setting ends
    * at `untilMs`, in milliseconds of the Unix epoch. Works without a connection.
    */
@@ -375,9 +393,28 @@ export class Client {
     return this.#caller.call("search", { ...options, text });
   }
 
+  /**
+   * Takes one step of a search in all messages of the account, newest first. The first step returns
+   * at once, with the matches on this device as a preview. Repeat the call with `after` set to
+   * `next` of the result, until there is none or the list is long enough. If the text is empty, the
+   * filters alone decide.
+   */
+  async searchHistory(text: string, options: T.HistorySearchOptions = {}): Promise<T.SearchResults> {
+    return this.#caller.call("searchHistory", { ...options, text });
+  }
+
   /** Finds accounts by their handles. The result omits handles that no account has. */
   async findAccounts(handles: readonly string[]): Promise<T.Account[]> {
     return this.#caller.call("findAccounts", { handles });
+  }
+
+  /**
+   * Finds people among the members of this account's conversations, or of one of them. Each word of
+   * the text must begin a word of the name or the handle. An empty text matches everybody. An older
+   * server answers with the code `unsupported`.
+   */
+  async findPeople(text: string, options: T.PeopleOptions = {}): Promise<T.FoundPeople> {
+    return this.#caller.call("findPeople", { ...options, text });
   }
 
   /** Returns the names of an account. Needs no connection for accounts that this device knows. */

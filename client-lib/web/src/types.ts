@@ -35,6 +35,23 @@ export interface Profile {
   readonly isBot: boolean;
 }
 
+/** An account that matches a search for people. */
+export interface FoundPerson {
+  readonly account: Account;
+  /** The role in the searched conversation; `none` in a search of all conversations. */
+  readonly role: Role;
+}
+
+/** A page of the accounts that match a search. */
+export interface FoundPeople {
+  /** The best match first. */
+  readonly people: readonly FoundPerson[];
+  /** The number of matches on all pages. */
+  readonly total: number;
+  /** False if the account has so many conversations that the server has left out some. */
+  readonly isComplete: boolean;
+}
+
 /** Whether an account is online. */
 export interface Presence {
   readonly account: string;
@@ -232,6 +249,29 @@ export interface Joined {
   readonly asked: boolean;
 }
 
+/**
+ * What new members of a group see of its history.
+ * - `joined`: The events from their join on.
+ * - `all`: Also the earlier events that were written under this rule.
+ */
+export type History = "joined" | "all";
+
+/** What a join link shows of its group. */
+export interface GroupPreview {
+  /** The id of the group. */
+  readonly conversation: string;
+  readonly title: string;
+  /** 0 if the account already asks to join, and the link no longer works. */
+  readonly memberCount: number;
+  /** A small JPEG, which is safe to give to the decoder of the system. */
+  readonly picture?: Uint8Array;
+  /** If true, the account is a member already. */
+  readonly isMember: boolean;
+  /** If true, an admin must approve the account. */
+  readonly approval: boolean;
+  readonly history: History;
+}
+
 /** The settings that all members of a conversation share. */
 export interface ConversationSettings {
   readonly topic: string;
@@ -248,6 +288,8 @@ export interface ConversationSettings {
   readonly link?: Link;
   /** The lowest role that has each right in a group. */
   readonly rights: Readonly<Record<Right, Role>>;
+  /** What new members see. Only groups have it. */
+  readonly history?: History;
 }
 
 /** An unread message that mentions this account, or the first unread reply of a followed thread. */
@@ -485,6 +527,22 @@ export interface TimelineItem {
   readonly authorAvatar?: string;
 }
 
+/** A thread that this account follows. */
+export interface FollowedThread {
+  /** The id of the conversation. */
+  readonly conversation: string;
+  /** The position of the message with which the thread begins. */
+  readonly root: number;
+  /** That message, unless it has expired or this account may not see it. */
+  readonly message?: TimelineItem;
+  /** The newest reply, if there is one. */
+  readonly lastReply?: TimelineItem;
+  /** The time of the newest reply, or else of the root, in milliseconds of the Unix epoch. */
+  readonly lastMs: number;
+  /** The number of unread replies. The server counts up to 32. */
+  readonly unread: number;
+}
+
 /**
  * The result of `cancel`.
  * - `done`: The message was never sent, or it was refused.
@@ -514,6 +572,23 @@ export interface FoundMessage {
   readonly excerpt: readonly { readonly text: string; readonly isMatch: boolean }[];
   /** Pass it to `search` to continue after this message. */
   readonly cursor: string;
+}
+
+/**
+ * The result of one step of a search. Show the `messages` of all steps so far, and then the
+ * `preview` of the last step. That list is newest first, and has no message twice.
+ */
+export interface SearchResults {
+  /** The next matches. They are final. */
+  readonly messages: readonly FoundMessage[];
+  /** Matches on this device in the part that the server has not searched yet. */
+  readonly preview: readonly FoundMessage[];
+  /** How much of the history is searched, from 0 to 100. */
+  readonly percent: number;
+  /** The value of `after` for the next step. Absent after the last one. */
+  readonly next?: string;
+  /** Present if the messages are only those on this device. */
+  readonly partial?: "offline" | "oldServer" | "unknown";
 }
 
 /**
@@ -571,6 +646,34 @@ export interface SearchOptions {
   readonly after?: string;
   /** The greatest number of messages, 50 by default. */
   readonly limit?: number;
+}
+
+/** Narrows a search for people, and selects its page. */
+export interface PeopleOptions {
+  /** Only the members of this conversation are searched, and its recent authors come first. */
+  readonly conversation?: string;
+  /** The number of matches before the page. */
+  readonly skip?: number;
+  /** The size of the page: 20 by default, and at most 50. */
+  readonly limit?: number;
+}
+
+/** The filters and the position of a search in the whole history. */
+export interface HistorySearchOptions {
+  readonly conversation?: string;
+  readonly author?: string;
+  /** Only messages at or after this time, in milliseconds of the Unix epoch. */
+  readonly fromMs?: number;
+  /** Only messages before this time. */
+  readonly untilMs?: number;
+  /** Only messages with files. */
+  readonly files?: boolean;
+  /** Searches only this device, and does not wait for a connection. */
+  readonly local?: boolean;
+  /** The greatest number of messages in one step: 50 by default, and at most 100. */
+  readonly limit?: number;
+  /** `next` of the step before. */
+  readonly after?: string;
 }
 
 /** A report of an account to the operators of the server. */

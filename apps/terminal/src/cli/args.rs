@@ -96,11 +96,16 @@ For a link that you type, rove loads the page to preview it; /previews off ends 
     Open(OpenArgs),
 
     /// Create a group
-    #[command(after_help = "Example:\n  rove new-group Lunch bob carla")]
+    #[command(after_help = "Examples:
+  rove new-group Lunch bob carla
+  rove new-group Team --history all      later members see the earlier messages")]
     NewGroup(NewGroupArgs),
 
     /// List, add or remove the members of a group, or change their roles
     Members(super::members::MembersArgs),
+
+    /// Find people by name, among the members of your conversations
+    People(super::people::PeopleArgs),
 
     /// Leave a group
     #[command(after_help = "Examples:
@@ -181,14 +186,16 @@ Durations are in milliseconds.")]
   rove history '#Lunch' --since 2026-11-24T12:30")]
     History(HistoryArgs),
 
-    /// Search the messages on this device
+    /// Search your messages
     #[command(after_help = "Examples:
   rove search boat                    also finds Boats and boathouse
   rove search boat tomorrow --in bob
+  rove search boat --from bob --since 'last month'
+  rove search --files --before 2026-01-01
   rove search boat --json | jq .text
 
-The newest messages come first. The search works offline, and finds only messages
-that are on this device. Load older ones with `rove history`.")]
+The newest messages come first. The server searches your whole history. Without a
+connection, only the messages on this device are searched, and a note says so.")]
     Search(SearchArgs),
 
     /// Replay IRC logs, and check that all clients receive the same messages
@@ -339,6 +346,10 @@ pub struct NewGroupArgs {
     #[arg(value_name = "HANDLE")]
     pub handles: Vec<String>,
 
+    /// What new members see
+    #[arg(long, value_name = "RULE", default_value = "joined")]
+    pub history: crate::group::NewMembersSee,
+
     /// Print JSON
     #[arg(long)]
     pub json: bool,
@@ -448,12 +459,32 @@ pub struct HistoryArgs {
 #[derive(Debug, Args)]
 pub struct SearchArgs {
     /// Words to search for; a message must contain all of them, or words that begin with them
-    #[arg(required = true, value_name = "WORD")]
+    #[arg(required_unless_present_any = ["target", "from", "since", "before", "files"], value_name = "WORD")]
     pub words: Vec<String>,
 
     /// Search only this conversation: a handle, #TITLE for a group, or an id
     #[arg(long = "in", value_name = "CONVERSATION")]
     pub target: Option<String>,
+
+    /// Only messages of this author
+    #[arg(long, value_name = "HANDLE")]
+    pub from: Option<String>,
+
+    /// Only messages from this time on: yesterday, 3d, 2026-11-24 or 2026-11-24T12:30
+    #[arg(long, value_name = "DATE")]
+    pub since: Option<String>,
+
+    /// Only messages before this time; a date means the start of that day
+    #[arg(long, value_name = "DATE")]
+    pub before: Option<String>,
+
+    /// Only messages with files; the words are also found in their names
+    #[arg(long)]
+    pub files: bool,
+
+    /// Search only the messages on this device
+    #[arg(long, requires = "words")]
+    pub local: bool,
 
     /// Print at most this number of messages
     #[arg(long, value_name = "N", default_value_t = 50)]

@@ -1,4 +1,4 @@
-//! The progress of a transfer, on standard error.
+//! The progress of a transfer or a search, on standard error.
 
 use std::io::IsTerminal as _;
 
@@ -18,7 +18,21 @@ impl Meter {
     }
 
     pub fn show(&mut self, done: u64, total: u64) {
-        let line = format!("{} {}", self.what, files::progress(done, total));
+        self.draw(format!("{} {}", self.what, files::progress(done, total)));
+    }
+
+    pub fn show_percent(&mut self, percent: u32) {
+        self.draw(format!("{} {percent}%", self.what));
+    }
+
+    /// Makes room for other output.
+    pub fn erase(&mut self) {
+        if !self.shown.is_empty() {
+            eprint!("\r{:1$}\r", "", std::mem::take(&mut self.shown).len());
+        }
+    }
+
+    fn draw(&mut self, line: String) {
         if self.is_on && line != self.shown {
             eprint!("\r{line:<0$}", self.shown.len());
             self.shown = line;
@@ -28,8 +42,6 @@ impl Meter {
 
 impl Drop for Meter {
     fn drop(&mut self) {
-        if !self.shown.is_empty() {
-            eprint!("\r{:1$}\r", "", self.shown.len());
-        }
+        self.erase();
     }
 }

@@ -1,42 +1,104 @@
 //! The command `rove search`.
 
-use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 
 use jiff::tz::TimeZone;
-use rove_client::{Filter, Found, Wanted};
+use rove_client::ids::ConversationId;
+use rove_client::{Client, ConnectionState, ConversationSummary, Found, SearchQuery};
 use serde_json::{Value, json};
 
 use super::args::SearchArgs;
 use super::error::Failure;
+use super::meter::Meter;
 use super::output::{author, file_json, local, print_json, print_line};
 use super::{list, profile, target};
 use crate::wrap::clean_line;
 
+/// How long the command waits for a connection. A search without one must still be quick.
+const CONNECT: Duration = Duration::from_secs(3);
+
 pub async fn run(at: Option<&Path>, args: SearchArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
-    let conversation = match &args.target {
-        Some(name) => Some(target::find_existing(&client, name).await?),
-        None => None,
-    };
-    let wanted = Wanted { conversation, limit: args.limit, ..Wanted::new(args.words.join(" ")) };
-    let all = client.search(wanted).await?;
-    let names: BTreeMap<_, _> =
-        client.conversation_list_of(Filter::AnyStanding).iter().map(|one| (one.id, list::name(one))).collect();
-    for found in &all {
-        let author = author(&client, found.item.author).await;
-        let conversation = names.get(&found.conversation).map_or_else(|| found.conversation.to_string(), Clone::clone);
-        if args.json {
-            print_json(&to_json(found, &author, &conversation))?;
-        } else {
-            print_line(&to_text(found, &author, &conversation, &TimeZone::system()))?;
-        }
-    }
+    let result = search(&client, &args).await;
     client.close().await;
-    if all.is_empty() {
-        Err(Failure::failed("no message found on this device; load older ones with `rove history`"))
-    } else {
-        Ok(())
+    result
+}
+
+async fn query(client: &Client, args: &SearchArgs) -> Result<SearchQuery, Failure> {
+    let mut query = SearchQuery::new(args.words.join(" "));
+    let date = |text: &Option<String>| {
+        let parse = |text| crate::date::parse(text, &TimeZone::system(), crate::ui::now_ms());
+        text.as_deref().map(parse).transpose().map_err(Failure::usage)
+    };
+    (query.from_ms, query.until_ms, query.files) = (date(&args.since)?, date(&args.before)?, args.files);
+    if query.from_ms.zip(query.until_ms).is_some_and(|(from, until)| from >= until) {
+        return Err(Failure::usage("--since must be earlier than --before"));
+    }
+    query.local = args.local || !is_online(client).await;
+    if let Some(name) = &args.target {
+        query.conversation = Some(target::find_existing(client, name).await?);
+    }
+    if let Some(handle) = &args.from {
+        query.author = Some(crate::search::author(client, handle).await?);
+    }
+    Ok(query)
+}
+
+/// Waits for the result of the first attempt to connect.
+async fn is_online(client: &Client) -> bool {
+    let mut state = client.state();
+    let is_decided = |state: &ConnectionState| *state != ConnectionState::Connecting;
+    let decided = tokio::time::timeout(CONNECT, state.wait_for(is_decided)).await;
+    decided.is_ok_and(|state| state.is_ok_and(|state| matches!(*state, ConnectionState::Connected { .. })))
+}
+
+async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
+    let mut query = query(client, args).await?;
+    let mut meter = Meter::new("searching");
+    let (mut printed, mut partial) = (0, None);
+    while printed < args.limit {
+        query.limit = args.limit - printed;
+        let step = client.search_history(&query).await?;
+        for found in &step.messages {
+            let name = &name(client, found.conversation, step.partial.is_none()).await;
+            let author = author(client, found.item.author).await;
+            meter.erase();
+            if args.json {
+                print_json(&to_json(found, &author, name))?;
+            } else {
+                print_line(&to_text(found, &author, name, &TimeZone::system()))?;
+            }
+        }
+        (printed, partial) = (printed + step.messages.len(), step.partial);
+        let Some(next) = step.next else { break };
+        query.after = Some(next);
+        meter.show_percent(step.percent);
+    }
+    drop(meter);
+    match (printed, partial.filter(|_| !args.local).map(crate::search::why_partial)) {
+        (0, Some(why)) => Err(Failure::failed(format!("no message found; {why}"))),
+        (0, None) if args.local => Err(Failure::failed("no message found on this device")),
+        (0, None) => Err(Failure::failed("no message found")),
+        (_, Some(why)) => {
+            eprintln!("rove: {why}");
+            Ok(())
+        }
+        (_, None) => Ok(()),
+    }
+}
+
+/// Returns the name of a conversation, or its id. A new device first waits for its list.
+async fn name(client: &Client, id: ConversationId, is_online: bool) -> String {
+    if is_online && client.summary(id).is_none() {
+        _ = target::synced(client, target::PATIENCE).await;
+    }
+    match client.summary(id) {
+        Some(ConversationSummary { peer: Some(peer), .. }) if peer.handle.is_empty() && is_online => {
+            author(client, peer.account).await
+        }
+        Some(summary) => list::name(&summary),
+        None => id.to_string(),
     }
 }
 

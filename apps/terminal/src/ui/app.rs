@@ -2,8 +2,11 @@
 
 mod actions;
 mod files;
+mod groups;
 mod list;
+mod mentions;
 mod places;
+mod search;
 mod shown;
 
 use std::collections::BTreeSet;
@@ -102,6 +105,7 @@ enum Done {
     Others(ConversationId, Result<u32, rove_client::Error>),
     Members(Result<Vec<(AccountInfo, Role)>, rove_client::Error>),
     Handles(ConversationId, Result<Vec<(AccountInfo, Role)>, rove_client::Error>),
+    People(ConversationId, Result<rove_client::FoundPeople, rove_client::Error>),
     /// The handles of mentioned accounts that are not members.
     Outsiders(ConversationId, Vec<String>),
     /// A post without an item in the timeline has failed.
@@ -116,7 +120,9 @@ enum Done {
     /// With the [`App::visit`] in which the task began.
     Loaded(u64, Result<places::Loaded, rove_client::Error>),
     Following(u64, bool),
+    Offered(Result<groups::Offer, rove_client::Error>),
     ThreadNotMarked,
+    Searched(Box<search::Step>),
     File(files::FileDone),
     Nothing,
 }
@@ -139,6 +145,7 @@ struct App {
     visit: u64,
     jobs: JoinSet<Done>,
     transfers: files::Transfers,
+    search: search::Search,
     /// Whether the last action was an attempt to quit that the user has to repeat.
     is_quitting: bool,
     typing: Option<(Instant, Instant)>,
@@ -173,6 +180,7 @@ impl App {
             visit: 0,
             jobs: JoinSet::new(),
             transfers,
+            search: search::Search::default(),
             is_quitting: false,
             typing: None,
             client,
@@ -294,13 +302,10 @@ impl App {
             Action::File(action) => self.act_on_files(action),
             Action::Open(id) => self.open(id).await?,
             Action::OpenHandle(handle) => self.make(|client| async move { client.create_direct(&handle).await }),
-            Action::NewGroup(title, handles) => {
-                self.make(|client| async move { crate::group::create(&client, &title, &handles).await });
-            }
+            Action::NewGroup(title, handles) => self.offer_group(&title, &handles),
             Action::OpenNotes => self.make(|client| async move { client.notes().await }),
-            Action::Join(link) => {
-                self.make(|client| async move { Ok(client.join(&link.parse()?).await?.conversation) });
-            }
+            Action::Join(link) => self.preview_link(link),
+            Action::Group(action) => self.act_on_group(action),
             Action::Send { text, reply_to, formatted } => self.send(&text, reply_to, formatted).await?,
             Action::Thread(root) => self.open_thread(root, None, None),
             Action::LeaveThread => {
@@ -312,6 +317,9 @@ impl App {
                 self.confirm("all threads are read", |open| async move { open.mark_threads_read().await });
             }
             Action::Mention(id, mention) => self.go_to_mention(id, mention).await?,
+            Action::Search(typed) => self.start_search(*typed),
+            Action::SearchMore => self.more_results(),
+            Action::ShowFound(id, seq) => self.show_found(id, seq).await?,
             Action::Jump(seq) => self.jump(seq),
             Action::JumpToTime(time_ms) => self.jump_to_time(time_ms),
             Action::Newest => self.show_newest().await?,
@@ -387,6 +395,7 @@ impl App {
             }
             Done::Members(Ok(members)) => self.show_members(&members),
             Done::Handles(id, result) => self.handles_loaded(id, result.unwrap_or_default()),
+            Done::People(id, found) => self.people_found(id, found),
             Done::Outsiders(id, handles) if self.is_open(id) => self.state.offer_to_add(&handles),
             Done::NotPosted(notice) => self.state.notice = Some(notice),
             Done::EditRejected { id, seq, text, why } => self.restore_edit(id, seq, &text, &why).await,
@@ -396,6 +405,8 @@ impl App {
             }
             Done::Loaded(visit, result) if visit == self.visit => self.loaded(result).await?,
             Done::Following(visit, following) if visit == self.visit => self.set_following(following),
+            Done::Offered(offer) => self.offer(offer).await?,
+            Done::Searched(step) => self.searched(*step),
             Done::File(done) => self.file_done(done).await?,
             Done::ThreadNotMarked => {
                 if let Some(open) = &mut self.open {

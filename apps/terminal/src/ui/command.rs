@@ -5,12 +5,13 @@ use jiff::tz::TimeZone;
 use rove_client::{Flag, SettingChange};
 
 use super::paths;
-use super::state::{Action, Completion, FileAction, Page, Use};
+use super::state::{Action, Completion, FileAction, GroupAction, Page, Use};
 use crate::about::About;
 use crate::consent::{Decision, Reason};
 use crate::files::Chosen;
 use crate::group::{MemberAction, NewRole};
 use crate::mute::{Mute, parse_time};
+use crate::search::TypedSearch;
 
 /// The name of a command, its arguments, its description, and other words by which the menu finds
 /// it. Name and arguments have at most 23 columns, and the description has at most 33.
@@ -23,7 +24,9 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
         &[
             ("open", "@HANDLE", "chat with a person", "dm msg new direct"),
             ("group", "TITLE @HANDLE...", "create a group", "new channel"),
-            ("join", "LINK", "join a group with a link", ""),
+            ("join", "LINK", "open a join link", ""),
+            ("threads", "", "the threads that you follow", "replies"),
+            ("search", "WORDS [from:WHO]", "find messages in all chats", "filter"),
             ("notes", "", "your notes and saved messages", "starred bookmarks self"),
         ],
     ),
@@ -56,7 +59,7 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
     (
         "This chat",
         &[
-            ("settings", "", "topic, rights, link and more", "info permissions admins"),
+            ("settings", "", "topic, rights, link and more", "info permissions admins newcomers"),
             ("favourite", "", "keep this chat on top, or undo it", "favorite star unfavourite"),
             ("archive", "", "archive this chat, or undo it", "unarchive hide"),
             ("archived", "", "show the archive", ""),
@@ -70,7 +73,7 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
         &[
             ("title", "TEXT", "rename the group", ""),
             ("topic", "TEXT|off", "set the topic of the group", "description"),
-            ("link", "", "invite people with a link", "share revoke"),
+            ("link", "", "the join link of the group", "invite share revoke"),
             ("approve", "", "answer requests to join", ""),
             ("members", "", "list the members", "who"),
             ("add", "@HANDLE...", "add members", "invite"),
@@ -113,15 +116,20 @@ pub fn find(start: &str) -> Vec<Completion> {
     found.sort_by_key(|(name, ..)| !name.starts_with(start));
     found
         .into_iter()
-        .map(|(name, arguments, about, _)| Completion { word: format!("/{name}"), arguments, about })
+        .map(|(name, arguments, about, _)| Completion {
+            word: format!("/{name}"),
+            arguments,
+            about: (*about).to_owned(),
+        })
         .collect()
 }
 
 /// Explains the command at the beginning of a line, which has no `/`.
 pub fn usage(line: &str) -> Option<String> {
     let (name, arguments, about, _) = entries().find(|(name, ..)| line.split_whitespace().next() == Some(name))?;
-    // The menu runs these two without arguments, which opens a page.
+    // The menu has no room for all arguments, or runs the command without them.
     let arguments = match *name {
+        "search" => "WORDS from:WHO in:here since:DATE before:DATE has:file",
         "link" => "[TIME] [USES] [approval] | off",
         "disappear" => "[30m|8h|7d|off]",
         _ => arguments,
@@ -178,8 +186,10 @@ pub fn parse(line: &str, zone: &TimeZone, now_ms: u64) -> Result<Command, String
         ("group" | "g", [title, ..]) => Action::NewGroup((*title).to_owned(), accounts().skip(1).collect()),
         // A link that was copied from two rows of a terminal has a line break.
         ("join", [_, ..]) => Action::Join(rest.concat()),
+        ("threads", []) => Action::Group(GroupAction::ShowThreads),
         ("notes", []) => Action::OpenNotes,
         ("archived", []) => Action::ShowArchive(true),
+        ("search", _) => Action::Search(Box::new(TypedSearch::parse(rest, zone, now_ms)?)),
         ("pins", []) => Action::ShowPins,
         ("date", [_, ..]) => Action::JumpToTime(crate::date::parse(&rest.join(" "), zone, now_ms)?),
         ("follow" | "unfollow", []) => Action::Follow(name == "follow"),

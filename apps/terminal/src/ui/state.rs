@@ -17,7 +17,7 @@ use rove_client::{AttachedFile, Flag, LocalId, Replies, Right, SettingChange, Se
 
 pub use self::files::{FileAction, Files, Outgoing, Use};
 pub use self::menu::Completion;
-pub use self::pages::{Page, Picker};
+pub use self::pages::{GroupAction, Page, Picker};
 pub use self::places::Thread;
 pub use self::selection::{MessageAction, Selection, Step};
 use super::command::NewLink;
@@ -76,6 +76,11 @@ pub struct Row {
     pub id: ConversationId,
     /// The title of a group, or the handle of the other account.
     pub title: String,
+    /// The name of the other account. It replaces the title if it fits: a cut name could be that of
+    /// another account.
+    pub name: Option<String>,
+    /// The last message, after its author. Empty if none is shown.
+    pub last: String,
     pub group: bool,
     /// `None` for a group, or if unknown.
     pub presence: Option<Presence>,
@@ -263,13 +268,18 @@ pub enum Overlay {
 pub enum Action {
     Quit,
     Open(ConversationId),
+    Search(Box<crate::search::TypedSearch>),
+    SearchMore,
+    /// Open a result of the search at its place.
+    ShowFound(ConversationId, Seq),
     /// Open the direct conversation with this handle. Create it if it does not exist.
     OpenHandle(String),
-    /// Create a group with this title and these handles, and open it.
+    /// Ask what new members will see of a group with this title and these handles.
     NewGroup(String, Vec<String>),
     OpenNotes,
-    /// Join a group with this link.
+    /// Show the group of this join link, and offer to join it.
     Join(String),
+    Group(GroupAction),
     /// Post a text in the open conversation, or in its open thread.
     Send {
         text: String,
@@ -344,6 +354,9 @@ pub struct State {
     pub selection: Option<Selection>,
     /// The handles of the other members of the open conversation, once they are loaded.
     pub members: BTreeSet<String>,
+    /// Handles and names for the menu of mentions, best first: the members of a small conversation,
+    /// or the matches that the server has found last in a large one.
+    pub people: Vec<(String, String)>,
     /// The handles of the accounts with which the user has a direct conversation.
     pub contacts: BTreeSet<String>,
     pub glyphs: Glyphs,
@@ -385,6 +398,7 @@ impl State {
             overlay: None,
             selection: None,
             members: BTreeSet::new(),
+            people: Vec::new(),
             contacts: BTreeSet::new(),
             glyphs: Glyphs::Unicode,
             colour: true,

@@ -16,13 +16,19 @@
 //! | `conversations` | creating and joining, members, settings, preferences |
 //! | `messages` | reading, feeds, threads, read positions |
 //! | `posts` | composing and cancelling posts |
+//! | `search` | the search in the whole history |
+//! | `preview` | the group of a join link |
+//! | `threads` | the list of followed threads |
 
 mod account;
 mod conversations;
 mod messages;
 mod people;
 mod posts;
+mod preview;
 mod reply;
+mod search;
+mod threads;
 
 use std::future::poll_fn;
 use std::pin::pin;

@@ -90,6 +90,9 @@ describe("the calls", { timeout: 2 * PATIENCE_MS }, () => {
     await item(theirs, (item) => item.isEdited);
     assert.equal((await theirs.message(position))?.text, "a boathouse");
     assert.equal((await bob.search("boat"))[0]?.item.position, position);
+    const { preview, next } = await bob.searchHistory("boat");
+    const { messages, percent } = await bob.searchHistory("boat", { after: next });
+    assert.deepEqual([preview[0]?.item.position, messages[0]?.item.position, percent], [position, position, 100]);
     assert.equal(await theirs.positionAt(0), 1);
 
     await theirs.markRead(seen.id);

@@ -10,16 +10,17 @@ use rove_protocol::error::Violation;
 use rove_protocol::ids::{AccountId, ConversationId, RequestId};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    AccountRef, Accounts, Body, ConversationInfo, CreateDirect, GetAccounts, GetProfiles, Message, NewTokens, Profiles,
-    Request, Response, SetProfile, Watch,
+    AccountRef, Accounts, Body, ChangeSettings, ConversationInfo, CreateDirect, GetAccounts, GetProfiles, Message,
+    NewTokens, Profiles, Request, Response, SetProfile, Watch,
 };
-use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::registry::{ErrorCode, Method, Setting};
 use rove_protocol::wire::List;
 
 use super::Conversations;
 use crate::client::io::{ConversationsEvent, Io, Kind, NEW_TOKENS, Output};
 use crate::client::{Action, CallId, Note};
 use crate::error::{Error, describe};
+use crate::people::FoundPeople;
 use crate::types::Profile;
 
 /// The time-out of a command, including the wait for a connection: as long as a user watches a
@@ -30,6 +31,8 @@ pub(super) const PATIENCE_MS: u64 = 20_000;
 const OVERLOAD_MS: u64 = 100;
 /// The first minor version of the protocol in which every server has `GetProfiles`.
 const WITH_PROFILES: u16 = 2;
+/// The first minor version with `Setting::History`. Older servers store it without an effect.
+const WITH_HISTORY: u16 = 3;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Purpose {
@@ -38,6 +41,7 @@ pub(super) enum Purpose {
     Names(Vec<AccountId>),
     Profiles,
     Watch,
+    Delivered,
     Preference(ConversationId),
     /// The number of members of an archived group.
     Size(ConversationId),
@@ -53,6 +57,14 @@ struct PendingRequest {
     not_before_ms: u64,
     /// Whether it was sent in this session.
     is_sent: bool,
+}
+
+impl PendingRequest {
+    fn sets_history(&self) -> bool {
+        self.method == Method::ChangeSettings
+            && ChangeSettings::decode_body(self.body.clone())
+                .is_ok_and(|change| change.changes.iter().any(|field| field.id == Setting::History.0))
+    }
 }
 
 /// Unanswered requests, oldest first.
@@ -92,12 +104,15 @@ fn account_refs(accounts: &[AccountId]) -> List<AccountRef> {
 pub(super) fn activity(method: Method) -> &'static str {
     match method {
         Method::CreateDirect => "opening the direct conversation",
-        Method::CreateGroup => "creating the group",
+        Method::CreateGroup | Method::CreateGroupWith => "creating the group",
+        Method::PreviewLink => "loading the group of the link",
+        Method::GetThreads => "loading the threads",
         Method::ChangeMembers => "changing the members",
         Method::ChangeSettings => "changing the settings",
         Method::Join => "joining the group",
         Method::GetConversation => "loading the conversation",
         Method::FindAccounts => "finding the account",
+        Method::FindPeople => "finding people",
         Method::GetAccounts => "loading the account",
         Method::MarkThread => "marking the thread",
         Method::RegisterPush => "changing the push registration",
@@ -108,6 +123,7 @@ pub(super) fn activity(method: Method) -> &'static str {
         Method::GetPrivacy => "loading the privacy settings",
         Method::SetProfile => "changing the profile",
         Method::GetProfiles => "loading the profile",
+        Method::Search => "the search",
         Method::NewTokens => "renewing the access to the server",
         _ => "a request",
     }
@@ -115,7 +131,17 @@ pub(super) fn activity(method: Method) -> &'static str {
 
 /// Explains to an app why the server refused a request.
 fn reason(method: Method, code: ErrorCode) -> String {
+    // These methods fail for the same reasons.
+    let method = match method {
+        Method::CreateGroupWith => Method::CreateGroup,
+        Method::PreviewLink => Method::Join,
+        _ => method,
+    };
     let reason = match (method, code) {
+        (Method::CreateGroup | Method::ChangeSettings, ErrorCode::Unsupported) => {
+            "this server cannot show the history to new members until all its nodes are upgraded"
+        }
+        (Method::Join | Method::GetThreads, ErrorCode::Unsupported) => "the server is too old for this",
         (Method::CreateDirect, ErrorCode::InvalidArgument) => {
             "an account cannot chat with itself; use a group for notes"
         }
@@ -146,6 +172,8 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (Method::GetConversation, ErrorCode::NotFound) => {
             "there is no conversation with this id, or this account was never a member"
         }
+        (Method::FindPeople, ErrorCode::NotFound | ErrorCode::Forbidden) => "this account is not a member",
+        (Method::FindPeople, ErrorCode::Unsupported) => "the server is too old; it finds only whole handles",
         (Method::MarkThread, ErrorCode::InvalidArgument) => "no thread can begin at this position",
         (Method::MarkThread, ErrorCode::LimitExceeded) => "the thread has too many followers",
         (Method::RegisterPush, ErrorCode::Unsupported) => {
@@ -188,6 +216,7 @@ impl Conversations {
         }
         self.ask_for_names();
         self.ask_for_profiles();
+        self.refuse_history(io);
         let now_ms = io.now_ms();
         let mut wake_ms = u64::MAX;
         let mut awaits = false;
@@ -212,6 +241,18 @@ impl Conversations {
             io.emit(Output::Conversations(ConversationsEvent::Awaits));
         }
         io.transmit(control);
+    }
+
+    /// Refuses changes of the history that the server would store without an effect.
+    fn refuse_history(&mut self, io: &mut Io) {
+        while self.session.as_ref().is_some_and(|session| session.minor < WITH_HISTORY)
+            && let Some((id, _)) = self.requests.all.iter().find(|(_, pending)| pending.sets_history())
+        {
+            let refusal =
+                Response { id: RequestId(*id), code: ErrorCode::Unsupported, retry_after_ms: 0, body: Bytes::new() };
+            // Only the body of a success can be invalid.
+            _ = self.answered(io, refusal);
+        }
     }
 
     pub(super) fn time_out_calls(&mut self, io: &mut Io) {
@@ -287,7 +328,7 @@ impl Conversations {
             Purpose::Call(_, deadline_ms) if is_overload(code) && !outlasts(deadline_ms) => {
                 self.ask_again(io, pending, response.retry_after_ms);
             }
-            Purpose::Profiles | Purpose::Size(_) | Purpose::Create(_) if is_overload(code) => {
+            Purpose::Profiles | Purpose::Delivered | Purpose::Size(_) | Purpose::Create(_) if is_overload(code) => {
                 self.ask_again(io, pending, response.retry_after_ms);
             }
             Purpose::Watch if is_overload(code) => {
@@ -326,7 +367,7 @@ impl Conversations {
             Purpose::Profiles | Purpose::Names(_) | Purpose::Watch if code != ErrorCode::None => {
                 io.act(Action::Note(Note::Refused { method: pending.method, code }));
             }
-            Purpose::Profiles | Purpose::Names(_) | Purpose::Watch => {}
+            Purpose::Profiles | Purpose::Names(_) | Purpose::Watch | Purpose::Delivered => {}
         }
         Ok(())
     }
@@ -340,7 +381,11 @@ impl Conversations {
     /// profile. An invalid body is ignored here: the app gets the same body, and an error.
     fn take_answer(&mut self, io: &mut Io, pending: &PendingRequest, body: &Bytes) {
         match pending.method {
-            Method::CreateDirect | Method::CreateGroup | Method::ChangeMembers | Method::GetConversation => {
+            Method::CreateDirect
+            | Method::CreateGroup
+            | Method::CreateGroupWith
+            | Method::ChangeMembers
+            | Method::GetConversation => {
                 let peer = (pending.method == Method::CreateDirect)
                     .then(|| CreateDirect::decode_body(pending.body.clone()).ok().map(|create| create.peer))
                     .flatten();
@@ -356,6 +401,11 @@ impl Conversations {
             Method::GetProfiles => {
                 for profile in Profiles::decode_body(body.clone()).into_iter().flat_map(Profile::all) {
                     self.profiles.store_name(io, profile.info);
+                }
+            }
+            Method::FindPeople => {
+                for person in Body::decode_body(body.clone()).into_iter().flat_map(|all| FoundPeople::of(all).people) {
+                    self.profiles.store_name(io, person.info);
                 }
             }
             Method::FindAccounts | Method::GetAccounts => {
@@ -378,7 +428,7 @@ impl Conversations {
                 Purpose::Call(..) | Purpose::Size(_) | Purpose::Create(_) => self.requests.push(pending),
                 Purpose::Names(accounts) => self.profiles.names_lost(accounts),
                 // The next session sends these by itself.
-                Purpose::Profiles | Purpose::Watch | Purpose::Preference(_) => {}
+                Purpose::Profiles | Purpose::Watch | Purpose::Delivered | Purpose::Preference(_) => {}
             }
         }
     }

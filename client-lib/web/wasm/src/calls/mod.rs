@@ -15,13 +15,14 @@ use std::rc::Rc;
 
 use rove_client_core::api::Api;
 use rove_client_core::http::refused;
+use rove_client_core::search::{Filters, SearchQuery, SearchResults};
 
 use self::posts::Post;
 use crate::client::{Client, Shell};
 use crate::failure::{Failure, Result};
 use crate::handles::Kind;
 use crate::store;
-use crate::types::{ConversationId, ConversationSummary, DeviceId, Error, Found, GroupLink, Seq, Show, Wanted};
+use crate::types::{ConversationId, ConversationSummary, DeviceId, Error, Found, Seq, Show, Wanted};
 use crate::value::Value;
 
 include!(concat!(env!("OUT_DIR"), "/client.rs"));
@@ -98,15 +99,19 @@ impl Call<'_> {
     }
 
     /// Returns the server in join links.
-    fn place(&self) -> &str {
-        &self.client.origin.place
-    }
-
     fn summary(&self, id: ConversationId) -> Result<ConversationSummary> {
         self.client.summary(id).ok_or_else(|| Error::NotFound("this conversation".to_owned()).into())
     }
 
-    async fn search(&self, mut wanted: Wanted) -> Result<Vec<Found>> {
+    async fn search(&self, wanted: Wanted) -> Result<Vec<Found>> {
+        Ok(self.search_store(wanted, Filters::NONE).await?)
+    }
+
+    async fn search_history(&self, query: &SearchQuery) -> Result<SearchResults> {
+        Ok(self.api.search_history(query, |wanted, filters| self.search_store(wanted, filters)).await?)
+    }
+
+    async fn search_store(&self, mut wanted: Wanted, filters: Filters) -> std::result::Result<Vec<Found>, Error> {
         let client = self.client;
         wanted.limit = wanted.limit.min(MAX_FOUND);
         // A read of nothing ends when all that the app has seen is in the store.
@@ -114,13 +119,7 @@ impl Call<'_> {
         let me = client.core().account().account;
         let all = || client.core().conversations().map(|conv| conv.row.id).collect();
         let conversations = wanted.conversation.map_or_else(all, |id| vec![id]);
-        let show = |found| client.core().found(&wanted, found);
-        Ok(store::search(&client.io, me, &conversations, &wanted, &show).await?)
+        let show = |found| client.core().found(&wanted, found).filter(|found| filters.pass(found));
+        store::search(&client.io, me, &conversations, &wanted, &show).await
     }
-}
-
-/// The page of a development server has its links without TLS.
-fn web_link(link: &str) -> Result<GroupLink> {
-    let secure = link.trim().strip_prefix("http://").map(|rest| ["https://", rest].concat());
-    Ok(secure.as_deref().unwrap_or(link).parse()?)
 }

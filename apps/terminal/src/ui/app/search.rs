@@ -1,0 +1,165 @@
+//! Runs `/search`, and shows its results on a page while they arrive.
+
+use rove_client::ids::{ConversationId, Seq};
+use rove_client::{Error, Found, SearchQuery, SearchResults};
+
+use super::{App, Done, UiError};
+use crate::explain;
+use crate::search::{TypedSearch, author, why_partial};
+use crate::ui::layout;
+use crate::ui::state::{Action, Overlay, Picker};
+
+/// The results that one search, or one request for more, adds: two screens.
+const PAGE: usize = 50;
+/// Limit of the results of a search. A filter finds a message sooner than scrolling does.
+const MOST: usize = 1_000;
+/// The characters before the first match that a result shows, so that the match fits into its row.
+const LEAD: usize = 16;
+
+/// The last search. `/search` without words shows it again.
+#[derive(Default)]
+pub(super) struct Search {
+    /// Counts the searches, so that a late step of an earlier one is ignored.
+    number: u64,
+    title: String,
+    query: Option<SearchQuery>,
+    found: Vec<Found>,
+    last: SearchResults,
+    wanted: usize,
+    is_running: bool,
+    failure: Option<String>,
+    at: usize,
+}
+
+/// A step of a search: its number, and the query with its results.
+pub(super) type Step = (u64, Result<(SearchQuery, SearchResults), Error>);
+
+impl App {
+    pub(super) fn start_search(&mut self, typed: TypedSearch) {
+        let TypedSearch { line, mut query, author: handle, here } = typed;
+        if line.is_empty() && self.search.query.is_some() {
+            return self.continue_search(0);
+        }
+        query.conversation = self.state.pane.as_ref().map(|pane| pane.id).filter(|_| here);
+        if line.is_empty() || (here && query.conversation.is_none()) {
+            let usage = "/search WORDS from:HANDLE in:here since:DATE before:DATE has:file";
+            self.state.notice = Some(if here { "in:here needs an open conversation" } else { usage }.to_owned());
+            return;
+        }
+        let (number, title, client) = (self.search.number + 1, format!("Search: {line}"), self.client.clone());
+        self.search = Search { number, title, wanted: PAGE, is_running: true, ..Search::default() };
+        let first = async move {
+            if let Some(handle) = handle {
+                query.author = Some(author(&client, &handle).await?);
+            }
+            client.search_history(&query).await.map(|results| (query, results))
+        };
+        self.jobs.spawn(async move { Done::Searched(Box::new((number, first.await))) });
+        self.show_results();
+    }
+
+    /// Shows the page again, and loads `more` results.
+    pub(super) fn continue_search(&mut self, more: usize) {
+        if more > 0 {
+            self.search.at = self.search.found.len();
+        }
+        (self.search.wanted, self.search.failure) = ((self.search.wanted + more).min(MOST), None);
+        self.next_step();
+        self.show_results();
+    }
+
+    pub(super) fn more_results(&mut self) {
+        self.continue_search(PAGE);
+    }
+
+    fn next_step(&mut self) {
+        let search = &mut self.search;
+        let (Some(mut query), Some(next)) = (search.query.clone(), search.last.next.clone()) else { return };
+        if !search.is_running && search.found.len() < search.wanted {
+            (search.is_running, query.after) = (true, Some(next));
+            let (number, client) = (search.number, self.client.clone());
+            self.jobs.spawn(async move {
+                let results = client.search_history(&query).await;
+                Done::Searched(Box::new((number, results.map(|results| (query, results)))))
+            });
+        }
+    }
+
+    pub(super) fn searched(&mut self, (number, step): Step) {
+        let search = &mut self.search;
+        if number != search.number {
+            return;
+        }
+        search.is_running = false;
+        match step {
+            Ok((query, mut results)) => {
+                search.found.append(&mut results.messages);
+                (search.query, search.last) = (Some(query), results);
+            }
+            Err(error) => search.failure = Some(explain::error(&error)),
+        }
+        // The search rests while its page is closed.
+        if let Some(Overlay::Picker(page)) = &self.state.overlay
+            && page.title == search.title
+        {
+            search.at = page.at.max(if page.at + 1 >= page.choices.len() { search.at } else { 0 });
+            if search.failure.is_none() {
+                self.next_step();
+            }
+            self.show_results();
+        }
+    }
+
+    fn show_results(&mut self) {
+        let search = &self.search;
+        let count = search.found.len() + search.last.preview.len();
+        let status = match (&search.failure, search.last.partial) {
+            (Some(failure), _) => format!("The search has stopped: {failure}"),
+            _ if search.is_running => format!("Searching: {}%", search.last.percent),
+            (_, Some(partial)) => format!("Found: {count}; {}.", why_partial(partial)),
+            _ if count == 0 => "Nothing found.".to_owned(),
+            _ => format!("Found: {count}. /search without words returns here."),
+        };
+        let mut page = Picker::new(&search.title, status);
+        for found in search.found.iter().chain(&search.last.preview) {
+            page.add(self.describe(found), Action::ShowFound(found.conversation, found.item.seq.unwrap_or_default()));
+        }
+        if !search.is_running && search.last.next.is_some() && search.found.len() < MOST {
+            page.add("Search older messages", Action::SearchMore);
+        }
+        page.at = search.at.min(page.choices.len().saturating_sub(1));
+        self.state.overlay = Some(Overlay::Picker(page));
+    }
+
+    fn describe(&self, found: &Found) -> String {
+        let mut text = String::new();
+        for (index, part) in found.excerpt.iter().enumerate() {
+            let surplus = part.text.chars().count().saturating_sub(LEAD);
+            if index == 0 && !part.is_match && found.excerpt.len() > 1 && surplus > 3 {
+                text.extend("...".chars().chain(part.text.chars().skip(surplus)));
+            } else {
+                text += &part.text;
+            }
+        }
+        let place = self.client.summary(found.conversation).map(|summary| match &summary.peer {
+            Some(peer) => crate::consent::name(peer),
+            None => format!("#{}", summary.title),
+        });
+        let time = layout::when(&self.state, found.item.time_ms);
+        format!("{time:<12}{}  {}: {text}", place.unwrap_or_default(), found.item.author_name)
+    }
+
+    pub(super) async fn show_found(&mut self, id: ConversationId, seq: Seq) -> Result<(), UiError> {
+        let mut all = self.search.found.iter().chain(&self.search.last.preview);
+        self.search.at = all.position(|found| (found.conversation, found.item.seq) == (id, Some(seq))).unwrap_or(0);
+        if !self.is_open(id) {
+            self.switch_to(id).await?;
+        }
+        if self.is_open(id) {
+            self.leave_thread();
+            self.refresh_pane().await?;
+            self.jump(seq);
+        }
+        Ok(())
+    }
+}
