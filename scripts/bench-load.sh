@@ -26,6 +26,9 @@ measure() {
 
 measure floor 1 floor --seconds "$seconds"
 for nodes in 1 3; do
+    measure "pairs-$nodes" "$nodes" pairs --seconds "$seconds"
+    measure "pairs-due-$nodes" "$nodes" pairs --rate 500 --seconds "$seconds"
+    measure "logs-$nodes" "$nodes" logs
     measure "one-by-one-$nodes" "$nodes" posts --sessions 1 --window 1 --seconds "$seconds"
     measure "posts-$nodes" "$nodes" posts --seconds "$seconds"
     measure "posts-full-$nodes" "$nodes" posts --sessions 64 --window 64 --seconds "$seconds"
@@ -40,5 +43,7 @@ for nodes in 1 3; do
     measure "recovery-$nodes" "$nodes" recovery --seconds "$seconds"
     measure "rest-$nodes" "$nodes" rest --seconds "$seconds"
 done
+measure search 1 search
+measure search-million 1 search --messages 1000000
 measure idle 1 idle --seconds "$seconds"
 printf 'the results are in %s\n' "$out"
