@@ -56,6 +56,21 @@ wire_struct! {
 body!(CreateGroup, |create| create.title.len() <= limits::TITLE && create.members.len() <= limits::MEMBERS_PER_REQUEST);
 
 wire_struct! {
+    /// The body of [`Method::CreateGroupWith`]. It begins with the fields of [`CreateGroup`].
+    pub struct CreateGroupWith {
+        pub nonce: [u8; 16],
+        pub title: String,
+        pub members: List<MemberChange>,
+        /// If true, the group has [`Setting::History`](crate::registry::Setting::History) from its
+        /// first event on.
+        pub shares_history: bool,
+    }
+}
+body!(CreateGroupWith, |create| {
+    create.title.len() <= limits::TITLE && create.members.len() <= limits::MEMBERS_PER_REQUEST
+});
+
+wire_struct! {
     /// The body of [`Method::ChangeMembers`]. The response is [`ConversationInfo`].
     pub struct ChangeMembers {
         pub conversation: ConversationId,

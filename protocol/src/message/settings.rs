@@ -115,6 +115,15 @@ impl Settings {
         u64::from_bytes(self.get(Setting::Keep)?)
     }
 
+    /// Returns whether new members see earlier events. See [`Setting::History`].
+    pub fn shares_history(&self) -> bool {
+        self.get(Setting::History).and_then(bool::from_bytes) == Some(true)
+    }
+
+    pub fn set_shares_history(&mut self, shares: bool) {
+        self.set(if shares { Setting::History.to(&true) } else { Setting::History.to_default() });
+    }
+
     pub fn link(&self) -> Option<JoinLink> {
         JoinLink::decode_body(self.get(Setting::Link)?.clone()).ok()
     }
@@ -182,6 +191,43 @@ wire_struct! {
     }
 }
 body!(Joined);
+
+wire_struct! {
+    /// The body of [`Method::PreviewLink`](crate::registry::Method::PreviewLink). The response is
+    /// [`LinkPreview`].
+    pub struct PreviewLink {
+        pub conversation: ConversationId,
+        pub secret: [u8; 16],
+        /// The first byte of the picture to return.
+        pub offset: u32,
+    }
+}
+body!(PreviewLink);
+
+wire_struct! {
+    /// The response to [`PreviewLink`].
+    #[derive(Default)]
+    pub struct LinkPreview {
+        pub title: String,
+        /// 0 if the account already asks to join, and its link is no longer the group's.
+        pub member_count: u32,
+        /// If true, the account is a member already.
+        pub is_member: bool,
+        /// If true, an admin must approve the account.
+        pub approval: bool,
+        /// See [`Setting::History`].
+        pub shares_history: bool,
+        /// Changes with the picture.
+        pub picture_id: u64,
+        /// The length of the JPEG, at most [`limits::AVATAR`]; 0 if there is none.
+        pub picture_size: u32,
+        /// The JPEG from the offset on, at most [`limits::PICTURE_PART`] bytes.
+        pub picture: Bytes,
+    }
+}
+body!(LinkPreview, |preview| {
+    preview.picture_size as usize <= limits::AVATAR && preview.picture.len() <= limits::PICTURE_PART
+});
 
 wire_struct! {
     /// [`LineExtension::Asking`](crate::registry::LineExtension::Asking): the accounts that wait

@@ -83,6 +83,9 @@ pub const WITH_VISIBLE_UNREAD: u16 = 9;
 /// The first apply version in which an import can have files, and more steps in one command.
 pub const WITH_IMPORTED_FILES: u16 = 9;
 
+/// The first apply version in which a group can share its history with new members.
+pub const WITH_HISTORY: u16 = 9;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.

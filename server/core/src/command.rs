@@ -18,7 +18,9 @@ pub use self::consent::{Consent, PrivacyRow};
 use self::import::{Import, Imported, Readers};
 #[cfg(doc)]
 use crate::apply_version::WITH_MESSAGE_COUNTS;
-use crate::apply_version::{FIRST, WITH_CONSENT, WITH_FILES, WITH_RETENTION, WITH_SETTINGS, WITH_THREADS};
+use crate::apply_version::{
+    FIRST, WITH_CONSENT, WITH_FILES, WITH_HISTORY, WITH_RETENTION, WITH_SETTINGS, WITH_THREADS,
+};
 use crate::versioned::RowField;
 use crate::versioned::{self, VersionedError};
 
@@ -236,6 +238,10 @@ pub enum ConversationCommand {
     /// outcome is [`ConversationOutcome::Done`], or [`ErrorCode::Unavailable`] if the log has not
     /// reached this time.
     Purge { before_ms: u64, events: Vec<(ConversationId, Seq)> },
+    /// Like `CreateGroup`, `Import` or `ChangeSettings`, also within `Ask` or `WithFiles`, but only
+    /// from apply version [`WITH_HISTORY`] on. If the command creates a group, this group shares its
+    /// history with new members from its first event on.
+    WithHistory { command: Box<Self> },
 }
 
 /// The voters' answer about the files of a command. Apply must not look at disks (D8),
@@ -286,7 +292,7 @@ impl ConversationCommand {
 
     fn adds_messages(&self) -> bool {
         match self {
-            Self::WithFiles { command, .. } => command.adds_messages(),
+            Self::WithFiles { command, .. } | Self::WithHistory { command } => command.adds_messages(),
             _ => matches!(self, Self::Post { .. } | Self::FencedPost { .. } | Self::Import { .. }),
         }
     }
@@ -322,6 +328,7 @@ impl ConversationCommand {
             Self::Import { import, .. } => import.first_version(),
             Self::WithFiles { command, .. } => command.first_version().max(WITH_FILES),
             Self::Limited { .. } | Self::Purge { .. } => WITH_RETENTION,
+            Self::WithHistory { .. } => WITH_HISTORY,
             _ => FIRST,
         }
     }
@@ -343,9 +350,10 @@ impl ConversationCommand {
             | Self::MarkThread { conversation, .. }
             | Self::Answer { conversation, .. }
             | Self::Report { conversation, .. } => Some(*conversation),
-            Self::Ask { command, .. } | Self::WithFiles { command, .. } | Self::Limited { command, .. } => {
-                command.conversation()
-            }
+            Self::Ask { command, .. }
+            | Self::WithFiles { command, .. }
+            | Self::Limited { command, .. }
+            | Self::WithHistory { command } => command.conversation(),
             Self::Import { import, .. } => Some(import.conversation()),
             Self::CreateDirect { actor, peer } | Self::Block { actor, peer, .. } => {
                 Some(ConversationId::direct(actor.account, *peer))

@@ -1,13 +1,16 @@
-//! Asks the voters for the files of a command before it is proposed.
+//! Asks the voters for the files of a command before it is proposed, and reads the picture of a group.
 
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use bytes::Bytes;
+use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use rove_core::apply_version::WITH_FILES;
 use rove_core::command::FileCheck;
 use rove_core::conversation::read;
-use rove_protocol::file::{FileRef, GroupPicture};
+use rove_protocol::file::{FileRef, GroupPicture, segments};
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{Body as _, Field, Post};
 use rove_protocol::registry::{ErrorCode, EventKind, Setting};
@@ -15,7 +18,7 @@ use rove_protocol::wire::List;
 
 use super::control::ANSWER_WITHIN;
 use super::session::Session;
-use crate::media::Media;
+use crate::media::{Media, Scope};
 
 /// The service that stores uploads.
 pub trait Uploads: Debug + Send + Sync {
@@ -27,11 +30,21 @@ pub trait Uploads: Debug + Send + Sync {
         account: AccountId,
         files: Vec<FileRef>,
     ) -> BoxFuture<'_, Option<bool>>;
+
+    /// Returns the whole ciphertext of a small file. `None` if it cannot be read.
+    fn ciphertext(&self, conversation: ConversationId, file: FileRef) -> BoxFuture<'_, Option<Vec<u8>>>;
 }
 
 impl Uploads for Media {
     fn are_stored(&self, id: ConversationId, account: AccountId, files: Vec<FileRef>) -> BoxFuture<'_, Option<bool>> {
         Box::pin(async move { self.hold(id, account, &files).await.ok() })
+    }
+
+    fn ciphertext(&self, id: ConversationId, file: FileRef) -> BoxFuture<'_, Option<Vec<u8>>> {
+        Box::pin(async move {
+            let chunks = self.read(Scope::Conversation(id), file, 0..file.size).await.ok()?;
+            Some(chunks.try_collect::<Vec<Bytes>>().await.ok()?.concat())
+        })
     }
 }
 
@@ -60,4 +73,17 @@ pub(super) async fn check(
     let Some(uploads) = &session.edge.config.uploads else { return Ok(FileCheck { applied, stored: false }) };
     let asked = tokio::time::timeout(ANSWER_WITHIN, uploads.are_stored(conversation, session.account(), files));
     Ok(FileCheck { applied, stored: asked.await.ok().flatten().ok_or(ErrorCode::Unavailable)? })
+}
+
+/// Returns the decrypted picture of a group. `None` if it cannot be read, or its key is wrong.
+pub(super) async fn read_picture(session: &Session, id: ConversationId, picture: GroupPicture) -> Option<Vec<u8>> {
+    let read = session.edge.config.uploads.as_ref()?.ciphertext(id, picture.file);
+    let mut sealed = tokio::time::timeout(ANSWER_WITHIN, read).await.ok()??;
+    let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &picture.key.0).ok()?);
+    let (count, mut plain) = (segments::count(segments::plain_size(picture.file.size)?), Vec::new());
+    for (index, segment) in (0..).zip(sealed.chunks_mut(segments::SEGMENT + segments::TAG)) {
+        let nonce = Nonce::assume_unique_for_key(segments::nonce(index, index + 1 == count));
+        plain.extend_from_slice(key.open_in_place(nonce, Aad::empty(), segment).ok()?);
+    }
+    Some(plain)
 }

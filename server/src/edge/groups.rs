@@ -2,30 +2,56 @@
 
 use std::sync::Arc;
 
-use rove_core::apply_version::WITH_FILES;
+use bytes::Bytes;
+use rove_core::apply_version::{WITH_FILES, WITH_HISTORY};
 use rove_core::command::ConversationCommand;
-use rove_core::conversation::read;
+use rove_core::conversation::ReadError;
+use rove_core::conversation::read::{self, ThreadCursor, ThreadSearch};
 use rove_core::versioned::RowField;
-use rove_protocol::ids::Seq;
-use rove_protocol::message::{Body as _, ChangeSettings, Join, Joined, MarkThread, ThreadState};
-use rove_protocol::registry::ErrorCode;
+use rove_core::push::look::People as _;
+use rove_protocol::ids::{PartitionId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{
+    Body as _, ChangeSettings, GetThreads, Join, Joined, MarkThread, PreviewLink, ThreadState, Threads,
+};
+use rove_protocol::registry::{ErrorCode, Setting};
 
 use super::control::{self, Reply};
 use super::files;
 use super::session::Session;
 use super::view::{View, view_at};
+use crate::engine::CallError;
+
+/// Rows that one request for threads reads: some milliseconds.
+const THREAD_ROWS: usize = 8_192;
+/// These rows count as one more request.
+const ROWS_PER_CALL: usize = 1_024;
+
+/// Refuses a request about the history of new members while older nodes would ignore it.
+/// `Unavailable` would make the client retry until its time-out.
+pub(super) fn must_share_history(session: &Session) -> Result<(), ErrorCode> {
+    if session.node.apply_version() >= WITH_HISTORY { Ok(()) } else { Err(ErrorCode::Unsupported) }
+}
 
 pub(super) async fn change_settings(
     session: &Arc<Session>,
     ChangeSettings { conversation, changes }: ChangeSettings,
 ) -> Reply {
     session.edge.hub.limits().change(session.account(), changes.len(), session.node.now_ms())?;
+    let sets_history = changes.iter().any(|field| field.id == Setting::History.0);
+    if sets_history {
+        must_share_history(session)?;
+    }
     let picture = files::of_settings(&changes).filter(|_| session.node.apply_version() >= WITH_FILES);
     let changes = changes.iter().map(RowField::from).collect();
     let mut command = ConversationCommand::ChangeSettings { actor: session.actor(), conversation, changes };
     if let Some(picture) = picture {
         let check = files::check(session.clone(), conversation, vec![picture]).await?;
         command = ConversationCommand::WithFiles { check, command: Box::new(command) };
+    }
+    if sets_history {
+        // The partition may get the new apply version a little later than the directory.
+        command = ConversationCommand::WithHistory { command: Box::new(command) };
     }
     control::propose(session, conversation, &command).await
 }
@@ -36,6 +62,49 @@ pub(super) async fn join(session: &Session, Join { conversation, secret }: Join)
     control::propose(session, conversation, &command).await?;
     let (View { row, member }, ()) = view_at(session, conversation, Seq(0), |_, _, _| Ok(())).await?;
     Ok(Joined { title: row.title_for(&member), asked: !member.is_member() }.encode_body())
+}
+
+pub(super) async fn preview_link(
+    session: &Session,
+    PreviewLink { conversation, secret, offset }: PreviewLink,
+) -> Reply {
+    let (node, account) = (&session.node, session.account());
+    let (partition, now_ms) = (node.partition_of(conversation), node.now_ms());
+    session.edge.hub.limits().change(account, 1, now_ms)?;
+    // A replica that lags must neither refuse a new link nor accept a revoked one.
+    node.catch_up(partition).await.map_err(CallError::code)?;
+    let found = node.read(move |state| read::link_preview(state, (partition, conversation), account, secret, now_ms));
+    let (mut preview, picture) = control::state(found.await)??;
+    // A picture that cannot be read must not keep the account from joining.
+    if let Some(picture) = picture
+        && let Some(jpeg) = files::read_picture(session, conversation, picture).await
+    {
+        preview.picture_id = picture.file.sha256.0.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes));
+        preview.picture_size = u32::try_from(jpeg.len()).map_err(|_| ErrorCode::Internal)?;
+        let rest = jpeg.get(offset as usize..).unwrap_or_default();
+        preview.picture = Bytes::copy_from_slice(&rest[..rest.len().min(limits::PICTURE_PART)]);
+    }
+    Ok(preview.encode_body())
+}
+
+pub(super) async fn get_threads(session: &Session, GetThreads { limit, cursor }: GetThreads) -> Reply {
+    let (node, hub, account) = (&session.node, &session.edge.hub, session.account());
+    let decoded = (!cursor.is_empty()).then(|| ThreadCursor::decode(&cursor).ok_or(ErrorCode::InvalidArgument));
+    let mut from = decoded.transpose()?;
+    let partitions = from.map_or(1, |from| node.partition_of(from.conversation).0)..=node.partitions();
+    let mut search = ThreadSearch::new(account, hub.blocked_by(account), THREAD_ROWS);
+    let read = node.read(move |state| -> Result<_, ReadError> {
+        for partition in partitions {
+            if let Some(next) = search.partition(state, PartitionId(partition), from.take())? {
+                return Ok((search, next.encode()));
+            }
+        }
+        Ok((search, Vec::new()))
+    });
+    let (search, cursor) = control::state(read.await)?;
+    // The work is done, so only later requests wait.
+    _ = hub.limits().call(account, ((THREAD_ROWS - search.budget()) / ROWS_PER_CALL) as u64, node.now_ms());
+    Ok(Threads { threads: search.newest(limit as usize).into(), cursor: cursor.into() }.encode_body())
 }
 
 pub(super) async fn mark_thread(session: &Session, mark: MarkThread) -> Reply {

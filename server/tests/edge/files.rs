@@ -29,6 +29,10 @@ impl Uploads for Voters {
         self.0.try_send((account, files, answer)).unwrap();
         answered.map(Result::ok).boxed()
     }
+
+    fn ciphertext(&self, _: ConversationId, _: FileRef) -> BoxFuture<'_, Option<Vec<u8>>> {
+        std::future::ready(None).boxed()
+    }
 }
 
 async fn start() -> (World, mpsc::Receiver<Question>) {

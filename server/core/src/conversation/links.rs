@@ -8,10 +8,35 @@ use rove_protocol::registry::{ErrorCode, Role, Setting};
 
 use super::machine::{Applier, End, failed};
 use super::members::Change;
-use super::{Departure, MemberRow, ReadError, Standing};
+use super::{ConversationRow, Departure, MemberRow, ReadError, Standing};
 use crate::apply_version::WITH_SETTINGS;
 use crate::command::{Actor, ConversationOutcome};
 use crate::store::StateRead;
+
+impl ConversationRow {
+    /// Returns the link if it has this secret. A group without members has no owner, and stays
+    /// empty.
+    pub(super) fn link_with(&self, secret: [u8; 16]) -> Option<JoinLink> {
+        self.settings().link().filter(|link| link.secret == secret && self.member_count > 0)
+    }
+
+    /// Returns whether every use of the link needs approval. `author` is the row of its author.
+    pub(super) fn link_needs_admin(&self, link: &JoinLink, author: Option<&MemberRow>) -> bool {
+        // Otherwise a removed admin could return with a second account.
+        link.approval || !self.allows(Right::Add, author.map_or(Role::None, |author| author.role))
+    }
+}
+
+impl MemberRow {
+    /// Returns whether only an admin can let the account in. Otherwise a link or a friend would
+    /// undo a removal, or give a silenced member the right to post again.
+    pub(super) fn needs_admin(&self, has_left_by_itself: bool) -> bool {
+        let has_left = self.left > Some(Seq(0));
+        // Earlier apply versions did not record the last role.
+        let was_silenced = self.departure().map_or(has_left, |departure| !departure.role.may_post());
+        self.standing == Standing::Asked || was_silenced || (has_left && !has_left_by_itself)
+    }
+}
 
 impl<S: StateRead> Applier<'_, S> {
     pub(super) fn join(
@@ -28,13 +53,10 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(ConversationOutcome::Done);
         }
         let is_restricted = self.needs_admin(id, account)?;
-        // A group without members has no owner, and stays empty.
-        let row = self.rows.conversations.get(self.store, partition, id)?.filter(|row| row.member_count > 0).cloned();
-        let link = row.as_ref().and_then(|row| row.settings().link()).filter(|link| link.secret == secret);
+        let row = self.rows.conversations.get(self.store, partition, id)?.cloned();
+        let link = row.as_ref().and_then(|row| row.link_with(secret));
         let (Some(row), Some(link)) = (row, link) else { return Ok(failed(ErrorCode::NotFound)) };
-        // Otherwise a removed admin could return with a second account.
-        let author = self.find_member(id, row.link_author)?.map_or(Role::None, |author| author.role);
-        let asks = link.approval || is_restricted || !row.allows(Right::Add, author);
+        let asks = row.link_needs_admin(&link, self.find_member(id, row.link_author)?) || is_restricted;
         if !link.is_usable(self.row.last_time_ms) {
             return Ok(failed(ErrorCode::Forbidden));
         }
@@ -55,14 +77,10 @@ impl<S: StateRead> Applier<'_, S> {
         Ok(ConversationOutcome::Done)
     }
 
-    /// Returns whether only an admin can let the account in. Otherwise a link or a friend would
-    /// undo a removal, or give a silenced member the right to post again.
+    /// See [`MemberRow::needs_admin`].
     pub(super) fn needs_admin(&mut self, id: ConversationId, account: AccountId) -> Result<bool, ReadError> {
-        let Some(member) = self.find_member(id, account)? else { return Ok(false) };
-        let (asks, has_left) = (member.standing == Standing::Asked, member.left > Some(Seq(0)));
-        // Earlier apply versions did not record the last role.
-        let was_silenced = member.departure().map_or(has_left, |departure| !departure.role.may_post());
-        Ok(asks || was_silenced || (has_left && !self.has_left_by_itself(id, account)?))
+        let has_left_by_itself = self.has_left_by_itself(id, account)?;
+        Ok(self.find_member(id, account)?.is_some_and(|member| member.needs_admin(has_left_by_itself)))
     }
 
     /// Records that an admin has removed an account which was not a member at that moment. So

@@ -11,6 +11,7 @@ use rove_protocol::registry::{ErrorCode, EventKind};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::cache::Cache;
+use super::gates::Gates;
 use super::keys::{self, GateSubject};
 use super::rows::event::EventRow;
 use super::rows::{GateRow, Row};
@@ -52,7 +53,7 @@ pub(super) struct Rows {
     pub(super) conversations: Cache<ConversationId>,
     pub(super) members: Cache<(ConversationId, AccountId)>,
     pub(super) writers: Cache<(ConversationId, WriterId)>,
-    pub(super) gates: Cache<GateSubject>,
+    pub(super) gates: Gates,
     /// Rows of this round without a cache, such as events and memberships. An empty value deletes
     /// the row.
     pub(super) appended: BTreeMap<Bytes, Bytes>,
@@ -81,10 +82,19 @@ impl PartitionMachine {
             conversations: Cache::default(),
             members: Cache::default(),
             writers: Cache::default(),
-            gates: Cache::default(),
+            gates: Gates::default(),
             appended: BTreeMap::new(),
         };
         Ok(Self { versions, row, changed: false, failed: false, rows })
+    }
+
+    /// Lets the caches keep `scale` times as many rows. Each step takes about 16 MB if they are
+    /// full. The results of entries do not depend on it.
+    pub fn set_cache_scale(&mut self, scale: usize) {
+        self.rows.conversations.set_scale(scale);
+        self.rows.members.set_scale(scale);
+        self.rows.writers.set_scale(scale);
+        self.rows.gates.set_scale(scale);
     }
 
     /// Returns the index of the last applied entry.
@@ -254,6 +264,10 @@ impl<S: StateRead> Applier<'_, S> {
             command => (None, command),
         };
         self.keep_s = keep_s;
+        let (shared, command) = match command {
+            ConversationCommand::WithHistory { command } => (self.yet_to_create(&command)?, *command),
+            command => (None, command),
+        };
         let (strangers, command) = match command {
             ConversationCommand::Ask { strangers, command } => (Some(strangers), *command),
             command => (None, command),
@@ -263,6 +277,7 @@ impl<S: StateRead> Applier<'_, S> {
             command => (None, command),
         };
         let outcome = self.outcome(command, strangers.as_deref(), check)?;
+        shared.map(|id| self.share_from_creation(id)).transpose()?;
         self.answer_to(origin, outcome);
         Ok(())
     }
@@ -305,6 +320,7 @@ impl<S: StateRead> Applier<'_, S> {
             ConversationCommand::PushSettled { service, up_to } => self.push_settled(service, up_to)?,
             // The commands that wrap another one come only in the order of `command`.
             ConversationCommand::Limited { .. }
+            | ConversationCommand::WithHistory { .. }
             | ConversationCommand::Ask { .. }
             | ConversationCommand::WithFiles { .. } => failed(ErrorCode::InvalidArgument),
             ConversationCommand::Answer { actor, conversation, accept } => self.answer(actor, conversation, accept)?,

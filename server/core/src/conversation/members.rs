@@ -323,8 +323,11 @@ impl<S: StateRead> Applier<'_, S> {
         let key = (id, change.account);
         let before_join = Seq(seq.0.saturating_sub(1));
         let seen = self.seen(before_join, messages);
+        let history = if change.new == Role::None { Vec::new() } else { self.conversation(id)?.offered_history() };
         if self.rows.members.get(self.store, partition, key)?.is_none() {
-            self.put_new_member(id, change.account, MemberRow::new(change.new, seq, before_join, seen));
+            let mut row = MemberRow::new(change.new, seq, before_join, seen);
+            row.receive_history(&history, Seq(1));
+            self.put_new_member(id, change.account, row);
             return Ok(());
         }
         self.end_asking(id, change.account)?;
@@ -340,7 +343,11 @@ impl<S: StateRead> Applier<'_, S> {
             if row.earlier.len() > EARLIER_STAYS {
                 row.earlier.remove(0);
             }
-            row.joined = seq;
+            // What the account sees before its last stay was decided when that stay began.
+            let decided = std::mem::replace(&mut row.joined, seq);
+            if !history.is_empty() {
+                row.receive_history(&history, decided);
+            }
             row.read = row.read.max(before_join);
             row.seen = row.seen.max(seen);
             row.mentions.clear();

@@ -54,7 +54,7 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(failed(ErrorCode::NotFound));
         };
         // Also the messages of a blocked account can be reported: another device may have them.
-        let exists = |seq: &Seq| *seq > Seq(0) && *seq <= head && member.was_present(*seq);
+        let exists = |seq: &Seq| *seq > Seq(0) && *seq <= head && (member.was_present(*seq) || member.may_see(*seq));
         if seqs.len() > limits::REPORTED_EVENTS || comment.len() > limits::REPORT_COMMENT || !seqs.iter().all(exists) {
             return Ok(failed(ErrorCode::InvalidArgument));
         }

@@ -138,6 +138,19 @@ impl ConversationRow {
     pub(super) fn set_last_erased(&mut self, seq: Seq) {
         set_field(&mut self.more, Self::LAST_ERASED, Some(&seq));
     }
+
+    /// The id of the periods of shared history in [`ConversationRow::more`].
+    const PERIODS: u32 = 2;
+
+    /// Returns the first and last seq of the periods in which the group shared its history,
+    /// ascending. While it does, the last one ends at [`MemberRow::OPEN`].
+    pub(super) fn periods(&self) -> Vec<(Seq, Seq)> {
+        field(&self.more, Self::PERIODS).unwrap_or_default()
+    }
+
+    pub(super) fn set_periods(&mut self, periods: &[(Seq, Seq)]) {
+        set_field(&mut self.more, Self::PERIODS, Some(&periods));
+    }
 }
 
 fn field<T: serde::de::DeserializeOwned>(more: &[RowField], id: u32) -> Option<T> {
@@ -158,8 +171,7 @@ pub const EARLIER_STAYS: usize = 8;
 pub struct MemberRow {
     /// [`Role::None`] if the account is no longer a member.
     pub role: Role,
-    /// The event that last added the account. It is the first event that the account sees of this
-    /// stay.
+    /// The event that last added the account: the first one of this stay.
     pub joined: Seq,
     /// The event that removed the account, which is the last one that it sees. `None` while the
     /// account is a member.
@@ -306,12 +318,28 @@ impl MemberRow {
         set_field(&mut self.more, Self::BLOCK_CHANGED, Some(&changed));
     }
 
+    /// The id of the shared history in [`MemberRow::more`].
+    const SHARED: u32 = 5;
+
+    /// Returns the first and last seq of the ranges that the group has shared with the account when
+    /// it joined, ascending. They may overlap earlier stays.
+    pub(super) fn shared(&self) -> Vec<(Seq, Seq)> {
+        field(&self.more, Self::SHARED).unwrap_or_default()
+    }
+
+    pub(super) fn set_shared(&mut self, shared: &[(Seq, Seq)]) {
+        set_field(&mut self.more, Self::SHARED, (!shared.is_empty()).then_some(&shared));
+    }
+
     /// The end of a range of hidden events that still grows.
     pub const OPEN: Seq = Seq(u64::MAX);
 
+    /// Returns whether the account may see an event. [`read::visible`](super::read::visible) has the
+    /// same rule as ranges.
     #[must_use]
     pub fn may_see(&self, seq: Seq) -> bool {
-        self.was_present(seq) && !self.hidden.iter().any(|(first, last)| (*first..=*last).contains(&seq))
+        let is_in = |ranges: &[(Seq, Seq)]| ranges.iter().any(|(first, last)| (*first..=*last).contains(&seq));
+        (self.was_present(seq) || is_in(&self.shared())) && !is_in(&self.hidden)
     }
 
     /// Returns the last event that the account gets from a log that ends at `head`. Later events

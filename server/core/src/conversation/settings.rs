@@ -15,7 +15,7 @@ use super::erase::decoded;
 use super::machine::{Applier, End, advance, failed};
 use super::members::system_event;
 use super::{ConversationRow, MemberRow, ReadError, Standing};
-use crate::apply_version::{WITH_FILES, WITH_SETTINGS};
+use crate::apply_version::{WITH_FILES, WITH_HISTORY, WITH_SETTINGS};
 use crate::command::{Actor, ConversationOutcome, FileCheck};
 use crate::store::StateRead;
 use crate::versioned::RowField;
@@ -26,7 +26,7 @@ impl ConversationRow {
         Settings { fields: self.settings.iter().map(Field::from).collect() }
     }
 
-    /// Returns the settings that a member may see.
+    /// Returns the settings that a member may see. The member can read each of their pins.
     pub fn settings_for(&self, member: &MemberRow) -> Settings {
         let fields =
             member.settings_before_block().as_ref().unwrap_or(&self.settings).iter().map(Field::from).collect();
@@ -34,6 +34,10 @@ impl ConversationRow {
         if !self.allows(Right::Add, member.role) {
             settings.set(Setting::Link.to_default());
         }
+        let mut pins = settings.pins();
+        pins.retain(|pin| member.may_see(*pin));
+        settings.set_pins(&pins);
+        settings.set_shares_history(self.shares_history());
         settings
     }
 
@@ -51,7 +55,7 @@ impl ConversationRow {
         self.settings = settings.fields.iter().map(RowField::from).collect();
     }
 
-    fn may_set(&self, account: AccountId, role: Role, field: &Field) -> bool {
+    fn may_set(&self, account: AccountId, role: Role, field: &Field, apply: u16) -> bool {
         let setting = Setting(field.id);
         if self.kind == ConversationKind::Direct {
             let is_wanted = self.asker().is_none() && !self.is_blocked_by(account);
@@ -62,7 +66,9 @@ impl ConversationRow {
                 let is_for_owners = Role::from_bytes(&field.value) == Some(Role::Owner);
                 role.may_manage() && self.allows(right, role) && (role == Role::Owner || !is_for_owners)
             }
-            None if setting == Setting::Link => role.may_manage() && self.allows(Right::Add, role),
+            None if setting == Setting::Link || is_history(setting, apply) => {
+                role.may_manage() && self.allows(Right::Add, role)
+            }
             None => self.allows(Right::Edit, role),
         }
     }
@@ -100,6 +106,7 @@ impl Values {
                 // The event stays for ever, but the key must end with the picture.
                 return Ok(setting.to(&GroupPicture { key: FileKey::default(), ..picture }));
             }
+            _ if is_history(setting, apply) && bool::from_bytes(value) != Some(true) => return Err(INVALID),
             Setting::Topic if text(limits::TOPIC).is_err() => return Err(INVALID),
             Setting::Keep if u64::from_bytes(value).is_none_or(|seconds| seconds == 0) => return Err(INVALID),
             _ if right_of(setting).is_some() && !Role::from_bytes(value).is_some_and(Role::may_post) => {
@@ -122,15 +129,22 @@ impl Values {
 
     /// Returns whether the settings without a rule are within their limits. They have limits of
     /// their own, so that a member cannot use up the room for rights and the link.
-    fn fit(&self) -> bool {
-        let free = self.settings.fields.iter().filter(|field| !has_rule(Setting(field.id)));
+    fn fit(&self, apply: u16) -> bool {
+        let free = self.settings.fields.iter().filter(|field| !has_rule(Setting(field.id), apply));
         let (count, bytes) = free.fold((0, 0), |(count, bytes), field| (count + 1, bytes + field.value.len()));
         count <= limits::OTHER_SETTINGS && bytes <= limits::OTHER_SETTINGS_BYTES
     }
 }
 
-fn has_rule(setting: Setting) -> bool {
-    matches!(setting, Setting::Topic | Setting::Pin | Setting::Link | Setting::Keep) || right_of(setting).is_some()
+fn has_rule(setting: Setting, apply: u16) -> bool {
+    matches!(setting, Setting::Topic | Setting::Pin | Setting::Link | Setting::Keep)
+        || right_of(setting).is_some()
+        || is_history(setting, apply)
+}
+
+/// Earlier apply versions treat the setting like an unknown one.
+fn is_history(setting: Setting, apply: u16) -> bool {
+    setting == Setting::History && apply >= WITH_HISTORY
 }
 
 fn right_of(setting: Setting) -> Option<Right> {
@@ -154,17 +168,21 @@ impl<S: StateRead> Applier<'_, S> {
         let role = self.member(id, actor.account)?.role;
         let row = self.conversation(id)?.clone();
         let mut values = Values { title: row.title.clone(), settings: row.settings() };
+        let apply = self.row.apply_version;
+        if apply >= WITH_HISTORY {
+            values.settings.set_shares_history(row.shares_history());
+        }
         let mut made = Vec::new();
         for field in changes.iter().map(Field::from) {
-            if !row.may_set(actor.account, role, &field) {
+            if !row.may_set(actor.account, role, &field, apply) {
                 return Ok(failed(ErrorCode::Forbidden));
             }
             if field.id == Setting::Pin.0 && !self.can_pin(id, actor.account, &field)? {
                 return Ok(failed(ErrorCode::InvalidArgument));
             }
             let before = values.clone();
-            match values.change(field, self.row.apply_version) {
-                Ok(_) if !values.fit() => return Ok(failed(ErrorCode::LimitExceeded)),
+            match values.change(field, apply) {
+                Ok(_) if !values.fit(apply) => return Ok(failed(ErrorCode::LimitExceeded)),
                 Ok(shown) => made.extend((values != before).then_some(shown)),
                 Err(code) => return Ok(failed(code)),
             }
@@ -205,12 +223,15 @@ impl<S: StateRead> Applier<'_, S> {
         let body = SettingsChanged { title: title.clone() }.encode_body();
         let end = End::of(self.conversation(id)?);
         let draft = self.draft(id, end, Event { extensions, ..system_event(EventKind::SettingsChanged, author, body) });
-        let time_ms = self.row.last_time_ms;
+        let (time_ms, has_history) = (self.row.last_time_ms, self.row.apply_version >= WITH_HISTORY);
         self.change_conversation(id, |row| {
             advance(row, &draft, time_ms, true);
             row.title = title;
             if sets_link {
                 row.link_author = author;
+            }
+            if has_history {
+                row.share_history(settings.shares_history(), row.head);
             }
             row.store_settings(&settings);
         })?;

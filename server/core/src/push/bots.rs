@@ -55,7 +55,7 @@ impl Page {
             page.rest = (event.seq < page.row.head).then_some(event.message_id);
             let mut members = Vec::new();
             for account in addressed(&page.row, &event) {
-                members.extend(may_see(store, partition, id, account, event.seq)?.then_some(account));
+                members.extend(is_addressee(store, partition, id, account, event.seq)?.then_some(account));
             }
             if !members.is_empty() {
                 page.messages.push((event, members));
@@ -74,7 +74,7 @@ pub fn is_wanted(
     seq: Seq,
 ) -> Result<bool, ReadError> {
     let event = read::event(store, partition, id, seq)?.map(decode).transpose()?;
-    Ok(event.as_ref().is_some_and(is_for_bots) && may_see(store, partition, id, bot, seq)?)
+    Ok(event.as_ref().is_some_and(is_for_bots) && is_addressee(store, partition, id, bot, seq)?)
 }
 
 /// Automatic messages are left out, so that bots cannot answer each other for ever. So are imported
@@ -96,14 +96,16 @@ fn addressed(row: &ConversationRow, event: &Event) -> BTreeSet<AccountId> {
     peers.chain(mentioned).filter(|account| *account != event.author).collect()
 }
 
-fn may_see(
+/// Shared history is not news: a bot must not answer a message from before it joined.
+fn is_addressee(
     store: &impl StateRead,
     partition: PartitionId,
     id: ConversationId,
     account: AccountId,
     seq: Seq,
 ) -> Result<bool, ReadError> {
-    Ok(read::member(store, partition, id, account)?.is_some_and(|member| member.is_member() && member.may_see(seq)))
+    Ok(read::member(store, partition, id, account)?
+        .is_some_and(|member| member.is_member() && member.was_present(seq) && member.may_see(seq)))
 }
 
 fn decode(stored: read::StoredEvent) -> Result<Event, ReadError> {

@@ -7,7 +7,7 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 use bytes::Bytes;
 use http::StatusCode;
-use rove_core::apply_version::{WITH_IMPORT, WITH_IMPORTED_FILES};
+use rove_core::apply_version::{WITH_HISTORY, WITH_IMPORT, WITH_IMPORTED_FILES};
 use rove_core::command::import::{Import, Imported, Readers, Step};
 use rove_core::command::{ConversationCommand, ConversationOutcome, FileCheck};
 use rove_core::conversation::read;
@@ -79,6 +79,19 @@ pub(super) async fn add(
     State(this): State<Importer>,
     Json(import): Json<Import>,
 ) -> Result<Json<Option<Added>>, Response> {
+    add_with(this, import, false).await
+}
+
+/// Like [`add`], but a group that it creates shares its history with new members.
+pub(super) async fn add_shared(
+    State(this): State<Importer>,
+    Json(import): Json<Import>,
+) -> Result<Json<Option<Added>>, Response> {
+    needs(&this.node, WITH_HISTORY).await?;
+    add_with(this, import, true).await
+}
+
+async fn add_with(this: Importer, import: Import, is_shared: bool) -> Result<Json<Option<Added>>, Response> {
     needs(&this.node, if import.files().next().is_some() { WITH_IMPORTED_FILES } else { WITH_IMPORT }).await?;
     if !import.is_valid() {
         return Err(invalid());
@@ -88,7 +101,7 @@ pub(super) async fn add(
     for part in import.split(&readers.1, this.node.apply_version()) {
         let present = retried(|| this.readers(id, Some(&readers))).await?;
         readers = present;
-        let Some(posts) = retried(|| this.propose(&part, &readers.1)).await? else { return Ok(Json(None)) };
+        let Some(posts) = retried(|| this.propose(&part, &readers.1, is_shared)).await? else { return Ok(Json(None)) };
         added.posts += posts;
         added.files += retried(|| this.end_uploads(&part)).await?;
     }
@@ -135,11 +148,14 @@ impl Importer {
         Ok((count, list.await??.into_iter().map(|(account, _)| account).collect()))
     }
 
-    async fn propose(&self, import: &Import, readers: &Readers) -> Attempt<Option<Imported>> {
+    async fn propose(&self, import: &Import, readers: &Readers, is_shared: bool) -> Attempt<Option<Imported>> {
         let partition = self.node.partition_of(import.conversation());
         let mut command = ConversationCommand::Import { import: Box::new(import.clone()), readers: readers.clone() };
         if import.files().next().is_some() {
             command = ConversationCommand::WithFiles { check: self.hold(import).await?, command: Box::new(command) };
+        }
+        if is_shared {
+            command = ConversationCommand::WithHistory { command: Box::new(command) };
         }
         match self.node.propose_conversation(partition, &command)?.await {
             Ok(ConversationOutcome::Imported(imported)) => Ok(Some(imported)),

@@ -32,6 +32,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 pub(crate) const PERSON: &str = "/v1/import/person";
 pub(crate) const HISTORY: &str = "/v1/import/history";
+pub(crate) const SHARED_HISTORY: &str = "/v1/import/shared-history";
 pub(crate) const WANTED: &str = "/v1/import/wanted";
 pub(crate) const FILES: &str = "/v1/import/files";
 
@@ -70,6 +71,7 @@ pub(super) fn router(node: Node, media: Media) -> Router {
     let people = Router::new().route(PERSON, get(find_person).post(add_person)).with_state(node.clone());
     Router::new()
         .route(HISTORY, post(history::add))
+        .route(SHARED_HISTORY, post(history::add_shared))
         .route(WANTED, get(history::is_wanted))
         .route(FILES, get(history::file_limit))
         .route("/v1/import/files/{conversation}/{account}/{sha256}/{size}/{offset}", put(history::add_chunk))

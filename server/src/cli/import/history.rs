@@ -13,7 +13,7 @@ use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use rove_protocol::limits;
 use rove_protocol::registry::{EventKind, Role};
 
-use super::title_of;
+use super::{NewMembersSee, title_of};
 use crate::admin::import::Account;
 
 /// The longest text that is the caption of its files. Their names need the other half of a body.
@@ -28,6 +28,8 @@ pub(super) struct Planner {
     /// messages of the next export can follow.
     pub(super) end_ms: u64,
     pub(super) append_late: bool,
+    /// The rule of the channels to which the operator can add accounts.
+    pub(super) history: NewMembersSee,
 }
 
 /// The accounts that post in a channel. Messages are counted from 1.
@@ -56,6 +58,11 @@ pub(super) struct History {
 pub(super) struct Piece {
     pub(super) post: ImportedPost,
     pub(super) files: Vec<Attachment>,
+}
+
+/// Returns whether the operator decides who reads a channel. Private channels stay private.
+pub(super) fn is_open(channel: &Channel) -> bool {
+    channel.kind == ChannelKind::Public || (channel.takes_added && channel.kind != ChannelKind::Direct)
 }
 
 impl Planner {
@@ -121,7 +128,7 @@ impl Planner {
             Some((self.accounts.get(person)?.account, if is_owner { Role::Owner } else { Role::Member }))
         });
         let is_public = channel.kind == ChannelKind::Public;
-        let takes_added = is_public || (channel.takes_added && channel.kind != ChannelKind::Direct);
+        let takes_added = is_open(channel);
         let posters = survey.last.keys().map(|account| (*account, Role::Member)).filter(|_| is_public);
         let mut roles = BTreeMap::new();
         for (account, role) in listed.chain(posters).chain(self.added.iter().copied().filter(|_| takes_added)) {

@@ -27,7 +27,7 @@ use self::send::Sender;
 use super::ConfigArgs;
 use super::admin::{AdminCliError, json};
 use crate::admin::client::{AdminError, ask};
-use crate::admin::import::{Account, Added, HISTORY, WANTED, Wanted};
+use crate::admin::import::{Account, Added, HISTORY, SHARED_HISTORY, WANTED, Wanted};
 use crate::output::{Progress, print, say};
 
 #[derive(Debug, Subcommand)]
@@ -120,6 +120,9 @@ pub(super) struct Options {
     /// Make an existing account a member of all public channels, or of the only chat of an export
     #[arg(long, value_name = "HANDLE", value_delimiter = ',')]
     member: Vec<String>,
+    /// What later members see of new public channels, or of the only chat of an export
+    #[arg(long, value_name = "RULE", default_value = "joined")]
+    history: NewMembersSee,
     /// Append messages that are older than the last event of their conversation, with its time
     #[arg(long)]
     append_late: bool,
@@ -131,6 +134,14 @@ pub(super) struct Options {
     /// Print JSON, with the handle of each user
     #[arg(long)]
     json: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum NewMembersSee {
+    /// Also the imported messages
+    All,
+    /// The messages from their join on
+    Joined,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -174,8 +185,8 @@ impl Admin {
     }
 
     /// Returns `None` if the conversation exists, and this import has not created it.
-    fn import(&self, part: &Import) -> Result<Option<Added>, AdminError> {
-        self.ask(Method::POST, HISTORY, part)
+    fn import(&self, part: &Import, history: NewMembersSee) -> Result<Option<Added>, AdminError> {
+        self.ask(Method::POST, if history == NewMembersSee::All { SHARED_HISTORY } else { HISTORY }, part)
     }
 
     /// Returns `false` if a message is imported already, or would be skipped as too late.
@@ -332,7 +343,8 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
     let mut accounts = people::create(admin, &summary.people, &mut progress).map_err(interrupted)?;
     accounts.extend(inherited.finished);
     let end_ms = archive.end_ms.unwrap_or(u64::MAX);
-    let planner = Planner { source, accounts, added, end_ms, append_late: options.append_late };
+    let planner =
+        Planner { source, accounts, added, end_ms, append_late: options.append_late, history: options.history };
     let mut sender = Sender { admin, archive: &archive, planner, files, summary: &mut summary, progress, done: 0 };
     for (number, channel) in &archive.channels {
         sender.send(*number, channel).map_err(interrupted)?;

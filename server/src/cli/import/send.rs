@@ -5,8 +5,8 @@ use rove_import::model::{Archive, Channel, ChannelNo};
 use rove_protocol::limits;
 
 use super::files::Files;
-use super::history::{Planner, Survey};
-use super::{Admin, ImportError, Progress, Summary};
+use super::history::{Planner, Survey, is_open};
+use super::{Admin, ImportError, NewMembersSee, Progress, Summary};
 
 /// Bytes of the steps of one request: about five commands. Their JSON stays below the 2 MB that the
 /// node accepts, even if each byte needs an escape.
@@ -37,17 +37,18 @@ impl Sender<'_> {
         let mut direct = history.direct();
         // Older messages cannot be inserted before those of an existing direct conversation.
         if let Some(creation) = &direct
-            && self.admin.import(creation)?.is_none()
+            && self.admin.import(creation, NewMembersSee::Joined)?.is_none()
         {
             direct = None;
             self.summary.separate += 1;
         }
         let (title, is_group) = (&history.title, direct.is_none());
+        let rule = if is_open(channel) { self.planner.history } else { NewMembersSee::Joined };
         let mut part = direct.unwrap_or(history.group);
         // All members join before the first message, because a member sees no earlier events.
         for members in history.members.chunks(limits::MEMBERS_PER_REQUEST).filter(|_| is_group) {
             part.members = members.to_vec();
-            self.flush(&mut part, title)?;
+            self.flush(&mut part, title, rule)?;
         }
         let mut bytes = 0;
         for (message, position) in archive.messages(number).zip(1u64..) {
@@ -67,7 +68,7 @@ impl Sender<'_> {
                 let is_due = bytes >= REQUEST_BYTES || !step.files().is_empty();
                 part.steps.push(step);
                 if is_due {
-                    self.flush(&mut part, title)?;
+                    self.flush(&mut part, title, rule)?;
                     bytes = 0;
                 }
             }
@@ -75,15 +76,15 @@ impl Sender<'_> {
             self.done += 1;
         }
         if !part.steps.is_empty() {
-            self.flush(&mut part, title)?;
+            self.flush(&mut part, title, rule)?;
         }
         self.summary.conversations += 1;
         Ok(())
     }
 
     /// Sends the members and the steps of `part`, and removes them.
-    fn flush(&mut self, part: &mut Import, title: &str) -> Result<(), ImportError> {
-        let added = self.admin.import(part)?.ok_or_else(|| ImportError::Overtaken(title.to_owned()))?;
+    fn flush(&mut self, part: &mut Import, title: &str, rule: NewMembersSee) -> Result<(), ImportError> {
+        let added = self.admin.import(part, rule)?.ok_or_else(|| ImportError::Overtaken(title.to_owned()))?;
         self.summary.add(added, title);
         part.members.clear();
         part.steps.clear();
