@@ -38,6 +38,9 @@ async def main(server: str, directory: str) -> None:
         await fails(group.create_link(max_uses=-1), rove.ErrorCode.INVALID_ARGUMENT)
         link = await group.create_link(max_uses=2, approval=True)
         await fails(bob.join(link[:-1]), rove.ErrorCode.INVALID_ARGUMENT)
+        await group.set_history(rove.History.ALL)
+        preview = await bob.preview_link(link)
+        assert (preview.title, preview.member_count, preview.history) == ("News", 1, rove.History.ALL)
         assert await bob.join(link) == rove.Joined(conversation=group.id(), title="News", asked=True)
         await listed(alice, lambda one: [account.handle for account in one.asking] == ["bob"])
         assert (group.link(), group.summary().settings.link.max_uses) == (link, 2)
@@ -66,6 +69,9 @@ async def main(server: str, directory: str) -> None:
         async for _ in group.people():
             if await group.read_by(post.item()) == [bob.account()]:
                 break
+
+        await theirs.follow_thread(position, True)
+        assert [(one.root, one.message.text) for one in await bob.followed_threads()] == [(position, "welcome")]
 
         notes = await bob.notes()
         await bob.set_flag(notes.id(), rove.Flag.ARCHIVED, True)

@@ -3,11 +3,13 @@
 use std::fmt;
 use std::str::FromStr;
 
+use bytes::Bytes;
 use rove_protocol::ids::ConversationId;
 use rove_protocol::message::JoinLink;
 use rove_protocol::registry::ErrorCode;
 
 use crate::error::Error;
+use crate::settings::History;
 
 /// A join link as users share it: `https://HOST[:PORT]/j#` and 64 hex digits. Browsers do not send
 /// the part after `#`, so no web server logs the secret.
@@ -63,7 +65,9 @@ impl FromStr for GroupLink {
             rove_text::unquote(text.trim_end().trim_end_matches(['.', ','])).split_whitespace().collect();
         let text = text.to_ascii_lowercase().replace("/j%23", "/j#").replace("/j/#", "/j#");
         let parse = || {
-            let (server, digits) = text.strip_prefix("https://").unwrap_or(&text).split_once("/j#")?;
+            // A page on this computer has no TLS, and makes links to itself.
+            let plain = text.strip_prefix("http://").filter(|rest| is_loopback(rest));
+            let (server, digits) = plain.or(text.strip_prefix("https://")).unwrap_or(&text).split_once("/j#")?;
             if server.is_empty()
                 || server.contains('/')
                 || digits.len() != 64
@@ -77,6 +81,12 @@ impl FromStr for GroupLink {
         };
         parse().ok_or_else(|| Error::InvalidArgument("this is not a complete join link: copy all of it".to_owned()))
     }
+}
+
+/// Returns whether a URL without its scheme names this computer.
+fn is_loopback(rest: &str) -> bool {
+    let names = |host: &str| rest.strip_prefix(host).is_some_and(|after| after.starts_with([':', '/']));
+    ["localhost", "127.0.0.1", "[::1]"].into_iter().any(names)
 }
 
 /// The conditions of a new join link. The default has none.
@@ -111,6 +121,26 @@ pub struct Joined {
     pub asked: bool,
 }
 
+/// What a join link shows of its group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct GroupPreview {
+    /// The id of the group.
+    pub conversation: ConversationId,
+    /// The title of the group.
+    pub title: String,
+    /// 0 if the account already asks to join, and the link no longer works.
+    pub member_count: u32,
+    /// A JPEG of at most a million pixels, which is safe to give to the decoder of the system.
+    pub picture: Option<Bytes>,
+    /// If true, the account is a member already.
+    pub is_member: bool,
+    /// If true, an admin must approve the account.
+    pub approval: bool,
+    /// What the account would see of the history.
+    pub history: History,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -141,6 +171,15 @@ mod tests {
         ] {
             assert_eq!(pasted.parse::<GroupLink>().unwrap(), link("chat.example"), "{pasted}");
         }
+    }
+
+    #[test]
+    fn a_link_to_this_computer_needs_no_tls() {
+        let plain = |server| link(server).to_string().replace("https", "http").parse::<GroupLink>().ok();
+        for server in ["localhost", "localhost:7683", "127.0.0.1:1", "[::1]:7683"] {
+            assert_eq!(plain(server), Some(link(server)));
+        }
+        assert_eq!(plain("localhost.example"), None);
     }
 
     #[test]

@@ -27,6 +27,7 @@
 //! | [`feed`] | lists that an app receives as changes |
 //! | [`files`], [`download`] | uploads, checks of received files, and retries of downloads |
 //! | [`search`], [`mention`] | messages by their words, and the accounts that a text mentions |
+//! | [`people`] | accounts by their names |
 //! | [`mod@format`] | the styles, links and mentions of a text |
 //! | [`receipts`], [`presence`], [`preference`] | small states of which the newest value wins |
 //! | [`http`], [`event_stream`] | the HTTP API, and server-sent events for notifications |
@@ -58,6 +59,7 @@ mod look_alike;
 pub mod mention;
 pub mod outbox;
 pub mod path;
+pub mod people;
 pub mod places;
 pub mod preference;
 pub mod presence;
@@ -70,6 +72,7 @@ mod small;
 pub mod store;
 pub mod streams;
 pub mod sync;
+pub mod threads;
 pub mod timeline;
 pub mod types;
 pub mod unread;

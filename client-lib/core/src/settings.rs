@@ -24,6 +24,28 @@ pub fn create_notes() -> CreateGroup {
     CreateGroup { nonce: NOTES_NONCE, title: "Notes".to_owned(), members: Vec::new().into() }
 }
 
+/// The rule for what new members of a group see of its history.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum History {
+    /// New members see the events from their join on.
+    #[default]
+    Joined,
+    /// New members also see the earlier events that were written under this rule.
+    All,
+}
+
+impl History {
+    /// Returns the rule of a conversation with these settings.
+    pub fn of(settings: &Settings) -> Self {
+        if settings.shares_history() { Self::All } else { Self::Joined }
+    }
+
+    pub(crate) fn field(self) -> Field {
+        if self == Self::All { Setting::History.to(&true) } else { Setting::History.to_default() }
+    }
+}
+
 /// A change of one setting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SettingChange {
@@ -40,7 +62,7 @@ pub enum SettingChange {
     Keep(Option<u64>),
     /// `None` revokes the link. In a timeline, the secret is all zeros.
     Link(Option<JoinLink>),
-    /// Only in a timeline: the id of a setting that this version cannot decode.
+    /// Only in a timeline: the id of a setting without a variant here, such as [`Setting::History`].
     Unknown(u32),
 }
 
@@ -134,6 +156,9 @@ impl fmt::Display for SettingChange {
             Self::Keep(None) => f.write_str("turned off disappearing messages"),
             Self::Link(Some(_)) => f.write_str("created a join link"),
             Self::Link(None) => f.write_str("revoked the join link"),
+            Self::Unknown(id) if *id == Setting::History.0 => {
+                f.write_str("changed what new members see of the history")
+            }
             Self::Unknown(_) => f.write_str("changed a setting"),
         }
     }

@@ -11,7 +11,7 @@ use crate::feed::ConversationFeed;
 use crate::options::Options;
 use crate::runtime::{run, wait};
 use crate::slot::Slot;
-use crate::types::app::{ConnectionState, Filter, Presence};
+use crate::types::app::{ConnectionState, Filter, History, Presence};
 use crate::types::{AccountId, ConversationId, PresenceMap, Show, take};
 
 /// One device of one account, with its store and its connection.
@@ -179,10 +179,19 @@ impl Client {
         self.opened(|client| async move { client.create_direct(&handle).await }).await
     }
 
-    /// Creates a group with these accounts, at most 500. This account becomes its owner.
-    pub async fn create_group(&self, title: String, members: Vec<String>) -> Result<Arc<Conversation>, RoveError> {
+    /// Creates a group with these accounts, at most 500. This account becomes its owner. Without
+    /// `history`, new members see only the events from their join on.
+    #[uniffi::method(default(history = None))]
+    pub async fn create_group(
+        &self,
+        title: String,
+        members: Vec<String>,
+        history: Option<History>,
+    ) -> Result<Arc<Conversation>, RoveError> {
         let members: Vec<AccountId> = take(&members)?;
-        self.opened(|client| async move { client.create_group(&title, &members).await }).await
+        let history: Option<rove_client::History> = take(&history)?;
+        let history = history.unwrap_or_default();
+        self.opened(|client| async move { client.create_group_with(&title, &members, history).await }).await
     }
 
     /// Opens the account's notes: a group without other members. The first call creates it.

@@ -4,7 +4,9 @@ use rove_protocol::ids::{AccountId, ConversationId};
 
 use super::{Client, Conversation};
 use crate::address::authority;
-use crate::{ConversationSummary, Error, GroupLink, ItemId, Joined, LinkOptions, Right, SettingChange};
+use crate::{
+    ConversationSummary, Error, GroupLink, GroupPreview, History, ItemId, Joined, LinkOptions, Right, SettingChange,
+};
 
 impl Client {
     /// Joins a group with its link, or asks its admins for approval. A repeated call counts as one
@@ -16,6 +18,28 @@ impl Client {
     /// with `Forbidden` if it has ended or is used up.
     pub async fn join(&self, link: &GroupLink) -> Result<Joined, Error> {
         self.api().join(link, &self.inner.server.nodes()).await
+    }
+
+    /// Returns the title, the picture and the size of a link's group, without joining it.
+    ///
+    /// # Errors
+    /// The errors of [`Client::join`], and [`Error::Server`] with `Unsupported` from an old server.
+    pub async fn preview_link(&self, link: &GroupLink) -> Result<GroupPreview, Error> {
+        self.api().preview_link(link, &self.inner.server.nodes()).await
+    }
+
+    /// Like [`Client::create_group`], with a rule for what new members see of the history.
+    ///
+    /// # Errors
+    /// The errors of [`Client::create_group`], and [`Error::Server`] with `Unsupported` if the
+    /// server is too old for [`History::All`]. No group is created then.
+    pub async fn create_group_with(
+        &self,
+        title: &str,
+        members: &[AccountId],
+        history: History,
+    ) -> Result<ConversationId, Error> {
+        self.api().create_group_with(title, members, history).await
     }
 
     /// Returns the account's notes: a group without other members, which cannot be left. The first
@@ -47,6 +71,17 @@ impl Conversation {
     ///   made the changes, and the call can be repeated.
     pub async fn change_settings(&self, changes: &[SettingChange]) -> Result<(), Error> {
         self.api().change_settings(self.id(), changes).await
+    }
+
+    /// Sets what accounts see of the history if they join from now on. Nothing changes for present
+    /// members, and messages that were written under [`History::Joined`] are never shared.
+    /// [`History::of`] returns the present rule.
+    ///
+    /// # Errors
+    /// The errors of [`Conversation::change_settings`]: it needs an admin who may add members.
+    /// [`Error::Server`] with `Unsupported` if the server is too old.
+    pub async fn set_history(&self, history: History) -> Result<(), Error> {
+        self.api().set_history(self.id(), history).await
     }
 
     /// Pins a posted message for all members. A conversation has at most 50 pins.

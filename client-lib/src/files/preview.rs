@@ -20,8 +20,8 @@ pub struct Preview {
 }
 
 impl Preview {
-    /// Returns `None` for anything but a small JPEG.
-    pub(crate) fn checked(jpeg: Bytes) -> Option<Self> {
+    /// Reads the size of a picture. Returns `None` for anything but a small JPEG.
+    pub fn checked(jpeg: Bytes) -> Option<Self> {
         let (format, width, height) = check_picture(&jpeg, PREVIEW_PIXELS).ok()?;
         (format == Format::Jpeg).then_some(Self { jpeg, width, height })
     }

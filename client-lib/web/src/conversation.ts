@@ -292,6 +292,14 @@ export class Conversation {
     return this.#caller.call("setKeep", { seconds, conversation: this.#openId() });
   }
 
+  /**
+   * Sets what accounts see of the history if they join from now on. Nothing changes for present
+   * members. Needs an admin. It fails with the code `unsupported` if the server is too old.
+   */
+  async setHistory(history: T.History): Promise<void> {
+    return this.#caller.call("setHistory", { history, conversation: this.#openId() });
+  }
+
   /** Pins a posted message for all members, up to 50 messages. Needs the right `edit`. */
   async pin(item: string): Promise<void> {
     return this.#caller.call("pin", { item, conversation: this.#openId() });

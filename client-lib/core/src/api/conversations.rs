@@ -4,8 +4,8 @@ use rove_protocol::file::GroupPicture;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    self, AnswerRequest, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup, GetConversation, Join, JoinLink,
-    MemberChange, Notify,
+    self, AnswerRequest, ChangeMembers, ChangeSettings, ConversationInfo, CreateDirect, CreateGroup, CreateGroupWith,
+    GetConversation, Join, JoinLink, MemberChange, Notify,
 };
 use rove_protocol::registry::{ConversationKind, Method, NotifyLevel, RequestAnswer, Role};
 use rove_protocol::wire::List;
@@ -16,7 +16,7 @@ use crate::client::{Answer, Client, Command};
 use crate::error::Error;
 use crate::join::{GroupLink, Joined, LinkOptions};
 use crate::preference::Flag;
-use crate::settings::{self, SettingChange, notes_id};
+use crate::settings::{self, History, SettingChange, notes_id};
 use crate::timeline::ItemId;
 use crate::types::{AccountInfo, ConversationDetails};
 
@@ -40,12 +40,19 @@ fn member_changes(changes: Vec<MemberChange>) -> Result<List<MemberChange>, Erro
     Ok(changes.into())
 }
 
-fn create_group(nonce: [u8; 16], title: &str, members: &[AccountId]) -> Result<Command, Error> {
+fn create_group(nonce: [u8; 16], title: &str, members: &[AccountId], history: History) -> Result<Command, Error> {
     if title.len() > limits::TITLE {
         return Err(Error::TooLong { what: "the title", limit: limits::TITLE });
     }
     let members = members.iter().map(|&account| MemberChange { account, role: Role::Member }).collect();
-    Ok(request(Method::CreateGroup, &CreateGroup { nonce, title: title.to_owned(), members: member_changes(members)? }))
+    let (title, members) = (title.to_owned(), member_changes(members)?);
+    Ok(match history {
+        // Every server has this method.
+        History::Joined => request(Method::CreateGroup, &CreateGroup { nonce, title, members }),
+        History::All => {
+            request(Method::CreateGroupWith, &CreateGroupWith { nonce, title, members, shares_history: true })
+        }
+    })
 }
 
 fn change_members(core: &Client, id: ConversationId, changes: &[(AccountId, Role)]) -> Result<Command, Error> {
@@ -97,7 +104,17 @@ impl<S: Shell> Api<S> {
 
     /// Creates a group, with this account as its owner.
     pub fn create_group(&self, title: &str, members: &[AccountId]) -> Reply<S::Pending, ConversationId> {
-        self.create_group_once(self.0.random(), title, members)
+        self.create_group_with(title, members, History::Joined)
+    }
+
+    /// Creates a group with a rule for the history of new members.
+    pub fn create_group_with(
+        &self,
+        title: &str,
+        members: &[AccountId],
+        history: History,
+    ) -> Reply<S::Pending, ConversationId> {
+        self.create_group_once(self.0.random(), title, members, history)
     }
 
     /// Creates a group, or returns the one that an earlier call with this random `nonce` created.
@@ -106,8 +123,9 @@ impl<S: Shell> Api<S> {
         nonce: [u8; 16],
         title: &str,
         members: &[AccountId],
+        history: History,
     ) -> Reply<S::Pending, ConversationId> {
-        self.ask(create_group(nonce, title, members), created)
+        self.ask(create_group(nonce, title, members, history), created)
     }
 
     /// Returns the group with the account's notes. The first call creates it.
@@ -206,6 +224,12 @@ impl<S: Shell> Api<S> {
     /// Changes settings for all members.
     pub fn change_settings(&self, id: ConversationId, changes: &[SettingChange]) -> Reply<S::Pending, ()> {
         self.change(self.0.look(|core| change_settings(core, id, changes)))
+    }
+
+    /// Sets what new members of a group see of its history.
+    pub fn set_history(&self, conversation: ConversationId, history: History) -> Reply<S::Pending, ()> {
+        let change = ChangeSettings { conversation, changes: vec![history.field()].into() };
+        self.change(Ok(request(Method::ChangeSettings, &change)))
     }
 
     /// Pins a posted message for all members.

@@ -5,7 +5,19 @@ use rove_client_core::feed::timeline::LINES;
 use rove_protocol::ids::Seq;
 
 use super::Conversation;
-use crate::{Error, Feed, TimelineItem};
+use crate::{Client, Error, Feed, FollowedThread, TimelineItem};
+
+impl Client {
+    /// Asks the server for the threads that this account follows in all its conversations, the one
+    /// with the newest reply first. It returns at most `limit` threads, and never more than 500.
+    ///
+    /// # Errors
+    /// [`Error::Timeout`] if there is no connection, [`Error::Server`] with `Unsupported` if the
+    /// server is too old.
+    pub async fn followed_threads(&self, limit: usize) -> Result<Vec<FollowedThread>, Error> {
+        self.api().followed_threads(limit).await
+    }
+}
 
 impl Conversation {
     /// Returns a thread as a feed: the root, its replies, then own queued replies. It starts with

@@ -123,7 +123,7 @@ impl Client {
     /// Completes the values of [`app::ConversationSummary`].
     pub(crate) fn entry(&self, summary: ConversationSummary) -> (ConversationSummary, usize, String) {
         let refused = self.refused_messages(summary.id);
-        (summary, refused, self.origin.place.clone())
+        (summary, refused, self.origin.of_links().to_owned())
     }
 
     /// Closes the client, and waits until it no longer uses the store.

@@ -42,6 +42,12 @@ impl Origin {
         [std::slice::from_ref(&self.place), &self.others].concat()
     }
 
+    /// Returns the server for join links. A browser does not trust the certificate of a server that
+    /// it reaches without TLS, so such links have `http://` too.
+    pub(crate) fn of_links(&self) -> &str {
+        if self.is_plain { &self.server } else { &self.place }
+    }
+
     /// Returns the URL of a node of the cluster. Secrets never leave this computer without TLS.
     pub(crate) fn of(&self, place: &str) -> String {
         let is_plain = self.is_plain && node(place, 80).is_ok_and(|(host, _)| is_loopback(host));

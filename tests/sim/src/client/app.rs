@@ -6,6 +6,7 @@ use rove_client_core::client::{Command, ItemChange};
 use rove_client_core::compose::{Message, PostOptions};
 use rove_client_core::error::Error;
 use rove_client_core::outbox::Cancel;
+use rove_client_core::settings::History;
 use rove_client_core::timeline::TimelineItem;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::Role;
@@ -93,7 +94,10 @@ impl App {
     }
 
     pub(super) async fn create(self, group: Group) -> Ended {
-        self.api.create_group_once(group.nonce, "simulated", &group.members).await.map(CallEnd::Created)
+        self.api
+            .create_group_once(group.nonce, "simulated", &group.members, History::Joined)
+            .await
+            .map(CallEnd::Created)
     }
 
     pub(super) async fn change_member(self, account: AccountId, inside: bool) -> Ended {
