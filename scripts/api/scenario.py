@@ -85,7 +85,10 @@ class Scenario:
         self.rove("alice", "settings '#Lunch' --topic Food --keep 7d")
         link = self.rove("alice", "link '#Lunch' --new --for 1d --uses 5 --approval")["link"]
         self.rove("carla", f"join {link}")
+        self.rove("carla", f"join {link} --preview")
+        self.rove("alice", "threads")
         self.rove("alice", "members '#Lunch'", shows="asking")
+        self.rove("bob", "people ali --in '#Lunch'", shows="Alice")
         self.do("alice", "mute bob --for 1h")
         self.rove("alice", "list", shows="carla")
         self.rove("bob", "history '#Lunch'", shows="Deletion")

@@ -12,7 +12,8 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use rove_client::ids::Seq;
-use rove_client::{Conversation, PostOptions, SettingChange};
+use rove_client::registry::ErrorCode;
+use rove_client::{Conversation, History, PostOptions, SettingChange};
 use rove_tests::cluster::edit;
 use rove_tests::http3::Metrics;
 use rove_tests::people::{PASSWORD, sign_up};
@@ -96,11 +97,15 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
     for node in cluster.ids() {
         texts.extend(use_everything(&group, node).await);
         assert_equal_hashes(&cluster).await;
+        let refusals =
+            [group.set_history(History::All).await, alice.create_group_with("", &[], History::All).await.map(drop)];
+        assert_eq!(refusals.map(|refusal| refusal.unwrap_err().code()), [ErrorCode::Unsupported; 2]);
         bob("send #Lunch still here");
         assert!(block_in_place(|| cluster.node_mut(node).terminate()).success());
         block_in_place(|| cluster.node_mut(node).restart());
     }
     cluster.raised().await;
+    group.set_history(History::All).await.unwrap();
     let pinned = say(&group, "important").await;
     let changes =
         [SettingChange::Topic("food".to_owned()), SettingChange::Pin(pinned), SettingChange::Keep(Some(3_600))];

@@ -5,19 +5,59 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_client::ids::{AccountId, ConversationId};
 use rove_client::registry::{ConversationKind, ErrorCode, Role};
-use rove_client::{AccountInfo, Client, Error};
+use rove_client::{AccountInfo, Client, Error, GroupPreview, History};
 use rove_protocol::limits;
 
 use crate::consent;
+
+/// What new members of a group see, as the user types it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum NewMembersSee {
+    /// Also the earlier messages that were written under this rule
+    All,
+    /// The messages from their join on
+    Joined,
+}
+
+impl From<NewMembersSee> for History {
+    fn from(rule: NewMembersSee) -> Self {
+        if rule == NewMembersSee::All { Self::All } else { Self::Joined }
+    }
+}
+
+/// Returns the name of a rule, as the user types it.
+pub fn history_name(history: History) -> &'static str {
+    if history == History::All { "all" } else { "joined" }
+}
+
+/// Describes the group of a join link, without its title. Each fact is a line.
+pub fn describe(preview: &GroupPreview) -> String {
+    let size = match preview.member_count {
+        0 => return "You have asked to join. An admin must approve.".to_owned(),
+        1 => "1 member".to_owned(),
+        count => format!("{count} members"),
+    };
+    let history = match preview.history {
+        _ if preview.is_member => "You are a member.",
+        History::All => "New members see earlier messages.",
+        _ => "New members see no earlier messages.",
+    };
+    format!("{size}\n{history}{}", if preview.approval { "\nAn admin must approve you." } else { "" })
+}
 
 /// Creates a group with the accounts that have these handles.
 ///
 /// # Errors
 /// [`Error::NotFound`] with all unknown handles. No group is created then.
-pub async fn create(client: &Client, title: &str, handles: &[String]) -> Result<ConversationId, Error> {
+pub async fn create(
+    client: &Client,
+    title: &str,
+    handles: &[String],
+    history: History,
+) -> Result<ConversationId, Error> {
     let mut members: Vec<AccountId> = find(client, handles).await?.into_values().collect();
     members.retain(|account| *account != client.account());
-    Ok(create_with(client, title, &members).await?.0)
+    Ok(create_with(client, title, &members, history).await?.0)
 }
 
 /// Returns the accounts by the keys of their handles, or an error with all unknown handles.
@@ -38,9 +78,10 @@ pub async fn create_with(
     client: &Client,
     title: &str,
     members: &[AccountId],
+    history: History,
 ) -> Result<(ConversationId, usize), Error> {
     let mut batches = members.chunks(limits::MEMBERS_PER_REQUEST);
-    let id = client.create_group(title, batches.next().unwrap_or_default()).await?;
+    let id = client.create_group_with(title, batches.next().unwrap_or_default(), history).await?;
     let mut further = 0;
     for batch in batches {
         let changes: Vec<(AccountId, Role)> = batch.iter().map(|account| (*account, Role::Member)).collect();
@@ -95,10 +136,19 @@ async fn member_ids(client: &Client, id: ConversationId) -> Result<BTreeSet<Acco
 /// Returns those of the handles whose accounts exist and are not members.
 pub async fn outsiders(client: &Client, id: ConversationId, handles: &[String]) -> Result<Vec<String>, Error> {
     let mut found = client.find_accounts(&handles.iter().map(String::as_str).collect::<Vec<_>>()).await?;
-    if !found.is_empty() {
-        let members = member_ids(client, id).await?;
-        found.retain(|info| !members.contains(&info.account));
+    let mut members = BTreeSet::new();
+    for info in &found {
+        // An exact handle is the first match.
+        match client.find_people(&info.handle, rove_client::PeopleOptions::new(Some(id), 0, 1)).await {
+            Ok(first) => members.extend(first.people.iter().map(|person| person.info.account)),
+            Err(Error::Server { code: rove_client::registry::ErrorCode::Unsupported, .. }) => {
+                members = member_ids(client, id).await?;
+                break;
+            }
+            Err(error) => return Err(error),
+        }
     }
+    found.retain(|info| !members.contains(&info.account));
     Ok(found.into_iter().map(|info| info.handle).collect())
 }
 

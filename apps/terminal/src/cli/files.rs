@@ -164,7 +164,7 @@ async fn avatar(client: &Client, args: &AvatarArgs) -> Result<(), Failure> {
 }
 
 /// Draws a picture on a terminal, or else writes its JPEG.
-async fn show(preview: Option<Preview>) -> Result<(), Failure> {
+pub(super) async fn show(preview: Option<Preview>) -> Result<(), Failure> {
     let preview = preview.ok_or_else(|| Failure::failed("there is no picture"))?;
     if !std::io::stdout().is_terminal() {
         return write(&preview.jpeg);

@@ -1,15 +1,18 @@
 //! The commands `rove link` and `rove join`.
 
+use std::io::IsTerminal as _;
+
 use clap::Args;
 use jiff::tz::TimeZone;
-use rove_client::{Client, GroupLink, JoinLink, Joined, LinkOptions, Right};
+use rove_client::{Client, GroupLink, JoinLink, Joined, LinkOptions, Preview, Right};
 use serde_json::json;
 
 use super::error::Failure;
 use super::output::{local, print_json, print_line};
-use super::target;
+use super::{files, target};
+use crate::group::{describe, history_name};
 use crate::mute::parse_time;
-use crate::ui::now_ms;
+use crate::ui::{Look, now_ms};
 use crate::wrap::clean_line;
 
 #[derive(Debug, Args)]
@@ -52,6 +55,10 @@ pub struct JoinArgs {
     /// The link: `https://HOST/j#…`
     link: GroupLink,
 
+    /// Show the title, the picture and the size of the group, and do not join
+    #[arg(long)]
+    preview: bool,
+
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -73,9 +80,9 @@ pub async fn run(client: &Client, args: &LinkArgs) -> Result<(), Failure> {
         (link, details)
     } else if group.can(Right::Add) {
         let found = group.link().zip(group.summary().and_then(|summary| summary.settings.link()));
-        found.ok_or_else(|| Failure::failed("this group has no link: an admin creates one with --new"))?
+        found.ok_or_else(|| Failure::failed("this group has no join link: an admin creates one with --new"))?
     } else {
-        return Err(Failure::rejected("only members who may add others see the link"));
+        return Err(Failure::rejected("only members who may add others see the join link"));
     };
     if args.json {
         return print_json(&json!({
@@ -104,6 +111,9 @@ fn conditions(link: &JoinLink) -> String {
 }
 
 pub async fn join(client: &Client, args: &JoinArgs) -> Result<(), Failure> {
+    if args.preview {
+        return preview(client, args).await;
+    }
     let Joined { conversation, title, asked } = client.join(&args.link).await?;
     if args.json {
         print_json(&json!({ "conversation": conversation.to_string(), "title": title, "asked": asked }))
@@ -112,4 +122,24 @@ pub async fn join(client: &Client, args: &JoinArgs) -> Result<(), Failure> {
     } else {
         print_line(&format!("joined #{}", clean_line(&title)))
     }
+}
+
+async fn preview(client: &Client, args: &JoinArgs) -> Result<(), Failure> {
+    let group = client.preview_link(&args.link).await?;
+    if args.json {
+        return print_json(&json!({
+            "conversation": group.conversation.to_string(),
+            "title": group.title,
+            "members": group.member_count,
+            "history": history_name(group.history),
+            "approval": group.approval,
+            "is_member": group.is_member,
+            "has_picture": group.picture.is_some(),
+        }));
+    }
+    print_line(&format!("#{}\n{}", clean_line(&group.title), describe(&group)))?;
+    if group.picture.is_some() && std::io::stdout().is_terminal() && Look::from_environment().palette().is_some() {
+        files::show(group.picture.and_then(Preview::checked)).await?;
+    }
+    Ok(())
 }

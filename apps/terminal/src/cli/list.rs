@@ -166,7 +166,7 @@ fn to_text(summary: &ConversationSummary, refused: usize, zone: &TimeZone) -> St
 
 pub async fn new_group(at: Option<&Path>, args: &NewGroupArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
-    let id = crate::group::create(&client, &args.title, &args.handles).await?;
+    let id = crate::group::create(&client, &args.title, &args.handles, args.history.into()).await?;
     if args.json {
         print_json(&json!({ "conversation": id.to_string() }))?;
     } else {

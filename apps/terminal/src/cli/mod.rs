@@ -18,6 +18,7 @@ pub mod notifications;
 pub mod organize;
 pub mod output;
 pub mod password;
+pub mod people;
 pub mod profile;
 pub mod replay;
 pub mod search;
@@ -26,6 +27,7 @@ pub mod settings;
 pub mod shell;
 pub mod tail;
 pub mod target;
+pub mod threads;
 pub mod trace;
 
 use std::process::ExitCode;
@@ -49,6 +51,7 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::Open(args) => chat::run(at, args).await,
         Command::NewGroup(args) => list::new_group(at, &args).await,
         Command::Members(args) => members::run(at, args).await,
+        Command::People(args) => people::run(at, args).await,
         Command::Leave(args) => leave::run(at, &args).await,
         Command::Organize(command) => Box::pin(organize::run(at, command)).await,
         Command::Consent(command) => Box::pin(consent::run(at, command)).await,

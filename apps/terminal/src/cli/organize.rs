@@ -12,6 +12,7 @@ use super::error::Failure;
 use super::link::{self, JoinArgs, LinkArgs};
 use super::output::{author, print_line};
 use super::settings::{self, MessageArgs, SettingsArgs};
+use super::threads::{self, ThreadsArgs};
 use super::{history, profile, target};
 use crate::wrap::clean_line;
 
@@ -30,8 +31,10 @@ pub enum Command {
     Unpin(MessageArgs),
     /// Show, create or revoke the join link of a group
     Link(LinkArgs),
-    /// Join a group with its link
+    /// Join a group with its join link, or look at it first
     Join(JoinArgs),
+    /// List the threads that you follow, the newest reply first
+    Threads(ThreadsArgs),
     /// Hide a conversation until a new message notifies you
     Archive(FlagArgs),
     /// Keep a conversation at the top of your list
@@ -70,6 +73,7 @@ async fn carry_out(client: &Client, command: Command) -> Result<(), Failure> {
         Command::Unpin(args) => settings::pin(client, &args, SettingChange::Unpin).await,
         Command::Link(args) => link::run(client, &args).await,
         Command::Join(args) => link::join(client, &args).await,
+        Command::Threads(args) => threads::run(client, &args).await,
         Command::Archive(args) => set_flag(client, &args, Flag::Archived).await,
         Command::Favourite(args) => set_flag(client, &args, Flag::Favourite).await,
         Command::Unread(args) => set_flag(client, &args, Flag::MarkedUnread).await,

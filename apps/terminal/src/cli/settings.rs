@@ -3,13 +3,13 @@
 use clap::{Args, ValueEnum};
 use rove_client::ids::Seq;
 use rove_client::registry::{ConversationKind, Role};
-use rove_client::{Client, ConversationSummary, Right, SettingChange, describe_seconds};
+use rove_client::{Client, ConversationSummary, History, Right, SettingChange, describe_seconds};
 use serde_json::{Value, json};
 
 use super::error::Failure;
 use super::output::{print_json, print_line};
 use super::target;
-use crate::group::role_name;
+use crate::group::{NewMembersSee, history_name, role_name};
 use crate::mute::parse_time;
 use crate::wrap::clean_line;
 
@@ -21,6 +21,7 @@ const RIGHTS: [&str; 4] = ["may-post", "may-add", "may-edit", "may-mention-all"]
   rove settings '#Lunch'                     shows the settings and the pins
   rove settings '#Lunch' --topic 'Noodles on Friday'
   rove settings '#News' --may-post admin     members only read and react
+  rove settings '#Team' --history all        new members see what is written from now on
   rove settings bob --keep 7d                new messages disappear after a week")]
 pub struct SettingsArgs {
     /// A handle, #TITLE for a group, or the id of a conversation
@@ -37,6 +38,10 @@ pub struct SettingsArgs {
     /// Make new messages disappear after 30m, 8h, 7d, …; `forever` keeps them
     #[arg(long, value_name = "TIME", value_parser = keep)]
     keep: Option<SettingChange>,
+
+    /// What accounts see if they join from now on
+    #[arg(long, value_name = "RULE")]
+    history: Option<NewMembersSee>,
 
     /// The lowest role that may post
     #[arg(long, value_name = "ROLE")]
@@ -101,6 +106,9 @@ pub async fn run(client: &Client, args: SettingsArgs) -> Result<(), Failure> {
     let rights = rights.map(|(right, lowest)| Some(SettingChange::Right(right, lowest?.role())));
     let others = [args.title.map(SettingChange::Title), args.topic.map(SettingChange::Topic), args.keep];
     let changes: Vec<_> = others.into_iter().chain(rights).flatten().collect();
+    if let Some(rule) = args.history {
+        conversation.set_history(rule.into()).await?;
+    }
     if !changes.is_empty() {
         conversation.change_settings(&changes).await?;
     }
@@ -113,10 +121,11 @@ pub async fn pin(client: &Client, args: &MessageArgs, change: fn(Seq) -> Setting
     Ok(conversation.change_settings(&[change(Seq(args.seq))]).await?)
 }
 
-/// Returns the name and the lowest role of each right. A direct conversation has no roles.
-fn rights(summary: &ConversationSummary) -> impl Iterator<Item = (&'static str, &'static str)> {
+/// Returns the name and the value of each setting that only groups have.
+fn of_group(summary: &ConversationSummary) -> impl Iterator<Item = (&'static str, &'static str)> {
     let roles = Right::ALL.map(|right| role_name(summary.settings.lowest_role(right, summary.member_count)));
-    RIGHTS.into_iter().zip(roles).filter(|_| summary.kind != ConversationKind::Direct)
+    let history = ("history", history_name(History::of(&summary.settings)));
+    RIGHTS.into_iter().zip(roles).chain([history]).filter(|_| summary.kind != ConversationKind::Direct)
 }
 
 /// Leaves out the join link, because it is a secret.
@@ -125,8 +134,8 @@ pub fn to_json(summary: &ConversationSummary) -> Value {
     let pins: Vec<u64> = settings.pins().iter().map(|seq| seq.0).collect();
     let mut value =
         json!({ "title": summary.title, "topic": settings.topic(), "keep_s": settings.keep_s(), "pins": pins });
-    for (name, role) in rights(summary) {
-        value[name.replace('-', "_")] = json!(role);
+    for (name, text) in of_group(summary) {
+        value[name.replace('-', "_")] = json!(text);
     }
     value
 }
@@ -136,7 +145,7 @@ fn to_text(summary: &ConversationSummary) -> String {
     let keep = settings.keep_s().map_or("forever".to_owned(), describe_seconds);
     let pins = settings.pins().iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
     let mut lines = vec![("title", &*summary.title), ("topic", settings.topic()), ("keep", &keep), ("pins", &pins)];
-    lines.extend(rights(summary).collect::<Vec<_>>());
+    lines.extend(of_group(summary).collect::<Vec<_>>());
     lines.retain(|(_, value)| !value.is_empty());
     lines.iter().map(|(name, value)| format!("{name:15}  {}", clean_line(value))).collect::<Vec<_>>().join("\n")
 }

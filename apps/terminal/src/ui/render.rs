@@ -124,6 +124,10 @@ fn list_lines(state: &State, columns: u16, rows: u16) -> Vec<Line<'static>> {
             style = style.patch(reversed());
         }
         lines.push(Line::styled(list_line(state, row, usize::from(columns)), style));
+        if !row.last.is_empty() {
+            let last = cut(&clean_line(&row.last), usize::from(columns).saturating_sub(4), layout::dots(state));
+            lines.push(Line::styled(format!("   {last}"), dim(state)));
+        }
         if index == state.selected {
             up_to_selected = lines.len();
         }
@@ -168,7 +172,8 @@ fn list_line(state: &State, row: &Row, columns: usize) -> String {
         right.insert(0, ' ');
     }
     let room = columns.saturating_sub(4 + width(&right));
-    let title = pad(&cut(&clean_line(&row.title), room, layout::dots(state)), room);
+    let name = row.name.as_deref().map(clean_line).filter(|name| width(name) <= room);
+    let title = pad(&name.unwrap_or_else(|| cut(&clean_line(&row.title), room, layout::dots(state))), room);
     format!(" {sign} {title}{right} ")
 }
 
@@ -257,6 +262,9 @@ fn details(pane: &Pane) -> Vec<String> {
     details
 }
 
+/// The height of a group's picture below the choices. With them, it fits into 24 rows.
+const LINK_PICTURE_ROWS: usize = 12;
+
 fn render_overlay(state: &State, overlay: &Overlay, frame: &mut Frame<'_>) {
     let area = frame.area();
     let (columns, rows) = (usize::from(area.width), usize::from(area.height) - 2);
@@ -273,6 +281,14 @@ fn render_overlay(state: &State, overlay: &Overlay, frame: &mut Frame<'_>) {
         let cells = picture.cells(columns, rows);
         for (row, area) in area.rows().skip(1).take(cells.rows).enumerate() {
             frame.render_widget(Line::from(timeline::picture_row(state, picture, cells, row)).centered(), area);
+        }
+    }
+    if let Overlay::Picker(super::state::Picker { picture: Some(picture), .. }) = overlay {
+        let above = sheet.lines.len() + 1;
+        let cells = picture.cells(columns - 1, rows.saturating_sub(above).min(LINK_PICTURE_ROWS));
+        for (row, area) in area.rows().skip(1 + above).take(cells.rows).enumerate() {
+            let spans = [vec![Span::raw(" ")], timeline::picture_row(state, picture, cells, row)].concat();
+            frame.render_widget(Line::from(spans), area);
         }
     }
     let keys =

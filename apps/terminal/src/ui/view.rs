@@ -107,6 +107,8 @@ pub fn row(summary: &ConversationSummary, has_refused: bool, names: &mut Names, 
     Row {
         id: summary.id,
         title: title(summary, names),
+        name: None,
+        last: last_message(summary),
         group: is_group(summary),
         presence: peer_presence(summary, online),
         unread: summary.unread,
@@ -120,6 +122,17 @@ pub fn row(summary: &ConversationSummary, has_refused: bool, names: &mut Names, 
         muted: summary.notify.level == NotifyLevel::Muted,
         request: matches!(summary.standing, Standing::Request(_)),
         queued: summary.queued,
+    }
+}
+
+/// Returns the last message for the list. A stranger's text stays hidden until it is opened.
+fn last_message(summary: &ConversationSummary) -> String {
+    let is_shown = |last: &&TimelineItem| last.text().is_some() && summary.standing == Standing::Normal;
+    let Some(last) = summary.last.as_ref().filter(is_shown) else { return String::new() };
+    match last.author_name.as_str() {
+        _ if last.mine => format!("You: {}", words(last)),
+        author if is_group(summary) && !author.is_empty() => format!("{author}: {}", words(last)),
+        _ => words(last),
     }
 }
 
@@ -220,6 +233,12 @@ pub fn items(
 /// Returns the text of a message without its marks, or a summary of its files.
 pub fn words(item: &TimelineItem) -> String {
     item.summary().filter(|_| !item.files.is_empty()).unwrap_or_else(|| rich::text(&item.spans))
+}
+
+/// Describes a thread by its first message, or else by its last reply.
+pub fn thread_topic(thread: &rove_client::FollowedThread) -> String {
+    let shown = [&thread.message, &thread.last_reply].into_iter().flatten().find(|item| item.text().is_some());
+    shown.map_or_else(|| "a message that is gone".to_owned(), |item| format!("{}: {}", item.author_name, words(item)))
 }
 
 fn reply_words(to: Option<&TimelineItem>, names: &mut Names) -> String {

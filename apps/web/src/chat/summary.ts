@@ -84,6 +84,7 @@ function describeSetting(author: string, change: string): string | undefined {
     "turned off disappearing messages": t("{author} turned off disappearing messages", values),
     "created a join link": t("{author} created a join link", values),
     "revoked the join link": t("{author} revoked the join link", values),
+    "changed what new members see of the history": t("{author} changed what new members see of the history", values),
   }[right ?? change];
 }
 

@@ -1,28 +1,90 @@
+// Shows the group of a join link, and joins it.
+
 import { useLayoutEffect } from "preact/hooks";
+import type { GroupPreview, RoveError } from "rove-client";
+import { describe } from "../state/errors.ts";
+import { useBlobUrl, useLoad } from "../state/hooks.ts";
 import { addressOf, go, pendingLink } from "../state/route.ts";
 import { client } from "../state/session.ts";
-import { FormDialog, show } from "../ui/dialog.tsx";
-import { Field } from "../ui/form.tsx";
-import { t } from "../ui/language.ts";
+import { Avatar, hueOf } from "../ui/basics.tsx";
+import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
+import { Field, Form } from "../ui/form.tsx";
+import { plural, t } from "../ui/language.ts";
 
 const ERRORS = {
-  notFound: t("This link is wrong, was revoked, or is for another server."),
-  forbidden: t("This link has expired or is used up. Ask for a new one."),
+  notFound: t("This join link is wrong, was revoked, or is for another server."),
+  forbidden: t("This join link has expired or is used up. Ask for a new one."),
 };
+
+/** Returns `{}` for a server that is too old for previews. The link works there too. */
+async function lookAt(link: string): Promise<{ group?: GroupPreview }> {
+  try {
+    return { group: await client.previewLink(link) };
+  } catch (error) {
+    if ((error as RoveError).code === "unsupported") return {};
+    throw error;
+  }
+}
 
 export const showJoin = (link: string) => show(<JoinDialog link={link} />);
 
-/** Asks before it joins: otherwise any web site could put a visitor into a group. */
-export function JoinDialog({ link: given }: { link?: string }) {
-  useLayoutEffect(() => () => void (pendingLink.value = ""), []);
-  const join = async ({ link = given ?? "" }) => go(addressOf((await client.join(link)).conversation));
+/** Asks for a link. The dialog stays after an error, so that the user can correct it. */
+export function EnterLinkDialog() {
+  const next = async ({ link = "" }) => show(<JoinDialog link={link} known={await lookAt(link)} />);
   return (
-    <FormDialog title={t("Join a group")} submit={t("Join")} action={join} errors={ERRORS}>
-      {given ? (
-        <p>{t("You have opened an invitation link. If you join, the members see your name and username.")}</p>
-      ) : (
-        <Field label={t("Invitation link")} name="link" dir="ltr" placeholder={`${location.origin}/j#…`} required />
-      )}
+    <FormDialog title={t("Join a group")} submit={t("Continue")} action={next} errors={ERRORS}>
+      <Field label={t("Join link")} name="link" dir="ltr" placeholder={`${location.origin}/j#…`} required />
     </FormDialog>
+  );
+}
+
+/** Asks before it joins: otherwise any web site could put a visitor into a group. */
+function JoinDialog({ link, known }: { link: string; known?: { group?: GroupPreview } }) {
+  useLayoutEffect(() => () => void (pendingLink.value = ""), []);
+  const { value = known, error } = useLoad(() => (known ? undefined : lookAt(link)), []);
+  const group = value?.group;
+  async function join() {
+    const { conversation } = await client.join(link);
+    dismiss();
+    go(addressOf(conversation));
+  }
+  const submit = group?.isMember ? t("Open group") : group?.approval ? t("Ask to join") : t("Join");
+  return (
+    <Dialog title={t("Join a group")}>
+      {value ? (
+        <Form submit={submit} action={join} errors={ERRORS} onCancel={dismiss}>
+          {group && <Group group={group} />}
+          <p>{group?.isMember ? t("You are a member.") : t("If you join, the members see your name and username.")}</p>
+        </Form>
+      ) : error ? (
+        <p class="error" role="alert">
+          {describe(error, ERRORS)}
+        </p>
+      ) : (
+        <p role="status">{t("Loading the group…")}</p>
+      )}
+    </Dialog>
+  );
+}
+
+function Group({ group }: { group: GroupPreview }) {
+  const { conversation, title, memberCount, picture, isMember, approval, history } = group;
+  const url = useBlobUrl(async () => picture && new Blob([picture.slice()], { type: "image/jpeg" }), [picture]);
+  return (
+    <div class="profile invitation">
+      {url ? (
+        <span class="avatar" data-hue={hueOf(conversation)} data-group="true">
+          <img src={url} alt="" />
+        </span>
+      ) : (
+        <Avatar id={conversation} name={title} isGroup />
+      )}
+      <h3 dir="auto">{title || t("Unnamed group")}</h3>
+      {memberCount > 0 && <p>{plural(memberCount, "{count} member", "{count} members")}</p>}
+      {memberCount > 0 && !isMember && (
+        <p>{history === "all" ? t("New members see earlier messages.") : t("New members see no earlier messages.")}</p>
+      )}
+      {approval && <p>{t("An admin approves each new member.")}</p>}
+    </div>
   );
 }

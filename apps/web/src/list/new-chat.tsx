@@ -1,11 +1,13 @@
+import type { History } from "rove-client";
+import { HISTORIES } from "../panel/history.ts";
 import { attempt } from "../state/errors.ts";
 import { client } from "../state/session.ts";
 import { LineButton } from "../ui/basics.tsx";
 import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
-import { Field } from "../ui/form.tsx";
+import { Field, Select } from "../ui/form.tsx";
 import { t } from "../ui/language.ts";
 import { enter } from "./actions.tsx";
-import { JoinDialog } from "./join.tsx";
+import { EnterLinkDialog } from "./join.tsx";
 import { PeopleFinder, PeoplePicker, idsOf } from "./people.tsx";
 
 export const showNewChat = () => show(<NewChat />);
@@ -15,7 +17,7 @@ function NewChat() {
     <Dialog title={t("New chat")}>
       <div class="choices">
         <LineButton icon="group" label={t("New group")} onClick={() => show(<NewGroup />)} />
-        <LineButton icon="link" label={t("Join with a link")} onClick={() => show(<JoinDialog />)} />
+        <LineButton icon="link" label={t("Use a join link")} onClick={() => show(<EnterLinkDialog />)} />
       </div>
       <PeopleFinder onPick={({ handle }) => (dismiss(), attempt(enter(client.createDirect(handle))))} />
     </Dialog>
@@ -23,10 +25,12 @@ function NewChat() {
 }
 
 function NewGroup() {
-  const create = ({ title = "", accounts = "" }) => enter(client.createGroup(title, idsOf(accounts)));
+  const create = ({ title = "", accounts = "", history = "" }) =>
+    enter(client.createGroup(title, idsOf(accounts), history as History));
   return (
     <FormDialog title={t("New group")} submit={t("Create group")} action={create}>
       <Field label={t("Group name")} name="title" required />
+      <Select label={t("New members see")} name="history" choices={HISTORIES} />
       <PeoplePicker />
     </FormDialog>
   );

@@ -14,6 +14,7 @@ import { FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { type Choices, Field, Select, Switch } from "../ui/form.tsx";
 import { formatDuration, formatFull } from "../ui/format.ts";
 import { t } from "../ui/language.ts";
+import { HISTORIES } from "./history.ts";
 import { JoinLink } from "./link.tsx";
 import { Members } from "./members.tsx";
 
@@ -73,6 +74,22 @@ export function Details() {
       <Preferences />
       {isMember && <Members />}
       {isMember && can.add && <JoinLink />}
+      {isMember && (
+        <Section title={t("History")}>
+          <Select
+            label={t("New members see")}
+            choices={HISTORIES}
+            value={settings.history}
+            disabled={!chat.isAdmin.value || !can.add}
+            save={(history) => conversation.setHistory(history)}
+          />
+          <small class="hint">
+            {t(
+              "A change is for people who join later. It never shows them messages that were written under “Only new messages”.",
+            )}
+          </small>
+        </Section>
+      )}
       {isMember && (
         <Section title={t("Who may")}>
           {RIGHTS.map(([right, label]) => (

@@ -15,13 +15,13 @@ export function JoinLink() {
   if (!link && !isAdmin.value) return null;
   const revoke = () =>
     confirm({
-      title: t("Revoke the link?"),
+      title: t("Revoke the join link?"),
       text: t("Nobody can join with it any more. People who have joined stay."),
       submit: t("Revoke"),
       action: () => conversation.revokeLink(),
     });
   return (
-    <Section title={t("Invitation link")}>
+    <Section title={t("Join link")}>
       {link ? (
         <>
           <div class="setting">
@@ -29,7 +29,7 @@ export function JoinLink() {
               class="grow"
               readOnly
               dir="ltr"
-              aria-label={t("Invitation link")}
+              aria-label={t("Join link")}
               value={link.url}
               onFocus={(it) => it.currentTarget.select()}
             />
@@ -41,7 +41,7 @@ export function JoinLink() {
       ) : (
         <LineButton
           icon="link"
-          label={t("Create a link")}
+          label={t("Create a join link")}
           onClick={() => show(<LinkDialog conversation={conversation} />)}
         />
       )}
@@ -66,7 +66,7 @@ function LinkDialog({ conversation }: { conversation: Conversation }) {
       approval: !!approval,
     });
   return (
-    <FormDialog title={t("Create an invitation link")} submit={t("Create link")} action={create}>
+    <FormDialog title={t("Create a join link")} submit={t("Create link")} action={create}>
       <p>{t("Everybody who has the link can join, so treat it like a password.")}</p>
       <Select label={t("Valid for")} name="duration" choices={[[0, t("No time limit")], ...DURATIONS]} />
       <Field label={t("Number of uses")} name="uses" type="number" min={1} placeholder={t("No limit")} />

@@ -2,7 +2,7 @@
 
 import { useChat } from "../chat/model.ts";
 import { summarize } from "../chat/text.tsx";
-import { attempt } from "../state/errors.ts";
+import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { Empty, IconButton } from "../ui/basics.tsx";
 import { formatMoment } from "../ui/format.ts";
@@ -28,7 +28,11 @@ export function Pins() {
 function Pin({ position }: { position: number }) {
   const chat = useChat();
   const { conversation } = chat;
-  const { value: item } = useLoad(() => conversation.message(position), [chat.summary.value.last]);
+  const load = async () => ({ item: await conversation.message(position) });
+  const { value, error } = useLoad(load, [chat.summary.value.last]);
+  const item = value?.item;
+  // The message has expired, and the server is about to unpin it.
+  if (value && !item) return null;
   return (
     <li class="pin">
       <button class="line found" onClick={() => chat.go({ at: position, thread: item?.thread })}>
@@ -36,10 +40,10 @@ function Pin({ position }: { position: number }) {
           <bdi class="row-title">{item?.authorName}</bdi>
           {item && <time>{formatMoment(item.timeMs)}</time>}
         </span>
-        <span class="excerpt">{item ? summarize(item) : t("This message is not available")}</span>
+        <span class="excerpt">{item ? summarize(item) : error ? describe(error) : "…"}</span>
       </button>
       {item && chat.summary.value.can.edit && (
-        <IconButton icon="close" label={t("Unpin")} onClick={() => attempt(conversation.unpin(item.id))} />
+        <IconButton icon="close" label={t("Unpin")} onClick={() => void attempt(conversation.unpin(item.id))} />
       )}
     </li>
   );

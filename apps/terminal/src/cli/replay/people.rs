@@ -132,7 +132,10 @@ impl People {
             };
             let others: Vec<AccountId> =
                 file.members[1..].iter().filter_map(|nick| self.clients.get(*nick)).map(Client::account).collect();
-            let made = retry(progress, || crate::group::create_with(creator, &file.title, &others)).await;
+            let made = retry(progress, || {
+                crate::group::create_with(creator, &file.title, &others, rove_client::History::Joined)
+            })
+            .await;
             let (id, further) = made.map_err(|error| Failure::from(error).prefixed(&file.title))?;
             // Unless the server has `consent = "open"`, the others are only invited so far.
             let details = retry(progress, || creator.details(id, AccountId(0))).await?;

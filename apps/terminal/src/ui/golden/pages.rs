@@ -1,11 +1,11 @@
 //! Settings, links, pins and the options of the list.
 
-use rove_client::{Flag, JoinLink, Right, SettingChange};
+use rove_client::{Flag, History, JoinLink, Right, SettingChange};
 
 use super::*;
 use crate::group::MemberAction;
 use crate::ui::command::NewLink;
-use crate::ui::state::{Overlay, Picker};
+use crate::ui::state::{GroupAction, Overlay, Picker};
 
 fn link() -> String {
     format!("https://chat.example/j#{}", "5a".repeat(32))
@@ -20,6 +20,18 @@ fn the_settings_lead_to_the_topic_and_the_rights() {
     assert_eq!(keys(&mut state.clone(), "↓\n!\n"), Some(Action::Set(topic)));
     assert_eq!(keys(&mut state, "↓↓↓\n↓\n"), Some(Action::Set(SettingChange::Right(Right::Post, Some(Role::Admin)))));
     assert_eq!(keys(&mut state, "/disappear\n↓\n"), Some(Action::Set(SettingChange::Keep(Some(3_600)))));
+}
+
+#[test]
+fn an_admin_chooses_what_new_members_see() {
+    let mut state = group(Role::Admin);
+    assert_eq!(keys(&mut state, "/settings\n↓↓↓↓↓↓↓\n↑\n"), Some(Action::Group(GroupAction::SetHistory(History::All))));
+    state.overlay = Some(Overlay::Picker(Picker::new_group("tea", &[])));
+    assert_eq!(
+        keys(&mut state, "↓\n"),
+        Some(Action::Group(GroupAction::Create("tea".into(), vec![], History::Joined)))
+    );
+    assert_eq!(keys(&mut state, "/threads\n"), Some(Action::Group(GroupAction::ShowThreads)));
 }
 
 #[test]

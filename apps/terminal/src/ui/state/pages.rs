@@ -3,12 +3,13 @@
 use crossterm::event::KeyCode;
 use rove_client::ids::Seq;
 use rove_client::registry::Role;
-use rove_client::{Flag, Right, SettingChange, describe_seconds};
+use rove_client::{Flag, GroupPreview, History, Right, SettingChange, describe_seconds};
 
 use super::{Action, NOT_OPEN, Overlay, Pane, Row, State};
 use crate::group::{MemberAction, role_name};
 use crate::ui::command::{Command, NewLink};
 use crate::ui::layout;
+use crate::ui::picture::Picture;
 
 const DAY_S: u64 = 86_400;
 
@@ -18,9 +19,24 @@ pub enum Page {
     Settings,
     Right(Right),
     Disappear,
+    History,
     Link,
     Asking,
 }
+
+/// An action about joining a group, its history or its threads.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum GroupAction {
+    /// Create a group with this title and these handles, and open it.
+    Create(String, Vec<String>, History),
+    /// Use this join link.
+    Join(String),
+    SetHistory(History),
+    /// List the followed threads of all conversations.
+    ShowThreads,
+}
+
+const HISTORIES: [History; 2] = [History::All, History::Joined];
 
 /// A text, and below it the choices. Enter runs the command of the chosen one.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,11 +45,13 @@ pub struct Picker {
     pub text: String,
     pub choices: Vec<(String, Command)>,
     pub at: usize,
+    /// It is shown below the choices.
+    pub picture: Option<Picture>,
 }
 
 impl Picker {
     pub fn new(title: impl Into<String>, text: impl Into<String>) -> Self {
-        Self { title: title.into(), text: text.into(), choices: Vec::new(), at: 0 }
+        Self { title: title.into(), text: text.into(), choices: Vec::new(), at: 0, picture: None }
     }
 
     pub fn add(&mut self, label: impl Into<String>, action: Action) {
@@ -49,6 +67,31 @@ impl Picker {
         for (seq, label) in pins {
             page.add(label, Action::Jump(seq));
         }
+        page
+    }
+
+    /// Asks what new members will see, before a group is created.
+    pub fn new_group(title: &str, handles: &[String]) -> Self {
+        let mut page = Self::new(
+            format!("New group: {title}"),
+            "What do people see who join later? /settings can change it for later messages.",
+        );
+        for history in HISTORIES {
+            page.add(
+                history_name(history),
+                Action::Group(GroupAction::Create(title.to_owned(), handles.to_vec(), history)),
+            );
+        }
+        page
+    }
+
+    /// Offers to use a join link. An old server has no preview.
+    pub fn join(link: String, preview: Option<&GroupPreview>) -> Self {
+        let title = preview.map_or_else(|| "Join a group".to_owned(), |preview| format!("Join #{}", preview.title));
+        let facts = preview.map(crate::group::describe).unwrap_or_default();
+        let mut page = Self::new(title, format!("{facts}\nIf you join, the members see your name and handle."));
+        let asks = preview.is_some_and(|preview| preview.approval);
+        page.add(if asks { "Ask to join" } else { "Join" }, Action::Group(GroupAction::Join(link)));
         page
     }
 
@@ -78,6 +121,7 @@ impl State {
             _ if !pane.group => Err("this works only in a group"),
             Page::Link if pane.can(Right::Add) => Ok(self.link(pane)),
             Page::Right(right) if pane.role.may_manage() => Ok(roles(pane, right)),
+            Page::History if pane.role.may_manage() && pane.can(Right::Add) => Ok(history(pane)),
             Page::Asking if pane.role.may_manage() => Ok(asking(pane)),
             _ => Err("only admins of the group can do this"),
         });
@@ -102,7 +146,7 @@ impl State {
     }
 
     fn link(&self, pane: &Pane) -> Picker {
-        let mut page = Picker::new("Invite with a link", "This group has no link.");
+        let mut page = Picker::new("Join link", "This group has no join link.");
         if let (Some(address), Some(link)) = (&pane.link, pane.settings.link()) {
             let most = if link.max_uses > 0 { format!(" of {}", link.max_uses) } else { String::new() };
             let end = match link.until_ms {
@@ -145,8 +189,9 @@ fn settings(pane: &Pane) -> Picker {
             let role = role_name(pane.settings.lowest_role(right, pane.member_count));
             add(right_name(right), &format!("{role}s"), Command::Page(Page::Right(right)));
         }
+        add("New members see", history_name(History::of(&pane.settings)), Command::Page(Page::History));
         if pane.can(Right::Add) {
-            add("Invite with a link", if pane.link.is_some() { "on" } else { "off" }, Command::Page(Page::Link));
+            add("Join link", if pane.link.is_some() { "on" } else { "off" }, Command::Page(Page::Link));
         }
         if pane.role.may_manage() {
             add("Requests to join", &pane.asking.len().to_string(), Command::Page(Page::Asking));
@@ -176,6 +221,23 @@ fn roles(pane: &Pane, right: Right) -> Picker {
         page.add(label, Action::Set(SettingChange::Right(right, Some(role))));
     }
     page.at = usize::from(pane.settings.lowest_role(right, pane.member_count).may_manage());
+    page
+}
+
+fn history_name(history: History) -> &'static str {
+    if history == History::All { "Earlier messages too" } else { "Only messages from their join on" }
+}
+
+fn history(pane: &Pane) -> Picker {
+    let mut page = Picker::new(
+        "New members see",
+        "A change is for people who join later. They never see the messages that were \
+         written under the second rule before they joined.",
+    );
+    for history in HISTORIES {
+        page.add(history_name(history), Action::Group(GroupAction::SetHistory(history)));
+    }
+    page.at = usize::from(History::of(&pane.settings) != History::All);
     page
 }
 
