@@ -12,7 +12,6 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt as _;
@@ -22,7 +21,7 @@ use rove_core::conversation::{MemberRow, read};
 use rove_core::fanout::Held;
 use rove_protocol::error::Violation;
 use rove_protocol::frame::RawFrame;
-use rove_protocol::ids::{AccountId, ConversationId, PartitionId, PostNo, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{
     Closed, Confirmed, ConversationUp, Fence, Mark, Message as _, Open, Opened, Post, Receipt,
@@ -38,13 +37,11 @@ use super::control::{self, Refusal};
 use super::files;
 use super::frames::{Duplex, Incoming, Outgoing};
 use super::hub::OpenLive;
+use super::marks::Marker;
 use super::pending::{Outcome, Pending, Proposal, frame_of};
-use super::session::{Session, until};
+use super::session::Session;
 use super::view::{self, Next, Page, View};
 use crate::limits::Limit;
-
-/// Minimum interval for replicating a member's read position (D13), to merge quick reads.
-const READ_EVERY: Duration = Duration::from_millis(200);
 
 /// A linearizable read of the view and of the writer's last post number.
 type Confirmation = Pin<Box<dyn Future<Output = Result<(View, PostNo), ErrorCode>> + Send>>;
@@ -91,7 +88,6 @@ struct Stream {
     live: OpenLive,
     changed: watch::Receiver<u64>,
     id: ConversationId,
-    partition: PartitionId,
     writer: WriterId,
     /// The fence of the next posts, as the client has named it.
     fence: Option<u64>,
@@ -113,10 +109,7 @@ struct Stream {
     /// Whether the client gets the receipts of other members, and the newest version that it got.
     receipts: bool,
     receipts_version: u64,
-    /// The account's own read position: as proposed or replicated, and as reported by the client.
-    read_sent: Seq,
-    read: Seq,
-    read_due: Option<Instant>,
+    marker: Marker,
     opened: Instant,
     ended: bool,
     end: End,
@@ -159,13 +152,12 @@ impl Stream {
         if !has_known {
             return Err(ErrorCode::LogReplaced);
         }
-        let partition = session.node.partition_of(id);
         live.found_mutual(view.row.consent.is_mutual());
         let receipts = view.row.member_count <= limits::RECEIPT_MEMBERS && view.member.is_member();
         if receipts {
             live.want_receipts();
             for (account, row) in members {
-                live.mark(account, row.read, row.read);
+                live.mark(account, session.edge.hub.delivered_to(id, account).min(view.row.head), row.read);
             }
         }
         let opened = Opened {
@@ -183,7 +175,6 @@ impl Stream {
             live,
             changed,
             id,
-            partition,
             writer,
             mode,
             cursor: open.after,
@@ -197,9 +188,7 @@ impl Stream {
             limited: None,
             receipts,
             receipts_version: 0,
-            read_sent: view.member.read,
-            read: view.member.read,
-            read_due: None,
+            marker: Marker::new(id, view.member.read),
             opened: Instant::now(),
             member: view.member,
             ended: false,
@@ -215,8 +204,18 @@ impl Stream {
         outgoing: &mut Outgoing,
     ) -> Result<(), ReadError> {
         loop {
+            // `fill` handles every change up to here.
+            self.changed.mark_unchanged();
             self.fill(outgoing);
             self.leave(machine, incoming, outgoing)?;
+            // QUIC usually takes the frames at once. Then nothing else has to be polled for them.
+            if !outgoing.is_empty()
+                && let Some(written) = outgoing.write_some().now_or_never()
+            {
+                written?;
+                self.session.writes.note();
+                continue;
+            }
             if outgoing.is_empty() && (self.end == End::Closed || (self.ended && self.pending.is_empty())) {
                 outgoing.finish();
                 return Ok(());
@@ -232,7 +231,8 @@ impl Stream {
                     self.session.writes.note();
                 }
                 (post_no, outcome) = self.pending.answered(), if answers_fit && self.end != End::Closed => {
-                    self.answers(machine, outgoing, post_no, &outcome);
+                    self.answer(machine, outgoing, post_no, &outcome);
+                    self.ready_answers(machine, outgoing);
                 }
                 read = result_of(&mut self.confirmation), if answers_fit && self.end != End::Closed => {
                     self.confirmation = None;
@@ -252,9 +252,9 @@ impl Stream {
                         Err(code) => self.close(outgoing, code),
                     }
                 }
-                // Cannot fail: `self.live` owns the sender.
-                _ = self.changed.changed(), if self.end == End::Open => {}
-                () = until(self.read_due) => self.replicate_read(),
+                // Cannot fail: `self.live` owns the sender. An event and its answer share a write.
+                _ = self.changed.changed(), if self.end == End::Open => self.ready_answers(machine, outgoing),
+                delivered = self.marker.next_turn(&self.session) => self.show_delivered(delivered),
             }
         }
     }
@@ -331,10 +331,9 @@ impl Stream {
         })
     }
 
-    /// Queues an answer, and all following answers that are ready.
-    fn answers(&mut self, machine: &mut Machine, outgoing: &mut Outgoing, post_no: PostNo, outcome: &Outcome) {
-        self.answer(machine, outgoing, post_no, outcome);
-        while outgoing.answers_waiting() < limits::UNANSWERED_POSTS {
+    /// Queues the answers that are ready.
+    fn ready_answers(&mut self, machine: &mut Machine, outgoing: &mut Outgoing) {
+        while !self.pending.is_empty() && outgoing.answers_waiting() < limits::UNANSWERED_POSTS {
             let Some((post_no, outcome)) = self.pending.answered().now_or_never() else { break };
             self.answer(machine, outgoing, post_no, &outcome);
         }
@@ -344,8 +343,7 @@ impl Stream {
         if let Ok(ConversationOutcome::Posted(posted)) = outcome
             && posted.read
         {
-            // The post has already moved the read position in the log.
-            self.read_sent = self.read_sent.max(posted.seq);
+            self.marker.moved_by_post(posted.seq);
         }
         if machine.answered(post_no) {
             outgoing.answer(frame_of(post_no, outcome));
@@ -359,27 +357,14 @@ impl Stream {
         if !self.member.is_member() {
             return;
         }
-        if self.receipts {
-            self.live.mark_and_wake(self.session.account(), delivered, Seq(0));
-        }
-        if read > self.read {
-            self.read = read;
-            self.read_due.get_or_insert_with(Instant::now);
-        }
+        self.marker.report(self.receipts.then_some(delivered), read);
     }
 
-    /// Proposes the newest read position. A refused proposal is repeated after [`READ_EVERY`].
-    fn replicate_read(&mut self) {
-        self.read_due = None;
-        if self.read <= self.read_sent {
-            return;
+    /// Tells the other members how far this device has received the conversation.
+    fn show_delivered(&self, delivered: Option<Seq>) {
+        if let Some(delivered) = delivered.filter(|_| self.member.is_member()) {
+            self.live.mark_and_wake(self.session.account(), delivered, Seq(0));
         }
-        let command =
-            ConversationCommand::MarkRead { conversation: self.id, account: self.session.account(), read: self.read };
-        if self.session.node.propose_conversation(self.partition, &command).is_ok() {
-            self.read_sent = self.read;
-        }
-        self.read_due = Some(Instant::now() + READ_EVERY);
     }
 
     /// Queues the events after the cursor, then receipts, as far as the stream has room.
@@ -501,7 +486,8 @@ impl Stream {
 impl Drop for Stream {
     fn drop(&mut self) {
         self.session.subscriber.closed(self.id);
-        self.replicate_read();
+        let delivered = self.marker.finish(&self.session);
+        self.show_delivered(delivered);
     }
 }
 

@@ -373,7 +373,7 @@ fn go_away(edge: &Shared, stay: Duration) -> GoAway {
 }
 
 /// Sleeps until `at`, or for ever if there is none. Boxed, because a timer is large and seldom set.
-pub(super) async fn until(at: Option<Instant>) {
+async fn until(at: Option<Instant>) {
     match at {
         Some(at) => Box::pin(tokio::time::sleep_until(at)).await,
         None => std::future::pending().await,
