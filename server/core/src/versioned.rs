@@ -3,6 +3,7 @@
 //! Later versions of this program must read these bytes, so the first byte tells how to decode the
 //! rest. A published version of a struct never changes. A change is a new version beside it.
 
+use postcard::ser_flavors::Size;
 use rove_protocol::message::Field;
 use serde::{Deserialize, Serialize};
 
@@ -18,13 +19,22 @@ pub enum VersionedError {
     Malformed(u8),
 }
 
-/// Returns `version`, followed by `value` in postcard.
+/// Bytes of the buffer on the stack in which a value is encoded first. Most rows and commands fit.
+const SMALL: usize = 1_024;
+
+/// Returns `version`, followed by `value` in postcard. Allocates once, and no spare room.
 ///
 /// # Panics
 /// Never: postcard fails only on a full buffer or on a sequence of unknown length, and neither
 /// occurs here.
 pub fn encode<T: Serialize + ?Sized>(version: u8, value: &T) -> Vec<u8> {
-    let out = vec![version];
+    let mut small = [0; SMALL];
+    if let Ok(bytes) = postcard::to_slice(&(version, value), &mut small) {
+        return bytes.to_vec();
+    }
+    let size = postcard::serialize_with_flavor(value, Size::default()).unwrap_or(SMALL);
+    let mut out = Vec::with_capacity(1 + size);
+    out.push(version);
     #[allow(clippy::expect_used, reason = "a growing vector is never full")]
     postcard::to_extend(value, out).expect("postcard writes to a vector")
 }
@@ -64,6 +74,16 @@ impl From<&RowField> for Field {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn small_and_large_values_are_encoded_alike_and_without_spare_room() {
+        for length in [0, 1, SMALL - 4, SMALL - 3, SMALL - 2, 10 * SMALL] {
+            let text = "x".repeat(length);
+            let bytes = encode(200, &text);
+            assert_eq!(bytes, [vec![200], postcard::to_allocvec(&text).unwrap()].concat());
+            assert_eq!(bytes.capacity(), bytes.len());
+        }
+    }
 
     #[test]
     fn decode_accepts_only_a_whole_value_of_its_version() {

@@ -297,7 +297,7 @@ impl<S: StateRead> Applier<'_, S> {
         row.open.push(post);
         let (last, device) = (row.last, row.device);
         let full = row.last.0.is_multiple_of(PAGE).then(|| std::mem::take(&mut row.open));
-        self.hash.row(&[&key.0.0[..], &key.1.0[..]].concat(), &change_of_writer(last, device, post));
+        self.hash.row([key.0.0, key.1.0].as_flattened(), &change_of_writer(last, device, post));
         if let Some(outcomes) = full {
             let page = last.0 / PAGE - 1;
             let value = WriterPageRow { outcomes }.encode(self.row.apply_version);
