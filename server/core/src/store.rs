@@ -9,12 +9,14 @@
 //! store must pass.
 
 pub mod contract;
+mod counting;
 pub mod memory;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
+pub use counting::CountingStore;
 pub use memory::MemoryStore;
 
 /// The store failed. The node stops applying entries, because it must not guess a state that it

@@ -57,6 +57,8 @@ pub const DEFAULT_PORT: u16 = 7_683;
 const DEFAULT_ADMIN_PORT: u16 = 7_685;
 /// The largest `disk_reserve`: 1 TiB. A larger value is probably in the wrong unit.
 const MAX_DISK_RESERVE: u64 = 1 << 20;
+/// The largest `cache_mib`: 1 TiB. A larger value is probably in the wrong unit.
+const MAX_CACHE_MIB: u64 = 1 << 20;
 /// The longest life of a refresh token: ten years. A larger value is probably in the wrong unit.
 const LONGEST_DAYS: u64 = 3_650;
 /// The largest `keep_days`: a hundred years. A larger value is probably in the wrong unit.
@@ -148,6 +150,8 @@ pub struct Config {
     pub quic_server_id: String,
     /// The number of partitions for conversations. It never changes for a data directory.
     pub partitions: u16,
+    /// The cache of the conversations in MiB. 0 means an eighth of the memory.
+    pub cache_mib: u64,
     pub flush_s: u64,
     pub erase_within_s: u64,
     /// Days after which new messages disappear. 0 keeps them for ever.
@@ -168,6 +172,8 @@ pub struct Config {
     pub web_chat: bool,
     /// A directory with another web chat. If empty, the node serves the one in the program.
     pub web_dir: PathBuf,
+    /// A directory with translations of the web chat. If empty, the page is English.
+    pub web_languages_dir: PathBuf,
     /// Other pages that may call the HTTP API.
     pub web_origins: Vec<String>,
     pub heartbeat_s: u64,
@@ -215,6 +221,7 @@ impl Default for Config {
             trusted_proxies: Vec::new(),
             quic_server_id: String::new(),
             partitions: DEFAULT_PARTITIONS,
+            cache_mib: 0,
             flush_s: 30,
             erase_within_s: EraseWithin::default().0.as_secs(),
             keep_days: 0,
@@ -231,6 +238,7 @@ impl Default for Config {
             notification_previews: notifications.previews,
             web_chat: true,
             web_dir: PathBuf::new(),
+            web_languages_dir: PathBuf::new(),
             web_origins: Vec::new(),
             // 20 s: some NATs forget a connection after 30 s, and shorter intervals use more of a
             // phone's battery.
@@ -342,8 +350,10 @@ impl Config {
             // An absolute path is not changed by `join`.
             *path = dir.join(&path);
         }
-        if !self.web_dir.as_os_str().is_empty() {
-            self.web_dir = dir.join(&self.web_dir);
+        for path in [&mut self.web_dir, &mut self.web_languages_dir] {
+            if !path.as_os_str().is_empty() {
+                *path = dir.join(&path);
+            }
         }
         self.media.resolve(dir);
         if let Some(acme) = &mut self.acme {
@@ -438,6 +448,9 @@ impl Config {
                 &self.disk_reserve,
                 "the unit is MiB: use at most 1048576, or 0 for no reserve",
             ));
+        }
+        if self.cache_mib > MAX_CACHE_MIB {
+            return Err(wrong("cache_mib", &self.cache_mib, "use at most 1048576, or 0 for an eighth of the memory"));
         }
         if let Some(cluster) = &self.cluster {
             cluster.check(self.node())?;
@@ -565,6 +578,7 @@ pub(crate) mod tests {
             ("heartbeat_s = 5", "heartbeat_s"),
             ("drain_s = 3600", "drain_s"),
             ("flush_s = 0", "flush_s"),
+            ("cache_mib = 67108864", "cache_mib"),
             ("keep_days = 86400", "keep_days"),
             ("keep_days = -1", "keep_days"),
             ("disk_reserve = 1048577", "disk_reserve"),

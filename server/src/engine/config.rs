@@ -6,6 +6,8 @@ use std::time::Duration;
 use rove_core::apply_version::ApplyVersions;
 use rove_protocol::ids::NodeId;
 
+use crate::storage::memory::SMALLEST_CACHE;
+
 /// The default number of conversation partitions: each of three nodes leads two.
 pub const DEFAULT_PARTITIONS: u16 = 6;
 
@@ -35,6 +37,8 @@ pub struct NodeConfig {
     pub tick: Duration,
     /// The number of CPU cores, from which the number of threads follows.
     pub cores: usize,
+    /// Bytes for the cached blocks of the state. The caches of decoded rows grow with it.
+    pub cache_bytes: usize,
     /// The most queued commands of a partition. Further commands are rejected with `Busy`.
     pub queue_commands: usize,
     pub queue_bytes: usize,
@@ -66,6 +70,7 @@ impl NodeConfig {
             // heartbeat, too short for users to notice.
             tick: Duration::from_millis(50),
             cores: std::thread::available_parallelism().map_or(1, usize::from),
+            cache_bytes: SMALLEST_CACHE,
             // At 100,000 posts a second, this is 160 ms of work: about what an election at full
             // load delays. A longer queue would only add latency.
             queue_commands: 16_384,
@@ -92,7 +97,7 @@ impl NodeConfig {
 pub struct EraseWithin(pub Duration);
 
 impl Default for EraseWithin {
-    /// A week: rewriting all files more often wears out disks.
+    /// A week: each time, the node reads all files and rewrites many of them.
     fn default() -> Self {
         Self(Duration::from_secs(7 * 24 * 3_600))
     }

@@ -108,7 +108,8 @@ pub(super) struct Applier {
 
 impl Applier {
     pub(super) fn load(state: &StateDb, partition: PartitionId, versions: ApplyVersions) -> Result<Self, ApplyError> {
-        let machine = PartitionMachine::load_with(state, partition, versions)?;
+        let mut machine = PartitionMachine::load_with(state, partition, versions)?;
+        machine.set_cache_scale(state.cache_scale());
         let reported = machine.applied();
         Ok(Self {
             partition,

@@ -169,7 +169,8 @@ fn open(config: NodeConfig) -> Result<Opened, StartError> {
     let identity = identify(&log, &config)?;
     let watermark = Watermark::open(&config.data_dir.join("raft-synced"))?;
     let layout = Layout::of(config.cores, config.partitions);
-    let options = StateOptions { background_jobs: layout.background_jobs, ..StateOptions::default() };
+    let caches = StateOptions::with_cache(config.cache_bytes, config.partitions);
+    let options = StateOptions { background_jobs: layout.background_jobs, ..caches };
     let (state, machines) =
         open_store(&config, &log, Store::Conversations, |path| load_state(&config, path, &options))?;
     let LoadedDirectory { directory, files, readers, installed } =

@@ -92,6 +92,7 @@ pub(super) async fn join(
     let node_config = NodeConfig {
         partitions: config.partitions,
         flush_every: Duration::from_secs(config.flush_s),
+        cache_bytes: crate::storage::memory::cache_bytes(config.cache_mib),
         erase_within: config.erase_within(),
         applies: config.release.applies,
         ..NodeConfig::new(&config.data_dir, config.node())

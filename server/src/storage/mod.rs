@@ -6,6 +6,7 @@ pub mod damaged;
 pub mod directory;
 pub mod formation;
 mod installed;
+pub mod memory;
 pub mod private;
 pub mod quarantine;
 pub mod raft_log;

@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use rove_protocol::ids::{AccountId, ConversationId, PartitionId, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, WriterId};
 
 use super::keys::{self, GateSubject};
 use super::rows::{ConversationRow, GateRow, MemberRow, Row, WriterRow};
@@ -20,11 +20,15 @@ use crate::store::{StateRead, WriteBatch};
 
 pub(super) trait CacheKey: Copy + Ord {
     type Row: Row + PartialEq + std::fmt::Debug;
-    /// The number of rows in one generation. There are two generations. The size in bytes needs no
-    /// limit, because a row has at most a few kilobytes.
+    /// The number of rows in one generation, on a small machine. There are two generations. The
+    /// size in bytes needs no limit, because a row has at most a few kilobytes.
     const CAPACITY: usize;
     /// Returns the key of the row in the store.
     fn on_disk(self, partition: PartitionId) -> Vec<u8>;
+    /// Returns whether the row is unlikely to be used after this round.
+    fn is_used_once(_row: &Self::Row) -> bool {
+        false
+    }
 }
 
 impl CacheKey for ConversationId {
@@ -54,12 +58,16 @@ impl CacheKey for (ConversationId, WriterId) {
     fn on_disk(self, partition: PartitionId) -> Vec<u8> {
         keys::writer(partition, self.0, self.1)
     }
+    /// Each imported post has a writer of its own, without a device.
+    fn is_used_once(row: &WriterRow) -> bool {
+        row.device == DeviceId(0)
+    }
 }
 
 impl CacheKey for GateSubject {
     type Row = GateRow;
-    /// About 50 bytes per row. Each active device needs two rows, and nearly all of them record
-    /// that there is no gate.
+    /// About 50 bytes per row. If a partition has very many gates, each active device needs two
+    /// rows, which record that it has none.
     const CAPACITY: usize = 16_384;
     fn on_disk(self, partition: PartitionId) -> Vec<u8> {
         keys::gate(partition, self)
@@ -80,15 +88,24 @@ pub(super) struct Cache<K: CacheKey> {
     /// The rows that are not written yet, in the order of their first change. All of them are in
     /// `young`.
     dirty: Vec<K>,
+    /// The rows that are dropped at the end of the round.
+    used_once: Vec<K>,
+    capacity: usize,
 }
 
 impl<K: CacheKey> Default for Cache<K> {
     fn default() -> Self {
-        Self { young: BTreeMap::new(), old: BTreeMap::new(), dirty: Vec::new() }
+        let (young, old) = (BTreeMap::new(), BTreeMap::new());
+        Self { young, old, dirty: Vec::new(), used_once: Vec::new(), capacity: K::CAPACITY }
     }
 }
 
 impl<K: CacheKey> Cache<K> {
+    /// Sets the capacity to a multiple of [`CacheKey::CAPACITY`].
+    pub(super) fn set_scale(&mut self, scale: usize) {
+        self.capacity = K::CAPACITY.saturating_mul(scale);
+    }
+
     /// Returns the slot of a row, and the list of changed rows. Loads the row if it is not in the
     /// cache.
     fn slot(
@@ -104,6 +121,7 @@ impl<K: CacheKey> Cache<K> {
                     Some(slot) => slot,
                     None => Slot { row: read::row(store, &key.on_disk(partition))?, dirty: false },
                 };
+                self.used_once.extend(slot.row.as_ref().is_some_and(K::is_used_once).then_some(key));
                 vacant.insert(slot)
             }
         };
@@ -136,6 +154,7 @@ impl<K: CacheKey> Cache<K> {
 
     pub(super) fn put(&mut self, key: K, row: K::Row) {
         self.old.remove(&key);
+        self.used_once.extend(K::is_used_once(&row).then_some(key));
         let was = self.young.insert(key, Slot { row: Some(row), dirty: true });
         if was.is_none_or(|slot| !slot.dirty) {
             self.dirty.push(key);
@@ -159,7 +178,10 @@ impl<K: CacheKey> Cache<K> {
                 batch.put(key.on_disk(partition), bytes);
             }
         }
-        if self.young.len() > K::CAPACITY {
+        for key in self.used_once.drain(..) {
+            self.young.remove(&key);
+        }
+        if self.young.len() > self.capacity {
             self.old = std::mem::take(&mut self.young);
         }
     }
@@ -167,6 +189,8 @@ impl<K: CacheKey> Cache<K> {
 
 #[cfg(test)]
 mod tests {
+    use rove_protocol::ids::PostNo;
+
     use super::*;
     use crate::store::{MemoryStore, StateStore};
 
@@ -193,6 +217,22 @@ mod tests {
         let mut again = WriteBatch::default();
         cache.take(PARTITION, 1, &mut again);
         assert!(again.is_empty(), "a clean row is not written again");
+    }
+
+    #[test]
+    fn the_writers_of_an_import_are_written_but_not_kept() {
+        let (store, mut batch) = (MemoryStore::new(), WriteBatch::default());
+        let mut cache: Cache<(ConversationId, WriterId)> = Cache::default();
+        let key = |device| (ConversationId([1; 16]), WriterId([device; 16]));
+        let row = |device: u8| WriterRow { device: DeviceId(device.into()), last: PostNo(1), open: Vec::new() };
+        cache.put(key(0), row(0));
+        cache.put(key(7), row(7));
+        cache.take(PARTITION, 1, &mut batch);
+        store.write(&batch).unwrap();
+        assert!(cache.young.keys().eq([&key(7)]));
+        assert_eq!(cache.get(&store, PARTITION, key(0)), Ok(Some(&row(0))));
+        cache.take(PARTITION, 1, &mut batch);
+        assert!(cache.young.keys().eq([&key(7)]));
     }
 
     #[test]

@@ -590,7 +590,7 @@ async fn a_flipped_bit_costs_only_the_state_of_its_partition() {
     };
     tokio::time::timeout(PATIENCE, both_truncated).await.expect("the logs could replace the state");
     // One file, so that no block of the other partition is next to the damaged one.
-    assert!(world.node(3).state().scrub(|| true).unwrap());
+    assert!(world.node(3).state().scrub(&[], |_| true).unwrap());
     world.kill(NodeId(3)).await;
     damage_text(&world.path(NodeId(3)), &bodies[30][2_000..2_016]);
     StoreFiles::of(&world.path(NodeId(3)), Store::Conversations).mark("a read has failed").unwrap();

@@ -27,7 +27,7 @@ impl StateDb {
         options.create_if_missing(false);
         let db = DB::open_for_read_only(&options, path, false).map_err(error)?;
         let generations = Generations::read(&db)?;
-        Ok(Self::new(db, generations))
+        Ok(Self::new(db, generations, 1))
     }
 
     /// Copies a partition from `damaged` as long as `goes_on` returns true. Returns whether the

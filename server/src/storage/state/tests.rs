@@ -1,5 +1,7 @@
 //! Tests of the state on a real disk.
 
+mod growth;
+
 use super::*;
 use rove_core::command::{Actor, Batch, ConversationCommand, Envelope, Origin};
 use rove_core::conversation::PartitionMachine;
@@ -122,7 +124,7 @@ fn a_killed_process_leaves_the_state_after_a_complete_entry() {
     // Memtables of 64 KiB, the minimum, make RocksDB flush often.
     let db = StateDb::open(
         directory.path(),
-        &StateOptions { block_cache: 1 << 20, write_buffer: 64 << 10, background_jobs: 2 },
+        &StateOptions { block_cache: 1 << 20, write_buffer: 64 << 10, ..StateOptions::default() },
     )
     .unwrap();
     let mut machine = PartitionMachine::load(&db, PARTITION).unwrap();
@@ -377,31 +379,4 @@ fn ranges_over_partitions_and_keys_without_one_are_refused() {
         assert!(matches!(scan(from, to), Err(StoreError::Failed(_))), "{from:?} {to:?}");
     }
     assert!(db.get(&[0]).is_err() && db.get(&[0xff, 0xff, 0]).is_err());
-}
-
-#[test]
-fn a_look_up_does_not_read_a_large_filter_again() {
-    use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
-
-    let directory = tempfile::tempdir().unwrap();
-    // RocksDB would divide this cache into shards of 512 KiB. The filter has 625 KB.
-    let options = StateOptions { block_cache: 8 << 20, write_buffer: 64 << 20, background_jobs: 2 };
-    let db = StateDb::open(directory.path(), &options).unwrap();
-    let key = |number: u32| [&PARTITION.0.to_be_bytes()[..], &[200], &number.to_be_bytes()].concat();
-    let mut batch = WriteBatch::default();
-    for number in 0..500_000 {
-        batch.put(key(2 * number), vec![1]);
-    }
-    db.write(&batch).unwrap();
-    // The filters of the newest level always stay in memory, and this moves the file down.
-    db.flush().unwrap();
-    assert!(db.scrub(|| true).unwrap());
-    set_perf_stats(PerfStatsLevel::EnableCount);
-    let mut counts = PerfContext::default();
-    counts.reset();
-    for number in 0..100 {
-        assert_eq!(db.get(&key(2 * number + 1)).unwrap(), None);
-    }
-    let bytes = counts.metric(PerfMetric::BlockReadByte);
-    assert!(bytes < 2 << 20, "{bytes} bytes were read");
 }
