@@ -11,10 +11,12 @@ use rove_protocol::registry::{Audience, ConversationKind, ErrorCode};
 use super::control;
 use super::session::Session;
 
-/// Limit of rows that one check reads: about 0.1 s. Accounts not found by then look offline.
+/// Limit of look-ups in one check: about 0.1 s. Accounts not found by then look offline.
 const ROWS: usize = 20_000;
-/// Size up to which all members of a group are read at once, not one by one.
-const SMALL_GROUP: u32 = 64;
+/// The rows of a scan that take as long as one look-up.
+const KEYS_PER_ROW: usize = 4;
+/// The conversations of an account in a partition that count as few. Most accounts have fewer.
+const FEW: usize = 16;
 
 /// Returns those of `wanted` that show their presence to the session's account now.
 pub(super) async fn shown(session: &Session, wanted: BTreeSet<AccountId>) -> Result<BTreeSet<AccountId>, ErrorCode> {
@@ -30,7 +32,7 @@ pub(super) async fn shown(session: &Session, wanted: BTreeSet<AccountId>) -> Res
     control::state(read.await)
 }
 
-/// Checks direct conversations first, whose ids are known, and then the account's groups.
+/// Checks direct conversations first, whose ids are known, and then groups.
 /// `audience` tells to whom another account shows its presence.
 fn shared(
     store: &impl StateRead,
@@ -41,9 +43,6 @@ fn shared(
     audience: &dyn Fn(AccountId) -> Audience,
 ) -> Result<BTreeSet<AccountId>, ReadError> {
     let mut found = BTreeSet::new();
-    let is_member = |id, who| -> Result<bool, ReadError> {
-        Ok(read::member(store, place(id), id, who)?.is_some_and(|row| row.is_member()))
-    };
     let is_contact = |other| -> Result<bool, ReadError> {
         let id = ConversationId::direct(account, other);
         let row = read::conversation(store, place(id), id)?;
@@ -56,46 +55,105 @@ fn shared(
         }
     }
     wanted.retain(|other| !found.contains(other) && audience(*other) == Audience::Conversations);
-    let mut budget = ROWS;
+    let mut search = Search { store, account, wanted, found, budget: ROWS };
     for partition in (1..=partitions).map(PartitionId) {
-        if wanted.is_empty() || budget == 0 {
-            break;
-        }
-        let mut ids = Vec::new();
-        read::memberships(store, partition, account, &mut |id| {
-            ids.push(id);
-            ids.len() < budget
-        })?;
-        for id in ids {
-            let rows = wanted.len() + 2;
-            if wanted.is_empty() || budget < rows {
-                budget = if wanted.is_empty() { budget } else { 0 };
-                break;
-            }
-            budget -= rows;
-            let Some(row) = read::conversation(store, partition, id)? else { continue };
-            if row.kind == ConversationKind::Direct || !is_member(id, account)? {
-                continue;
-            }
-            let here: Vec<AccountId> = if row.member_count <= SMALL_GROUP {
-                let members = read::members(store, partition, id, AccountId(0), SMALL_GROUP as usize)?;
-                members.into_iter().map(|(member, _)| member).filter(|member| wanted.contains(member)).collect()
-            } else {
-                let mut here = Vec::new();
-                for other in &wanted {
-                    if is_member(id, *other)? {
-                        here.push(*other);
-                    }
-                }
-                here
-            };
-            for other in here {
-                wanted.remove(&other);
-                found.insert(other);
-            }
-        }
+        search.partition(partition)?;
     }
-    Ok(found)
+    Ok(search.found)
+}
+
+/// A search for the groups that an account shares with others.
+struct Search<'a, S> {
+    store: &'a S,
+    account: AccountId,
+    wanted: BTreeSet<AccountId>,
+    found: BTreeSet<AccountId>,
+    /// The rows that may still be read.
+    budget: usize,
+}
+
+impl<S: StateRead> Search<'_, S> {
+    /// Looks at the account's own conversations. If these are many, it looks at those of the other
+    /// accounts that have fewer.
+    fn partition(&mut self, partition: PartitionId) -> Result<(), ReadError> {
+        let mut limit = FEW + self.wanted.len();
+        // The limit grows until one of two lists is complete, so the shorter list decides the cost.
+        let mut open = self.wanted.clone();
+        while !open.is_empty() && self.budget > 0 {
+            if let Some(own) = self.conversations(partition, self.account, limit)? {
+                return own.into_iter().try_for_each(|id| self.group(partition, id, &mut open));
+            }
+            for other in open.clone() {
+                // All these lists together may cost about as much as the own one.
+                let Some(theirs) = self.conversations(partition, other, FEW.max(limit / open.len()))? else { continue };
+                let mut only = BTreeSet::from([other]);
+                theirs.into_iter().try_for_each(|id| self.group(partition, id, &mut only))?;
+                open.remove(&other);
+            }
+            limit *= 4;
+        }
+        Ok(())
+    }
+
+    /// Returns the conversations that an account is or was in. `None` if there are more than
+    /// `limit`.
+    fn conversations(
+        &mut self,
+        partition: PartitionId,
+        account: AccountId,
+        limit: usize,
+    ) -> Result<Option<Vec<ConversationId>>, ReadError> {
+        let mut ids = Vec::new();
+        read::memberships(self.store, partition, account, &mut |id| {
+            ids.push(id);
+            ids.len() <= limit
+        })?;
+        self.spend(1 + ids.len() / KEYS_PER_ROW);
+        Ok((ids.len() <= limit).then_some(ids))
+    }
+
+    /// Finds those of `open` that are in this conversation, if it is a group of the account.
+    fn group(
+        &mut self,
+        partition: PartitionId,
+        id: ConversationId,
+        open: &mut BTreeSet<AccountId>,
+    ) -> Result<(), ReadError> {
+        if open.is_empty() || self.budget == 0 {
+            return Ok(());
+        }
+        let store = self.store;
+        let is_member =
+            |who| Ok::<_, ReadError>(read::member(store, partition, id, who)?.is_some_and(|row| row.is_member()));
+        self.spend(1);
+        let row = read::conversation(store, partition, id)?.filter(|row| row.kind != ConversationKind::Direct);
+        let Some(row) = row else { return Ok(()) };
+        self.spend(1);
+        if !is_member(self.account)? {
+            return Ok(());
+        }
+        let mut here = Vec::new();
+        if (row.member_count as usize) < open.len() * KEYS_PER_ROW {
+            self.spend(1 + row.member_count as usize / KEYS_PER_ROW);
+            let members = read::members(store, partition, id, AccountId(0), usize::MAX)?;
+            here.extend(members.into_iter().map(|(member, _)| member).filter(|member| open.contains(member)));
+        } else {
+            self.spend(open.len());
+            for other in open.iter().copied() {
+                here.extend(is_member(other)?.then_some(other));
+            }
+        }
+        for other in here {
+            open.remove(&other);
+            self.wanted.remove(&other);
+            self.found.insert(other);
+        }
+        Ok(())
+    }
+
+    fn spend(&mut self, rows: usize) {
+        self.budget = self.budget.saturating_sub(rows);
+    }
 }
 
 #[cfg(test)]
@@ -104,7 +162,7 @@ mod tests {
 
     use rove_core::command::{Actor, Batch, ConversationCommand, Envelope, Origin};
     use rove_core::conversation::PartitionMachine;
-    use rove_core::store::{MemoryStore, StateStore as _};
+    use rove_core::store::{CountingStore, MemoryStore, StateStore as _};
     use rove_protocol::ids::DeviceId;
     use rove_protocol::registry::Role;
 
@@ -127,11 +185,47 @@ mod tests {
         Actor { account: ALICE, device: DeviceId(1) }
     }
 
-    fn check(store: &MemoryStore, account: AccountId, wanted: &[u64]) -> Vec<u64> {
+    fn check(store: &impl StateRead, account: AccountId, wanted: &[u64]) -> Vec<u64> {
         let wanted = wanted.iter().map(|id| AccountId(*id)).collect();
         let audience = |of: AccountId| if of == AccountId(5) { Audience::Contacts } else { Audience::Conversations };
         let found = shared(store, 1, &|_| PartitionId(1), account, wanted, &audience).unwrap();
         found.into_iter().map(|account| account.0).collect()
+    }
+
+    /// Alice has many direct conversations, and a group with account 2. Account 3 has left it.
+    fn popular(conversations: u64) -> MemoryStore {
+        let direct = |peer: u64| ConversationCommand::CreateDirect { actor: actor(), peer: AccountId(100 + peer) };
+        let mut commands: Vec<_> = (0..conversations).map(direct).collect();
+        let (title, members) = (String::new(), [2, 3].map(|id| (AccountId(id), Role::Member)).to_vec());
+        commands.push(ConversationCommand::CreateGroup { actor: actor(), nonce: [1; 16], title, members });
+        let (conversation, changes) = (ConversationId::group(ALICE, [1; 16]), vec![(AccountId(3), Role::None)]);
+        commands.push(ConversationCommand::ChangeMembers { actor: actor(), conversation, changes });
+        store(&commands)
+    }
+
+    #[test]
+    fn a_check_costs_as_much_as_the_account_with_fewer_conversations() {
+        let rows = [1_000, 10_000].map(|conversations| {
+            let store = CountingStore::new(popular(conversations));
+            assert_eq!(check(&store, ALICE, &[3]), [0u64; 0]);
+            let rows = store.rows();
+            assert_eq!(check(&store, ALICE, &[2, 3, 4, 100]), [2, 100]);
+            assert_eq!((check(&store, AccountId(2), &[1]), check(&store, AccountId(3), &[1])), (vec![1], vec![]));
+            rows
+        });
+        println!("rows of a check: {rows:?}");
+        assert!(rows[0] == rows[1] && rows[1] < 40, "{rows:?}");
+    }
+
+    #[test]
+    fn two_accounts_with_many_conversations_find_their_group() {
+        let bob = Actor { account: AccountId(2), device: DeviceId(2) };
+        let direct = |actor, peer: u64| ConversationCommand::CreateDirect { actor, peer: AccountId(100 + peer) };
+        let mut commands: Vec<_> = (0..300).flat_map(|peer| [direct(actor(), peer), direct(bob, peer)]).collect();
+        assert_eq!(check(&store(&commands), ALICE, &[2]), [0u64; 0]);
+        let (title, members) = (String::new(), vec![(bob.account, Role::Member)]);
+        commands.push(ConversationCommand::CreateGroup { actor: actor(), nonce: [1; 16], title, members });
+        assert_eq!(check(&store(&commands), ALICE, &[2, 3]), [2]);
     }
 
     #[test]

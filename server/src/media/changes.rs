@@ -30,6 +30,9 @@ pub(super) enum Job {
 pub struct Changes {
     jobs: Mutex<VecDeque<Job>>,
     queued: Notify,
+    /// Jobs that have failed once.
+    failed: Mutex<Vec<Job>>,
+    has_failed: Notify,
     /// Uploads that were posted, and are still on the disk.
     pub(super) posted: Mutex<VecDeque<Upload>>,
     /// Notified when all rows should be compared with the disk.
@@ -45,6 +48,23 @@ impl Changes {
             jobs.push_back(job);
             self.queued.notify_one();
         }
+    }
+
+    /// Queues a job for its second attempt.
+    pub(super) fn push_failed(&self, job: Job) {
+        let mut failed = self.failed.lock();
+        if failed.len() >= JOBS {
+            self.repair_wanted.notify_one();
+        } else {
+            failed.push(job);
+            self.has_failed.notify_one();
+        }
+    }
+
+    /// Waits for failed jobs, and takes them.
+    pub(super) async fn take_failed(&self) -> Vec<Job> {
+        self.has_failed.notified().await;
+        std::mem::take(&mut *self.failed.lock())
     }
 
     fn push_posted(&self, upload: Upload) {

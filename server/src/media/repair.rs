@@ -10,6 +10,7 @@ use rove_protocol::ids::PartitionId;
 
 use super::changes::Job;
 use super::disk::{Disk, Found};
+use super::rows::PAGE;
 use super::{Media, MediaError};
 
 /// Files that a repair copies at the same time. Small files mostly wait for round trips and syncs.
@@ -18,8 +19,31 @@ const COPIES_AT_ONCE: usize = 4;
 /// rejected within a few elections.
 const HELD_FOR: Duration = Duration::from_secs(60);
 
+/// Limit of missing files that are tried again one by one. With more, the whole repair is repeated.
+const RETRIED_FILES: usize = 1_024;
+
+/// The work that a repair has left.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Left {
+    Nothing,
+    /// Only these files, each with the reason why it was not copied.
+    Files(Vec<(Scope, FileHash, MediaError)>),
+    Unknown,
+}
+
+/// The files that a repair could not copy.
+#[derive(Default)]
+struct NotCopied {
+    /// How many no node has.
+    lost: u64,
+    /// How many failed for another reason.
+    failed: u64,
+    /// The first [`RETRIED_FILES`] of both kinds, and one more if there are more.
+    files: Vec<(Scope, FileHash, MediaError)>,
+}
+
 impl Media {
-    /// Does a job. After an error, a repair of all files must follow.
+    /// Does a job. After an error, it must be repeated, or a repair of all files must follow.
     pub(super) async fn work(&self, job: Job) -> Result<(), MediaError> {
         match job {
             Job::Changed(scope, sha256) => {
@@ -156,12 +180,12 @@ impl Media {
         if self.change(scope, file.sha256, keep).await? { Ok(()) } else { Err(MediaError::Interrupted) }
     }
 
-    /// Compares all rows with the disk. Returns false if work is left for another attempt.
-    pub(super) async fn repair(&self) -> Result<bool, MediaError> {
+    /// Compares all rows with the disk. Returns what is left for another attempt.
+    pub(super) async fn repair(&self) -> Result<Left, MediaError> {
         let _repairing = self.0.repairing.lock().await;
         let voters = self.all_voters();
         if voters.is_empty() || self.0.node.is_restoring() {
-            return Ok(false);
+            return Ok(Left::Unknown);
         }
         let voting = (0..).map(PartitionId).zip(&voters).filter(|(_, voters)| voters.contains(&self.me()));
         let voting: Vec<PartitionId> = voting.map(|(partition, _)| partition).collect();
@@ -174,7 +198,8 @@ impl Media {
             }
         }
         self.0.missing.store(missing, Ordering::Relaxed);
-        let (lost, failed) = if missing > 0 { self.copy_missing(voting).await? } else { (0, 0) };
+        let NotCopied { lost, failed, files } =
+            if missing > 0 { self.copy_missing(voting).await? } else { NotCopied::default() };
         self.0.missing.store(lost + failed, Ordering::Relaxed);
         if lost + failed > 0 {
             tracing::warn!(on_no_node = lost, not_copied = failed, "files are missing; the node tries again");
@@ -184,7 +209,25 @@ impl Media {
         self.sweep_copies().await?;
         let keep = self.config().keep_unposted();
         self.on_disk(move |disk| disk.expire_uploads(keep)).await?;
-        Ok(lost + failed == 0 && is_swept)
+        Ok(match files.len() {
+            0 if is_swept => Left::Nothing,
+            1..=RETRIED_FILES if is_swept => Left::Files(files),
+            _ => Left::Unknown,
+        })
+    }
+
+    /// Tries the files that a repair has left. Returns whether all fail as before, so that another
+    /// repair would change nothing.
+    pub(super) async fn fail_again(&self, left: &Left) -> bool {
+        let Left::Files(files) = left else { return false };
+        for (scope, sha256, error) in files {
+            if self.settle(*scope, *sha256).await != Err(*error) {
+                return false;
+            }
+        }
+        let lost = files.iter().filter(|(.., error)| *error == MediaError::NotFound).count();
+        tracing::warn!(on_no_node = lost, not_copied = files.len() - lost, "files are missing; the node tries again");
+        true
     }
 
     /// Returns the files of the next page of rows that are not on the disk. `None` after the last
@@ -205,40 +248,52 @@ impl Media {
         .await
     }
 
-    /// Copies the missing files of these partitions. Returns how many no node has, and how many
-    /// could not be copied for another reason.
-    async fn copy_missing(&self, partitions: Vec<PartitionId>) -> Result<(u64, u64), MediaError> {
-        let (mut lost, mut failed) = (0, 0);
+    /// Copies the missing files of these partitions.
+    async fn copy_missing(&self, partitions: Vec<PartitionId>) -> Result<NotCopied, MediaError> {
+        let mut left = NotCopied::default();
         for partition in partitions {
             let mut after = None;
             while let Some(files) = self.next_missing(partition, &mut after).await? {
-                let copies: Vec<_> = files.into_iter().map(|(scope, file)| self.settle(scope, file.sha256)).collect();
+                let copy = |(scope, file): (Scope, FileRef)| async move {
+                    (scope, file.sha256, self.settle(scope, file.sha256).await)
+                };
+                let copies: Vec<_> = files.into_iter().map(copy).collect();
                 let mut copies = stream::iter(copies).buffer_unordered(COPIES_AT_ONCE);
-                while let Some(copied) = copies.next().await {
+                while let Some((scope, sha256, copied)) = copies.next().await {
                     match copied {
                         Ok(()) => {
                             let missing = self.0.missing.load(Ordering::Relaxed);
                             self.0.missing.store(missing.saturating_sub(1), Ordering::Relaxed);
                         }
-                        Err(MediaError::NotFound) => lost += 1,
-                        Err(_) => failed += 1,
+                        Err(MediaError::NotFound) => left.lost += 1,
+                        Err(_) => left.failed += 1,
                     }
+                    let error = copied.err().filter(|_| left.files.len() <= RETRIED_FILES);
+                    left.files.extend(error.map(|error| (scope, sha256, error)));
                 }
             }
         }
-        Ok((lost, failed))
+        Ok(left)
     }
 
     /// Deletes the files that this node need not keep, and counts the others. Returns false if some
     /// cannot be deleted yet.
     async fn sweep(&self) -> Result<bool, MediaError> {
         let (mut files, mut bytes, mut is_swept) = (0, 0, true);
-        for shelf in self.on_disk(Disk::shelves).await? {
-            for found in self.on_disk(move |disk| disk.files_in(&shelf)).await? {
-                let is_kept = self.sweep_file(found).await;
-                is_swept &= is_kept.is_ok();
-                if is_kept != Ok(false) && !found.is_damaged {
-                    (files, bytes) = (files + 1, bytes + found.file.size);
+        let (mut shelves, mut listed) = (self.on_disk(Disk::shelves).await?, Vec::new());
+        while let Some(shelf) = shelves.pop() {
+            listed.extend(self.on_disk(move |disk| disk.files_in(&shelf)).await?);
+            while listed.len() >= PAGE || (shelves.is_empty() && !listed.is_empty()) {
+                let page = listed.split_off(listed.len().saturating_sub(PAGE));
+                // If the page cannot be read, each file gets its own attempt.
+                let have_rows = self.have_rows(&page).await.unwrap_or_else(|_| vec![false; page.len()]);
+                for (found, has_row) in page.into_iter().zip(have_rows) {
+                    let is_kept =
+                        if has_row && self.votes(found.scope) { Ok(true) } else { self.sweep_file(found).await };
+                    is_swept &= is_kept.is_ok();
+                    if is_kept != Ok(false) && !found.is_damaged {
+                        (files, bytes) = (files + 1, bytes + found.file.size);
+                    }
                 }
             }
         }

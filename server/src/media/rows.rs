@@ -6,10 +6,11 @@ use rove_core::media::Scope;
 use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{AccountId, PartitionId};
 
+use super::disk::Found;
 use super::{Media, MediaError};
 
 /// Rows in one read: about a millisecond of a thread of the read pool.
-const PAGE: usize = 512;
+pub(super) const PAGE: usize = 512;
 
 fn unreadable(error: impl std::fmt::Display) -> MediaError {
     tracing::error!(%error, "the rows of files cannot be read");
@@ -35,6 +36,29 @@ impl Media {
                 row.map_err(unreadable)?.filter(|file| file.sha256 == sha256)
             }
         })
+    }
+
+    /// Returns for each file whether the state has a row for it, with one read of each store.
+    pub(super) async fn have_rows(&self, files: &[Found]) -> Result<Vec<bool>, MediaError> {
+        let place = |found: &Found| (self.partition(found.scope), found.scope, found.file.sha256);
+        let places: Vec<_> = files.iter().map(place).collect();
+        let same = places.clone();
+        let of_messages = self.0.node.read(move |state| {
+            let has_row = |(partition, scope, sha256)| match scope {
+                Scope::Conversation(id) => read::file(state, partition, id, sha256).map(|row| row.is_some()),
+                Scope::Avatar(_) => Ok(false),
+            };
+            same.into_iter().map(has_row).collect::<Result<Vec<_>, _>>()
+        });
+        let of_messages = of_messages.await?.map_err(unreadable)?;
+        let all = self.0.node.read_directory(move |rows| {
+            let has_row = |((_, scope, sha256), has_row): ((PartitionId, Scope, FileHash), bool)| match scope {
+                Scope::Conversation(_) => Ok(has_row),
+                Scope::Avatar(account) => rows.avatar(account).map(|row| row.is_some_and(|row| row.sha256 == sha256)),
+            };
+            places.into_iter().zip(of_messages).map(has_row).collect::<Result<Vec<_>, _>>()
+        });
+        all.await?.map_err(unreadable)
     }
 
     /// Returns the next files of a partition. The list is empty after the last one.

@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::disk::{Disk, Hasher};
+use super::repair::Left;
 use super::{CHUNK, Media, MediaError};
 use crate::interconnect::Interconnect;
 
@@ -31,6 +32,7 @@ impl Media {
             if self.0.node.ready().await {
                 tokio::join!(
                     self.do_jobs(),
+                    self.repeat_jobs(),
                     self.keep_repairing(),
                     self.look_around(),
                     self.keep_hashing(),
@@ -53,23 +55,43 @@ impl Media {
         let jobs = stream::unfold((), |()| async move { Some((changes.next().await, ())) });
         let work = |job| async move {
             if let Err(error) = self.work(job).await {
-                tracing::debug!(?job, %error, "the work on a file is left to the next repair");
-                changes.repair_wanted.notify_one();
+                tracing::debug!(?job, %error, "the work on a file is repeated");
+                changes.push_failed(job);
             }
         };
         jobs.for_each_concurrent(JOBS_AT_ONCE, work).await;
     }
 
+    /// Gives failed jobs a second attempt. Most fail during an election, and need no repair of all
+    /// files.
+    pub(super) async fn repeat_jobs(&self) {
+        let work = |job| async move {
+            if let Err(error) = self.work(job).await {
+                tracing::debug!(?job, %error, "the work on a file is left to the next repair");
+                self.0.changes.repair_wanted.notify_one();
+            }
+        };
+        loop {
+            let jobs = self.0.changes.take_failed().await;
+            sleep(RETRY.0).await;
+            stream::iter(jobs).for_each_concurrent(JOBS_AT_ONCE, work).await;
+        }
+    }
+
     async fn keep_repairing(&self) {
         let (every, mut retry) = (self.config().repair_every(), RETRY.0);
+        let (mut left, mut repaired) = (Left::Unknown, Instant::now());
         loop {
             let began = Instant::now();
-            let is_done = self.repair().await == Ok(true);
+            if repaired.elapsed() >= every || !self.fail_again(&left).await {
+                (left, repaired) = (self.repair().await.unwrap_or(Left::Unknown), began);
+            }
+            let is_done = left == Left::Nothing;
             sleep(began.elapsed().clamp(REST.0, REST.1)).await;
             let wait = if is_done { every } else { retry.min(every) };
             retry = if is_done { RETRY.0 } else { (retry * 2).min(RETRY.1) };
             if timeout(wait, self.0.changes.repair_wanted.notified()).await.is_ok() {
-                retry = RETRY.0;
+                (left, retry) = (Left::Unknown, RETRY.0);
             }
         }
     }

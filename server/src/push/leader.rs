@@ -9,6 +9,7 @@
 //! 4. Every 5 s, it replicates how far each service has come.
 
 mod calls;
+mod search;
 mod takeover;
 
 use std::collections::BTreeMap;
@@ -24,7 +25,7 @@ use rove_core::conversation::Services;
 use rove_core::conversation::read::{self, Unsettled};
 use rove_core::directory::{Digest, DirectoryCommand};
 use rove_core::push::{AGAIN_MS, Due, Planner, Sent, Wait, bots};
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId};
+use rove_protocol::ids::{AccountId, DeviceId, MessageId, PartitionId};
 use rove_push::{SubmitError, Verdict};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -46,8 +47,6 @@ const SETTLE_EVERY: Duration = Duration::from_secs(5);
 const LOOKS: usize = 16;
 /// The delay after a failed read. The node was busy, or its disk has a problem.
 const RETRY: Duration = Duration::from_secs(1);
-/// Limit of conversations that a search reads at once: some milliseconds.
-const SEARCH: usize = 5_000;
 /// The age at which a push is given up if the queue of its service is still full. 5 min, as long as
 /// a service retries.
 const GIVE_UP_MS: u64 = 300_000;
@@ -265,7 +264,9 @@ impl Leader {
         }
         for (partition, led) in &mut self.led {
             let Changes { messages, newest, missed } = self.news.take(*partition);
-            led.planner.moved(newest);
+            // No other id has this time part. Rounded up, it equals the newest id in the state, from
+            // which a restarted node sees that all is settled.
+            led.planner.moved(MessageId::last(newest.0 >> MessageId::SHARD_BITS));
             for (conversation, (seq, message_id)) in messages {
                 led.planner.message(conversation, seq, message_id, now);
             }
@@ -285,7 +286,7 @@ impl Leader {
                 let (push, partition, epoch) = (self.push.clone(), *partition, led.epoch);
                 let settled = led.settled.iter().map(|(service, up_to)| (*service, *up_to)).collect();
                 self.tasks.spawn(async move {
-                    let found = search(&push, partition, settled).await;
+                    let found = search::search(&push, partition, settled).await;
                     Done::Searched { partition, epoch, from, found }
                 });
             }
@@ -448,32 +449,4 @@ fn submit(
     } else {
         looking.wait.push((prepared.account, Wait::Busy(busy)));
     }
-}
-
-/// Searches a partition for conversations with unsettled messages. `None` if the state cannot be
-/// read.
-async fn search(push: &Push, partition: PartitionId, settled: Vec<(u16, MessageId)>) -> Option<Vec<Unsettled>> {
-    let mut found = Vec::new();
-    let mut from: Option<ConversationId> = None;
-    loop {
-        let settled = settled.clone();
-        let page = push.node.read(move |state| read::unsettled(state, partition, &settled, from, SEARCH)).await;
-        match page {
-            Ok(Ok(page)) => {
-                found.extend(page.found);
-                from = page.next;
-                if from.is_none() {
-                    return Some(found);
-                }
-            }
-            Ok(Err(error)) => {
-                tracing::error!(%partition, %error, "the state cannot be searched for messages to push");
-                break;
-            }
-            // The node is busy or stopping.
-            Err(_) => break,
-        }
-    }
-    tokio::time::sleep(RETRY).await;
-    None
 }

@@ -5,25 +5,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::FutureExt as _;
-use rove_core::conversation::Services;
 use rove_core::conversation::read::{self, StoredEvent};
-use rove_core::conversation::{MemberRow, ReadError};
+use rove_core::conversation::{ReadError, Services};
 use rove_core::directory::{Digest, DirectoryError, PushTargetRow};
 use rove_core::push::Due;
 use rove_core::push::look::{Members, News, People, Recipient, is_wanted};
-use rove_core::push::rules::{level, targets};
-use rove_core::store::StateRead;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq};
+use rove_core::push::rules::targets;
+use rove_protocol::ids::{AccountId, DeviceId, PartitionId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event};
 use rove_push::{Job, Target, Wanted};
 
 use super::Push;
+use super::badge::badges;
 use super::content::{self, About};
-
-/// Limit of conversations of an account that are counted for a badge. With more, the push has no
-/// badge and the app counts.
-const BADGE_CONVERSATIONS: usize = 1_000;
 
 pub(super) struct Page {
     pub(super) members: u32,
@@ -50,7 +45,7 @@ pub(super) struct Ready {
 
 struct Found {
     news: News,
-    push: Vec<(Recipient, Option<u32>)>,
+    push: Vec<Recipient>,
     wait: Vec<AccountId>,
     next: Option<AccountId>,
     events: BTreeMap<Seq, Event>,
@@ -66,7 +61,7 @@ pub(super) async fn look(push: &Push, partition: PartitionId, due: &Due, from: A
     };
     let services: BTreeMap<AccountId, Services> = due.again.iter().flatten().copied().collect();
     let authors: Vec<AccountId> = events.values().map(|event| event.author).collect();
-    let accounts: Vec<AccountId> = recipients.iter().map(|(recipient, _)| recipient.account).collect();
+    let accounts: Vec<AccountId> = recipients.iter().map(|recipient| recipient.account).collect();
     let read = push.node.read_directory(move |directory| -> Result<_, DirectoryError> {
         let targets = accounts.iter().map(|account| targets(directory, *account)).collect::<Result<Vec<_>, _>>()?;
         let names = directory.accounts(&authors)?.into_iter().map(|row| (row.id, row));
@@ -79,15 +74,20 @@ pub(super) async fn look(push: &Push, partition: PartitionId, due: &Due, from: A
             return None;
         }
     };
+    let allowed = |(recipient, mut targets): (Recipient, Vec<PushTargetRow>)| {
+        let allowed = services.get(&recipient.account).copied().unwrap_or(due.services);
+        targets.retain(|target| allowed.has(target.service));
+        (recipient, targets)
+    };
+    let reached: Vec<_> =
+        recipients.into_iter().zip(targets).filter(|(_, targets)| !targets.is_empty()).map(allowed).collect();
+    let accounts = reached.iter().map(|(recipient, targets)| (recipient.account, !targets.is_empty())).collect();
+    let badges = count_badges(push, news.row.member_count, accounts).await?;
     let about = About { conversation: due.conversation, row: &news.row, events: &events, names: &names };
-    let prepared = recipients.into_iter().zip(targets).filter(|(_, targets)| !targets.is_empty()).map(
-        |((recipient, badge), targets)| {
-            let allowed = services.get(&recipient.account).copied().unwrap_or(due.services);
-            let jobs = targets.into_iter().filter(|target| allowed.has(target.service));
-            let jobs = jobs.filter_map(|target| ready(push, partition, &about, &target, recipient, badge));
-            Prepared { account: recipient.account, jobs: jobs.collect() }
-        },
-    );
+    let prepared = reached.into_iter().zip(badges).map(|((recipient, targets), badge)| {
+        let jobs = targets.iter().filter_map(|target| ready(push, partition, &about, target, recipient, badge));
+        Prepared { account: recipient.account, jobs: jobs.collect() }
+    });
     Some(Page { members: news.row.member_count, wait, prepared: prepared.collect(), next })
 }
 
@@ -110,8 +110,7 @@ impl People for Patient<'_> {
 }
 
 async fn read_state(push: &Push, partition: PartitionId, due: &Due, from: AccountId) -> Option<Option<Found>> {
-    let (people, now, preview, partitions) =
-        (push.people.clone(), push.node.now_ms(), push.preview, push.node.partitions());
+    let (people, now, preview) = (push.people.clone(), push.node.now_ms(), push.preview);
     let (id, after, may_wait) = (due.conversation, due.after, due.may_wait);
     let again: Option<Vec<AccountId>> =
         due.again.as_ref().map(|again| again.iter().map(|(account, _)| *account).collect());
@@ -132,13 +131,7 @@ async fn read_state(push: &Push, partition: PartitionId, due: &Due, from: Accoun
                 }
             }
         }
-        let with_badge = news.row.member_count <= limits::NOTIFY_ALL_MEMBERS;
-        let push = looked.push.into_iter().map(|recipient| {
-            let badge = if with_badge { badge(state, partitions, recipient.account, now, &people)? } else { None };
-            Ok((recipient, badge))
-        });
-        let push = push.collect::<Result<Vec<_>, ReadError>>()?;
-        Ok(Some(Found { news, push, wait: looked.wait, next: looked.next, events }))
+        Ok(Some(Found { news, push: looked.push, wait: looked.wait, next: looked.next, events }))
     });
     match read.await.ok()? {
         Ok(found) => Some(found),
@@ -152,41 +145,14 @@ async fn read_state(push: &Push, partition: PartitionId, due: &Due, from: Accoun
     }
 }
 
-/// Returns the number of conversations with unread messages that notify the account. `None` if the
-/// account has too many conversations.
-pub(super) fn badge(
-    state: &impl StateRead,
-    partitions: u16,
-    account: AccountId,
-    now_ms: u64,
-    people: &dyn People,
-) -> Result<Option<u32>, ReadError> {
-    let blocked = people.blocked_by(account);
-    let has_blocked = |other: AccountId| blocked.binary_search(&other).is_ok();
-    let (mut looked_at, mut unread) = (0, 0);
-    for partition in (1..=partitions).map(PartitionId) {
-        let mut ids: Vec<ConversationId> = Vec::new();
-        read::memberships(state, partition, account, &mut |id| {
-            ids.push(id);
-            looked_at += 1;
-            looked_at <= BADGE_CONVERSATIONS
-        })?;
-        if looked_at > BADGE_CONVERSATIONS {
-            return Ok(None);
-        }
-        for id in ids {
-            let Some(member) = read::member(state, partition, id, account)?.filter(MemberRow::is_member) else {
-                continue;
-            };
-            let Some(row) = read::conversation(state, partition, id)? else { continue };
-            let mentions = read::wanted_mentions(state, (partition, id), &row, (account, &member), &has_blocked)?;
-            let has_replies = mentions.iter().any(|mention| mention.thread != Seq(0));
-            let notifies = level(&member.preferences, now_ms).allows(row.member_count, !mentions.is_empty());
-            let messages = || read::unread(state, (partition, id), &row, (account, &member), &blocked);
-            unread += u32::from(notifies && (has_replies || messages()? > 0));
-        }
+/// Returns a badge for each account that has a push target. `None` if a read fails.
+async fn count_badges(push: &Push, members: u32, accounts: Vec<(AccountId, bool)>) -> Option<Vec<Option<u32>>> {
+    if members > limits::NOTIFY_ALL_MEMBERS || !accounts.iter().any(|(_, has_target)| *has_target) {
+        return Some(vec![None; accounts.len()]);
     }
-    Ok(Some(unread))
+    let (people, now, partitions) = (push.people.clone(), push.node.now_ms(), push.node.partitions());
+    let counted = push.node.read(move |state| badges(state, partitions, &accounts, now, &*people)).await.ok()?;
+    counted.inspect_err(|error| tracing::error!(%error, "push notifications are delayed: a badge cannot be read")).ok()
 }
 
 /// Prepares the push to one device. `None` if its address cannot be decrypted, because the push key

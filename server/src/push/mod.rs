@@ -12,6 +12,7 @@
 //! The directory contains the devices and their push addresses, which are encrypted with the
 //! operator's push key.
 
+mod badge;
 mod bots;
 mod content;
 mod leader;
@@ -71,6 +72,7 @@ impl Push {
         news: Arc<News>,
         shutdown: &CancellationToken,
     ) -> (Arc<Self>, impl Future<Output = ()> + use<>) {
+        news.begin(node.state());
         let sender = Sender::start(gateways, &Limits::default(), &CancellationToken::new());
         let (key, seal) = (gateways.key().clone(), gateways.key().seal());
         let topic = config.apns.as_ref().map_or_else(String::new, |apns| apns.topic.clone());

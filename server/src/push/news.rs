@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rove_core::command::Effect;
-use rove_core::conversation::read::EventPrefix;
-use rove_core::push::CONVERSATIONS;
+use rove_core::conversation::read::{self, EventPrefix};
+use rove_core::push::{CONVERSATIONS, Recent};
+use rove_core::store::StateRead;
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::registry::EventKind;
 use tokio::sync::Notify;
@@ -29,6 +30,8 @@ pub(super) struct Changes {
 pub struct News {
     pub(super) people: Arc<Records>,
     pub(super) bots: Arc<Records>,
+    /// Indexed by partition. Followers keep it too, for the time when they begin to lead.
+    recent: Box<[Mutex<Recent>]>,
 }
 
 /// The changes that one push task has not taken yet.
@@ -42,7 +45,22 @@ pub(super) struct Records {
 impl News {
     /// Creates the records for this many conversation partitions. This node leads none of them yet.
     pub fn new(partitions: u16) -> Self {
-        Self { people: Arc::new(Records::new(partitions)), bots: Arc::new(Records::new(partitions)) }
+        let recent = (0..=partitions).map(|_| Mutex::default()).collect();
+        Self { people: Arc::new(Records::new(partitions)), bots: Arc::new(Records::new(partitions)), recent }
+    }
+
+    /// Notes where the record of recent events begins in partitions that have had none yet.
+    pub(super) fn begin(&self, state: &impl StateRead) {
+        for (partition, recent) in (0..).map(PartitionId).zip(&self.recent).skip(1) {
+            if let Ok(row) = read::partition(state, partition) {
+                recent.lock().begin(MessageId::last(row.map_or(0, |row| row.last_hi)));
+            }
+        }
+    }
+
+    /// Returns the conversations with events after `settled`. `None` if not all are known.
+    pub(super) fn since(&self, partition: PartitionId, settled: MessageId) -> Option<Vec<ConversationId>> {
+        self.recent.get(usize::from(partition.0))?.lock().since(settled)
     }
 }
 
@@ -74,11 +92,24 @@ impl Records {
 
 impl EffectSink for News {
     fn publish(&self, partition: PartitionId, effects: &[Effect]) {
+        // This comes first. A new leader starts its records and then reads the recent events, so it
+        // finds each event in one of the two.
+        if let Some(recent) = self.recent.get(usize::from(partition.0)) {
+            let mut recent = recent.lock();
+            for effect in effects {
+                if let Effect::Event { conversation, message_id, .. } = effect {
+                    recent.event(*conversation, *message_id);
+                }
+            }
+        }
         self.people.publish(partition, effects);
         self.bots.publish(partition, effects);
     }
 
     fn reset(&self, partition: PartitionId, last_hi: u64) {
+        if let Some(recent) = self.recent.get(usize::from(partition.0)) {
+            *recent.lock() = Recent::after(MessageId::last(last_hi));
+        }
         self.people.reset(partition, last_hi);
         self.bots.reset(partition, last_hi);
     }
@@ -130,5 +161,27 @@ impl EffectSink for Records {
         if let Some(notes) = self.partitions.get(usize::from(partition.0)) {
             *notes.lock() = None;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use rove_core::store::MemoryStore;
+
+    use super::*;
+
+    const PARTITION: PartitionId = PartitionId(1);
+
+    #[test]
+    fn a_follower_knows_the_recent_conversations_until_a_snapshot() {
+        let (news, conversation) = (News::new(1), ConversationId([1; 16]));
+        news.begin(&MemoryStore::new());
+        assert_eq!(news.since(PARTITION, MessageId::last(0)), Some(Vec::new()));
+        let event = Effect::Event { conversation, seq: Seq(2), message_id: MessageId::last(5), body: Bytes::new() };
+        news.publish(PARTITION, &[event]);
+        assert_eq!(news.since(PARTITION, MessageId::last(4)), Some(vec![conversation]));
+        news.reset(PARTITION, 9);
+        assert_eq!(news.since(PARTITION, MessageId::last(8)), None, "the snapshot may have unsettled messages");
     }
 }

@@ -17,8 +17,9 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ErrorCode, NotifyLevel};
 
+use super::Push;
+use super::badge::badge;
 use super::content::name_of;
-use super::{Push, look};
 use crate::engine::{CallError, Node};
 
 /// Limit of messages that are shown. They fit in one notification.
@@ -170,7 +171,7 @@ fn find(
             }
         }
     }
-    let badge = look::badge(state, partitions, account, now_ms, people)?;
+    let badge = badge(state, partitions, account, now_ms, people)?;
     let unread = read::unread(state, (partition, id), &row, (account, &member), &people.blocked_by(account))?;
     Ok(Some(Found { row, member, unread, badge, events }))
 }

@@ -12,7 +12,7 @@ use rove_protocol::registry::{ErrorCode, EventKind, PostExtension, Role};
 use super::erase::decoded;
 use super::machine::{Applier, End, failed};
 use super::members::Change;
-use super::{MemberRow, ReadError, read};
+use super::{EARLIER_STAYS, MemberRow, ReadError, read};
 use crate::apply_version::WITH_FILES;
 use crate::command::{ConversationCommand, ConversationOutcome};
 use crate::store::StateRead;
@@ -43,6 +43,7 @@ pub fn erasure_step(
     let (Some(row), Some(member)) = (read::conversation(store, partition, conversation)?, member) else {
         return Ok(ErasureStep::default());
     };
+    let from = from.max(first_join(&member));
     let end = member.left.unwrap_or(row.head);
     let to = end.min(Seq(from.0 + STEP_EVENTS - 1));
     let events = read::events(store, partition, conversation, from, to, STEP_BYTES)?;
@@ -56,6 +57,15 @@ pub fn erasure_step(
     }
     let heir = if member.role == Role::Owner { heir(store, partition, conversation, account)? } else { None };
     Ok(ErasureStep { command: Some(ConversationCommand::EraseMember { conversation, account, heir }), next: None })
+}
+
+/// Returns a seq before which the account has written nothing.
+fn first_join(member: &MemberRow) -> Seq {
+    if member.earlier.len() >= EARLIER_STAYS {
+        // The row may have forgotten older stays.
+        return Seq(1);
+    }
+    member.earlier.first().map_or(member.joined, |(joined, _)| *joined)
 }
 
 /// Returns the other member with the highest role that has been in the group longest.

@@ -24,11 +24,13 @@
 pub mod bots;
 pub mod look;
 mod planner;
+mod recent;
 pub mod rules;
 #[cfg(test)]
 mod tests;
 
 pub use planner::{Due, Planner, Sent, Wait};
+pub use recent::Recent;
 
 /// The time between the two looks at new messages. 30 s: longer than it takes to read a message on
 /// a device in use.

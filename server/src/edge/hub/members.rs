@@ -9,8 +9,11 @@ use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
 use rove_protocol::registry::Role;
 
-/// Limit of cached memberships. Each takes about 50 bytes: 25 MB in total.
+/// Limit of cached memberships on a small machine. Each takes about 50 bytes: 25 MB in total.
 pub(super) const CACHED_MEMBERSHIPS: usize = 500_000;
+
+/// The number of versions. Conversations share them, so that uncached ones need no memory.
+const VERSIONS: usize = 32;
 
 /// The members of a conversation, with their roles.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,6 +67,12 @@ pub(super) struct MemberCache {
     hand: VecDeque<ConversationId>,
     memberships: usize,
     limit: usize,
+    /// Counts the changes of members.
+    versions: [u64; VERSIONS],
+}
+
+fn slot(conversation: ConversationId) -> usize {
+    usize::from(conversation.0[15]) % VERSIONS
 }
 
 impl MemberCache {
@@ -77,7 +86,27 @@ impl MemberCache {
         Some(entry.members.clone())
     }
 
-    pub(super) fn insert(&mut self, conversation: ConversationId, members: Group) -> Members {
+    pub(super) fn set_limit(&mut self, limit: usize) {
+        self.limit = limit;
+    }
+
+    pub(super) fn clear(&mut self) {
+        *self = Self { versions: self.versions.map(|version| version + 1), ..Self::new(self.limit) };
+    }
+
+    /// Returns a number that changes with the members of the conversation.
+    pub(super) fn version(&self, conversation: ConversationId) -> u64 {
+        self.versions[slot(conversation)]
+    }
+
+    /// Caches members that were read after [`MemberCache::version`] returned `version`, unless they
+    /// may have changed since. A change that is stored but not published yet does no harm, because
+    /// it can be applied twice.
+    pub(super) fn insert_if_current(&mut self, conversation: ConversationId, members: Group, version: u64) -> Members {
+        if self.version(conversation) == version { self.insert(conversation, members) } else { Arc::new(members) }
+    }
+
+    fn insert(&mut self, conversation: ConversationId, members: Group) -> Members {
         let members = Arc::new(members);
         self.memberships += members.len() + 1;
         let entry = Entry { members: members.clone(), used: false };
@@ -91,6 +120,7 @@ impl MemberCache {
 
     /// Applies a change of members, if the conversation is cached.
     pub(super) fn change(&mut self, conversation: ConversationId, changes: &[(AccountId, Role)]) {
+        self.versions[slot(conversation)] += 1;
         let Some(entry) = self.entries.get_mut(&conversation) else { return };
         let members = &mut Arc::make_mut(&mut entry.members).roles;
         let before = members.len();
@@ -107,6 +137,7 @@ impl MemberCache {
 
     /// Records whether the members of a cached conversation show each other what they do.
     pub(super) fn set_mutual(&mut self, conversation: ConversationId, mutual: bool) {
+        self.versions[slot(conversation)] += 1;
         if let Some(entry) = self.entries.get_mut(&conversation) {
             Arc::make_mut(&mut entry.members).mutual = mutual;
         }
@@ -147,6 +178,22 @@ mod tests {
         let now = cache.get(conversation(1)).unwrap();
         assert_eq!(now.iter().collect::<Vec<_>>(), [(&AccountId(2), &Role::Member), (&AccountId(9), &Role::Admin)]);
         assert_eq!(cache.get(conversation(2)), None);
+    }
+
+    #[test]
+    fn members_that_change_while_they_are_read_are_not_cached() {
+        let changes: [fn(&mut MemberCache); 3] = [
+            |cache| cache.change(conversation(1), &[(AccountId(1), Role::None)]),
+            |cache| cache.set_mutual(conversation(1), false),
+            MemberCache::clear,
+        ];
+        for change in changes {
+            let mut cache = MemberCache::new(100);
+            let version = cache.version(conversation(1));
+            change(&mut cache);
+            cache.insert_if_current(conversation(1), members(2), version);
+            assert_eq!(cache.get(conversation(1)), None);
+        }
     }
 
     #[test]

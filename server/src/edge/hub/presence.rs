@@ -58,6 +58,10 @@ impl Hub {
             self.typing_here(&typing);
             return;
         }
+        if let PresenceMessage::Delivered(all) = &message {
+            self.delivered_elsewhere(all);
+            return;
+        }
         let (watchers, answer) = self.presence.lock().hear(from, message, self.now_ms());
         self.wake(&watchers);
         if let (Some(peers), Some(answer)) = (self.peers.get(), answer) {
@@ -80,6 +84,7 @@ impl Hub {
             let mut presence = self.presence.lock();
             (presence.news(), presence.digest())
         };
+        message.extend(self.deliveries.lock().news());
         message.extend(with_digest.then_some(digest));
         let message: Vec<Bytes> = message.iter().map(|message| message.encode().into()).collect();
         for node in peers.nodes() {
@@ -175,6 +180,13 @@ impl Hub {
         subscriber.presence_wake.notify_one();
     }
 
+    /// Returns those of the watched `accounts` that hide from the session.
+    pub(crate) fn hidden(&self, subscriber: &Subscriber, mut accounts: BTreeSet<AccountId>) -> BTreeSet<AccountId> {
+        let presence = self.presence.lock();
+        accounts.retain(|account| presence.hides(*account, subscriber.session) != Some(false));
+        accounts
+    }
+
     /// Reports a new profile to the account's own sessions, and to those that see its presence.
     pub(super) fn announce_profile(&self, account: AccountId) {
         let registry = self.registry.read();
@@ -191,10 +203,10 @@ impl Hub {
     /// Lets the sessions check again whom they may watch, because something about `account` has
     /// changed: its own sessions, and those that watch it.
     pub(super) fn presence_depends_on(&self, account: AccountId, registry: &Registry) {
-        registry.of(account).iter().for_each(|session| session.watch_again.notify_one());
+        registry.of(account).iter().for_each(|session| session.watch_again.about_all());
         for session in self.presence.lock().watchers_of(account) {
             if let Some(subscriber) = registry.session(session) {
-                subscriber.watch_again.notify_one();
+                subscriber.watch_again.about(account);
             }
         }
     }

@@ -182,6 +182,20 @@ fn a_refresh_token_can_be_exchanged_once() {
 }
 
 #[test]
+fn used_refresh_tokens_do_not_grow_with_the_age_of_a_device() {
+    let kept = [60, 600].map(|days| {
+        let mut world = World::with_alice();
+        assert_eq!(world.rotate("alice refresh", "0"), REFRESHED);
+        for day in 0..days {
+            world.now_ms += 86_400_000;
+            assert_eq!(world.rotate(&day.to_string(), &(day + 1).to_string()), REFRESHED);
+        }
+        (0..=days).filter(|day: &u32| world.rows.refresh_token(&token(&day.to_string())).unwrap().is_some()).count()
+    });
+    assert_eq!(kept, [30, 30], "each of these tokens lives 30 days");
+}
+
+#[test]
 fn reuse_of_a_refresh_token_ends_the_whole_family() {
     let mut world = World::with_alice();
     world.rotate("alice refresh", "r2");
