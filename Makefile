@@ -2,7 +2,7 @@
 # scripts/bootstrap.sh. CARGO_TARGET_DIR and all other variables of cargo work as usual.
 
 .DEFAULT_GOAL := help
-.PHONY: help bootstrap bootstrap-quick tools build package release test-package web sdk run cluster test test-all test-rest test-install test-webkit verify fix bench bench-quick bench-instructions bench-micro bench-load bench-peers bench-roaming fuzz sim faults abuse test-arm64 trial-links bench-start bench-import
+.PHONY: help bootstrap bootstrap-quick tools build package release test-package web sdk run cluster test test-all test-rest test-install test-webkit verify fix bench bench-quick bench-real bench-instructions bench-micro bench-load bench-peers bench-roaming fuzz sim faults abuse test-arm64 trial-links bench-start bench-import
 MAKEFLAGS += --no-print-directory
 
 help: ## Show this list
@@ -79,6 +79,9 @@ bench: bench-micro bench-load ## Run all measurements of docs/reference/performa
 
 bench-quick: bootstrap ## Check in a few minutes that nothing became much slower (benches/baseline.json)
 	@scripts/bench-quick.sh
+
+bench-real: bootstrap ## Measure real clients, a large group and a large store, and compare them with the aims
+	@scripts/bench-real.sh $(ARGS)
 
 bench-instructions: ## Check that a message does not need more instructions (benches/instructions.json)
 	@scripts/bench-instructions.sh

@@ -2,7 +2,8 @@
 # Measures Rove and other systems side by side. Installs the others from Debian's packages if
 # possible, builds, measures, and writes peers.md and peers.json. Arguments go to the program, for
 # example `--only nats,etcd --rounds 3`; see --help. BENCH_DIR is the directory for data and
-# results, and so selects the disk (default: in cargo's target directory).
+# results, and so selects the disk (default: in cargo's target directory). BENCH_BIN is a
+# directory with peers, rove-bench and rove-server; then nothing is built.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/lib.sh
@@ -61,11 +62,12 @@ install_missing() {
 install_missing
 export PATH="$PATH:/usr/sbin:/sbin"
 
-cargo build --release --locked --workspace --bins
-target=$(target_dir)
-cargo build --release --locked --manifest-path benches/peers/Cargo.toml --target-dir "$target"
+if [ -z "${BENCH_BIN:-}" ]; then
+    cargo build --release --locked --workspace --bins
+    cargo build --release --locked --manifest-path benches/peers/Cargo.toml --target-dir "$(target_dir)"
+fi
 
-dir=${BENCH_DIR:-$target/bench-peers}
+dir=${BENCH_DIR:-$(target_dir)/bench-peers}
 mkdir -p "$dir"
 if [ "$(stat --file-system --format %T "$dir")" = tmpfs ]; then
     printf '%s is in memory, where an fsync costs nothing. Set BENCH_DIR to a directory on a disk.\n' "$dir" >&2
@@ -73,4 +75,4 @@ if [ "$(stat --file-system --format %T "$dir")" = tmpfs ]; then
 fi
 # Servers inherit this limit of open files, and need it for the idle connections.
 ulimit -S -n "$(ulimit -H -n)"
-exec "$target/release/peers" --dir "$dir" --out "$dir" "$@"
+exec "${BENCH_BIN:-$(target_dir)/release}/peers" --dir "$dir" --out "$dir" "$@"

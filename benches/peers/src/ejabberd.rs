@@ -2,7 +2,7 @@
 //!
 //! In each pair of accounts, one sends messages over TLS and the other receives them. This is
 //! measured without an archive, and with each message in an archive (XEP-0313), in Mnesia or in
-//! SQLite.
+//! SQLite. Pairs that take turns are in `xmpp_pairs.rs`.
 //!
 //! Stanzas (<https://www.rfc-editor.org/rfc/rfc6120>) are found by their tags and not parsed. This
 //! is enough for the messages of this load and the fixed form of the server's answers.
@@ -16,16 +16,22 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::BytesMut;
 
-use crate::link::{Codec, Event, Pair, Wire, message, number};
+use crate::link::{Codec, Event, Pair, Wire, find, message, number};
 use crate::process::{POLL_INTERVAL, START_TIMEOUT, Server, free_ports, output, stop};
 use crate::results::{Results, Row};
 use crate::syncs;
 use crate::tls::{Stream, Tls};
 use crate::work::{self, Done, Plan, ReportedEvents};
+use crate::xmpp_pairs::{self, Person};
 
 const WITHOUT: Row = Row { id: "ejabberd", name: "ejabberd, no archive, TLS" };
 const MNESIA: Row = Row { id: "ejabberd-mnesia", name: "ejabberd, archive in Mnesia, TLS" };
 const SQLITE: Row = Row { id: "ejabberd-sqlite", name: "ejabberd, archive in SQLite, TLS" };
+
+const TURNS: Row = Row { id: "ejabberd-pairs", name: "ejabberd, pairs, no archive, only messages" };
+const MARKERS: Row = Row { id: "ejabberd-markers", name: "ejabberd, pairs, no archive, markers and typing" };
+const AT_RATE: Row = Row { id: "ejabberd-markers-rate", name: "ejabberd, the same at 500/s" };
+const ARCHIVED: Row = Row { id: "ejabberd-markers-mnesia", name: "ejabberd, pairs, Mnesia, markers and typing" };
 
 /// Pairs of a sender and a receiver, each with its own account and session.
 const PAIRS: usize = 32;
@@ -37,17 +43,52 @@ const WINDOW_ARCHIVE: usize = 4;
 /// Accounts, enough for all idle sessions at the same time and those opened before them.
 const ACCOUNTS: usize = 540;
 
+/// Erlang's idle schedulers spin before they sleep. That would count as the CPU time of messages.
+const NO_SPINNING: &str = "+sbwt none +sbwtdcpu none +sbwtdio none";
+
 const SCRIPT: &str = "/usr/sbin/ejabberdctl";
 
 pub(crate) async fn round(plan: &Plan, results: &mut Results) -> Result<()> {
     results.version("ejabberd", &format!("ejabberd {}", version()?));
     let dir = work::fresh_dir(&plan.dir, "ejabberd")?;
     let tls = Tls::make(dir.path())?;
-    for row in [WITHOUT, MNESIA, SQLITE] {
+    let without = [(TURNS, None), (MARKERS, None), (AT_RATE, Some(work::PAIRS_RATE))];
+    take_turns(plan, results, WITHOUT, &without, &tls).await?;
+    take_turns(plan, results, MNESIA, &[(ARCHIVED, None)], &tls).await?;
+    for row in [WITHOUT, MNESIA, SQLITE].into_iter().filter(|_| !plan.only_aims) {
         let dir = work::fresh_dir(&plan.dir, row.id)?;
         let outcome = measure(plan, results, row, dir.path(), &tls).await;
         outcome.with_context(|| row.name)?;
     }
+    Ok(())
+}
+
+/// Measures pairs that take turns, on a server with the archive of the row `archive`. Each load is
+/// a row with its rate.
+async fn take_turns(
+    plan: &Plan,
+    results: &mut Results,
+    archive: Row,
+    loads: &[(Row, Option<u32>)],
+    tls: &Tls,
+) -> Result<()> {
+    let dir = work::fresh_dir(&plan.dir, archive.id)?;
+    let (server, at) = start(archive, dir.path(), tls, NO_SPINNING).await?;
+    register(tls, at, 2 * work::PAIRS).await?;
+    for &(row, rate) in loads {
+        // Each load has its own resource, so that late stanzas of the one before do not reach it.
+        let person = async |number: usize| {
+            let wire = log_in(tls, at, number, Some(row.id), Xmpp::default()).await?.with(());
+            anyhow::Ok(Person::new(wire, format!("u{}@localhost/{}", number ^ 1, row.id), row != TURNS))
+        };
+        let mut pairs = Vec::new();
+        for number in 0..work::PAIRS {
+            pairs.push(tokio::try_join!(person(2 * number), person(2 * number + 1))?.into());
+        }
+        let report = xmpp_pairs::measure(plan, row.name, pairs, rate, &[server.pid()]).await.context(row.name)?;
+        results.add(plan, row, &report);
+    }
+    stop(vec![server]).await;
     Ok(())
 }
 
@@ -57,7 +98,7 @@ fn version() -> Result<String> {
 }
 
 async fn measure(plan: &Plan, results: &mut Results, row: Row, dir: &Path, tls: &Tls) -> Result<()> {
-    let (server, at) = start(row, dir, tls).await?;
+    let (server, at) = start(row, dir, tls, "").await?;
     let (what, pid) = (row.name, server.pid());
     let archive = row != WITHOUT;
     register(tls, at, if archive { 2 * PAIRS } else { ACCOUNTS }).await?;
@@ -85,8 +126,8 @@ async fn measure(plan: &Plan, results: &mut Results, row: Row, dir: &Path, tls: 
 }
 
 /// Starts ejabberd as its script does, but as an Erlang node without a name. Such a node does not
-/// look for other nodes, and needs no `epmd`.
-async fn start(row: Row, dir: &Path, tls: &Tls) -> Result<(Server, SocketAddr)> {
+/// look for other nodes, and needs no `epmd`. `flags` are more flags for Erlang.
+async fn start(row: Row, dir: &Path, tls: &Tls, flags: &str) -> Result<(Server, SocketAddr)> {
     let [port] = free_ports()?;
     let at = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let (config, data) = (dir.join("ejabberd.yml"), dir.join("data"));
@@ -115,6 +156,7 @@ async fn start(row: Row, dir: &Path, tls: &Tls) -> Result<(Server, SocketAddr)> 
         ("EJABBERD_CONFIG_PATH", config.display().to_string()),
         ("EJABBERD_LOG_PATH", dir.join("server.log").display().to_string()),
         ("ERL_CRASH_DUMP", dir.join("crash.dump").display().to_string()),
+        ("ERL_FLAGS", flags.to_owned()),
         ("HOME", dir.display().to_string()),
     ];
     // The path is an Erlang string, in quotes. The limits are those of the script.
@@ -202,20 +244,6 @@ fn until(word: &str) -> impl FnMut(&mut BytesMut) -> Result<Option<()>> {
         }
         Ok(None)
     }
-}
-
-fn find(input: &[u8], word: &[u8]) -> Option<usize> {
-    let first = *word.first()?;
-    let mut from = 0;
-    // Most bytes differ from the first one of `word`, which is a fast search.
-    while let Some(place) = input.get(from..)?.iter().position(|byte| *byte == first) {
-        from += place;
-        if input[from..].starts_with(word) {
-            return Some(from);
-        }
-        from += 1;
-    }
-    None
 }
 
 /// Chat messages to one session.

@@ -77,6 +77,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin, C> Wire<S, C> {
         Wire { stream, codec, input, output, written, flushed }
     }
 
+    /// Queues bytes. The next [`Wire::ask`] sends them.
+    pub(crate) fn queue(&mut self, bytes: &[u8]) {
+        self.output.extend_from_slice(bytes);
+    }
+
     /// Sends a request that is not measured, and waits until `answer` finds its result in the
     /// input.
     pub(crate) async fn ask<T>(
@@ -84,7 +89,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin, C> Wire<S, C> {
         request: &[u8],
         mut answer: impl FnMut(&mut BytesMut) -> Result<Option<T>>,
     ) -> Result<T> {
-        self.output.extend_from_slice(request);
+        self.queue(request);
         loop {
             if let Some(found) = answer(&mut self.input)? {
                 return Ok(found);
@@ -184,6 +189,21 @@ pub(crate) fn message(number: u64) -> [u8; MESSAGE] {
 pub(crate) fn number(message: &[u8]) -> Option<u64> {
     let digits = std::str::from_utf8(message.get(..DIGITS)?).ok()?;
     u64::from_str_radix(digits, 16).ok()
+}
+
+/// Returns the position of `word` in `input`.
+pub(crate) fn find(input: &[u8], word: &[u8]) -> Option<usize> {
+    let first = *word.first()?;
+    let mut from = 0;
+    // Most bytes differ from the first one of `word`, which is a fast search.
+    while let Some(place) = input.get(from..)?.iter().position(|byte| *byte == first) {
+        from += place;
+        if input[from..].starts_with(word) {
+            return Some(from);
+        }
+        from += 1;
+    }
+    None
 }
 
 /// Removes a complete line from `input`. Returns it without its end.

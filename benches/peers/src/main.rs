@@ -21,6 +21,7 @@ mod targets;
 mod tls;
 mod websocket;
 mod work;
+mod xmpp_pairs;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -45,6 +46,10 @@ struct Args {
     /// Systems to measure, separated by commas
     #[arg(long, value_delimiter = ',', default_values_t = Peer::value_variants().to_vec())]
     only: Vec<Peer>,
+
+    /// Measure only what `rove-bench aims` needs: the pairs, and the posts/s of three servers
+    #[arg(long, conflicts_with = "only")]
+    aims: bool,
 
     /// Number of rounds; each system has one turn in each round
     #[arg(long, default_value_t = 3)]
@@ -118,7 +123,7 @@ impl Peer {
 /// Time limit for one round of a system, in addition to its measurements.
 const PATIENCE: Duration = Duration::from_secs(180);
 /// The most measurements in one round of a system.
-const MEASUREMENTS: u32 = 16;
+const MEASUREMENTS: u32 = 20;
 
 fn main() -> ExitCode {
     let args = Args::parse();
@@ -164,17 +169,19 @@ async fn run(args: &Args) -> Result<bool> {
     std::fs::create_dir_all(&args.dir).context("creating the directory for data")?;
     std::fs::create_dir_all(&args.out).context("creating the directory for results")?;
     let seconds = Duration::from_secs(args.seconds);
-    let mut plan = Plan { seconds, warm_up: Duration::from_secs(1), dir: args.dir.clone(), round: 0 };
+    let mut plan =
+        Plan { seconds, warm_up: Duration::from_secs(1), dir: args.dir.clone(), round: 0, only_aims: args.aims };
     let mut results = Results::default();
     let missing = |peer: Peer| peer.programs().iter().copied().find(|program| !installed(program));
-    for peer in &args.only {
+    let peers = if args.aims { &[Peer::Nats, Peer::Rove, Peer::Ejabberd] } else { &args.only[..] };
+    for peer in peers {
         if let Some(program) = missing(*peer) {
             results.note(&format!("{peer} was skipped: {program} is not installed."));
         }
     }
     for round in 1..=args.rounds {
         plan.round = round;
-        for peer in args.only.iter().filter(|peer| missing(**peer).is_none()) {
+        for peer in peers.iter().filter(|peer| missing(**peer).is_none()) {
             let limit = PATIENCE + (plan.seconds + plan.warm_up) * MEASUREMENTS;
             let outcome = tokio::time::timeout(limit, peer.round(&plan, &mut results)).await;
             if let Err(error) = outcome.map_err(|_| anyhow::anyhow!("no result within {} s", limit.as_secs())).flatten()

@@ -63,6 +63,10 @@ async fn measure(plan: &Plan, results: &mut Results, row: Row, sync: bool) -> Re
     let publisher = cluster.publisher(cluster.leader).await?;
     let report = work::throughput(plan, what, vec![publisher], WINDOW, Done::Acknowledged, &servers).await?;
     results.add(plan, row, &report);
+    if plan.only_aims {
+        stop(cluster.servers).await;
+        return Ok(());
+    }
     let [near, far] = cluster.followers();
     let pair = Pair { sender: cluster.publisher(near).await?, receiver: cluster.consumer(far).await? };
     let reported = ReportedEvents { acknowledgements: true, deliveries: true };

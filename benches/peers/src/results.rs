@@ -253,7 +253,8 @@ mod tests {
     fn results() -> Results {
         let mut results = Results::default();
         for (round, rate) in [(1, 100.0), (2, 300.0), (3, 200.0)] {
-            let plan = Plan { seconds: Duration::ZERO, warm_up: Duration::ZERO, dir: "/".into(), round };
+            let plan =
+                Plan { seconds: Duration::ZERO, warm_up: Duration::ZERO, dir: "/".into(), round, only_aims: false };
             results.add(&plan, ROW, &Report::new("throughput", "").number("a", "per_second", rate));
         }
         results

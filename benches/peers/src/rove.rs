@@ -25,6 +25,8 @@ use crate::work::{self, Done, Plan};
 
 const ONE: Row = Row { id: "rove-1", name: "Rove, one node" };
 const THREE: Row = Row { id: "rove-3", name: "Rove, three nodes" };
+const PAIRS: Row = Row { id: "rove-pairs", name: "Rove, one node, pairs, read marks and typing" };
+const PAIRS_AT_RATE: Row = Row { id: "rove-pairs-rate", name: "Rove, the same at 500/s" };
 
 /// The number of sessions: the smaller number of clients in the runs with etcd.
 const SESSIONS: &str = "64";
@@ -33,6 +35,14 @@ const WINDOW: &str = "64";
 
 pub(crate) async fn round(plan: &Plan, results: &mut Results) -> Result<()> {
     results.version("rove", &format!("Rove {}", rove_benches::Machine::read(&plan.dir).rove));
+    if plan.only_aims {
+        results.add(plan, THREE, &posts(plan, THREE, 3).await?);
+    }
+    results.add(plan, PAIRS, &pairs(plan, PAIRS, &[]).await?);
+    results.add(plan, PAIRS_AT_RATE, &pairs(plan, PAIRS_AT_RATE, &["--rate", &work::PAIRS_RATE.to_string()]).await?);
+    if plan.only_aims {
+        return Ok(());
+    }
     log_ins(plan, results).await?;
     silence(plan, results).await?;
     for (row, nodes) in [(ONE, 1), (THREE, 3)] {
@@ -53,8 +63,7 @@ pub(crate) async fn round(plan: &Plan, results: &mut Results) -> Result<()> {
             &with_times(report, "ack", &json["distributions"]["acknowledged"])?.detail("rove_bench", json),
         );
     }
-    // 200 sessions, because each needs an account, whose password hash is slow on purpose.
-    let json = bench(plan, 1, "idle", &["--sessions", "200"]).await?;
+    let json = bench(plan, 1, "idle", &["--sessions", "500"]).await?;
     let each = figure(&json, "bytes_per_session")? / 1e3;
     let report = Report::new("idle", ONE.name).number("memory of an idle session, kB", "idle_kb", each);
     results.add(plan, ONE, &report.detail("rove_bench", json));
@@ -73,6 +82,15 @@ async fn posts(plan: &Plan, row: Row, nodes: u16) -> Result<Report> {
         .number("server CPU, s/100k", "cpu_s_per_100k", figure(&json, "cpu_s_per_100k")?)
         .number("memory of a server, MB", "resident_mb", figure(&json, "resident_mb")? / f64::from(nodes))
         .detail("rove_bench", json))
+}
+
+async fn pairs(plan: &Plan, row: Row, more: &[&str]) -> Result<Report> {
+    let json = bench(plan, 1, "pairs", &[&["--pairs", &work::PAIRS.to_string()], more].concat()).await?;
+    let report = Report::new("pairs", row.name)
+        .number("messages/s", "per_second", figure(&json, "messages_per_second")?)
+        .number("server CPU, s/100k", "cpu_s_per_100k", figure(&json, "cpu_s_per_100k")?)
+        .number("memory of a server, MB", "resident_mb", figure(&json, "resident_mb")?);
+    Ok(with_times(report, "shown", &json["distributions"]["delivered"])?.detail("rove_bench", json))
 }
 
 /// Measures the fan-out to 100 members, because the bare echo has 100 connections. `None` if

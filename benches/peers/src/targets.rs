@@ -38,9 +38,10 @@ struct Target {
 
 const ONE: &str = "rove-1";
 const THREE: &str = "rove-3";
+const PAIRS: &str = "rove-pairs";
 
 #[rustfmt::skip]
-const TARGETS: [Target; 14] = {
+const TARGETS: [Target; 18] = {
     use Against::{Nothing, Row};
     use Better::{Less, More};
     use Column::{Connections, Cpu, DeliverP50, DeliverP99, FanOut, Idle, PerSecond, Silence};
@@ -57,7 +58,11 @@ const TARGETS: [Target; 14] = {
         target("three nodes, silence after kill -9 of a leader, ms", (THREE, Silence), Nothing, Less, 500.0, 300.0),
         target("one node with history, posts/s relative to ejabberd with its archive in Mnesia", (ONE, PerSecond), Row("ejabberd-mnesia", PerSecond), More, 50.0, 150.0),
         target("one node with history, posts/s relative to ejabberd with its archive in SQLite", (ONE, PerSecond), Row("ejabberd-sqlite", PerSecond), More, 50.0, 150.0),
-        target("memory of an idle session, kB", (ONE, Idle), Nothing, Less, 36.0, 20.0),
+        target("pairs, CPU for a message relative to ejabberd with only messages", (PAIRS, Cpu), Row("ejabberd-pairs", Cpu), Less, 1.0, 0.5),
+        target("pairs, CPU for a message relative to ejabberd with markers", (PAIRS, Cpu), Row("ejabberd-markers", Cpu), Less, 1.0, 0.5),
+        target("pairs at 500/s, CPU for a message relative to ejabberd with markers", ("rove-pairs-rate", Cpu), Row("ejabberd-markers-rate", Cpu), Less, 1.0, 0.5),
+        target("pairs, CPU for a message relative to ejabberd with markers and its archive", (PAIRS, Cpu), Row("ejabberd-markers-mnesia", Cpu), Less, 1.0, 0.5),
+        target("memory of an idle session, kB", (ONE, Idle), Nothing, Less, 28.0, 20.0),
         target("handshakes and log-ins/s relative to ejabberd", (ONE, Connections), Row("ejabberd", Connections), More, 3.0, 6.0),
         target("fan-out, deliveries/s relative to echoes/s of bare QUIC", (ONE, FanOut), Row("quic-16", PerSecond), More, 0.8, 1.2),
         target("memory of an idle session relative to bare QUIC (the floor, no target)", (ONE, Idle), Row("quic-16", Idle), Less, f64::INFINITY, 1.0),
@@ -123,7 +128,12 @@ pub(crate) fn to_json(results: &Results) -> Vec<Value> {
         let rounds = target.rounds(results)?;
         let measured = median(rounds.values().copied());
         let all: Vec<_> = rounds.values().map(|value| rounded(*value)).collect();
+        let rows = match target.against {
+            Against::Row(row, _) => format!("{}:{row}", target.ours.0),
+            Against::Nothing => target.ours.0.to_owned(),
+        };
         Some(json!({
+            "rows": rows, "figure": target.ours.1.key(),
             "target": target.what, "is": rounded(measured), "rounds": all, "at_least": target.bound(target.at_least),
             "stretch": target.bound(target.stretch), "verdict": target.verdict(measured),
         }))
@@ -145,7 +155,8 @@ mod tests {
     fn a_ratio_is_taken_within_each_round() {
         let mut results = Results::default();
         for (round, ours, theirs) in [(1, 100.0, 100.0), (2, 400.0, 200.0), (3, 30.0, 10.0)] {
-            let plan = Plan { seconds: Duration::ZERO, warm_up: Duration::ZERO, dir: "/".into(), round };
+            let plan =
+                Plan { seconds: Duration::ZERO, warm_up: Duration::ZERO, dir: "/".into(), round, only_aims: false };
             let report = |rate| Report::new("throughput", "").number("a", "per_second", rate);
             results.add(&plan, Row { id: THREE, name: "Rove" }, &report(ours));
             results.add(&plan, Row { id: "jetstream", name: "JetStream" }, &report(theirs));
@@ -154,6 +165,7 @@ mod tests {
         assert!(text.contains("| 2.00 × | ≥ 1.3 × | ≥ 2 × | met, also the stretch target |"), "{text}");
         assert_eq!(text.lines().count(), 3, "only measured targets are listed: {text}");
         assert_eq!(to_json(&results)[0]["rounds"], json!([1.0, 2.0, 3.0]));
+        assert_eq!(to_json(&results)[0]["rows"], "rove-3:jetstream", "`rove-bench aims` looks for this");
     }
 
     #[test]

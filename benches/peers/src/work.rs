@@ -25,10 +25,12 @@ pub(crate) struct Plan {
     pub(crate) dir: PathBuf,
     /// The number of the round, from 1.
     pub(crate) round: usize,
+    /// Whether to leave out all measurements that `rove-bench aims` does not need.
+    pub(crate) only_aims: bool,
 }
 
 impl Plan {
-    fn span(&self, start: Instant) -> Span {
+    pub(crate) fn span(&self, start: Instant) -> Span {
         Span::new(start, self.warm_up, self.seconds)
     }
 }
@@ -61,7 +63,12 @@ impl Done {
 }
 
 /// Time limit for messages that are in flight at the end.
-const PATIENCE: Duration = Duration::from_secs(15);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(15);
+
+/// Pairs of people who take turns.
+pub(crate) const PAIRS: usize = 100;
+/// Their messages per second at a rate. Each person gets one in 400 ms, so each has its own mark.
+pub(crate) const PAIRS_RATE: u32 = 500;
 
 /// Measures the maximum rate: every link has `window` messages in flight. The figures are messages
 /// per second, and the CPU time and memory of the servers.
@@ -93,7 +100,7 @@ pub(crate) async fn throughput<L: Link>(
         .config("window", window))
 }
 
-async fn metered(span: Span, servers: &[u32]) -> Result<Usage> {
+pub(crate) async fn metered(span: Span, servers: &[u32]) -> Result<Usage> {
     tokio::time::sleep_until(span.from().into()).await;
     let meter = Meter::start(servers).context("a server has ended")?;
     tokio::time::sleep_until(span.until().into()).await;
@@ -363,7 +370,7 @@ pub(crate) async fn connections<T, F: Future<Output = Result<T>>>(
         .config("at_once", AT_ONCE))
 }
 
-fn with_usage(report: Report, usage: &Usage, count: u64, servers: usize) -> Report {
+pub(crate) fn with_usage(report: Report, usage: &Usage, count: u64, servers: usize) -> Report {
     report
         .number("server CPU, s/100k", "cpu_s_per_100k", usage.cpu_per_100k(count))
         .number("memory of a server, MB", "resident_mb", usage.resident as f64 / 1e6 / servers as f64)

@@ -3,6 +3,7 @@
 
 mod backup;
 mod path;
+mod real_use;
 mod recovery;
 mod report;
 mod signals;

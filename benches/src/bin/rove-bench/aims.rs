@@ -60,13 +60,14 @@ enum Bound {
 type Origin = (&'static str, &'static str);
 
 #[rustfmt::skip]
-const AIMS: [(&str, Origin, Bound); 12] = {
+const AIMS: [(&str, Origin, Bound); 13] = {
     use Bound::{AtLeast, AtMost};
     [
         ("pairs: server CPU for a message, to that of the other program", ("against", "cpu_s_per_100k"), AtMost(1.0 / 3.0)),
         ("pairs: the same, to ejabberd's without an archive", ("peers", "rove-pairs:ejabberd-pairs"), AtMost(1.0)),
         ("pairs: the same, to ejabberd's without an archive, with markers", ("peers", "rove-pairs:ejabberd-markers"), AtMost(1.0)),
         ("group: ms until a post is in all lists, p50", ("group", "in_all_lists_p50_ms"), AtMost(300.0)),
+        ("group: the same for a sample of devices with their own thread", ("group", "in_sample_p50_ms"), AtMost(300.0)),
         ("group: reconnects", ("group", "reconnects"), AtMost(0.0)),
         ("connecting, many conversations to 10: time", ("connect", "many_per_few_time"), AtMost(2.0)),
         ("connecting, many conversations to 10: bytes", ("connect", "many_per_few_bytes"), AtMost(2.0)),

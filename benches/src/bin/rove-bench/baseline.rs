@@ -40,7 +40,7 @@ pub(crate) const RATIOS: &[Ratio] = &[
     Ratio { name: "delivery_cpu_per_echo_cpu", words: "CPU of a delivery : echo", more: false, tolerance: 1.6 },
     Ratio { name: "p50_per_floor_p50", words: "p50 of a delivery : echo and sync", more: false, tolerance: 4.0 },
     Ratio { name: "p99_per_floor_p99", words: "p99 of a delivery : echo and sync", more: false, tolerance: 4.0 },
-    Ratio { name: "message_cpu_per_echo_cpu", words: "CPU of a message in a pair : echo", more: false, tolerance: 1.8 },
+    Ratio { name: "message_cpu_per_echo_cpu", words: "CPU of a message in a pair : echo", more: false, tolerance: 2.0 },
     Ratio { name: "list_cpu_per_echo_cpu", words: "CPU of a post in a list : echo", more: false, tolerance: 2.0 },
     Ratio { name: "cold_cpu_per_echo_cpu", words: "CPU of a cold post : echo", more: false, tolerance: 1.8 },
     Ratio { name: "connect_cpu_many_per_few", words: "CPU of connecting, many : few", more: false, tolerance: 2.0 },

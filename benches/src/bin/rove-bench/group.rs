@@ -1,6 +1,9 @@
 //! Measures a large group whose members are all online and look at their conversation lists.
 //!
 //! One member posts. The next post follows when every list has shown this one, and a pause is over.
+//!
+//! The devices wait for each other, because they share a thread. So an even sample of the members
+//! has another thread. Their times are close to those of devices that are really separate.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,6 +13,7 @@ use rove_benches::load::{App, Credentials, Dialer, LoadError, Service};
 use rove_benches::{Histogram, Progress, Report, milliseconds, sample};
 use rove_client_core::timeline::Content;
 use rove_protocol::limits;
+use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
 use crate::crowd::{self, Crowd, Ticket};
@@ -33,6 +37,26 @@ pub(crate) struct Args {
 const PAUSE: Duration = Duration::from_millis(300);
 /// Time limit for a post to reach the next list.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// One of this many members is in the sample. 200 devices need some 10 ms of CPU for a post.
+const SAMPLE_EVERY: usize = 50;
+
+/// A post has appeared in a list.
+struct Arrival {
+    at: Instant,
+    is_sample: bool,
+}
+
+/// The thread of the sample.
+struct SampleThread(Option<Runtime>);
+
+impl Drop for SampleThread {
+    fn drop(&mut self) {
+        // Dropping a runtime would block, which panics inside another one.
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
 
 pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
     place.with_many(args.members as usize, async |service, accounts| measure(service, &accounts, args).await).await
@@ -44,8 +68,20 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     // Each member reports one post at a time.
     let (shown, mut arrivals) = mpsc::channel(members.len());
     let (mut crowd, last) = (Crowd::new(), u64::from(args.posts) + 1);
-    for (member, dialer) in members.iter().zip(&dialers[1..]) {
-        crowd.spawn(|ticket| look(ticket, member.clone(), dialer.clone(), last, shown.clone()));
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
+    let runtime = runtime.map_err(io("starting the runtime"))?;
+    let (apart, _thread) = (runtime.handle().clone(), SampleThread(Some(runtime)));
+    // Sockets and tasks belong to the runtime that is entered when they are created.
+    let sampled = members.len().div_ceil(SAMPLE_EVERY);
+    let sample_dialers = {
+        let _entered = apart.enter();
+        crowd::dialers(service, sampled)?
+    };
+    for (number, member) in members.iter().enumerate() {
+        let is_sample = number.is_multiple_of(SAMPLE_EVERY);
+        let dialer = if is_sample { &sample_dialers[number / SAMPLE_EVERY] } else { &dialers[number] };
+        let _entered = is_sample.then(|| apart.enter());
+        crowd.spawn(|ticket| look(ticket, (member.clone(), dialer.clone()), last, is_sample, shown.clone()));
     }
     crowd.gather("connecting members").await?;
     crowd.release();
@@ -53,8 +89,8 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     author.until("the author's session", App::is_synced).await?;
     author.open(group)?;
 
-    let (mut in_all, mut in_one, mut meter) = (Histogram::new(), Histogram::new(), None);
-    let mut progress = Progress::new("posting");
+    let [mut in_all, mut in_sample, mut in_one] = [(); 3].map(|()| Histogram::new());
+    let (mut meter, mut progress) = (None, Progress::new("posting"));
     for number in 1..=last {
         let posted = Instant::now();
         author.post(&sample::numbered(number))?;
@@ -63,8 +99,10 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
         if meter.is_none() {
             meter = Some(service.meter()?);
         } else {
-            in_all.extend(arrived.iter().max().map(|last| last.saturating_duration_since(posted)));
-            in_one.extend(arrived.iter().map(|at| at.saturating_duration_since(posted)));
+            let time = |arrival: &Arrival| arrival.at.saturating_duration_since(posted);
+            in_all.extend(arrived.iter().map(time).max());
+            in_sample.extend(arrived.iter().filter(|arrival| arrival.is_sample).map(time).max());
+            in_one.extend(arrived.iter().map(time));
         }
         progress.at(number, last);
     }
@@ -76,18 +114,19 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     let what = format!("{}, {} members online, who look at their lists", service.words(), args.members);
     let report = Report::new("group", what)
         .times("post → in all lists", "in_all_lists", &in_all)
+        .times("post → in all lists of the sample", "in_sample", &in_sample)
         .times("post → in a list", "in_a_list", &in_one)
         .figure("reconnects", reconnects.to_string(), "reconnects", reconnects)
         .number("server CPU, ms/post", "cpu_ms_per_post", per_post(usage.cpu))
         .number("load CPU, ms/post", "load_cpu_ms_per_post", per_post(usage.load));
     Ok(run::usage(report, &usage, in_one.count())
-        .note("All devices share the load's threads, so the times include most of the load's CPU time.")
+        .note(format!("The sample of {sampled} devices has its own thread. The others wait for each other."))
         .config("members", args.members)
         .config("posts", args.posts))
 }
 
 /// Returns the times at which a post has appeared in this number of lists.
-async fn collect(arrivals: &mut mpsc::Receiver<Instant>, lists: usize) -> Result<Vec<Instant>, LoadError> {
+async fn collect(arrivals: &mut mpsc::Receiver<Arrival>, lists: usize) -> Result<Vec<Arrival>, LoadError> {
     let mut times = Vec::with_capacity(lists);
     while times.len() < lists {
         let left = lists - times.len();
@@ -102,10 +141,10 @@ async fn collect(arrivals: &mut mpsc::Receiver<Instant>, lists: usize) -> Result
 /// reconnects.
 async fn look(
     ticket: Ticket,
-    member: Credentials,
-    dialer: Arc<Dialer>,
+    (member, dialer): (Credentials, Arc<Dialer>),
     last: u64,
-    shown: mpsc::Sender<Instant>,
+    is_sample: bool,
+    shown: mpsc::Sender<Arrival>,
 ) -> Result<u64, LoadError> {
     let turn = ticket.turn().await?;
     let mut app = App::new(&member, dialer)?;
@@ -120,7 +159,7 @@ async fn look(
                 _ => app.step().await?,
             }
         };
-        shown.try_send(Instant::now()).map_err(|_| LoadError::Ended("the load"))?;
+        shown.try_send(Arrival { at: Instant::now(), is_sample }).map_err(|_| LoadError::Ended("the load"))?;
         run::check_number(text.as_bytes(), number)?;
         before = text;
     }

@@ -50,6 +50,9 @@ const MEMBERS: u32 = 50;
 const RATE: u32 = 400;
 /// Writers of these posts, and connections for these echoes.
 const WRITERS: u32 = 4;
+/// Messages per second of the pairs. At this rate each message has its own mark. At full speed, the
+/// share of marks would depend on how busy the machine is.
+const PAIRS_RATE: u32 = 500;
 /// The loads of real use, at sizes whose set-up takes a second or two. The store is several times
 /// as large as the cache.
 const GROUP: group::Args = group::Args { members: 1_000, posts: 8 };
@@ -141,7 +144,8 @@ async fn real_use(place: &Place, server: &EchoServer, times: Times) -> Result<Ra
         Ok::<_, LoadError>(echo.usage.cpu_per_100k(echo.outcome.acknowledged))
     };
     let before = echo_cpu().await?;
-    let pairs = pairs::run(place, &pairs::Args::lasting(times.clone())).await?;
+    let pairs =
+        pairs::run(place, &pairs::Args { rate: Some(PAIRS_RATE), ..pairs::Args::lasting(times.clone()) }).await?;
     let group = group::run(place, &GROUP).await?;
     let history = history::Args { messages: HISTORY.0, keep: None, cache_mib: HISTORY.1, times: times.clone() };
     let history = history::run(place, &history).await?;

@@ -40,7 +40,7 @@ pub(crate) struct Args {
     pub(crate) times: Times,
 }
 
-/// The cache of a small machine: a twentieth of the default store.
+/// The cache of a small machine: a thirtieth of the default store.
 pub(crate) const CACHE_MIB: u32 = 64;
 /// Conversations that a session has open at the same time: a quarter of the server's limit.
 const LANES: usize = 8;
