@@ -28,9 +28,11 @@ pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config,
         .map_err(|error| BackupError::Restore(format!("a newer release may have written its settings: {error}")))?;
     let mut notes = Vec::new();
     (config.node_id, config.data_dir, config.media.dir) = (1, "data".into(), PathBuf::new());
-    let web_dir = std::mem::take(&mut config.web_dir);
-    if !web_dir.as_os_str().is_empty() {
-        notes.push(format!("web_dir ({}) is not in backups: set it again", web_dir.display()));
+    for (key, dir) in [("web_dir", &mut config.web_dir), ("web_languages_dir", &mut config.web_languages_dir)] {
+        let dir = std::mem::take(dir);
+        if !dir.as_os_str().is_empty() {
+            notes.push(format!("{key} ({}) is not in backups: set it again", dir.display()));
+        }
     }
     if !placement.take_bucket {
         config.media.old_bucket = None;

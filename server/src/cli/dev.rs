@@ -40,6 +40,9 @@ pub(super) struct DevArgs {
     /// Directory with a web chat to serve in place of the one in this program
     #[arg(long, value_name = "DIR", env = "ROVE_WEB_DIR")]
     web_dir: Option<PathBuf>,
+    /// Directory with translations of the web chat, such as de.json
+    #[arg(long, value_name = "DIR", env = "ROVE_WEB_LANGUAGES_DIR")]
+    web_languages_dir: Option<PathBuf>,
     /// Format of log lines: `text` or `json`
     #[arg(long, value_name = "FORMAT", default_value = "text", value_parser = format)]
     log_format: LogFormat,
@@ -91,6 +94,7 @@ pub(super) fn run(args: &DevArgs) -> Result<(), CliError> {
         accounts: Accounts { rate_limits: false, consent: Consents::Open, ..Accounts::default() },
         log_level: args.log_level.clone(),
         web_dir: args.web_dir.clone().unwrap_or_default(),
+        web_languages_dir: args.web_languages_dir.clone().unwrap_or_default(),
         development: true,
         ..Config::default()
     };

@@ -38,6 +38,10 @@ const INTRODUCTION: &str = "# docs/reference/configuration.md describes all keys
 /// Returns the configuration in TOML, and the contents of its files.
 pub(crate) fn pack(config: &Config) -> Result<(String, BTreeMap<String, String>), String> {
     let mut table = Value::try_from(Config { backup: None, ..config.clone() }).map_err(|error| error.to_string())?;
+    if let Value::Table(keys) = &mut table {
+        // An earlier release refuses a key that it does not know.
+        keys.retain(|key, value| key != "web_languages_dir" || value.as_str() != Some(""));
+    }
     let mut files = BTreeMap::new();
     for (key, name) in FILES {
         let Some(Value::String(path)) = key.split('.').try_fold(&mut table, |table, part| table.get_mut(part)) else {

@@ -26,6 +26,7 @@ use crate::admin::SOCKET;
 use crate::admin::client::{AdminError, ask, ask_for_bytes};
 use crate::backup::{BackupError, Owner, Repository};
 use crate::config::{BackupSection, Config, Source, read_token};
+use crate::http::Languages;
 use crate::media::connect_to_bucket;
 use crate::output::say;
 use crate::storage::quarantine::Quarantine;
@@ -139,6 +140,7 @@ fn config_errors(config: &Config) -> Vec<String> {
         push.map(|error| error.to_string()),
         config.acme.as_ref().and_then(|acme| acme.roots().err()).map(|error| error.to_string()),
         web.map(|error| format!("web_dir = {}: {error}", config.web_dir.display())),
+        config.web_chat.then(|| Languages::read(&config.web_languages_dir).err()).flatten().map(|it| it.to_string()),
     ];
     errors.into_iter().chain(buckets).flatten().collect()
 }

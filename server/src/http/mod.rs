@@ -68,7 +68,7 @@ pub use h3::h3_server;
 pub use proxied::TrustedProxies;
 pub use starting::ApiSlot;
 pub use tcp::{TcpTls, serve_tcp};
-pub use web::{Files, Web};
+pub use web::{Files, LanguageError, Languages, Web};
 
 /// How long connections may take to finish their requests when the server stops: a little more than
 /// a full queue of password hashes.

@@ -11,7 +11,7 @@ use crate::interconnect::pki;
 use crate::invitations::Welcome;
 
 /// The keys that belong to one node. All other keys are copied.
-const OWN: [&str; 10] = [
+const OWN: [&str; 11] = [
     "node_id",
     "data_dir",
     "listen_quic",
@@ -20,6 +20,7 @@ const OWN: [&str; 10] = [
     "region",
     "quic_server_id",
     "web_dir",
+    "web_languages_dir",
     "media.dir",
     "backup",
 ];
@@ -44,7 +45,7 @@ pub(super) fn joined(welcome: &Welcome, own: Own<'_>) -> Result<(Config, Vec<Str
             None => table.remove(key),
         };
         let was_set = removed.as_ref().and_then(Value::as_str).is_some_and(|value| !value.is_empty());
-        if was_set && ["region", "quic_server_id", "web_dir", "media.dir"].contains(&key) {
+        if was_set && ["region", "quic_server_id", "web_dir", "web_languages_dir", "media.dir"].contains(&key) {
             notes.push(format!("the other node has {key}, which is not copied; set it here if this node needs it"));
         }
     }

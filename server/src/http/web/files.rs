@@ -23,6 +23,12 @@ pub(super) struct File {
     pub(super) tag: String,
 }
 
+impl File {
+    fn new(bytes: Bytes) -> Self {
+        Self { tag: format!("\"{:016x}\"", xxh3_64(&bytes)), bytes }
+    }
+}
+
 impl Files {
     /// Returns the web chat of this program. It is empty if the build had none.
     pub fn embedded() -> Self {
@@ -49,6 +55,10 @@ impl Files {
         if files.is_empty() { Err(io::Error::other("it contains no index.html")) } else { Ok(files) }
     }
 
+    pub(super) fn insert(&mut self, name: String, bytes: Bytes) {
+        self.0.insert(name, File::new(bytes));
+    }
+
     /// Returns whether there is no page.
     pub fn is_empty(&self) -> bool {
         !self.0.contains_key(INDEX)
@@ -65,8 +75,7 @@ impl Files {
 
 impl FromIterator<(String, Bytes)> for Files {
     fn from_iter<I: IntoIterator<Item = (String, Bytes)>>(files: I) -> Self {
-        let file = |bytes: Bytes| File { tag: format!("\"{:016x}\"", xxh3_64(&bytes)), bytes };
-        Self(files.into_iter().map(|(path, bytes)| (path, file(bytes))).collect())
+        Self(files.into_iter().map(|(path, bytes)| (path, File::new(bytes))).collect())
     }
 }
 
@@ -83,6 +92,7 @@ pub(super) fn content_type(path: &str) -> &'static str {
         Some("html") => "text/html; charset=utf-8",
         Some("js") => "text/javascript; charset=utf-8",
         Some("css") => "text/css; charset=utf-8",
+        Some("json") => "application/json",
         Some("wasm") => "application/wasm",
         Some("webmanifest") => "application/manifest+json",
         Some("svg") => "image/svg+xml",

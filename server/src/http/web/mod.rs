@@ -1,6 +1,7 @@
 //! Serves browsers: the files of the web chat, its security headers, and CORS for other pages.
 
 mod files;
+mod languages;
 mod origins;
 
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use super::api::Api;
 use super::error::ApiError;
 use crate::tls::Served;
 pub use files::Files;
+pub use languages::{LanguageError, Languages};
 pub(super) use origins::cors;
 
 /// The page for a join link on a server without the web chat. It has no script and loads nothing,
@@ -27,6 +29,8 @@ const NO_SCRIPTS: [(HeaderName, &str); 1] = [(header::CONTENT_SECURITY_POLICY, "
 #[derive(Debug, Default)]
 pub struct Web {
     pub files: Files,
+    /// The translations, whose answers are among the files.
+    pub languages: Languages,
     /// Whether the node should serve the web chat of its program, which has none.
     pub is_not_built: bool,
     /// Other pages that may call the API.
@@ -72,6 +76,10 @@ pub(super) async fn file(State(api): State<Api>, request: Request) -> Result<Res
     let response = match path {
         _ if !reads => None,
         "/" => respond(&api, files::INDEX, &request).or_else(|| Some(api.0.web.without_page(request.headers()))),
+        languages::PATH => {
+            let name = api.0.web.languages.file_for(request.uri().query().unwrap_or(""));
+            respond(&api, &name, &request)
+        }
         _ => respond(&api, path, &request),
     };
     response.ok_or_else(|| ApiError::new(ErrorCode::NotFound, "this path does not exist; see /openapi.json"))
