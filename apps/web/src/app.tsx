@@ -47,7 +47,7 @@ function Workspace() {
   const { conversation, isSettings } = route.value;
   const link = pendingLink.value;
   useLayoutEffect(followConversations, []);
-  useEffect(() => void loadExtras().then((it) => it.renewPush(), ignore), []);
+  useEffect(() => void loadExtras().then((it) => (it.followAlerts(), it.renewPush()), ignore), []);
   useEffect(() => void (link && withExtras((it) => it.showJoin(link))), [link]);
 
   return (

@@ -161,5 +161,17 @@ test(
     );
     // The server sends no previews, so the service worker has asked it for the text.
     assert.deepEqual(shown, ["bob", "are you there?"]);
+
+    // An open tab leaves the notification to the push. It would take a lock for one of its own.
+    const open = await Tab.open(browser, server!.url);
+    await open.sees("are you there?", ".preview");
+    await other.page.bringToFront();
+    await bob.send("alice", "hello again");
+    await open.sees("hello again", ".preview");
+    const bodies = () =>
+      navigator.serviceWorker.ready.then(async (it) => (await it.getNotifications()).map(({ body }) => body));
+    await other.until("the second push", async () => String(await other.page.evaluate(bodies)).includes("hello again"));
+    const locks = await other.page.evaluate(async () => (await navigator.locks.query()).held!.map(({ name }) => name));
+    assert.doesNotMatch(locks.join(), /alert /);
   },
 );

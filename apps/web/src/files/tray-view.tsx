@@ -10,7 +10,7 @@ import { plural, t } from "../ui/language.ts";
 import { type Attached, type Tray, isMedia, prepare } from "./tray.ts";
 
 /** Shows the waiting files. `onChange` follows each addition and removal. */
-export function TrayView({ tray, onChange }: { tray: Tray; onChange(): void }) {
+export function TrayView({ tray, onChange }: { tray: Tray; onChange: () => void }) {
   const files = tray.files.value;
   const shown = useRef(files);
   useLayoutEffect(() => {
@@ -25,7 +25,7 @@ export function TrayView({ tray, onChange }: { tray: Tray; onChange(): void }) {
             <small>{t("Preparing {files}…", { files: preparation.label })}</small>
             <progress aria-label={t("Preparing")} value={preparation.share} />
           </span>
-          <IconButton icon="close" label={t("Stop preparing")} onClick={preparation.cancel} />
+          <IconButton icon="close" label={t("Stop preparing")} onClick={() => preparation.cancel()} />
         </div>
       ))}
       {files.length > 0 && (
@@ -65,7 +65,7 @@ function Unchanged({ files }: { files: readonly Attached[] }) {
   );
 }
 
-function Waiting({ file, onRemove }: { file: Attached; onRemove(): void }) {
+function Waiting({ file, onRemove }: { file: Attached; onRemove: () => void }) {
   const { data, name, voice } = file;
   const preview = useBlobUrl(() => prepare(file).then(({ described }) => described?.preview), []);
   return (

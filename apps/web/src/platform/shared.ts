@@ -18,3 +18,14 @@ export const LANGUAGE_CACHE = "language";
 
 /** The key of the language in that cache, and its address at the server. */
 export const LANGUAGE = "/language.json";
+
+/** The key of `Alerts` in the cache for pushes, and in `localStorage`. */
+export const ALERTS = "/alerts";
+
+/** How this browser tells of new messages. */
+export interface Alerts {
+  /** Absent until the user has decided. */
+  notifies?: boolean;
+  hasSound: boolean;
+  hasPreview: boolean;
+}

@@ -3,6 +3,7 @@
 import { ignore } from "../state/errors.ts";
 import { client } from "../state/session.ts";
 import { t } from "../ui/language.ts";
+import { alerts, shareAlerts } from "./alert-settings.ts";
 import { forgetPush, isPushOn } from "./push.ts";
 import { PUSH_CACHE, READER_TOKEN } from "./shared.ts";
 
@@ -10,16 +11,20 @@ import { PUSH_CACHE, READER_TOKEN } from "./shared.ts";
 const PUSH_ACCOUNT = "pushAccount";
 
 /** Returns the key with which browsers subscribe, if browser and server have Web Push. */
-export async function pushKey(): Promise<string | undefined> {
+async function pushKey(): Promise<string | undefined> {
   if (!("PushManager" in window)) return undefined;
   const { services, public_key } = await (await fetch("/v1/push")).json();
   return services.includes("webpush") ? public_key : undefined;
 }
 
+/** Returns whether any tab has turned Web Push on. */
+export function hasPush(): boolean {
+  return localStorage[PUSH_ACCOUNT] === client.account && Notification.permission === "granted";
+}
+
+/** Does nothing without Web Push. The user must have allowed notifications. */
 export async function enablePush(): Promise<void> {
-  if ((await Notification.requestPermission()) !== "granted") {
-    throw new Error(t("The browser blocks notifications. Allow them in its settings for this site."));
-  }
+  if (!(await pushKey())) return;
   await subscribe();
   localStorage[PUSH_ACCOUNT] = client.account;
   isPushOn.value = true;
@@ -34,7 +39,7 @@ export async function disablePush(): Promise<void> {
 
 /** Registers again at each start, because the browser may have changed the subscription. */
 export async function renewPush(): Promise<void> {
-  isPushOn.value = localStorage[PUSH_ACCOUNT] === client.account && Notification.permission === "granted";
+  isPushOn.value = hasPush();
   if (isPushOn.value) await client.connected().then(subscribe).catch(ignore);
 }
 
@@ -50,6 +55,12 @@ async function subscribe(): Promise<void> {
   });
   const bytes = (name: PushEncryptionKeyName) => new Uint8Array(subscription.getKey(name)!);
   const { endpoint } = subscription;
-  const token = await client.registerPush({ endpoint, key: bytes("p256dh"), auth: bytes("auth"), preview: true });
+  const token = await client.registerPush({
+    endpoint,
+    key: bytes("p256dh"),
+    auth: bytes("auth"),
+    preview: alerts.value.hasPreview,
+  });
   await (await caches.open(PUSH_CACHE)).put(READER_TOKEN, new Response(token));
+  await shareAlerts();
 }

@@ -1,6 +1,6 @@
 // The main list of conversations, which the title of the tab and several dialogs use.
 
-import { signal } from "@preact/signals";
+import { effect, signal } from "@preact/signals";
 import type { ConversationSummary } from "rove-client";
 import { t } from "../ui/language.ts";
 import { announce } from "../ui/notices.tsx";
@@ -10,6 +10,8 @@ import { route } from "./route.ts";
 import { client } from "./session.ts";
 
 export const conversations = signal<readonly ConversationSummary[]>([]);
+/** The requests and invitations that wait for an answer. */
+export const requests = signal<readonly ConversationSummary[]>([]);
 
 export function titleOf(summary: ConversationSummary): string {
   return summary.isNotes ? t("Notes") : summary.title || (summary.kind === "direct" ? "…" : t("Unnamed group"));
@@ -24,7 +26,7 @@ function wantsAttention(summary: ConversationSummary): boolean {
   return summary.notify !== "muted" && summary.unreadMentions.length > 0;
 }
 
-/** Keeps `conversations`, the title and the badge up to date. Returns a function that stops. */
+/** Keeps both lists, the title and the badge up to date. Returns a function that stops. */
 export function followConversations(): () => void {
   const feed = client.conversations();
   follow(feed, (list) => {
@@ -33,8 +35,13 @@ export function followConversations(): () => void {
     const news = waiting.find(({ id, unread }) => unread > (before.get(id) ?? unread));
     if (news && news.id !== route.value.conversation) announce(t("New message in {title}", { title: titleOf(news) }));
     conversations.value = list;
-    document.title = waiting.length ? t("({count}) Rove", { count: waiting.length }) : "Rove";
-    navigator.setAppBadge?.(waiting.length).catch(ignore);
   });
-  return () => feed.close();
+  const asking = client.conversations("requests");
+  follow(asking, (list) => (requests.value = list));
+  const stop = effect(() => {
+    const count = conversations.value.filter(wantsAttention).length + requests.value.length;
+    document.title = count ? t("({count}) Rove", { count }) : "Rove";
+    navigator.setAppBadge?.(count).catch(ignore);
+  });
+  return () => (stop(), feed.close(), asking.close());
 }

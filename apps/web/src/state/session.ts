@@ -3,6 +3,7 @@
 import { signal } from "@preact/signals";
 import { Client, type ConnectionState, type RoveError, onLogIn } from "rove-client";
 import { forgetPush, isPushOn } from "../platform/push.ts";
+import { ALERTS } from "../platform/shared.ts";
 import { formatDate } from "../ui/format.ts";
 import { t } from "../ui/language.ts";
 
@@ -13,6 +14,8 @@ const FAREWELL = "farewell";
 
 /** Only set in the phase `loggedIn`. */
 export let client: Client;
+/** The time at which this tab got its client. Earlier messages are history. */
+export let beganMs: number;
 export const phase = signal<"opening" | "loggedOut" | "loggedIn">(localStorage[LOGGED_IN] ? "opening" : "loggedOut");
 export const connection = signal<ConnectionState>({ status: "connecting" });
 /** An error that makes the whole page unusable. */
@@ -47,6 +50,7 @@ export async function resumeSession(): Promise<void> {
 export function begin(opened: Client): void {
   if (phase.value === "loggedIn") return void opened.close();
   client = opened;
+  beganMs = Date.now();
   localStorage[LOGGED_IN] = "yes";
   phase.value = "loggedIn";
   isVisible.subscribe((value) => client.setForeground(value));
@@ -90,7 +94,8 @@ async function leave(end: () => Promise<string>): Promise<void> {
 
 /** Loads the page again, so that nothing of the account stays in memory. */
 async function restart(reason: string): Promise<void> {
-  if (isPushOn.value) await forgetPush().catch(console.error);
+  if (isPushOn.value || localStorage[ALERTS]) await forgetPush().catch(console.error);
+  localStorage.removeItem(ALERTS);
   localStorage.removeItem(LOGGED_IN);
   sessionStorage[FAREWELL] = reason;
   void navigator.clearAppBadge?.().catch(() => {});
