@@ -14,7 +14,7 @@ use rove_protocol::extension::Extensions;
 use rove_protocol::file;
 use rove_protocol::ids::{AccountId, MessageId, PostTag, Seq};
 use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged, SettingsChanged};
-use rove_protocol::registry::{ContentType, EventKind, PostExtension, Role, UnavailableReason};
+use rove_protocol::registry::{ContentType, EventKind, FileKind, PostExtension, Role, UnavailableReason};
 use rove_protocol::wire::List;
 
 use crate::error::Error;
@@ -262,9 +262,16 @@ impl TimelineItem {
     }
 
     /// Describes a message for lists and quotes: by its text, or for example as "Photo: the lake".
+    /// A single file that is no picture, video or sound has its name there.
     pub fn summary(&self) -> Option<String> {
         let text = self.text()?;
-        Some(if self.files.is_empty() { text.to_owned() } else { files::body(text, &self.files).summary() })
+        let mut attached = self.files.iter().map(|file| &file.info).filter(|info| info.kind != FileKind::Link);
+        Some(match (attached.next(), attached.next()) {
+            (Some(info), None) if info.kind == FileKind::File && text.is_empty() => info.name.clone(),
+            (Some(info), None) if info.kind == FileKind::File => format!("{}: {text}", info.name),
+            _ if self.files.is_empty() => text.to_owned(),
+            _ => files::body(text, &self.files).summary(),
+        })
     }
 
     /// Returns what a search finds in a message: its text, and the names of its files.

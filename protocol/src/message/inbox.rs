@@ -59,6 +59,13 @@ wire_struct! {
     }
 }
 
+impl InboxLine {
+    /// Returns the value of [`LineExtension::Members`].
+    pub fn member_count(&self) -> Option<u32> {
+        self.extensions.get(LineExtension::Members.0).and_then(u32::from_bytes)
+    }
+}
+
 impl Body for InboxLine {
     fn check(&self) -> Result<(), DecodeError> {
         self.extensions.refuse_critical(&[])?;

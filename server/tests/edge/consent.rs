@@ -69,7 +69,7 @@ async fn appears(client: &Client, account: AccountId, status: PresenceStatus) {
 }
 
 /// Opens a conversation with a writer of the account's own.
-async fn opened(client: &Client, user: &User, conversation: ConversationId) -> (Stream, Opened) {
+pub(crate) async fn opened(client: &Client, user: &User, conversation: ConversationId) -> (Stream, Opened) {
     let mut writer = [0; 16];
     writer[..8].copy_from_slice(&user.device.0.to_be_bytes());
     let mut stream = Stream::open(&client.connection, StreamType::Conversation).await;
@@ -79,7 +79,7 @@ async fn opened(client: &Client, user: &User, conversation: ConversationId) -> (
 }
 
 /// Returns the frames of a conversation stream up to the answer to `Confirm`, without that answer.
-async fn frames(stream: &mut Stream) -> Vec<ConversationDown> {
+pub(crate) async fn frames(stream: &mut Stream) -> Vec<ConversationDown> {
     stream.send(&Confirm {}).await;
     let mut frames = Vec::new();
     loop {

@@ -1,4 +1,4 @@
-//! The messages that nodes exchange about presence and typing.
+//! The messages that nodes exchange about presence, typing and deliveries.
 //!
 //! A node reports only its own sessions. News, digests and pages describe the set of accounts that
 //! are online on the node at a [`Stamp`]. Receivers ignore messages that are older than the newest
@@ -6,7 +6,7 @@
 //! [`PresenceMessage::Digest`] shows that, and the receiver requests the accounts with
 //! [`PresenceMessage::Want`].
 
-use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
@@ -17,6 +17,8 @@ pub const PAGE_ACCOUNTS: usize = 4_096;
 /// Limit of accounts that went online in a [`PresenceMessage::News`], and limit of those that went
 /// offline. At thirty bytes or less for both: 60 KiB.
 pub const NEWS_ACCOUNTS: usize = 2_000;
+/// Limit of entries in a [`PresenceMessage::Delivered`]. At forty bytes or less for each: 60 KiB.
+pub const NEWS_DELIVERIES: usize = 1_500;
 
 /// The version of a node's set of online accounts. Ordered: a higher stamp is newer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -92,6 +94,9 @@ pub enum PresenceMessage {
         away: Vec<AccountId>,
         back: Vec<AccountId>,
     },
+    /// How far devices on the sending node have stored conversations. The sender has checked that
+    /// the accounts are members. Nodes of older releases drop this message.
+    Delivered(Vec<(ConversationId, AccountId, Seq)>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -110,7 +115,7 @@ impl PresenceMessage {
     pub(super) fn stamp(&self) -> Option<Stamp> {
         match self {
             Self::News { stamp, .. } | Self::Digest { stamp, .. } | Self::Page { stamp, .. } => Some(*stamp),
-            Self::Want { .. } | Self::Typing(_) | Self::Attention { .. } => None,
+            Self::Want { .. } | Self::Typing(_) | Self::Attention { .. } | Self::Delivered(_) => None,
         }
     }
 
@@ -139,6 +144,7 @@ impl PresenceMessage {
             Self::Typing(typing) if typing.members.len() > limits::TYPING_MEMBERS as usize => {
                 Err(PresenceMessageError::TooLong)
             }
+            Self::Delivered(all) if all.len() > NEWS_DELIVERIES => Err(PresenceMessageError::TooLong),
             _ => Ok(message),
         }
     }

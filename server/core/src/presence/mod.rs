@@ -27,6 +27,7 @@
 //! background is *away*. Nodes report that to each other at once ([`PresenceMessage::Attention`]),
 //! so that push notifications need not wait for the lease.
 
+mod deliveries;
 mod message;
 mod peers;
 mod updates;
@@ -37,8 +38,9 @@ use rove_protocol::ids::{AccountId, NodeId, SessionId};
 use rove_protocol::message::PresenceItem;
 use rove_protocol::registry::PresenceStatus;
 
+pub use self::deliveries::Deliveries;
 pub use self::message::{
-    Digest, NEWS_ACCOUNTS, PAGE_ACCOUNTS, PresenceMessage, PresenceMessageError, Stamp, TypingNotice,
+    Digest, NEWS_ACCOUNTS, NEWS_DELIVERIES, PAGE_ACCOUNTS, PresenceMessage, PresenceMessageError, Stamp, TypingNotice,
 };
 pub use self::peers::PEER_ACCOUNTS;
 use self::peers::{Change, Own, Peers};

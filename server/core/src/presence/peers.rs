@@ -245,7 +245,7 @@ impl Peers {
                 }
                 Default::default()
             }
-            PresenceMessage::Typing(_) => Default::default(),
+            PresenceMessage::Typing(_) | PresenceMessage::Delivered(_) => Default::default(),
         }
     }
 

@@ -131,6 +131,9 @@ impl Conversations {
                 for account in named.copied().collect::<Vec<_>>() {
                     self.profiles.request_name(io, account);
                 }
+                for id in self.all.keys().copied().collect::<Vec<_>>() {
+                    self.request_last_author(io, id);
+                }
                 self.list_updated = true;
             }
             Shows::Timeline(id) => {

@@ -1,4 +1,4 @@
-//! The fetch stream, which loads pages of history, one at a time. There are five reasons for a
+//! The fetch stream, which loads pages of history, one at a time. There are six reasons for a
 //! page:
 //!
 //! - The app requests older messages.
@@ -7,6 +7,7 @@
 //! - Events are missing on the device, and it is unknown how many of them are unread messages.
 //!   Older servers, without the extension `Unread`, never count them. With newer servers this
 //!   happens for a moment after the user has read something here, until the server knows about it.
+//! - Unread messages are missing on the device, and their authors wait for a receipt.
 //! - The cluster was restored from a backup, and the client compares its events with the log.
 
 use std::collections::{BTreeSet, VecDeque};
@@ -36,6 +37,7 @@ enum Purpose {
     Jump(CallId),
     Pull,
     Count,
+    Deliver,
     Compare,
 }
 
@@ -123,6 +125,11 @@ impl Conversations {
 
     pub(super) fn fetch_for_jump(&mut self, call: CallId, request: Request) {
         self.fetches.queue.push_back((Purpose::Jump(call), request));
+    }
+
+    /// Fetches the result of [`Self::missing`].
+    pub(super) fn fetch_to_deliver(&mut self, id: ConversationId, (at, limit, head): (Seq, u32, Seq)) {
+        self.fetch(Purpose::Deliver, id, at, limit, head);
     }
 
     pub(super) fn fetch_to_compare(&mut self, fetch: Fetch) {
@@ -229,7 +236,7 @@ impl Conversations {
 
     /// Returns the seqs to fetch, as first seq, number and head. `None` if the device has all or
     /// has read all, if a stream brings them, or if they are more than a page.
-    fn missing(&self, id: ConversationId) -> Option<(Seq, u32, Seq)> {
+    pub(super) fn missing(&self, id: ConversationId) -> Option<(Seq, u32, Seq)> {
         let row = &self.all.get(&id)?.row;
         let limit = u32::try_from(row.held.head.0.saturating_sub(row.held.cursor.0)).ok()?;
         let wanted = !self.has_stream(id) && row.held.head > row.read && (1..=limits::PAGE_EVENTS).contains(&limit);
@@ -257,6 +264,12 @@ impl Conversations {
                     Purpose::Pull => {
                         let taken = self.append(io, id, page, end.head);
                         self.pulled(io, id, (!taken).then_some(ErrorCode::Internal));
+                    }
+                    Purpose::Deliver => {
+                        self.deliveries.fetching = None;
+                        if self.missing(id).is_some() && !self.healing.doubts(id) {
+                            self.append(io, id, page, end.head);
+                        }
                     }
                     Purpose::Count => {
                         self.counting.is_fetching = false;
@@ -299,6 +312,10 @@ impl Conversations {
             }
             Purpose::Compare => self.comparison_refused(io, code),
             Purpose::Pull => self.pulled(io, conversation, Some(code)),
+            Purpose::Deliver => {
+                self.deliveries.fetching = None;
+                self.doubt(conversation, code);
+            }
             Purpose::Count => {
                 self.counting.is_fetching = false;
                 self.doubt(conversation, code);

@@ -23,6 +23,14 @@ impl Conversations {
         }
     }
 
+    /// Requests the name that a list shows with the last message of a group.
+    pub(super) fn request_last_author(&mut self, io: &Io, id: ConversationId) {
+        let author = self.all.get(&id).and_then(|conv| conv.last.as_ref()).map(|last| last.author);
+        if let Some(author) = author.filter(|author| *author != self.me.account) {
+            self.profiles.request_name(io, author);
+        }
+    }
+
     /// Requests the names that the edits among these events mention.
     pub(super) fn request_edited_names(&mut self, io: &Io, references: &[Event]) {
         for edit in references.iter().filter(|event| event.extensions.has(PostExtension::Mentions)) {

@@ -171,6 +171,8 @@ impl Conversations {
                 io.end_stream(stream, Action::Finish);
             }
             self.conv(id).outbox.stream_lost();
+            // The stream may not have sent its last `Mark`.
+            self.plan_report(io, id);
         }
         for id in selection {
             self.subscriptions.all.entry(id).or_insert_with(|| Subscription {

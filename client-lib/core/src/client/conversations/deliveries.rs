@@ -1,0 +1,150 @@
+//! Reports that this device has stored the unread messages of conversations without a stream. Their
+//! authors then see them as delivered. A stream reports the same with `Mark`.
+//!
+//! An inbox entry brings at most one short event, so missing events are fetched first. One request
+//! reports all conversations that are due. The server keeps reports only in memory, so each session
+//! repeats the newest ones.
+
+use std::collections::BTreeMap;
+
+use rove_protocol::ids::{ConversationId, MessageId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{Body as _, Delivered, MarkDelivered};
+use rove_protocol::registry::{ConversationKind, Method, Role};
+
+use super::requests::Purpose;
+use super::{Conversation, Conversations};
+use crate::client::io::Io;
+use crate::consent::Standing;
+
+/// The first minor version of the protocol with `MarkDelivered`.
+const WITH_DELIVERIES: u16 = 3;
+/// The wait before a report, for each member. So all members of a busy conversation together cause
+/// at most eight reports a second, and a direct message is reported after 250 ms.
+const WAIT_PER_MEMBER_MS: u64 = 125;
+/// The shortest time between two requests.
+const REPORT_EVERY_MS: u64 = 1_000;
+
+#[derive(Debug, Clone, Copy)]
+struct Due {
+    at_ms: u64,
+    /// The head when the missing events were requested; 0 before that.
+    fetched: Seq,
+}
+
+/// The reports of the present session.
+#[derive(Debug, Default)]
+pub(super) struct Deliveries {
+    due: BTreeMap<ConversationId, Due>,
+    /// Whether the unread conversations from before the session are in `due`.
+    has_begun: bool,
+    /// The conversation whose missing events are being fetched.
+    pub(super) fetching: Option<ConversationId>,
+    not_before_ms: u64,
+}
+
+impl Conversation {
+    /// Returns the number of members, if they send each other receipts.
+    fn members_with_receipts(&self) -> Option<u32> {
+        let members = if self.row.kind == ConversationKind::Direct { 2 } else { self.row.member_count };
+        let takes_part = self.row.role != Role::None && self.row.standing == Standing::Normal;
+        (takes_part && (2..=limits::RECEIPT_MEMBERS).contains(&members)).then_some(members)
+    }
+}
+
+impl Conversations {
+    /// Returns the wait before a report, if a conversation needs one.
+    fn report_wait_ms(&self, id: ConversationId) -> Option<u64> {
+        let conv = self.all.get(&id)?;
+        let is_news = conv.row.held.head > conv.row.read.max(conv.reported) && !self.has_stream(id);
+        conv.members_with_receipts().filter(|_| is_news).map(|members| WAIT_PER_MEMBER_MS * u64::from(members))
+    }
+
+    /// Plans a report, after an inbox entry or the end of a stream.
+    pub(super) fn plan_report(&mut self, io: &mut Io, id: ConversationId) {
+        if let Some(wait_ms) = self.report_wait_ms(id).filter(|_| self.deliveries.has_begun) {
+            let due = self.deliveries.due.entry(id).or_insert(Due { at_ms: io.now_ms() + wait_ms, fetched: Seq(0) });
+            io.wake_at(due.at_ms);
+        }
+    }
+
+    /// Plans the reports of the newest unread conversations. A new device does not fetch all.
+    fn begin_reports(&mut self, io: &mut Io) {
+        self.deliveries.has_begun = true;
+        self.all.values_mut().for_each(|conv| conv.reported = Seq(0));
+        let mut newest: Vec<(MessageId, ConversationId)> = Vec::new();
+        for (id, conv) in self.all.iter().filter(|(id, _)| self.report_wait_ms(**id).is_some()) {
+            let last = conv.row.last_message_id;
+            newest.insert(newest.partition_point(|(other, _)| *other > last), (last, *id));
+            newest.truncate(limits::DELIVERIES);
+        }
+        for (_, id) in newest {
+            self.plan_report(io, id);
+        }
+    }
+
+    /// Fetches the missing events of one conversation that is due, and reports those that are
+    /// stored. Before the client closes, it reports what it has without a wait.
+    pub(super) fn advance_deliveries(&mut self, io: &mut Io) {
+        let is_supported = self.session.as_ref().is_some_and(|session| session.minor >= WITH_DELIVERIES);
+        if !is_supported || !self.inbox.is_synced || !self.healing.is_done() {
+            return;
+        }
+        if !self.deliveries.has_begun {
+            self.begin_reports(io);
+        }
+        if self.deliveries.due.is_empty() || self.requests.has(&Purpose::Delivered) {
+            return;
+        }
+        let (now_ms, is_closing) = (io.now_ms(), !self.settling.is_empty());
+        let mut reports = Vec::new();
+        for (id, due) in self.deliveries.due.clone() {
+            let at_ms = due.at_ms.max(self.deliveries.not_before_ms);
+            if at_ms > now_ms && !is_closing {
+                io.wake_at(at_ms);
+            } else if reports.len() < limits::DELIVERIES {
+                reports.extend(self.report(io, id, due, is_closing));
+            }
+        }
+        if !reports.is_empty() {
+            self.deliveries.not_before_ms = now_ms + REPORT_EVERY_MS;
+            let body = MarkDelivered { conversations: reports.into() }.encode_body();
+            self.request(Purpose::Delivered, Method::MarkDelivered, body.into());
+        }
+    }
+
+    /// Takes the next step for a conversation that is due. The last step returns its report.
+    fn report(&mut self, io: &mut Io, id: ConversationId, due: Due, is_closing: bool) -> Option<Delivered> {
+        if self.report_wait_ms(id).is_none() {
+            self.deliveries.due.remove(&id);
+            return None;
+        }
+        if let Some(missing) = self.missing(id).filter(|_| due.fetched == Seq(0) && !is_closing) {
+            if self.deliveries.fetching.is_none() {
+                self.deliveries.fetching = Some(id);
+                self.deliveries.due.insert(id, Due { fetched: missing.2, ..due });
+                self.fetch_to_deliver(id, missing);
+            }
+            return None;
+        }
+        let is_fetching = self.deliveries.fetching == Some(id) && !is_closing;
+        let conv = self.all.get_mut(&id)?;
+        let is_news = conv.stored > conv.reported.max(conv.row.read);
+        // The end of a write leads here again. A busy conversation reports the part that is stored.
+        if is_fetching || (conv.stored < conv.row.held.cursor && (!is_news || conv.stored < due.fetched)) {
+            return None;
+        }
+        conv.reported = conv.reported.max(conv.stored);
+        let (delivered, held) = (conv.stored, conv.row.held);
+        self.deliveries.due.remove(&id);
+        // Events that could not be fetched wait for the next inbox entry.
+        if !is_closing && (delivered < held.cursor || (due.fetched > Seq(0) && held.head > due.fetched)) {
+            self.plan_report(io, id);
+        }
+        is_news.then_some(Delivered { conversation: id, delivered })
+    }
+
+    pub(super) fn is_reporting(&self) -> bool {
+        self.requests.has(&Purpose::Delivered)
+    }
+}
