@@ -4,7 +4,7 @@ use bytes::Bytes;
 use rove_protocol::ids::AccountId;
 
 use super::Client;
-use crate::{Error, Preview, Profile, files, inner};
+use crate::{Error, FoundPeople, PeopleOptions, Preview, Profile, files, inner};
 
 impl Client {
     /// Loads the names and the status of an account from the server. [`Client::watch_presence`]
@@ -14,6 +14,20 @@ impl Client {
     /// [`Error::NotFound`] if there is no such account.
     pub async fn profile(&self, account: AccountId) -> Result<Profile, Error> {
         self.api().profile(account).await
+    }
+
+    /// Finds people among the members of this account's conversations, or of one of them. Each word
+    /// of the text must begin a word of the name or the handle. An empty text matches everybody.
+    ///
+    /// An exact handle comes first. In one conversation, its recent authors follow. Otherwise the
+    /// members of smaller conversations do, and this account and those that it blocks are left out.
+    /// [`Client::find_accounts`] finds strangers.
+    ///
+    /// # Errors
+    /// [`Error::Server`] with `NotFound` or `Forbidden` if the account is not a member of the
+    /// conversation, and with `Unsupported` if the server is older than this call.
+    pub async fn find_people(&self, text: &str, options: PeopleOptions) -> Result<FoundPeople, Error> {
+        self.api().find_people(text, options).await
     }
 
     /// Sets the display name, which every account can see. An empty name removes it.

@@ -14,6 +14,7 @@ use super::{Api, Reply, Shell, request};
 use crate::client::{Answer, Command};
 use crate::consent::Report;
 use crate::error::Error;
+use crate::people::{FoundPeople, PeopleOptions};
 use crate::types::{AccountInfo, Profile};
 
 fn no_account(account: AccountId) -> Error {
@@ -51,6 +52,12 @@ impl<S: Shell> Api<S> {
             }
         }
         Ok(found)
+    }
+
+    /// Finds members of the account's conversations by name or handle. The client keeps the names.
+    pub fn find_people(&self, text: &str, options: PeopleOptions) -> Reply<S::Pending, FoundPeople> {
+        let find = request(Method::FindPeople, &options.request(text));
+        self.ask(Ok(find), |answer| response(answer).map(FoundPeople::of))
     }
 
     /// Returns the handle and the name of an account, from the device if it has them.

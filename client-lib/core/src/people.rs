@@ -1,0 +1,76 @@
+//! The search for people among the members of the account's conversations.
+
+use rove_protocol::ids::ConversationId;
+use rove_protocol::limits;
+use rove_protocol::message::{self, AvatarId, FindPeople};
+use rove_protocol::registry::Role;
+
+use crate::types::AccountInfo;
+
+/// Narrows a search for people, and selects its page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PeopleOptions {
+    /// The conversation whose members are searched. `None` searches all conversations.
+    pub conversation: Option<ConversationId>,
+    /// The number of matches before the page.
+    pub skip: usize,
+    /// The size of the page: 20 by default, and at most 50.
+    pub limit: usize,
+}
+
+impl Default for PeopleOptions {
+    fn default() -> Self {
+        Self::new(None, 0, 20)
+    }
+}
+
+impl PeopleOptions {
+    /// Selects `limit` matches after the first `skip`.
+    #[must_use]
+    pub fn new(conversation: Option<ConversationId>, skip: usize, limit: usize) -> Self {
+        Self { conversation, skip, limit }
+    }
+
+    /// Returns the request. It cuts a text that is longer than any name.
+    pub(crate) fn request(self, text: &str) -> FindPeople {
+        let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+        FindPeople {
+            text: rove_text::cut(rove_text::trim(text), limits::TITLE).to_owned(),
+            conversation: self.conversation,
+            skip: number(self.skip),
+            limit: number(self.limit).clamp(1, limits::FOUND_PEOPLE),
+        }
+    }
+}
+
+/// An account that matches a search.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FoundPerson {
+    pub info: AccountInfo,
+    /// The role in the searched conversation; [`Role::None`] in a search of all conversations.
+    pub role: Role,
+}
+
+/// A page of the accounts that match a search.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FoundPeople {
+    /// The best match first.
+    pub people: Vec<FoundPerson>,
+    /// The number of matches on all pages.
+    pub total: u32,
+    /// False if the account has so many conversations that the server has left out some.
+    pub is_complete: bool,
+}
+
+impl FoundPeople {
+    pub(crate) fn of(message::FoundPeople { people, total, complete }: message::FoundPeople) -> Self {
+        let person = |message::FoundPerson { account, handle, name, avatar, role }| {
+            let names = message::AccountInfo { account, handle, name };
+            FoundPerson { info: AccountInfo { avatar: avatar.map(AvatarId), ..names.into() }, role }
+        };
+        Self { people: people.into_vec().into_iter().map(person).collect(), total, is_complete: complete }
+    }
+}
