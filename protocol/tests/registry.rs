@@ -151,6 +151,8 @@ fn limits_of_code() -> BTreeMap<String, u64> {
         ASKING,
         UNREAD_EVERYONE,
         THREAD_FOLLOWERS,
+        LISTED_THREADS,
+        PICTURE_PART,
         RELATED_TARGETS,
         FILES_PER_POST,
         FILE_NAME,
