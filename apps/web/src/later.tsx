@@ -61,6 +61,7 @@ export const {
 } = part<Extras>("extras", () => import("./late/extras.ts"));
 
 export const showNewChat = () => withExtras((it) => it.showNewChat());
+export const showProfile = (account: string) => withExtras((it) => it.showProfile(account));
 
 /** Opens a menu of the extras, in place of the browser's own. */
 export function withMenu(event: Event, open: (extras: Extras) => unknown): void {

@@ -1,58 +1,129 @@
-// Completes `@handle` in the composer.
+// The list above the composer, and its completion of `@handle`.
 
+import { signal } from "@preact/signals";
+import type { ComponentChild } from "preact";
 import type { Account } from "rove-client";
 import { accountOf } from "../state/accounts.ts";
-import { client } from "../state/session.ts";
+import { ignore } from "../state/errors.ts";
+import { client, connection } from "../state/session.ts";
 import { Person } from "../ui/basics.tsx";
 import { t } from "../ui/language.ts";
 import { fold, typedMention } from "../ui/spelling.ts";
-import type { Chat } from "./model.ts";
+import type { Chat, Pane } from "./model.ts";
+
+export interface Choice {
+  key: string;
+  /** Replaces the text from the start of the offer to the caret. */
+  insert: string;
+  content: ComponentChild;
+  onPick?(): void;
+}
+
+export interface Offer {
+  start: number;
+  label: string;
+  /** Never empty. */
+  choices: Choice[];
+}
 
 const SHOWN = 6;
 
-/** 200: each member may cost a request for its names. In larger groups, type the whole handle. */
-const SEARCHED = 200;
+/** 200: the page loads the names of all members up to this size. The server searches larger groups. */
+const SMALL_GROUP = 200;
 
 const EVERYONE: Account = { id: "everyone", handle: "everyone", name: t("Everyone here"), isDeleted: false };
 
-/** Returns the members that match the mention at the end of `text`, and where it starts. */
-export function complete(chat: Chat, text: string): { start: number; accounts: Account[] } {
+/** The last answer of the server. It has no accounts after an error. */
+const found = signal<{ chat: Chat; typed: string; accounts?: Account[] }>();
+let isSearching = false;
+
+/** Asks the server, one search at a time. Its answer draws the composer again, which asks for later letters. */
+function search(chat: Chat, typed: string): void {
+  const last = found.peek();
+  if (isSearching || (last?.chat === chat && last.typed === typed)) return;
+  isSearching = true;
+  void client
+    .findPeople(typed, { conversation: chat.conversation.id, limit: 20 })
+    .then(({ people }) => people.map(({ account }) => account), ignore)
+    .then((accounts) => {
+      isSearching = false;
+      found.value = { chat, typed, accounts };
+    });
+}
+
+/** Returns whether the folded letters begin a word of an account's names. In Chinese, any letter does. */
+function matches({ handle, name }: Account, typed: string): boolean {
+  const names = fold(`${handle} ${name}`);
+  if (/^[\u0590-\uffff]/.test(typed)) return names.includes(typed);
+  return [...names.split(" "), ...names.split(/[^\p{L}\p{M}\p{N}]/u)].some((word) => word.startsWith(typed));
+}
+
+/** Returns the members that this page knows, the latest authors first. */
+function knownMembers(chat: Chat, pane: Pane): Account[] {
+  const members = chat.members.value.map(({ account }) => account);
+  const isWhole = members.length >= chat.memberCount.value && members.length > 0;
+  const authors = pane.items
+    .peek()
+    .flatMap(({ kind, author }) => (kind === "message" && (!isWhole || members.includes(author)) ? author : []));
+  return [...new Set([...authors.reverse(), ...members])].slice(0, SMALL_GROUP).map((id) => accountOf(id));
+}
+
+/** Returns the members that match, best first. `letters` is `typed` before the folding. */
+function matchingMembers(chat: Chat, pane: Pane, letters: string, typed: string): Account[] {
+  const isMatch = (account: Account) => matches(account, typed);
+  const { peer } = chat.summary.peek();
+  if (peer) return [peer].filter(isMatch);
+  if (chat.memberCount.value > SMALL_GROUP && connection.value.status === "connected") {
+    search(chat, letters);
+    const answer = found.value;
+    if (answer?.chat !== chat) return [];
+    if (answer.accounts) return answer.typed === letters ? answer.accounts : answer.accounts.filter(isMatch);
+  }
+  const isExact = ({ handle }: Account) => Number(fold(handle) === typed);
+  return knownMembers(chat, pane)
+    .filter(isMatch)
+    .sort((one, other) => isExact(other) - isExact(one));
+}
+
+/** Offers the members that match the mention at the end of `text`. */
+export function offerMentions(chat: Chat, pane: Pane, text: string): Offer | undefined {
   const mention = typedMention(text);
-  if (!mention) return { start: 0, accounts: [] };
-  const { peer, can } = chat.summary.peek();
-  const others = chat.members.value.slice(0, SEARCHED).filter(({ account }) => account !== client.account);
-  const candidates = peer
-    ? [peer]
-    : [...others.map(({ account }) => accountOf(account)), ...(can.mentionAll ? [EVERYONE] : [])];
-  const matches = ({ handle, name }: Account) =>
-    handle &&
-    fold(`${handle} ${name}`)
-      .split(" ")
-      .some((word) => word.startsWith(mention.typed));
-  return { start: mention.start, accounts: candidates.filter(matches).slice(0, SHOWN) };
+  if (!mention) {
+    // The next mention may have other recent authors.
+    if (found.peek()) found.value = undefined;
+    return undefined;
+  }
+  const { start, typed } = mention;
+  const members = matchingMembers(chat, pane, text.slice(start + 1), typed);
+  const everyone = chat.isGroup && chat.summary.peek().can.mentionAll && matches(EVERYONE, typed) ? [EVERYONE] : [];
+  const choices = [...members, ...everyone]
+    .filter(({ id, handle }) => handle && id !== client.account)
+    .slice(0, SHOWN)
+    .map((account) => ({ key: account.id, insert: `@${account.handle} `, content: <Person account={account} /> }));
+  return choices.length > 0 ? { start, label: t("People to mention"), choices } : undefined;
 }
 
 interface CompletionsProps {
   id: string;
-  accounts: Account[];
+  offer: Offer;
   selected: number;
-  onPick(account: Account): void;
+  onPick(choice: Choice): void;
 }
 
-export function Completions({ id, accounts, selected, onPick }: CompletionsProps) {
+export function Completions({ id, offer, selected, onPick }: CompletionsProps) {
   return (
-    <div class="completions" id={id} role="listbox" aria-label={t("People to mention")}>
-      {accounts.map((account, index) => (
+    <div class="completions" id={id} role="listbox" aria-label={offer.label}>
+      {offer.choices.map((choice, index) => (
         <div
-          key={account.id}
+          key={choice.key}
           id={`${id}-${index}`}
           class="line"
           role="option"
           aria-selected={index === selected}
           onMouseDown={(event) => event.preventDefault()}
-          onClick={() => onPick(account)}
+          onClick={() => onPick(choice)}
         >
-          <Person account={account} />
+          {choice.content}
         </div>
       ))}
     </div>

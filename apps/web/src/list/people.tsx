@@ -1,19 +1,32 @@
-// Choosing accounts. The server has no directory, so strangers are found by their exact handles.
+// Finding and choosing accounts: members of the user's conversations by name, and strangers by
+// their whole handles, because the server has no public directory.
 
 import { useEffect, useState } from "preact/hooks";
 import type { Account } from "rove-client";
 import { conversations } from "../state/conversations.ts";
-import { describe } from "../state/errors.ts";
-import { useLoad } from "../state/hooks.ts";
+import { attempt, describe } from "../state/errors.ts";
+import { usePeople } from "../state/people.ts";
 import { client } from "../state/session.ts";
-import { Person } from "../ui/basics.tsx";
+import { LineButton, Person, Section } from "../ui/basics.tsx";
 import { Field } from "../ui/form.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
 import { containing } from "../ui/spelling.ts";
+import { enter } from "./actions.tsx";
 
-/** 250 ms: a pause in typing, so that not every letter asks the server. */
-const PAUSE_MS = 250;
+/** Returns a name or a handle without the spaces and the `@` around it. */
+export const bare = (typed: string) => typed.trim().replace(/^[@＠]/, "");
+
+/** Returns the accounts for a text: an exact handle, then direct chats, then other members. */
+function useAccounts(text: string, without: readonly string[], limit: number) {
+  const { people, exact, ...search } = usePeople(text, { limit });
+  const isMatch = ({ name, handle }: Account) => containing(text)(`${name} ${handle}`);
+  const contacts = conversations.value.flatMap(({ peer }) => (peer && !peer.isDeleted ? peer : [])).filter(isMatch);
+  const members = people.map(({ account }) => account).filter((account) => search.isAnswered || isMatch(account));
+  const unique = new Map([...(exact ? [exact] : []), ...contacts, ...members].map((it) => [it.id, it]));
+  const accounts = [...unique.values()].filter(({ id }) => id !== client.account && !without.includes(id));
+  return { accounts, ...search };
+}
 
 interface FinderProps {
   /** The ids of accounts to leave out. */
@@ -21,38 +34,38 @@ interface FinderProps {
   onPick(account: Account): void;
 }
 
+function Lines({ accounts, more, onPick }: { accounts: Account[]; more?(): void } & FinderProps) {
+  return (
+    <>
+      {accounts.map((account) => (
+        <button key={account.id} type="button" class="line" onClick={() => onPick(account)}>
+          <Person account={account} />
+        </button>
+      ))}
+      {more && <LineButton icon="down" label={t("Show more")} onClick={more} />}
+    </>
+  );
+}
+
 export function PeopleFinder({ without = [], onPick }: FinderProps) {
   const [typed, setTyped] = useState("");
-  const [asked, setAsked] = useState("");
-  const text = typed
-    .trim()
-    .replace(/^[@＠]/, "")
-    .toLowerCase();
-  useEffect(() => {
-    const timer = setTimeout(() => setAsked(/\s/.test(text) ? "" : text), PAUSE_MS);
-    return () => clearTimeout(timer);
-  }, [text]);
-  const { value: answer, error } = useLoad(
-    async () => ({ text: asked, accounts: asked ? await client.findAccounts([asked]) : [] }),
-    [asked],
-  );
-
-  const isAnswered = answer?.text === text;
-  const contacts = conversations.value.flatMap(({ peer }) => (peer && !peer.isDeleted ? peer : []));
-  const matches = containing(text);
-  const matching = contacts.filter(({ name, handle }) => matches(`${name} ${handle}`));
-  const unique = new Map([...(isAnswered ? answer.accounts : []), ...matching].map((it) => [it.id, it]));
-  const shown = [...unique.values()].filter(({ id }) => id !== client.account && !without.includes(id));
+  const text = bare(typed);
+  const { accounts, isAnswered, isConnected, error, more } = useAccounts(text, without, 50);
   const pick = (account: Account) => (setTyped(""), onPick(account));
 
   function onKeyDown(event: KeyboardEvent) {
     if (event.key !== "Enter" || !text) return;
     event.preventDefault();
-    if (shown[0]) pick(shown[0]);
+    if (accounts[0]) pick(accounts[0]);
   }
-  const hint = text
-    ? isAnswered && t("Nobody else has this username.")
-    : t("Type the whole username to find somebody new.");
+  function hint() {
+    if (!text) return t("Type a name from your chats and groups, or the whole username of somebody new.");
+    if (!isConnected) return t("There is no connection. Try again when you are online.");
+    if (error) return describe(error);
+    return (
+      isAnswered && t("Nobody else in your chats and groups has this name. Somebody new needs the whole username.")
+    );
+  }
   return (
     <>
       <Field
@@ -64,14 +77,29 @@ export function PeopleFinder({ without = [], onPick }: FinderProps) {
         onKeyDown={onKeyDown}
       />
       <div class="choices">
-        {shown.map((account) => (
-          <button key={account.id} type="button" class="line" onClick={() => pick(account)}>
-            <Person account={account} />
-          </button>
-        ))}
-        <small role="status">{shown.length === 0 && (error ? describe(error) : hint)}</small>
+        <Lines accounts={accounts} more={more} onPick={pick} />
+        <small role="status">{accounts.length === 0 && !more && hint()}</small>
       </div>
     </>
+  );
+}
+
+interface ResultsProps {
+  text: string;
+  without?: readonly string[];
+  onCount?(count: number): void;
+}
+
+/** The people among the results of the search field. A click opens the direct chat. */
+export function PeopleResults({ text, without = [], onCount }: ResultsProps) {
+  const { accounts, more } = useAccounts(bare(text), without, 5);
+  const count = bare(text) ? accounts.length : 0;
+  useEffect(() => (onCount?.(count), () => onCount?.(0)), [count]);
+  if (count === 0 && !more) return null;
+  return (
+    <Section title={t("People")}>
+      <Lines accounts={accounts} more={more} onPick={({ handle }) => attempt(enter(client.createDirect(handle)))} />
+    </Section>
   );
 }
 

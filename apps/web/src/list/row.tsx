@@ -71,7 +71,7 @@ function preview({ standing, kind, askedBy, last, isNotes }: ConversationSummary
   if (standing === "asked") return t("Waiting for approval");
   if (askedBy && kind !== "direct") return t("Invitation from @{username}", { username: askedBy.handle });
   if (!last) return "";
-  const hasAuthor = last.kind === "message" && !isNotes && (last.isMine || kind !== "direct");
+  const hasAuthor = last.kind === "message" && !isNotes && (last.isMine || (kind !== "direct" && last.authorName));
   const text = summarize(last);
   return hasAuthor ? t("{author}: {text}", { author: last.isMine ? t("You") : last.authorName, text }) : text;
 }

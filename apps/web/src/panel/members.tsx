@@ -3,12 +3,15 @@ import type { Member, Role } from "rove-client";
 import { type Chat, useChat } from "../chat/model.ts";
 import { enter } from "../list/actions.tsx";
 import { block, report } from "../list/menus.tsx";
-import { PeoplePicker, idsOf } from "../list/people.tsx";
+import { PeoplePicker, bare, idsOf } from "../list/people.tsx";
+import { showProfile } from "../list/profile.tsx";
 import { accountOf, usePresence } from "../state/accounts.ts";
-import { attempt } from "../state/errors.ts";
+import { attempt, describe } from "../state/errors.ts";
+import { usePeople } from "../state/people.ts";
 import { client } from "../state/session.ts";
 import { IconButton, LineButton, Person, Section } from "../ui/basics.tsx";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
+import { Field } from "../ui/form.tsx";
 import { plural, t } from "../ui/language.ts";
 import { type Actions, showMenu } from "../ui/menu.tsx";
 import { toast } from "../ui/notices.tsx";
@@ -26,16 +29,30 @@ const PROMOTIONS: Partial<Record<Role, string>> = {
 
 const PAGE = 30;
 
+/** A shorter list is on the screen as a whole, and needs no search. */
+const SEARCHED = 8;
+
 export function Members() {
   const chat = useChat();
   const [limit, setLimit] = useState(PAGE);
   const loaded = chat.members.value;
   const total = chat.memberCount.value;
-  const shown = loaded.toSorted((a, b) => RANKS.indexOf(a.role) - RANKS.indexOf(b.role)).slice(0, limit);
+  const [typed, setTyped] = useState("");
+  const text = bare(typed);
+  const search = usePeople(text, { conversation: chat.conversation.id, limit: PAGE, version: loaded });
+  const shown = text
+    ? search.people.map(({ account, role }) => ({ account: account.id, role }))
+    : loaded.toSorted((a, b) => RANKS.indexOf(a.role) - RANKS.indexOf(b.role)).slice(0, limit);
   const presence = usePresence(shown.map(({ account }) => account));
   function showMore() {
     setLimit(limit + PAGE);
     if (limit + PAGE > loaded.length && loaded.length < total) void attempt(chat.loadMembers(loaded));
+  }
+  const more = text ? search.more : shown.length < total && showMore;
+  function hint() {
+    if (!search.isConnected) return t("There is no connection. Try again when you are online.");
+    if (search.error) return describe(search.error);
+    return search.isAnswered && shown.length === 0 && t("No member has this name.");
   }
   return (
     <>
@@ -43,6 +60,19 @@ export function Members() {
       <Section title={plural(total, "{count} member", "{count} members")}>
         {chat.summary.value.can.add && (
           <LineButton icon="invite" label={t("Add people")} onClick={() => show(<AddDialog chat={chat} />)} />
+        )}
+        {(total >= SEARCHED || typed) && (
+          <div class="member-search">
+            <Field
+              label={t("Find a member")}
+              placeholder={t("Name or @username")}
+              type="search"
+              autocapitalize="none"
+              value={typed}
+              onInput={({ currentTarget }) => setTyped(currentTarget.value)}
+            />
+            <small role="status">{text && hint()}</small>
+          </div>
         )}
         <ul>
           {shown.map((member) => {
@@ -68,7 +98,7 @@ export function Members() {
             );
           })}
         </ul>
-        {shown.length < total && <LineButton icon="down" label={t("Show more")} onClick={showMore} />}
+        {more && <LineButton icon="down" label={t("Show more")} onClick={more} />}
       </Section>
     </>
   );
@@ -90,6 +120,7 @@ function actions(chat: Chat, member: Member): Actions {
       action: () => setRole("none"),
     });
   return [
+    { icon: "info", label: t("Show the profile"), run: () => showProfile(account.id) },
     { icon: "chat", label: t("Send a message"), run: () => attempt(enter(client.createDirect(account.handle))) },
     ...managed.map(
       (role) =>
@@ -107,10 +138,23 @@ function actions(chat: Chat, member: Member): Actions {
   ];
 }
 
+/** The page has not loaded all members of a large group. Adding one again would change its role. */
+async function isUnlistedMember(chat: Chat, id: string): Promise<boolean> {
+  if (chat.members.peek().length >= chat.memberCount.peek()) return false;
+  const { handle } = await client.accountInfo(id);
+  const { people } = await client.findPeople(handle, { conversation: chat.conversation.id, limit: 1 });
+  return people[0]?.account.id === id;
+}
+
 function AddDialog({ chat }: { chat: Chat }) {
   async function add({ accounts = "" }) {
     if (!accounts) throw new Error(t("Choose at least one person."));
-    await chat.conversation.changeMembers(idsOf(accounts).map((account) => ({ account, role: "member" })));
+    const changes: Member[] = [];
+    for (const account of idsOf(accounts)) {
+      if (!(await isUnlistedMember(chat, account))) changes.push({ account, role: "member" });
+    }
+    if (changes.length === 0) throw new Error(t("These people are members already."));
+    await chat.conversation.changeMembers(changes);
     toast(t("Added. People who do not know you yet get an invitation."));
     chat.reloadMembers();
   }

@@ -1,0 +1,41 @@
+// The card of an account, which a click on its name opens.
+
+import { accountOf, describePresence, usePresence } from "../state/accounts.ts";
+import { attempt } from "../state/errors.ts";
+import { useLoad } from "../state/hooks.ts";
+import { client } from "../state/session.ts";
+import { Avatar } from "../ui/basics.tsx";
+import { Dialog, dismiss, show } from "../ui/dialog.tsx";
+import { t } from "../ui/language.ts";
+import { enter } from "./actions.tsx";
+
+export const showProfile = (id: string) => show(<Profile id={id} />);
+
+function Profile({ id }: { id: string }) {
+  const { value: profile } = useLoad(() => client.profile(id), []);
+  const { name, handle, avatar, isDeleted } = profile?.account ?? accountOf(id);
+  const presence = usePresence([id]).get(id);
+  const isMe = id === client.account;
+  const about = describePresence(presence && { ...presence, status: undefined });
+  const status = profile?.status?.text;
+  return (
+    <Dialog title={t("Profile")}>
+      <div class="profile">
+        <Avatar id={id} name={name} avatar={avatar} />
+        <h3 dir="auto">{name || "…"}</h3>
+        {handle && (
+          <p>
+            <bdi>@{handle}</bdi> {profile?.isBot && <span class="tag">{t("Bot")}</span>}
+          </p>
+        )}
+        {status && <p dir="auto">{status}</p>}
+        {about && !isMe && <p>{about}</p>}
+        {handle && !isDeleted && !isMe && (
+          <button class="button primary" onClick={() => (dismiss(), attempt(enter(client.createDirect(handle))))}>
+            {t("verb|Message")}
+          </button>
+        )}
+      </div>
+    </Dialog>
+  );
+}

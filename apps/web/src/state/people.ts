@@ -1,0 +1,63 @@
+// Searches the members of the user's conversations while the user types.
+
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { Account, FoundPerson } from "rove-client";
+import { ignore } from "./errors.ts";
+import { client, connection } from "./session.ts";
+
+/** 200 ms: a pause in typing, so that not every letter asks the server. */
+const PAUSE_MS = 200;
+
+interface Answer {
+  text: string;
+  people: readonly FoundPerson[];
+  total: number;
+  /** The account whose whole handle is the text, even if it shares no conversation. */
+  exact?: Account;
+  error?: unknown;
+}
+
+interface Options {
+  conversation?: string;
+  /** The size of a page. */
+  limit: number;
+  /** A new value repeats the search. */
+  version?: unknown;
+}
+
+/**
+ * Returns the people that match a text. Until `isAnswered`, they are those of an earlier text, so
+ * that the list does not flicker. `more` exists if there is another page.
+ */
+export function usePeople(text: string, { conversation, limit, version }: Options) {
+  const [answer, setAnswer] = useState<Answer>();
+  const round = useRef(0);
+
+  async function load(earlier?: Answer) {
+    const mine = ++round.current;
+    const known = earlier?.people ?? [];
+    const mayBeHandle = !earlier && !conversation && !/\s/.test(text);
+    const [exact, page] = await Promise.all([
+      mayBeHandle ? client.findAccounts([text]).then(([account]) => account, ignore) : earlier?.exact,
+      client.findPeople(text, { conversation, skip: known.length, limit }).then(
+        ({ people, total }) => ({ people: [...known, ...people], total: people.length > 0 ? total : known.length }),
+        (error: unknown) => ({ people: known, total: earlier?.total ?? 0, error }),
+      ),
+    ]);
+    if (mine === round.current) setAnswer({ text, exact, ...page });
+  }
+
+  const isConnected = connection.value.status === "connected";
+  useEffect(() => {
+    if (!text) return setAnswer(undefined);
+    const timer = setTimeout(load, PAUSE_MS);
+    return () => (clearTimeout(timer), void round.current++);
+  }, [text, conversation, version, isConnected]);
+
+  const isAnswered = answer?.text === text;
+  // Pages overlap if the order has changed between them.
+  const people = [...new Map(text ? answer?.people.map((it) => [it.account.id, it]) : []).values()];
+  const current = isAnswered ? answer : undefined;
+  const more = current && current.people.length < current.total ? () => void load(current) : undefined;
+  return { people, isAnswered, isConnected, exact: current?.exact, error: current?.error, more };
+}
