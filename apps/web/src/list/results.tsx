@@ -1,59 +1,109 @@
-// The results of the search field: conversations by their titles, and messages.
+// The results of the search field: conversations by their titles, people, and messages.
 
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import type { FoundMessage } from "rove-client";
 import { titleOf } from "../state/conversations.ts";
-import { useFeed, useLoad } from "../state/hooks.ts";
+import { describe } from "../state/errors.ts";
+import { useFeed } from "../state/hooks.ts";
 import { addressOf, go } from "../state/route.ts";
 import { client } from "../state/session.ts";
 import { Empty, LineButton, Section } from "../ui/basics.tsx";
-import { formatMoment } from "../ui/format.ts";
+import { formatMoment, formatPercent } from "../ui/format.ts";
 import { t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
 import { containing } from "../ui/spelling.ts";
+import { FilterChips, optionsOf } from "./filters.tsx";
+import { useMatches } from "./matches.ts";
+import { PeopleResults } from "./people.tsx";
 import { Row } from "./row.tsx";
-import { query, scope } from "./search.tsx";
+import { endSearch, filters, opensFirst, query, scope } from "./search.tsx";
 
-const PAGE = 50;
+/** The characters before the first match. With the author, even wide ones fill only two lines. */
+const LEAD = 20;
 
 export function Results() {
   const text = query.value.trim();
-  const conversation = scope.value?.id;
-  const [limit, setLimit] = useState(PAGE);
-  useEffect(() => setLimit(PAGE), [text]);
-  const { items: all = [] } = useFeed(() => client.conversations("anyStanding"), []);
-  const { value: found } = useLoad(() => client.search(text, { conversation, limit }), [text, conversation, limit]);
+  const options = { ...optionsOf(filters.value), conversation: scope.value?.id };
+  const isFiltered = Object.values(options).some((value) => value !== undefined);
+  const isWanted = !!text || isFiltered;
+  const search = useMatches(text, options, isWanted);
+  const { items: all } = useFeed(() => client.conversations("anyStanding"), []);
+  const [peopleCount, setPeopleCount] = useState(0);
 
+  const showsNames = !!text && !isFiltered;
   const matches = containing(text);
-  const chats = conversation ? [] : all.filter((it) => matches(`${titleOf(it)} @${it.peer?.handle ?? ""}`));
-  const titles = new Map(all.map((summary) => [summary.id, titleOf(summary)]));
+  const chats = (showsNames && all?.filter((it) => matches(`${titleOf(it)} @${it.peer?.handle ?? ""}`))) || [];
+  const titles = new Map(all?.map((summary) => [summary.id, titleOf(summary)]));
+  const isEmpty = search.messages.length + chats.length + (showsNames ? peopleCount : 0) === 0;
+
+  const list = useRef<HTMLDivElement>(null);
+  const isDue =
+    opensFirst.value && !!all && (chats.length > 0 || (search.isCurrent && (!isEmpty || !search.isRunning)));
+  useEffect(() => {
+    if (!isDue) return;
+    opensFirst.value = false;
+    const first = list.current!.querySelector<HTMLElement>("section :is(a, .line)");
+    if (first) (first.click(), endSearch());
+  }, [isDue]);
+
   return (
-    <div class="list" onKeyDown={(event) => moveFocus(event, "a, .line")}>
-      <h2 class="unseen">{t("Results")}</h2>
-      {chats.length > 0 && (
-        <Section title={t("Chats")}>
-          <ul>
-            {chats.map((summary) => (
-              <Row key={summary.id} summary={summary} />
+    <>
+      <FilterChips />
+      <div ref={list} class="list" onKeyDown={(event) => moveFocus(event, "a, .line")}>
+        <h2 class="unseen">{t("Results")}</h2>
+        {chats.length > 0 && (
+          <Section title={t("Chats")}>
+            <ul>
+              {chats.map((summary) => (
+                <Row key={summary.id} summary={summary} />
+              ))}
+            </ul>
+          </Section>
+        )}
+        {showsNames && (
+          <PeopleResults text={text} without={chats.flatMap(({ peer }) => peer?.id ?? [])} onCount={setPeopleCount} />
+        )}
+        {search.messages.length > 0 && (
+          <Section title={t("Messages")}>
+            {search.partial && <Status search={search} />}
+            {search.messages.map((message) => (
+              <Found key={message.cursor} message={message} title={titles.get(message.conversation)} />
             ))}
-          </ul>
-        </Section>
-      )}
-      {!!found?.length && (
-        <Section title={t("Messages")}>
-          {found.map((message) => (
-            <Found key={message.cursor} message={message} title={titles.get(message.conversation)} />
-          ))}
-          {found.length === limit && (
-            <LineButton icon="down" label={t("Show more")} onClick={() => setLimit(limit + PAGE)} />
-          )}
-        </Section>
-      )}
-      {found?.length === 0 && chats.length === 0 && (
-        <Empty icon="search" title={t("Nothing found")} text={t("The search covers the messages on this device.")} />
-      )}
+          </Section>
+        )}
+        {!(search.partial && search.messages.length) && <Status search={search} />}
+        {search.more && <LineButton icon="down" label={t("Show more")} onClick={search.more} />}
+        {!!search.error && <LineButton icon="search" label={t("Try again")} onClick={search.retry} />}
+        {!isWanted && <Empty icon="search" title={t("Type a word, or choose a filter")} />}
+        {isWanted && isEmpty && !search.isRunning && !search.error && (
+          <Empty icon="search" title={t("Nothing found")} />
+        )}
+      </div>
+    </>
+  );
+}
+
+function Status({ search: { isRunning, percent, partial, error } }: { search: ReturnType<typeof useMatches> }) {
+  const limited =
+    partial === "oldServer"
+      ? t("Only the messages on this device were searched, because the server is too old.")
+      : t("Only the messages on this device were searched, because there is no connection.");
+  return (
+    <div class="search-status" role="status">
+      {error ? describe(error) : partial ? limited : isRunning && t("Searching all messages…")}
+      {isRunning && !partial && <progress max={100} value={percent} aria-label={formatPercent(percent / 100)} />}
     </div>
   );
+}
+
+/** Shortens the text before the first match, so that the match is within the visible lines. */
+function shortened(text: string): string {
+  const letters = [...new Intl.Segmenter().segment(text)].map(({ segment }) => segment);
+  if (letters.length <= LEAD) return text;
+  return `…${letters
+    .slice(-LEAD)
+    .join("")
+    .replace(/^\S{0,10}\s+/, "")}`;
 }
 
 function Found({ message: { conversation, item, excerpt }, title }: { message: FoundMessage; title?: string }) {
@@ -65,7 +115,9 @@ function Found({ message: { conversation, item, excerpt }, title }: { message: F
       </span>
       <span class="excerpt">
         <bdi>{item.isMine ? t("You") : item.authorName}</bdi>:{" "}
-        {excerpt.map(({ text, isMatch }) => (isMatch ? <mark>{text}</mark> : text))}
+        {excerpt.map(({ text, isMatch }, index) =>
+          isMatch ? <mark>{text}</mark> : index === 0 && excerpt.length > 1 ? shortened(text) : text,
+        )}
       </span>
     </button>
   );

@@ -97,7 +97,7 @@ function SearchField() {
     return () => removeEventListener("keydown", onKey);
   }, []);
   return (
-    <div class="search" role="search">
+    <div class="search" role="search" data-filtered={!!filters.value}>
       <Icon name="search" />
       {scope.value && (
         <button

@@ -28,6 +28,7 @@ const PATHS = {
   download: "M12 4v11M7 10l5 5 5-5M5 20h14",
   edit: "M4 20l1-5L16 4l4 4L9 19zM13.5 6.5l4 4",
   file: "M6 3h8l5 5v13H6zM13 3v6h6",
+  filter: "M4 7h16M7 12h10M10 17h4",
   flag: "M5 21V4h14l-3 5 3 5H5",
   format: "M2 18L7 6l5 12M4 14h6M21 11v7" + circle(18, 15, 3),
   forward: "M14 6l6 6-6 6M20 12h-9a7 7 0 0 0-7 7",

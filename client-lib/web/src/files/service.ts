@@ -60,7 +60,7 @@ export class FileService {
         return examinePicture(this.module, args.data as Blob);
     }
     if (name.startsWith(PRIVATE)) throw new RoveError({ kind: "invalidInput", message: `there is no call ${name}` });
-    return args.files ? this.#withFiles(tab, name, args) : this.engine().call(tab, name, args);
+    return Array.isArray(args.files) ? this.#withFiles(tab, name, args) : this.engine().call(tab, name, args);
   }
 
   act(action: FileAction): void {

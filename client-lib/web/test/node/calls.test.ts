@@ -93,6 +93,7 @@ describe("the calls", { timeout: 2 * PATIENCE_MS }, () => {
     const { preview, next } = await bob.searchHistory("boat");
     const { messages, percent } = await bob.searchHistory("boat", { after: next });
     assert.deepEqual([preview[0]?.item.position, messages[0]?.item.position, percent], [position, position, 100]);
+    assert.deepEqual((await bob.searchHistory("boat", { after: next, files: true })).messages, []);
     assert.equal(await theirs.positionAt(0), 1);
 
     await theirs.markRead(seen.id);
