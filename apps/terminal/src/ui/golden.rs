@@ -7,6 +7,7 @@ mod actions;
 mod composer;
 mod files;
 mod pages;
+mod people;
 mod places;
 
 use std::path::PathBuf;
@@ -83,6 +84,8 @@ fn row(number: u8, title: &str, group: bool, unread: u64) -> Row {
     Row {
         id: id(number),
         title: title.into(),
+        name: None,
+        last: String::new(),
         group,
         presence,
         unread,

@@ -27,6 +27,8 @@ pub(super) const NICK: usize = 10;
 const CLOCK: usize = 6;
 /// A space and two characters.
 const MARK: usize = 3;
+/// The smallest width of a picture in an album. A narrower one shows nothing.
+const TILE: usize = 12;
 
 /// Returns the width of the list beside the conversation. 0 if only one of them is shown.
 pub fn list_width(columns: u16) -> u16 {
@@ -138,8 +140,8 @@ pub enum TimelineRow {
         /// Only on the last row of the text.
         mark: Option<Mark>,
     },
-    /// One row of the preview of a file.
-    Picture { indent: usize, id: PictureId, cells: Cells, row: usize },
+    /// One row of previews that are side by side. Each begins `step` columns after the one before.
+    Picture { indent: usize, step: usize, previews: Vec<(PictureId, Cells)>, row: usize },
     /// The number of replies, below the root of a thread.
     Replies { text: String, unread: bool },
     /// An event, or a note about the timeline.
@@ -296,11 +298,12 @@ fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: 
     for (index, file) in item.files.iter().enumerate() {
         file_rows(state, file, index > 0 || first.is_none(), indent, room, out);
     }
+    let previews = item.files.iter().filter(|file| file.info.kind != FileKind::Link);
+    preview_rows(state, &previews.collect::<Vec<_>>(), 3, (indent, room), out);
     asides(state, item, indent, room, out);
 }
 
-/// Adds the description of a file, and the rows of its preview. These do not wait for the preview,
-/// so that the timeline does not move when it arrives.
+/// Adds the description of a file, and the picture of a web page.
 fn file_rows(state: &State, file: &AttachedFile, named: bool, indent: usize, room: usize, out: &mut Vec<TimelineRow>) {
     let info = &file.info;
     let mut lines = if named { wrap(&files::describe(info), room) } else { Vec::new() };
@@ -308,12 +311,35 @@ fn file_rows(state: &State, file: &AttachedFile, named: bool, indent: usize, roo
         lines.push(cut(&clean_line(&info.description), room, dots(state)));
     }
     out.extend(lines.iter().map(|line| TimelineRow::Aside { text: format!("{:indent$}{line}", ""), bad: false }));
-    if state.palette.is_some() && info.preview_size > 0 {
-        // A third of the screen leaves room for the messages around it. A page needs less.
-        let share = if info.kind == FileKind::Link { 6 } else { 3 };
-        let most = Cells { columns: room.min(96), rows: (usize::from(state.size().1) / share).min(24) };
-        let (id, cells) = (PictureId::of(file), most.fit(info.width, info.height));
-        out.extend((0..cells.rows).map(|row| TimelineRow::Picture { indent, id, cells, row }));
+    if info.kind == FileKind::Link {
+        preview_rows(state, &[file], 6, (indent, room), out);
+    }
+}
+
+/// Adds previews side by side, in one part in `share` of the screen's height. The rows do not wait
+/// for the previews, so that the timeline does not move when they arrive.
+fn preview_rows(
+    state: &State,
+    files: &[&AttachedFile],
+    share: usize,
+    (indent, room): (usize, usize),
+    out: &mut Vec<TimelineRow>,
+) {
+    let files: Vec<_> = files.iter().filter(|file| state.palette.is_some() && file.info.preview_size > 0).collect();
+    if files.is_empty() {
+        return;
+    }
+    // One column separates two pictures.
+    let bands = files.len().div_ceil(((room + 1) / (TILE + 1)).max(1));
+    let across = files.len().div_ceil(bands);
+    let rows = (usize::from(state.size().1) / share / bands).clamp(usize::from(bands > 1) * 2, 24);
+    let most = Cells { columns: ((room + 1) / across - 1).min(96), rows };
+    for band in files.chunks(across) {
+        let previews: Vec<_> =
+            band.iter().map(|file| (PictureId::of(file), most.fit(file.info.width, file.info.height))).collect();
+        let step = previews.iter().map(|(_, cells)| cells.columns + 1).max().unwrap_or(0);
+        let rows = previews.iter().map(|(_, cells)| cells.rows).max().unwrap_or(0);
+        out.extend((0..rows).map(|row| TimelineRow::Picture { indent, step, previews: previews.clone(), row }));
     }
 }
 

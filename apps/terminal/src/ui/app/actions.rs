@@ -158,17 +158,6 @@ impl App {
         (self.state.overlay, self.state.notice) = (Some(Overlay::Members(members)), None);
     }
 
-    /// Loads the handles for Tab. This waits for an `@`, because a large group needs many requests.
-    pub(super) fn load_handles(&mut self) {
-        if let Some(open) = self.open.as_mut().filter(|open| !open.has_handles)
-            && self.state.input.text().contains('@')
-        {
-            open.has_handles = true;
-            let (client, id) = (self.client.clone(), open.conversation.id());
-            self.jobs.spawn(async move { Done::Handles(id, client.members(id).await) });
-        }
-    }
-
     /// Asks the server whether a sent text mentions accounts that are not members.
     pub(super) fn find_outsiders(&mut self, text: &str, formatted: bool) {
         let handles = self.state.unknown_mentions(text, formatted);
@@ -177,15 +166,6 @@ impl App {
             self.jobs.spawn(async move {
                 Done::Outsiders(id, crate::group::outsiders(&client, id, &handles).await.unwrap_or_default())
             });
-        }
-    }
-
-    /// Keeps the handles for Tab. After an error there are no members, and the next key retries.
-    pub(super) fn handles_loaded(&mut self, id: ConversationId, members: Vec<(AccountInfo, Role)>) {
-        if let Some(open) = self.open.as_mut().filter(|open| open.conversation.id() == id) {
-            open.has_handles &= !members.is_empty();
-            let handles = members.into_iter().map(|(info, _)| info.handle);
-            self.state.members = handles.filter(|handle| !handle.is_empty() && *handle != self.state.handle).collect();
         }
     }
 }

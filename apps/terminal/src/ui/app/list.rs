@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use futures::FutureExt as _;
 use rove_client::ids::{AccountId, ConversationId};
-use rove_client::{Client, Error, Filter, Flag};
+use rove_client::{Client, ConversationSummary, Error, Filter, Flag, Standing};
 
 use super::{App, Done, PAGE, UiError};
 use crate::explain;
 use crate::mute::Mute;
-use crate::ui::state::{Focus, NOT_OPEN};
+use crate::ui::state::{Focus, NOT_OPEN, Row};
 use crate::ui::view;
 
 /// The newest requests that the list shows. More would push the conversations off the screen.
@@ -94,7 +95,10 @@ impl App {
             .iter()
             .take(if self.state.in_archive { 0 } else { REQUESTS })
             .chain(list)
-            .map(|summary| view::row(summary, self.client.refused_messages(summary.id) > 0, &mut self.names, &online))
+            .map(|summary| Row {
+                name: name_of_peer(&self.client, summary),
+                ..view::row(summary, self.client.refused_messages(summary.id) > 0, &mut self.names, &online)
+            })
             .collect();
         self.state.set_rows(rows);
         let handles = list.iter().filter_map(|summary| summary.peer.as_ref()).map(|peer| peer.handle.clone());
@@ -109,4 +113,11 @@ impl App {
         }
         self.refresh_details();
     }
+}
+
+/// Returns the name of the other account, as messages show it. A request shows only the handle.
+fn name_of_peer(client: &Client, summary: &ConversationSummary) -> Option<String> {
+    let peer = summary.peer.as_ref().filter(|peer| !peer.name.is_empty() && summary.standing == Standing::Normal)?;
+    // The client has this name, so it answers at once.
+    client.name_of(peer.account).now_or_never()?.ok()
 }

@@ -27,6 +27,7 @@ pub(super) struct Open {
     marked: Seq,
     /// Whether the handles of the members were requested since the members changed.
     pub(super) has_handles: bool,
+    pub(super) searches: super::mentions::Searches,
     /// The newest change of the members in the timeline.
     members_changed: Option<Seq>,
 }
@@ -88,6 +89,7 @@ impl App {
             others,
             marked: read,
             has_handles: false,
+            searches: super::mentions::Searches::default(),
             members_changed: None,
         });
         self.count_members();

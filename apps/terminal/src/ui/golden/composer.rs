@@ -27,7 +27,7 @@ fn every_command_of_the_menu_fits_and_is_understood() {
     for entry in command::find("") {
         let mut state = group(Role::Owner);
         keys(&mut state, &entry.word);
-        assert!(highlighted(&state).ends_with(entry.about), "{}", text(&state));
+        assert!(highlighted(&state).ends_with(&entry.about), "{}", text(&state));
         let parses = |rest: &str| command::parse(&format!("{} {rest}", &entry.word[1..]), &TimeZone::UTC, 0).is_ok();
         let examples = if entry.arguments.is_empty() { &[""][..] } else { &["3d", "spam", "bo admin", "off"] };
         assert!(examples.iter().copied().any(parses), "{}", entry.word);

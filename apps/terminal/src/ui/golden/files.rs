@@ -59,6 +59,23 @@ fn files_show_their_names_sizes_previews_and_progress() {
 }
 
 #[test]
+fn the_pictures_of_an_album_are_side_by_side() {
+    let photo = |(number, (width, height))| {
+        file(number, FileInfo { preview_size: 900, width, height, ..info(FileKind::Picture, "a.jpg", 9_000) })
+    };
+    let files = (1..).zip([(4, 3), (3, 4), (4, 3), (16, 9), (1, 1)]).map(photo).collect();
+    let mut state = with_files();
+    state.show(pane(vec![Item { files, ..item(2, 0, "bob", "The trip") }]), "");
+    state.resize(100, 32);
+    golden("album", &state);
+    for columns in (20..200).step_by(7) {
+        state.resize(columns, 32);
+        let rows = text(&state).lines().filter(|line| line.contains('░')).count();
+        assert!(rows <= 10, "{rows} rows in {columns} columns");
+    }
+}
+
+#[test]
 fn a_copy_of_a_file_with_other_claims_does_not_share_its_picture() {
     type Change = fn(&mut FileInfo);
     let claims: [(Change, bool); 4] = [

@@ -42,11 +42,15 @@ fn render_row(state: &State, row: &TimelineRow, frame: &mut Frame<'_>, area: Rec
         TimelineRow::Aside { text, bad } => {
             Line::styled(text, if *bad { colour(state, Color::Red) } else { dim(state) })
         }
-        TimelineRow::Picture { indent, id, cells, row } => {
+        TimelineRow::Picture { indent, step, previews, row } => {
             let mut line = Line::raw(" ".repeat(*indent));
-            match state.files.pictures.get(id) {
-                Some(picture) => line.extend(picture_row(state, picture, *cells, *row)),
-                None => line.push_span(Span::styled("░".repeat(cells.columns), dim(state))),
+            for (id, cells) in previews {
+                match state.files.pictures.get(id) {
+                    _ if *row >= cells.rows => line.push_span(" ".repeat(cells.columns)),
+                    Some(picture) => line.extend(picture_row(state, picture, *cells, *row)),
+                    None => line.push_span(Span::styled("░".repeat(cells.columns), dim(state))),
+                }
+                line.push_span(" ".repeat(step - cells.columns));
             }
             line
         }

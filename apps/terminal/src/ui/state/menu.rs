@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 
 use crossterm::event::{KeyCode, KeyEvent};
 use rove_client::{Right, SpanKind};
-use rove_text::{AT, bare_handle, fold, handle_key, may_begin_mention};
+use rove_text::{AT, Query, bare_handle, fold, handle_key, may_begin_mention};
 
 use super::{Focus, Pane, State, Step};
 use crate::ui::command;
+use crate::wrap::clean_line;
 
 /// An entry of the menu.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,7 +17,7 @@ pub struct Completion {
     /// With its `/` or `@`.
     pub word: String,
     pub arguments: &'static str,
-    pub about: &'static str,
+    pub about: String,
 }
 
 impl Pane {
@@ -48,7 +49,7 @@ impl State {
         let (word, at) = (handle_key(self.word_to_complete()?), self.menu_at?);
         let mut found = match word.strip_prefix('/') {
             Some(name) => command::find(name),
-            None => self.handles(&fold(&word[1..])),
+            None => self.handles(bare_handle(&word)),
         };
         // A complete word must not become a longer one.
         found.sort_by_cached_key(|entry| handle_key(&entry.word) != word);
@@ -56,14 +57,26 @@ impl State {
         Some((found, at.min(last)))
     }
 
-    fn handles(&self, start: &str) -> Vec<Completion> {
+    /// Returns the letters of the mention that ends at the cursor.
+    pub fn typed_mention(&self) -> Option<&str> {
+        self.word_to_complete().filter(|word| word.starts_with(AT)).map(bare_handle)
+    }
+
+    fn handles(&self, typed: &str) -> Vec<Completion> {
+        let (start, words) = (fold(typed), Query::new(typed));
         let everyone = !self.is_command() && self.pane.as_ref().is_some_and(Pane::may_mention_all);
         let outside = if self.members.is_empty() { "" } else { "not in this conversation" };
-        (self.members.iter().map(|handle| (handle.as_str(), "")))
+        let begins = |handle: &str| fold(handle).starts_with(&start);
+        let people =
+            self.people.iter().filter(|(handle, name)| begins(handle) || words.matches(&format!("{name} {handle}")));
+        let others = (self.members.iter().map(|handle| (handle.as_str(), "")))
             .chain(everyone.then_some(("everyone", "notify all members")))
-            .chain(self.contacts.difference(&self.members).map(|handle| (handle.as_str(), outside)))
-            .filter(|(handle, _)| fold(handle).starts_with(start))
-            .map(|(handle, about)| Completion { word: format!("@{handle}"), arguments: "", about })
+            .chain(self.contacts.iter().map(|handle| (handle.as_str(), outside)))
+            .filter(|(handle, _)| begins(handle));
+        let mut offered = BTreeSet::new();
+        (people.map(|(handle, name)| (handle.as_str(), name.as_str())).chain(others))
+            .filter(|(handle, _)| offered.insert(*handle))
+            .map(|(handle, about)| Completion { word: format!("@{handle}"), arguments: "", about: clean_line(about) })
             .collect()
     }
 

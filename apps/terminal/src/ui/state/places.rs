@@ -68,6 +68,7 @@ impl State {
         self.leave_thread();
         self.input.take();
         self.members.clear();
+        self.people.clear();
         self.unseen.clear();
         (self.pane, self.focus, self.newest_mention) = (None, Focus::List, Seq(0));
     }
