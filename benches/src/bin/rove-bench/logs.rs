@@ -22,7 +22,7 @@ use crate::run::{self, Place};
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
   ROVE_IRC_LOGS=irc rove-bench logs
-  rove-bench logs --from irc --logs 2 --lines 1000 --rate 50
+  rove-bench logs --from irc --logs 2 --lines 1000 --rate 20
 
 A log has lines such as `[12:18] <alice> hello`. Other lines are skipped.")]
 pub(crate) struct Args {
@@ -39,7 +39,7 @@ pub(crate) struct Args {
     lines: u16,
 
     /// Messages per second, over all logs
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
 }
 
