@@ -1,4 +1,4 @@
-// Reduces the package emojibase-data to what the picker needs. `src/emoji/data.ts` reads the result.
+// Reduces the package emojibase-data to what `src/emoji/data.ts` reads.
 
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -8,10 +8,10 @@ const require = createRequire(import.meta.url);
 /** The group of skin tones and hair styles, which are only parts of emoji. */
 const COMPONENTS = 2;
 
-/** The names of Slack, GitHub and Emojibase. If two emoji have one name, the earlier list decides. */
+/** The names of Slack, GitHub and Emojibase. In a conflict, the earlier list decides. */
 const NAMES = ["iamcal", "github", "emojibase"].map((list) => require(`emojibase-data/en/shortcodes/${list}.json`));
 
-/** Returns the fully-qualified form (UTS 51). The package adds U+FE0F to some emoji that need none. */
+/** Returns the fully-qualified form (UTS 51). The package adds a needless U+FE0F to some. */
 const qualified = ({ emoji, type }) => (type === 1 ? emoji.replace(/^(.)\ufe0f$/u, "$1") : emoji);
 
 function namesByCode(all) {

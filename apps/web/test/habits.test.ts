@@ -1,4 +1,4 @@
-// What users of other chats expect: emoji, formatting, keys, the Back button and their reading place.
+// What users of other chats expect: emoji, formatting, keys, Back and their reading place.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
@@ -95,7 +95,7 @@ async function writing({ step, alice }: World): Promise<void> {
   });
 }
 
-/** Firefox brings a colour font that lacks the newest emoji. A machine for tests often has no other. */
+/** Firefox brings a colour font that lacks the newest emoji. Test machines often have none. */
 async function addColourFont({ page }: Tab): Promise<void> {
   const file = ["firefox-esr", "firefox"].map((it) => `/usr/lib/${it}/fonts/TwemojiMozilla.ttf`).find(existsSync);
   if (!file) return;
@@ -110,23 +110,24 @@ async function addColourFont({ page }: Tab): Promise<void> {
 
 async function emoji({ step, alice, crew }: World): Promise<void> {
   const { page } = alice;
-  const isKept = () =>
+  const dataState = () =>
     page.evaluate(async () => {
       const kept = await Promise.all((await caches.keys()).map(async (it) => (await caches.open(it)).keys()));
       const fetched = performance.getEntriesByType("resource").map((it) => it.name);
-      return [...kept.flat().map((it) => it.url), ...fetched].some((url) => /emoji-\w+\.json/.test(url));
+      const hasEmoji = (urls: string[]) => urls.some((url) => /emoji-\w+\.json/.test(url));
+      return { isKept: hasEmoji(kept.flat().map((it) => it.url)), isFetched: hasEmoji(fetched) };
     });
 
   await step("the first name loads the emoji, and is completed", async () => {
     await alice.until("the service worker", () => page.evaluate(() => !!navigator.serviceWorker.controller));
-    assert.equal(await isKept(), false);
+    assert.deepEqual(await dataState(), { isKept: false, isFetched: false });
     await addColourFont(alice);
     await (await alice.element("textarea")).type(":sailb");
     await alice.sees(":sailboat:", "[role=option]");
     await alice.screenshot("emoji-completion");
     await page.keyboard.press("Enter");
     await hasTyped(alice, "⛵ ");
-    assert.equal(await isKept(), true);
+    assert.ok((await dataState()).isKept);
   });
 
   await step("a whole name becomes an emoji, but not in a time or in code", async () => {

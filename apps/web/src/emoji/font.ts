@@ -5,7 +5,7 @@ const SIZE = 16;
 /** An emoji of the first version, which each font has. */
 const OLDEST = "😀";
 
-/** The box for a missing character and the letters for a missing flag take the colour of the text. */
+/** The box for a missing character and the letters for a missing flag take the text's colour. */
 function hasOwnColours(context: CanvasRenderingContext2D, emoji: string): boolean {
   const pixels = (colour: string) => {
     context.clearRect(0, 0, 2 * SIZE, 2 * SIZE);
@@ -19,9 +19,9 @@ function hasOwnColours(context: CanvasRenderingContext2D, emoji: string): boolea
 }
 
 /**
- * Returns a filter for the emoji that the browser can draw. Fonts gain whole versions of Unicode, so
- * it draws one emoji and one flag of each version. Without a colour font, or if the browser hides
- * the pixels of a canvas, nothing is known and all emoji pass.
+ * Returns a filter for the emoji that the browser can draw. Fonts gain whole versions of Unicode,
+ * so it draws one emoji and one flag of each version. Without a colour font, or if the browser
+ * hides the pixels of a canvas, nothing is known and all emoji pass.
  */
 export function drawable(): (emoji: string, version: number) => boolean {
   const context = document.createElement("canvas").getContext("2d", { willReadFrequently: true });

@@ -51,8 +51,8 @@ addEventListener("hashchange", ({ oldURL }) => {
 
 /**
  * An overlay has an entry of its own in the history, with the address of its page, so that Back
- * closes only the overlay. The entry stays when the overlay is closed otherwise, because removing it
- * would race with the next navigation. That navigation replaces it, and Back skips it.
+ * closes only the overlay. The entry stays when the overlay is closed otherwise, because removing
+ * it would race with the next navigation. That navigation replaces it, and Back skips it.
  */
 const isLayer = (): boolean => !!history.state?.isLayer;
 
