@@ -69,6 +69,12 @@ bugs! {
     ResponseWhenTaken = "response-when-taken",
     /// The store of a device leaves out the first event of a read.
     ReadSkipsEvent = "read-skips-event",
+    /// An inbox does not repeat a read of entries for which the pool had no room.
+    RefusedReadDropped = "refused-read-dropped",
+    /// The inboxes of a node are not told that a snapshot has replaced its state.
+    ResetUnnoticed = "reset-unnoticed",
+    /// `InboxSynced` follows each read of entries, also if older changes are still to be sent.
+    SyncedTooEarly = "synced-too-early",
 }
 
 impl Bug {

@@ -3,8 +3,8 @@
 //! It runs the client library's own [`Client`](rove_client_core::client::Client) with a simulated
 //! disk and simulated connections, and uses it through the calls of [`rove_client_core::api`].
 //!
-//! This module gives the answers for which a node needs no state: to `Hello`, `InboxOpen` and
-//! heartbeats. Each stream of a conversation is a session of the simulated node.
+//! This module gives the answers for which a node needs no state: to `Hello` and heartbeats. Each
+//! stream of the open conversation is a session of the simulated node, and so is the inbox.
 
 mod app;
 mod device;
@@ -18,7 +18,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::ErrorCode;
 
 use crate::bugs::Bug;
-use crate::history::{ClientId, Message, Record};
+use crate::history::{ClientId, Listed, Message, Record};
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};
 use app::App;
@@ -73,6 +73,8 @@ pub struct ClientContext<'a> {
     pub active: bool,
     /// Whether the client may restart, drop calls, remove members and request linearizable reads.
     pub lively: bool,
+    /// Whether the connection may break right after the inbox cursors have moved.
+    pub cuts_inbox: bool,
     pub bug: Option<Bug>,
     pub actions: Vec<ClientAction>,
 }
@@ -151,6 +153,11 @@ impl Client {
 
     pub fn cursor(&self) -> Seq {
         self.device.look(|conv| conv.row.held.cursor).unwrap_or_default()
+    }
+
+    /// Returns the list of conversations, ascending by id.
+    pub fn list(&self) -> Vec<Listed> {
+        self.device.list()
     }
 
     pub fn is_done(&self) -> bool {
@@ -281,7 +288,9 @@ impl Client {
     }
 
     pub fn receive(&mut self, session: SessionId, message: ToClient, context: &mut ClientContext<'_>) {
-        self.quiet_since_us = context.now_us;
+        if !matches!(message, ToClient::Inbox(_)) {
+            self.quiet_since_us = context.now_us;
+        }
         if let ToClient::Closed(ErrorCode::NotFound) = message
             && self.actor.account == self.group.owner
             && !self.device.is_running(self.creating)

@@ -26,6 +26,19 @@ pub struct Message {
     pub time_ms: u64,
 }
 
+/// What a list of conversations shows of one of them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Listed {
+    pub conversation: ConversationId,
+    /// The number of the account's role.
+    pub role: u32,
+    pub head: Seq,
+    /// The newest event of the timeline.
+    pub last: Seq,
+    pub read: Seq,
+    pub unread: u64,
+}
+
 /// The outcome of a post.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum PostEnd {
@@ -160,6 +173,12 @@ pub enum Record {
         /// `None` if the range is unavailable.
         message: Option<Message>,
     },
+    /// A client receives the event after its cursor in an inbox entry.
+    Inlined {
+        client: ClientId,
+        seq: Seq,
+        message: Message,
+    },
     /// A client receives a receipt, or a replica creates one.
     Receipt {
         /// `None` if a replica created it.
@@ -266,6 +285,12 @@ pub enum Record {
     /// A client has received everything that it may read.
     ReadAll {
         client: ClientId,
+    },
+    /// The list of a client at rest, and the list that follows from the logs. Both ascend by id.
+    List {
+        client: ClientId,
+        shown: Vec<Listed>,
+        in_logs: Vec<Listed>,
     },
     /// The log of a conversation on a replica at the end of the run, from seq 1.
     FinalLog {

@@ -97,9 +97,9 @@ impl Plan {
     }
 
     /// Returns whether this run has a directory. Gates need one, and so does the apply version for
-    /// the fences of restored stores.
+    /// the fences of restored stores and for side groups.
     pub fn has_directory(&self) -> bool {
-        self.faults.has(Fault::Gate) || self.faults.has(Fault::RestoredStore)
+        [Fault::Gate, Fault::RestoredStore, Fault::SideGroups].into_iter().any(|fault| self.faults.has(fault))
     }
 
     pub fn of(options: &Options, rng: &mut Rng) -> Self {

@@ -1,11 +1,11 @@
-//! The messages between clients and nodes: the conversation stream and a few requests, as values in
-//! memory.
+//! The messages between clients and nodes: the conversation stream, the inbox and a few requests,
+//! as values in memory.
 
 use bytes::Bytes;
 use rove_core::command::{Actor, ConversationCommand};
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, RequestId, Seq, WriterId};
-use rove_protocol::message::{Fence, Posted, Refused};
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::message::{Fence, InboxDown, InboxOpen, Posted, Refused};
+use rove_protocol::registry::{ErrorCode, Role};
 
 /// Identifies a connection between a client and a node. Never reused.
 pub type SessionId = u64;
@@ -34,6 +34,8 @@ pub enum ToNode {
     ReadHead(u64),
     /// Changes a conversation. The session needs no [`ToNode::Open`].
     Request(RequestId, ConversationId, Box<ConversationCommand>),
+    /// Opens the inbox. The session needs no [`ToNode::Open`].
+    Inbox(Actor, InboxOpen),
 }
 
 #[derive(Debug, Clone)]
@@ -42,6 +44,8 @@ pub enum ToClient {
         /// The last post number of the writer.
         last: PostNo,
         head: Seq,
+        role: Role,
+        read: Seq,
     },
     /// The same as in `Opened`, from a linearizable read.
     Confirmed {
@@ -60,5 +64,6 @@ pub enum ToClient {
     Receipt(AccountId, Seq, Seq),
     /// The answer to [`ToNode::Request`]. [`ErrorCode::None`] if it has succeeded.
     Response(RequestId, ErrorCode),
+    Inbox(Vec<InboxDown>),
     Closed(ErrorCode),
 }

@@ -37,6 +37,9 @@ const RESTORING_RUNS: u64 = 40;
 /// Runs in which the disks of nodes go back in time: a few seconds.
 const OLD_DISK_RUNS: u64 = 40;
 
+/// Runs in which the lists of conversations change and inboxes are disturbed: a few seconds.
+const INBOX_RUNS: u64 = 40;
+
 /// Runs the first seeds with these faults. Every invariant must hold, and each fault must take
 /// effect.
 fn batch_of(faults: Faults, runs: u64, steps: u64) -> Batch {
@@ -122,6 +125,15 @@ fn gates_hold_in_every_partition_while_leaders_nodes_and_members_change() {
     let faults = "gate,add,remove,replace,absence,kill,power-loss-all,partition,pause,transfer,link-cut";
     let batch = batch_of(Faults::parse(faults).unwrap(), GATE_RUNS, 2 * DEFAULT_STEPS);
     assert!(batch.fired.of(Fault::Gate) > batch.runs, "{} gates", batch.fired.of(Fault::Gate));
+}
+
+#[test]
+fn lists_equal_the_logs_after_refused_reads_and_lagging_nodes() {
+    let faults = "side-groups,full-reads,absence,slow-store,partition,client-cut,kill,restored-store";
+    let batch = batch_of(Faults::parse(faults).unwrap(), INBOX_RUNS, DEFAULT_STEPS);
+    for fault in [Fault::SideGroups, Fault::FullReads] {
+        assert!(batch.fired.of(fault) > 5 * batch.runs, "{}: {} times", fault.name(), batch.fired.of(fault));
+    }
 }
 
 #[test]

@@ -55,6 +55,9 @@ is_found! {
     a_time_from_two_short_jumps_in_a_row_is_found: TwoJumpsBelieved, "clock", 40;
     a_response_before_the_change_is_found: ResponseWhenTaken, "none", 10;
     a_read_of_a_device_that_skips_an_event_is_found: ReadSkipsEvent, "none", 10;
+    an_inbox_that_drops_a_refused_read_is_found: RefusedReadDropped, "side-groups,full-reads", 20;
+    an_inbox_that_misses_a_snapshot_is_found: ResetUnnoticed, "side-groups,absence,slow-snapshot,lost-state,partition,pause,one-way", 120;
+    an_inbox_that_is_synced_too_early_is_found: SyncedTooEarly, "side-groups,full-reads,client-cut,kill", 80;
 }
 
 #[test]

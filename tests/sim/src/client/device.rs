@@ -1,6 +1,7 @@
 //! The device of a simulated client: its disk, and its connections to nodes.
 
 mod calls;
+mod inbox;
 mod requests;
 mod streams;
 
@@ -80,7 +81,7 @@ fn place(node: NodeId) -> String {
 
 impl Device {
     pub(super) fn new(id: ClientId, actor: Actor, conversation: ConversationId) -> Self {
-        let disk = Disk::new(writer(id, 0));
+        let disk = Disk::new(writer(id, 0), conversation);
         let process = Process::new(core(disk.load(account(actor)), id.0), id.0);
         Self {
             id,
@@ -134,11 +135,6 @@ impl Device {
         // A copy without queued posts has nothing to repeat.
         if context.rng.chance(200) && self.disk.queued().next().is_some() {
             self.disk.copy();
-        }
-        // The inbox repeats the entry of the conversation at random times, so that the client
-        // cannot miss it.
-        if context.rng.chance(20) {
-            self.send_inbox_entry(context);
         }
     }
 
@@ -275,7 +271,9 @@ impl Device {
                 }
             }
             Action::Disconnect { connection, code } => {
-                if ![ErrorCode::None, ErrorCode::Timeout, ErrorCode::GoingAway].contains(&code) {
+                // `Unavailable`: the node has closed the inbox too often.
+                if ![ErrorCode::None, ErrorCode::Timeout, ErrorCode::GoingAway, ErrorCode::Unavailable].contains(&code)
+                {
                     self.wrong(&format!("closed a connection with an unexpected code: {code}"), context);
                 }
                 self.forget(connection, context);

@@ -1,13 +1,16 @@
 //! The disk of a simulated client: the data that is written, and the part that is synced.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
 
 use bytes::Bytes;
 use rove_client_core::client::{Query, Rows as Read};
 use rove_client_core::outbox::{self, Item};
 use rove_client_core::store::{AccountRow, Change, ConversationRow, Loaded, OutboxRow};
 use rove_client_core::timeline::{LocalId, UnavailableRange};
-use rove_protocol::ids::{MessageId, PartitionId, PostNo, Seq, WriterId};
+use rove_client_core::unread::Unread;
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, PostNo, Seq, WriterId};
+use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::ErrorCode;
 
 use crate::bugs::Bug;
@@ -17,12 +20,12 @@ use crate::rng::Rng;
 /// earlier restore has abandoned.
 const COPIES: usize = 4;
 
-/// The rows of a store with one conversation. Its log is in [`Disk`].
+/// The rows of a store whose user posts in one conversation. The logs are in [`Disk`].
 #[derive(Debug, Clone)]
 struct Rows {
     writer: WriterId,
     last_local: u64,
-    conversation: Option<ConversationRow>,
+    conversations: BTreeMap<ConversationId, Rc<ConversationRow>>,
     outbox: BTreeMap<LocalId, (Item, Option<ErrorCode>)>,
     numbers: BTreeMap<WriterId, PostNo>,
     inbox: BTreeMap<PartitionId, MessageId>,
@@ -33,7 +36,7 @@ impl Rows {
     fn apply(&mut self, change: &Change) -> Option<Item> {
         match change {
             Change::Writer(writer) => self.writer = *writer,
-            Change::Conversation(row) => self.conversation = Some((**row).clone()),
+            Change::Conversation(row) => _ = self.conversations.insert(row.id, Rc::new((**row).clone())),
             Change::Inbox(partition, id) => _ = self.inbox.insert(*partition, *id),
             Change::Outbox { change: outbox::Change::Put(item), .. } => {
                 self.last_local = self.last_local.max(item.local.0);
@@ -72,6 +75,8 @@ impl Rows {
 
 #[derive(Debug)]
 pub(super) struct Disk {
+    /// The open conversation.
+    conversation: ConversationId,
     written: Rows,
     /// The data that remains after a power failure.
     synced: Rows,
@@ -80,24 +85,28 @@ pub(super) struct Disk {
     /// it only grows: each has it up to its cursor.
     events: BTreeMap<Seq, (Seq, Bytes)>,
     unavailable: BTreeMap<Seq, UnavailableRange>,
+    /// The events of the other conversations, shared in the same way.
+    side_events: BTreeMap<(ConversationId, Seq), Bytes>,
 }
 
 impl Disk {
-    pub(super) fn new(writer: WriterId) -> Self {
+    pub(super) fn new(writer: WriterId, conversation: ConversationId) -> Self {
         let rows = Rows {
             writer,
             last_local: 0,
-            conversation: None,
+            conversations: BTreeMap::new(),
             outbox: BTreeMap::new(),
             numbers: BTreeMap::new(),
             inbox: BTreeMap::new(),
         };
         Self {
+            conversation,
             written: rows.clone(),
             synced: rows,
             copies: VecDeque::new(),
             events: BTreeMap::new(),
             unavailable: BTreeMap::new(),
+            side_events: BTreeMap::new(),
         }
     }
 
@@ -106,6 +115,9 @@ impl Disk {
     pub(super) fn write(&mut self, changes: &[Change]) -> Vec<Item> {
         for change in changes {
             match change {
+                Change::Event { conversation, seq, encoded, .. } if *conversation != self.conversation => {
+                    self.side_events.insert((*conversation, *seq), encoded.clone());
+                }
                 Change::Event { seq, refers_to, encoded, .. } => {
                     self.events.insert(*seq, (*refers_to, encoded.clone()));
                 }
@@ -166,7 +178,7 @@ impl Disk {
         let at = usize::try_from(rng.below(self.copies.len() as u64)).unwrap_or(0);
         let Some(mut rows) = self.copies.get(at).cloned() else { return false };
         if bug == Some(Bug::TornCopy) {
-            rows.conversation.clone_from(&self.written.conversation);
+            rows.conversations.clone_from(&self.written.conversations);
         }
         rows.writer = new_writer.unwrap_or(rows.writer);
         (self.written, self.synced) = (rows.clone(), rows);
@@ -184,15 +196,27 @@ impl Disk {
     }
 
     pub(super) fn cursor(&self) -> Seq {
-        self.written.conversation.as_ref().map_or(Seq(0), |row| row.held.cursor)
+        self.written.conversations.get(&self.conversation).map_or(Seq(0), |row| row.held.cursor)
+    }
+
+    /// Returns the unread messages among the stored events of a conversation.
+    fn unread(&self, row: &ConversationRow, me: AccountId) -> Unread {
+        let stored = |seq| match self.events.get(&seq) {
+            Some((_, encoded)) if row.id == self.conversation => Some(encoded),
+            _ => self.side_events.get(&(row.id, seq)),
+        };
+        let mut unread = Unread::default();
+        for encoded in (row.read.0 + 1..=row.held.cursor.0).map(Seq).filter_map(stored) {
+            if let Ok(event) = Event::decode_body(encoded.clone()) {
+                unread.newer(&event, me);
+            }
+        }
+        unread
     }
 
     pub(super) fn load(&self, account: AccountRow) -> Loaded {
-        let rows = self.written.clone();
-        let Some(row) = rows.conversation else {
-            return Loaded { account: Some(account), writer: rows.writer, ..Loaded::default() };
-        };
-        let conversation = row.id;
+        let (rows, conversation) = (self.written.clone(), self.conversation);
+        let unread = rows.conversations.values().map(|row| (row.id, self.unread(row, account.account))).collect();
         Loaded {
             account: Some(account),
             writer: rows.writer,
@@ -203,7 +227,8 @@ impl Disk {
                 .collect(),
             numbers: rows.numbers.into_iter().map(|(writer, last)| (conversation, writer, last)).collect(),
             inbox: rows.inbox.into_iter().collect(),
-            conversations: vec![row],
+            conversations: rows.conversations.into_values().map(Rc::unwrap_or_clone).collect(),
+            unread,
             last_local: rows.last_local,
             ..Loaded::default()
         }

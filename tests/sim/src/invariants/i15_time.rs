@@ -39,7 +39,8 @@ impl Invariant for Time {
                 self.sent_ms.entry((*conversation, *writer, *post_no)).or_insert(now_ms);
             }
             Record::ClocksUnclear { .. } => self.begins_ms = None,
-            Record::Arrived { client, from, message: Some(message), .. } => {
+            Record::Arrived { client, from, message: Some(message), .. }
+            | Record::Inlined { client, seq: from, message } => {
                 let conversation = self.conversations.get(client).copied().unwrap_or_default();
                 if message.time_ms > now_ms + BOUND_MS {
                     let ahead = message.time_ms - now_ms;

@@ -34,7 +34,8 @@ impl Invariant for Kept {
             Record::PostEnded { conversation, writer, post_no, end: PostEnd::Posted(seq), .. } => {
                 self.acknowledged.entry(*conversation).or_default().insert(*seq, (*writer, *post_no));
             }
-            Record::Arrived { client, from, message: Some(message), .. } => {
+            Record::Arrived { client, from, message: Some(message), .. }
+            | Record::Inlined { client, seq: from, message } => {
                 self.read.entry(*client).or_default().insert(*from, (message.writer, message.post_no));
             }
             Record::Arrived { client, from, to, message: None } => {

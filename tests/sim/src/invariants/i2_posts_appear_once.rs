@@ -77,7 +77,8 @@ impl Invariant for Once {
             Record::PostEnded { conversation, writer, post_no, end: PostEnd::Posted(seq), .. } => {
                 return self.at((*conversation, *writer, *post_no), *seq);
             }
-            Record::Arrived { client, from, message: Some(message), .. } => {
+            Record::Arrived { client, from, message: Some(message), .. }
+            | Record::Inlined { client, seq: from, message } => {
                 if let Some(conversation) = self.conversations.get(client).copied() {
                     return self.found(conversation, *from, message);
                 }

@@ -34,7 +34,8 @@ impl Invariant for OneOrder {
             Record::Client { client, conversation, .. } => {
                 self.conversations.insert(*client, *conversation);
             }
-            Record::Arrived { client, from, message: Some(message), .. } => {
+            Record::Arrived { client, from, message: Some(message), .. }
+            | Record::Inlined { client, seq: from, message } => {
                 if let Some(conversation) = self.conversations.get(client).copied() {
                     return self.found(conversation, *from, message);
                 }

@@ -48,7 +48,15 @@ impl Invariant for Contiguous {
                     return Err(format!("client {} received seqs {from} to {to} after {stream}", client.0));
                 }
                 *stream = *to;
-                self.cursors.insert(*client, *to);
+                // An inbox entry may have overtaken the stream.
+                let cursor = self.cursors.entry(*client).or_default();
+                *cursor = (*cursor).max(*to);
+            }
+            Record::Inlined { client, seq, .. } => {
+                let cursor = self.cursors.insert(*client, *seq).unwrap_or_default();
+                if *seq != cursor.next() {
+                    return Err(format!("client {} appended seq {seq} of an entry after {cursor}", client.0));
+                }
             }
             _ => {}
         }

@@ -88,7 +88,8 @@ impl Invariant for Refused {
                 }
                 self.ended.insert(post, *client);
             }
-            Record::Arrived { client, from, message: Some(message), .. } => {
+            Record::Arrived { client, from, message: Some(message), .. }
+            | Record::Inlined { client, seq: from, message } => {
                 let Some((account, conversation)) = self.clients.get(client).copied() else { return Ok(()) };
                 if !self.may_see(conversation, account, *from) {
                     return Err(format!(

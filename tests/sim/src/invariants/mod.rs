@@ -7,6 +7,7 @@ mod i11_receipts;
 mod i12_liveness;
 mod i14_gates;
 mod i15_time;
+mod i16_lists;
 mod i1_acknowledged_posts_are_kept;
 mod i2_posts_appear_once;
 mod i3_one_order;
@@ -55,6 +56,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(i12_liveness::Liveness::default()),
         Box::new(i14_gates::Gates::default()),
         Box::new(i15_time::Time::default()),
+        Box::new(i16_lists::Lists),
         Box::new(commands_once::CommandsOnce::default()),
         Box::new(results::Results::default()),
         Box::new(heartbeats::Heartbeats),

@@ -83,7 +83,8 @@ impl Invariant for Results {
                 self.clients.insert(client, (account, conversation));
             }
             Record::PostSynced { client, digest } => _ = self.synced.insert((client, digest)),
-            Record::Arrived { client, from, message: Some(message), .. } => {
+            Record::Arrived { client, from, message: Some(message), .. }
+            | Record::Inlined { client, seq: from, message } => {
                 self.arrived.insert((client, from), message);
             }
             Record::Receipt { conversation, account, read, .. } => {

@@ -55,6 +55,7 @@ impl Running {
             self.unflushed.push(index);
         }
         self.unflushed.push(batch);
+        self.publish_to_inboxes(partition, &effects, context).map_err(|error| error.to_string())?;
         let answered = self.publish(partition, effects, context)?;
         Ok(Applied { index, term, state_hash, answered })
     }

@@ -67,6 +67,13 @@ pub(super) struct Session {
     confirmed: bool,
 }
 
+impl Session {
+    /// Returns whether the session sends the events of a conversation to this device.
+    pub(super) fn carries(&self, actor: Actor, conversation: ConversationId) -> bool {
+        self.open && self.actor == actor && self.conversation == conversation
+    }
+}
+
 fn failed(error: &ReadError) -> String {
     error.to_string()
 }
@@ -94,6 +101,10 @@ impl Running {
             }
             return self.try_open(session, context);
         }
+        if let ToNode::Inbox(actor, open) = &message {
+            self.open_inbox(session, *actor, open, context);
+            return Ok(());
+        }
         if let ToNode::Request(id, conversation, command) = message {
             let partition = ShardMap::even(context.plan.partitions).of_conversation(conversation);
             let waiter = Waiter::Request(session, id);
@@ -111,7 +122,7 @@ impl Running {
         };
         let partition = ShardMap::even(context.plan.partitions).of_conversation(conversation);
         match message {
-            ToNode::Open { .. } | ToNode::Request(..) => {}
+            ToNode::Open { .. } | ToNode::Request(..) | ToNode::Inbox(..) => {}
             ToNode::Confirm if context.bug == Some(Bug::StaleConfirm) => {
                 return self.confirm(session, partition, (conversation, writer), context);
             }
@@ -354,7 +365,7 @@ impl Running {
         let partition = ShardMap::even(context.plan.partitions).of_conversation(session.conversation);
         let row = read::conversation(&self.store, partition, session.conversation).map_err(|error| failed(&error))?;
         let member = read::member(&self.store, partition, session.conversation, session.actor.account);
-        let (Some(row), Some(_)) = (row, member.map_err(|error| failed(&error))?) else {
+        let (Some(row), Some(member)) = (row, member.map_err(|error| failed(&error))?) else {
             if session.confirmed {
                 // The session continues, so that the owner can create the conversation on it.
                 self.send(id, ToClient::Closed(ErrorCode::NotFound), context);
@@ -372,7 +383,7 @@ impl Running {
         if let Some(session) = self.sessions.get_mut(&id) {
             session.open = true;
         }
-        self.send(id, ToClient::Opened { last, head: row.head }, context);
+        self.send(id, ToClient::Opened { last, head: row.head, role: member.role, read: member.read }, context);
         self.feed(id, partition, context)
     }
 

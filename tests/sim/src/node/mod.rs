@@ -11,6 +11,7 @@ mod data_dir;
 mod directory;
 mod duties;
 mod edge;
+mod inbox;
 mod joining;
 mod leaderships;
 mod snapshots;
@@ -50,6 +51,7 @@ use directory::Machine;
 pub use directory::founded;
 use duties::{Report, Watch};
 use edge::{Session, Waiter};
+use inbox::Inboxes;
 use joining::Process;
 pub use joining::Waits;
 use leaderships::Leaderships;
@@ -101,6 +103,12 @@ pub enum NodeEvent {
     Flushed,
     Client(SessionId, ToNode),
     SessionGone(SessionId),
+    /// A read or a wait of an inbox has ended.
+    Inbox(SessionId),
+    /// The read pool is full for this time.
+    FullReads(u64),
+    /// A command of a program that is not simulated, for a partition with conversations.
+    Propose(PartitionId, Bytes),
     /// An operator hands over all leaderships to a node.
     Transfer(NodeId),
     /// The node sends its report and checks its leaderships.
@@ -186,6 +194,7 @@ struct Running {
     next_ticket: u64,
     tickets: BTreeMap<u64, Waiter>,
     sessions: BTreeMap<SessionId, Session>,
+    inboxes: Inboxes,
     /// Linearizable reads in progress.
     reads: BTreeMap<u64, edge::Reader>,
 }
@@ -342,6 +351,7 @@ impl Node {
             steady,
             machines,
             writers: (0..=context.plan.partitions).map(|_| Writer::default()).collect(),
+            inboxes: Inboxes::new(&store, context.plan.partitions)?,
             store,
             unflushed: Vec::new(),
             map,
@@ -441,7 +451,13 @@ impl Node {
                 self.notify_core(Event::Flushed(durable));
             }
             NodeEvent::Client(session, message) => running.client(session, message, context)?,
-            NodeEvent::SessionGone(session) => _ = running.sessions.remove(&session),
+            NodeEvent::SessionGone(session) => {
+                running.sessions.remove(&session);
+                running.inboxes.close(session);
+            }
+            NodeEvent::Inbox(session) => running.wake_inbox(session, context).map_err(|error| error.to_string())?,
+            NodeEvent::FullReads(for_us) => running.inboxes.full_until_us = context.now_us + for_us,
+            NodeEvent::Propose(partition, command) => _ = running.take(partition, command, Waiter::Operator, context),
             NodeEvent::Transfer(to) => {
                 let partitions: Vec<PartitionId> = running.machines.keys().copied().collect();
                 for partition in partitions {

@@ -400,6 +400,7 @@ impl Node {
             replace(&running.store, partition, &staged.rows)?;
             let machine = PartitionMachine::load(&running.store, partition).map_err(|error| error.to_string())?;
             running.machines.insert(partition, Machine::Conversations(Box::new(machine)));
+            running.reset_inboxes(partition, context)?;
         }
         self.data.installed.insert(partition, install.clone());
         let Some(running) = &mut self.running else { return Ok(()) };

@@ -4,6 +4,7 @@ use rove_protocol::ids::{AccountId, NodeId};
 
 use super::{World, WorldEvent};
 use crate::client::{Client, ClientAction, ClientContext, Group};
+use crate::faults::Fault;
 use crate::node::NodeEvent;
 use crate::options::Plan;
 use crate::wire::{SessionId, ToNode};
@@ -30,13 +31,17 @@ impl ClientConnection {
 impl World {
     pub(super) fn with_client(&mut self, at: usize, work: impl FnOnce(&mut Client, &mut ClientContext<'_>)) {
         let nodes = self.present();
+        let has_side_groups = self.plan.faults.has(Fault::SideGroups);
+        // Without posts that wait, a client stays at a node that falls behind.
+        let only_reads = has_side_groups && at + 1 == self.clients.len();
         let mut context = ClientContext {
             now_us: self.queue.now_us(),
             rng: &mut self.rng,
             nodes: &nodes,
             next_name: &mut self.next_name,
-            active: self.active,
+            active: self.active && !only_reads,
             lively: !self.healed,
+            cuts_inbox: has_side_groups && self.plan.faults.has(Fault::ClientCut) && !self.healed,
             bug: self.options.bug,
             actions: Vec::new(),
         };

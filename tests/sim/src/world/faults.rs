@@ -76,6 +76,9 @@ impl World {
                 self.node(id).slow_store = self.rng.pick(&writers);
                 self.queue.after(lasts, WorldEvent::Cure(Cure::QuickStore(id)));
             }
+            Fault::FullReads => self.deliver_event(id, None, NodeEvent::FullReads(lasts)),
+            // They change all the time.
+            Fault::SideGroups => {}
             Fault::Clock => self.jump_clock(id),
             Fault::Transfer => {
                 let to = self.rng.pick(&nodes).unwrap_or(id);

@@ -7,6 +7,7 @@ mod ending;
 mod faults;
 mod gates;
 mod joining;
+mod lists;
 mod members;
 mod stops;
 
@@ -62,6 +63,7 @@ enum WorldEvent {
     DiskGoesBack(NodeId, Box<DataDir>),
     Fault,
     Cure(Cure),
+    SideGroups,
     ClientWake(usize),
     ClientReceives(SessionId, ToClient),
     ClientLost(SessionId),
@@ -114,6 +116,8 @@ pub struct World {
     deferred: BTreeMap<NodeId, Vec<(Option<u64>, NodeEvent)>>,
     clients: Vec<Client>,
     client_connections: BTreeMap<SessionId, ClientConnection>,
+    /// The number of side groups whose creation was requested.
+    side_groups: u64,
     nemesis: Nemesis,
     fired: Fired,
     checker: Checker,
@@ -151,6 +155,7 @@ impl World {
             deferred: BTreeMap::new(),
             clients,
             client_connections: BTreeMap::new(),
+            side_groups: 0,
             nemesis: Nemesis::new(plan.faults),
             fired: Fired::default(),
             checker: Checker::default(),
@@ -178,6 +183,9 @@ impl World {
             world.queue.after(world.rng.below(FIRST_START_US), WorldEvent::Restart(id));
         }
         world.queue.after(0, WorldEvent::Links);
+        if world.plan.faults.has(Fault::SideGroups) {
+            world.queue.after(FIRST_START_US, WorldEvent::SideGroups);
+        }
         // Some faults happen while the cluster is formed.
         let first_fault = world.rng.below(1_000_000 + world.plan.fault_every_us);
         world.queue.after(first_fault, WorldEvent::Fault);
@@ -206,7 +214,7 @@ impl World {
         if !self.checker.has_failed() {
             self.heal();
             let begun_us = self.queue.now_us();
-            let mut all_may_post_since = begun_us;
+            let (mut all_may_post_since, mut is_settled) = (begun_us, false);
             let cursors: Vec<Seq> = self.clients.iter().map(Client::cursor).collect();
             while self.queue.now_us() < begun_us + HEAL_WITHIN_US && !self.checker.has_failed() {
                 // A client may still wait for its group, or for its next attempt to connect.
@@ -218,10 +226,14 @@ impl World {
                 self.step();
                 if !self.active && self.is_settled() {
                     self.record(Record::Settled);
+                    is_settled = true;
                     break;
                 }
             }
             self.read_everything();
+            if is_settled {
+                self.record_lists();
+            }
         }
         let end = self.describe();
         let report = Report {
@@ -286,6 +298,7 @@ impl World {
                     self.cure(cure);
                 }
             }
+            WorldEvent::SideGroups => self.change_side_groups(),
             WorldEvent::ClientWake(at) => {
                 self.with_client(at, Client::wake);
                 let every = self.plan.post_every_us;

@@ -53,6 +53,11 @@ impl Device {
                 self.delayed.push((context.now_us + context.rng.below(2_000_000), Event::Received { stream, bytes }));
                 return;
             }
+            Method::MarkDelivered => {
+                let bytes = response(id, Ok(Vec::new()));
+                self.delayed.push((context.now_us, Event::Received { stream, bytes }));
+                return;
+            }
             _ => return,
         };
         match (command, self.connections.get(&connection)) {

@@ -5,16 +5,13 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use rove_client_core::client::{ConnectionId, Event, StreamId};
-use rove_protocol::extension::Extensions;
 use rove_protocol::frame::{datagram_frames, put_frame};
-use rove_protocol::ids::{NodeId, PartitionId, Seq, WriterId};
+use rove_protocol::ids::{NodeId, Seq, WriterId};
 use rove_protocol::message::{
     Alternative, Body, Closed, Confirmed, ControlUp, ConversationUp, DatagramUp, Event as LogEvent, Fence, GoAway,
-    HeartbeatAck, InboxLine, InboxSynced, Limits, Message as _, Opened, Post, Receipt, Unavailable, Welcome,
+    HeartbeatAck, InboxUp, Limits, Message as _, Opened, Post, Receipt, Unavailable, Welcome,
 };
-use rove_protocol::registry::{
-    ConversationKind, ErrorCode, FrameType, MINOR, Role, StreamMode, StreamType, UnavailableReason,
-};
+use rove_protocol::registry::{ErrorCode, FrameType, MINOR, StreamMode, StreamType, UnavailableReason};
 
 use super::{Device, Stream, place};
 use crate::client::{ClientAction, ClientContext, digest, message_of};
@@ -47,7 +44,13 @@ impl Device {
                     Ok(_) => {}
                     Err(error) => self.wrong(&format!("sent an invalid frame: {error}"), context),
                 },
-                Some(StreamType::Inbox) => InboxSynced { version: 1 }.put_frame(&mut answer),
+                Some(StreamType::Inbox) => {
+                    if let (Ok(Some(InboxUp::InboxOpen(open))), Some((_, session))) =
+                        (InboxUp::decode(frame), self.connections.get(&connection))
+                    {
+                        context.actions.push(ClientAction::Send(*session, ToNode::Inbox(self.actor, open)));
+                    }
+                }
                 // A restored client counts its unread messages with pages of history. It must also
                 // work without them.
                 Some(StreamType::Fetch) => {
@@ -84,6 +87,8 @@ impl Device {
     fn say(&mut self, id: StreamId, frame: ConversationUp, context: &mut ClientContext<'_>) {
         let Some(stream) = self.streams.get_mut(&id) else { return };
         match frame {
+            // A side group gets no answer, so that the device has to rely on its inbox.
+            ConversationUp::Open(open) if open.conversation != self.conversation => {}
             ConversationUp::Open(open) => {
                 let Some((node, _)) = self.connections.get(&stream.connection).copied() else { return };
                 let session = context.name();
@@ -96,6 +101,7 @@ impl Device {
                 let open = ToNode::Open { actor, conversation, writer, after, seen, fence };
                 context.actions.push(ClientAction::Send(session, open));
             }
+            _ if stream.session.is_none() => {}
             ConversationUp::Confirm(_) => {
                 let call = context.name();
                 stream.confirming = Some(call);
@@ -147,9 +153,16 @@ impl Device {
         message: ToClient,
         context: &mut ClientContext<'_>,
     ) {
-        if let ToClient::Response(id, code) = message {
-            return self.respond(session, id, code, context);
-        }
+        let message = match message {
+            ToClient::Response(id, code) => return self.respond(session, id, code, context),
+            ToClient::Inbox(frames) => return self.receive_inbox(session, frames, context),
+            // The first entry has overtaken this answer. The client would compare the logs, for
+            // which the simulated nodes serve no pages.
+            ToClient::Closed(ErrorCode::NotFound) if self.look(|conv| conv.row.held.head) > Some(Seq(0)) => {
+                ToClient::Closed(ErrorCode::Unavailable)
+            }
+            message => message,
+        };
         let found = self.streams.iter().find(|(_, stream)| stream.session == Some(session));
         let found = found.map(|(id, stream)| (*id, stream.connection, stream.writer));
         let Some((stream, connection, writer)) = found else { return };
@@ -179,16 +192,10 @@ impl Device {
     fn frame(&mut self, writer: WriterId, message: ToClient, context: &mut ClientContext<'_>) -> Option<Vec<u8>> {
         let client = self.id;
         Some(match message {
-            ToClient::Opened { last, head } => Opened {
-                head,
-                last_post_no: last,
-                mode: StreamMode::Live,
-                epoch: 1,
-                role: Role::Member,
-                read: Seq(0),
-                member_count: 2,
+            ToClient::Opened { last, head, role, read } => {
+                Opened { head, last_post_no: last, mode: StreamMode::Live, epoch: 1, role, read, member_count: 2 }
+                    .to_frame()
             }
-            .to_frame(),
             ToClient::Confirmed { last, head } => Confirmed { head, last_post_no: last }.to_frame(),
             ToClient::Fence(number) => Fence { number, raise: false }.to_frame(),
             ToClient::Event(seq, body) => {
@@ -224,7 +231,7 @@ impl Device {
                 context.record(Record::Receipt { client: Some(client), node: None, conversation, account, read, head });
                 Receipt { account, delivered: read, read }.to_frame()
             }
-            ToClient::Response(..) => return None,
+            ToClient::Response(..) | ToClient::Inbox(_) => return None,
             ToClient::Closed(code) => Closed { code, last_seq: Seq(0) }.to_frame(),
         })
     }
@@ -235,25 +242,6 @@ impl Device {
         let alternatives = alternatives(node, context);
         let going = GoAway { code: ErrorCode::GoingAway, deadline_ms: 10_000, alternatives };
         self.on_stream(connection, StreamType::Control, going.to_frame(), context);
-    }
-
-    pub(super) fn send_inbox_entry(&mut self, context: &mut ClientContext<'_>) {
-        let line = InboxLine {
-            conversation: self.conversation,
-            partition: PartitionId(1),
-            kind: ConversationKind::Group,
-            role: Role::Member,
-            title: String::new(),
-            peer: rove_protocol::ids::AccountId(0),
-            head: Seq(0),
-            last_message_id: rove_protocol::ids::MessageId(0),
-            read: Seq(0),
-            event: None,
-            extensions: Extensions::default(),
-        };
-        for connection in self.connections.keys().copied().collect::<Vec<_>>() {
-            self.on_stream(connection, StreamType::Inbox, line.to_frame(), context);
-        }
     }
 
     pub(super) fn on_stream(
