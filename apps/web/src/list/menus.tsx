@@ -53,10 +53,10 @@ async function markRead({ id, last, unreadMentions }: ConversationSummary): Prom
 }
 
 export const DURATIONS: Choices<number> = [
-  [HOUR_MS, "1 hour"],
-  [8 * HOUR_MS, "8 hours"],
-  [DAY_MS, "1 day"],
-  [7 * DAY_MS, "1 week"],
+  [HOUR_MS, t("1 hour")],
+  [8 * HOUR_MS, t("8 hours")],
+  [DAY_MS, t("1 day")],
+  [7 * DAY_MS, t("1 week")],
 ];
 
 function MuteDialog({ id }: { id: string }) {
