@@ -31,7 +31,7 @@ fn expected(who: Who, call: Call, which: Which) -> ErrorCode {
         Who::RevokedDevice | Who::Suspended => ErrorCode::Revoked,
         _ if may(who, call.needs(), which) => ErrorCode::None,
         // A wrong secret gets the same answer for everybody.
-        _ if call == Call::Method(Method::Join) => ErrorCode::NotFound,
+        _ if matches!(call, Call::Method(Method::Join | Method::PreviewLink)) => ErrorCode::NotFound,
         Who::FormerMember | Who::ReadOnly if which == Which::Others => ErrorCode::Forbidden,
         // A stranger must not learn that the conversation exists.
         _ => ErrorCode::NotFound,

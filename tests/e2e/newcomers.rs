@@ -4,14 +4,19 @@
 
 use rove_client::ids::Seq;
 use rove_client::registry::{ErrorCode, Role};
-use rove_client::{Attachment, Bytes, Content, History, LinkOptions, Outcome, PostOptions};
+use rove_client::{Attachment, Bytes, Content, Conversation, History, LinkOptions, Outcome, PostOptions};
 use rove_protocol::limits;
 use rove_tests::people::sign_up;
-use rove_tests::talk::{say, texts, wait_for_events};
+use rove_tests::talk::{say, wait_for_events};
 use rove_tests::{Server, answered};
 use serde_json::{Value, json};
 
 use crate::actions::Rove;
+
+async fn texts(conversation: &Conversation) -> Vec<String> {
+    let items = conversation.items(50).await.unwrap();
+    items.iter().filter_map(|item| item.text()).map(str::to_owned).collect()
+}
 
 /// Returns a GIF of 512 × 512 random pixels, whose JPEG is large.
 fn noise() -> Bytes {
@@ -58,8 +63,7 @@ async fn a_newcomer_reads_the_shared_messages_files_and_threads_only() {
     assert_eq!((summary.unread, summary.settings.pins()), (0, vec![notes]));
     let at_bob = bob.open_conversation(id).await.unwrap();
     wait_for_events(&at_bob, summary.head).await;
-    let shown = texts(&at_bob).await;
-    assert!(shown.contains(&"welcome".to_owned()) && !shown.contains(&"secret notes".to_owned()), "{shown:?}");
+    assert_eq!(texts(&at_bob).await, ["shared notes", "welcome"]);
     assert!(matches!(at_bob.items(50).await.unwrap()[0].content, Content::Created { .. }));
     assert_eq!(at_bob.message(notes).await.unwrap().unwrap().replies.unwrap().count, 1);
     assert_eq!(at_bob.read_file(notes, 0, 0..100).await.unwrap(), "la la");

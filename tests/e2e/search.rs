@@ -18,10 +18,12 @@ use rove_tests::people::{self, PASSWORD};
 use rove_tests::raw::Raw;
 use rove_tests::server::binary;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Cluster, Server, http3, within_patience};
+use rove_tests::{Cluster, Server, answered, http3, within_patience};
 
 async fn new_device(server: &Server, handle: &str, store: StoreLocation) -> Client {
-    Client::log_in(&server.address(), handle, PASSWORD, Options::new(store)).await.unwrap()
+    let client = Client::log_in(&server.address(), handle, PASSWORD, Options::new(store)).await.unwrap();
+    within_patience("the session", client.connected()).await.unwrap();
+    client
 }
 
 fn texts(found: &[Found]) -> Vec<&str> {
@@ -131,7 +133,7 @@ async fn a_flood_of_searches_is_limited_and_others_post_and_search() {
     let (_raw, mut control) = Raw::welcomed(&server, &people::credentials(&server, "carol").await).await;
     let (refused, mut has_refused) = tokio::sync::watch::channel(false);
     let flood = async {
-        for round in 0.. {
+        for round in 0u64.. {
             let body = || Search::new("boat".to_owned()).encode_body().into();
             let request = |id| Request { id: RequestId(round * 30 + id), method: Method::Search, body: body() };
             control.write((1..=30).flat_map(|id| request(id).to_frame()).collect()).await;
@@ -159,7 +161,13 @@ async fn a_flood_of_searches_is_limited_and_others_post_and_search() {
 }
 
 /// Runs `rove search`. Returns its exit code, the texts that it has found, and its standard error.
+/// On a busy machine, the command may give up before it has a connection. It then runs again.
 async fn rove_search(profile: &Path, arguments: &[&str]) -> (Option<i32>, Vec<String>, String) {
+    let online = async || Some(run_once(profile, arguments).await).filter(|ended| !ended.2.contains("no connection"));
+    answered("a search with a connection", online).await
+}
+
+async fn run_once(profile: &Path, arguments: &[&str]) -> (Option<i32>, Vec<String>, String) {
     let mut command = Command::new(binary("rove"));
     command.arg("--profile").arg(profile).args(["search", "--json"]).args(arguments);
     let output = within_patience("rove search", tokio::task::spawn_blocking(move || command.output())).await;

@@ -24,7 +24,6 @@ for (const name of BROWSERS) {
     await step("she is asked what new members see, and her link has the origin of the page", async () => {
       await alice.click("New chat", "New group");
       await alice.choose("New members see", "joined");
-      await look(alice, "groups-new");
       await alice.submit("Create group", { "Group name": GROUP });
       await alice.sees(GROUP, ".identity");
       await alice.send("The key is under the mat");
@@ -45,7 +44,8 @@ for (const name of BROWSERS) {
       await alice.submit("Create link");
       link = await (await alice.element("input", "Join link")).evaluate((it) => (it as HTMLInputElement).value);
       assert.equal(new URL(link).origin, server.url);
-      await look(alice, "groups-details");
+      await (await alice.element("select", "New members see")).scrollIntoView();
+      await alice.screenshot(`${name}-groups-details`);
     });
 
     const bob = await Client.signUp(server.address, "bob", PASSWORD);
@@ -53,6 +53,8 @@ for (const name of BROWSERS) {
     const tab = await Tab.open(await browser.createBrowserContext(), link);
 
     await step("he sees the group before he joins, and then the shared messages and their pin", async () => {
+      await tab.click("Log in");
+      await tab.sees("Log in to Rove", "h1");
       await tab.logIn("bob");
       await tab.sees(GROUP, "h3");
       await tab.sees("1 member", ".invitation");

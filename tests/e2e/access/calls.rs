@@ -6,9 +6,10 @@ use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::{RequestId, Seq, WriterId};
 use rove_protocol::message::{
     AccountRef, AnswerRequest, Block, Body as _, ChangeMembers, ChangeSettings, Confirm, ConversationDown,
-    CreateDirect, CreateGroup, Fence, Fetch, FetchDown, FetchRelated, FindAccounts, GetAccounts, GetConversation,
-    GetPrivacy, GetProfiles, HandleRef, Join, Mark, MarkThread, MemberChange, Message as _, NewTokens, Open,
-    RegisterPush, Report, Request, SetPreferences, SetPrivacy, SetProfile, Watch,
+    CreateDirect, CreateGroup, CreateGroupWith, Delivered, Fence, Fetch, FetchDown, FetchRelated, FindAccounts,
+    FindPeople, GetAccounts, GetConversation, GetPrivacy, GetProfiles, GetThreads, HandleRef, Join, Mark,
+    MarkDelivered, MarkThread, MemberChange, Message as _, NewTokens, Open, PreviewLink, RegisterPush, Report, Request,
+    Search, SetPreferences, SetPrivacy, SetProfile, Watch,
 };
 use rove_protocol::registry::{
     Anchor, ErrorCode, FrameType, Method, PushService, ReportReason, RequestAnswer, Role, Setting, StreamType,
@@ -57,13 +58,16 @@ impl Call {
 
     pub(super) fn needs(self) -> Needs {
         match self {
-            Self::Method(Method::CreateDirect | Method::CreateGroup | Method::Block) => Needs::Peer,
+            Self::Method(Method::CreateDirect | Method::CreateGroup | Method::CreateGroupWith | Method::Block) => {
+                Needs::Peer
+            }
             Self::Method(Method::GetConversation | Method::Report | Method::SetPreferences)
             | Self::Frame(FrameType::Open | FrameType::Fetch | FrameType::FetchRelated) => Needs::History,
             Self::Method(Method::ChangeMembers | Method::ChangeSettings) | Self::Frame(FrameType::Post) => Needs::Role,
-            Self::Method(Method::Join | Method::MarkThread | Method::AnswerRequest) | Self::Frame(_) => {
-                Needs::Membership
-            }
+            Self::Method(
+                Method::Join | Method::PreviewLink | Method::MarkThread | Method::AnswerRequest | Method::FindPeople,
+            )
+            | Self::Frame(_) => Needs::Membership,
             Self::Method(_) => Needs::Session,
         }
     }
@@ -192,7 +196,21 @@ impl Cast {
                 ChangeSettings { conversation, changes: vec![Setting::Title.to_text("Mine")].into() }.encode_body()
             }
             Method::Join => Join { conversation, secret: [0; 16] }.encode_body(),
+            Method::CreateGroupWith => {
+                let members = vec![MemberChange { account, role: Role::Member }].into();
+                CreateGroupWith { nonce: fresh(), title: "New".to_owned(), members, shares_history: true }.encode_body()
+            }
+            Method::PreviewLink => PreviewLink { conversation, secret: [0; 16], offset: 0 }.encode_body(),
+            Method::Search => Search::new("boat".to_owned()).encode_body(),
+            Method::GetThreads => GetThreads { limit: 1, cursor: bytes::Bytes::new() }.encode_body(),
             Method::MarkThread => MarkThread { conversation, thread: Seq(0), read: Seq(1), follow: None }.encode_body(),
+            Method::FindPeople => {
+                FindPeople { text: String::new(), conversation: Some(conversation), skip: 0, limit: 1 }.encode_body()
+            }
+            Method::MarkDelivered => {
+                let conversations = vec![Delivered { conversation, delivered: Seq(1) }].into();
+                MarkDelivered { conversations }.encode_body()
+            }
             Method::SetPrivacy => SetPrivacy::default().encode_body(),
             Method::GetPrivacy => GetPrivacy {}.encode_body(),
             Method::NewTokens => NewTokens::default().encode_body(),

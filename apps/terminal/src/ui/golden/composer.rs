@@ -17,7 +17,7 @@ fn a_slash_opens_a_menu_that_typing_filters() {
 
 #[test]
 fn the_words_of_other_chats_find_their_commands() {
-    for (word, found) in [("dm", "/open"), ("invite", "/link"), ("rename", "/title"), ("thread", "/select")] {
+    for (word, found) in [("dm", "/open"), ("invite", "/link"), ("rename", "/title"), ("reply", "/select")] {
         assert_eq!(command::find(word)[0].word, found);
     }
 }
