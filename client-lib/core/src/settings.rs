@@ -62,7 +62,7 @@ pub enum SettingChange {
     Keep(Option<u64>),
     /// `None` revokes the link. In a timeline, the secret is all zeros.
     Link(Option<JoinLink>),
-    /// Only in a timeline: the id of a setting without a variant here, such as [`Setting::History`].
+    /// Only in a timeline: the id of a setting without a variant, such as [`Setting::History`].
     Unknown(u32),
 }
 

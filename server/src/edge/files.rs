@@ -1,4 +1,4 @@
-//! Asks the voters for the files of a command before it is proposed, and reads the picture of a group.
+//! Asks the voters for the files of a command before it is proposed, and reads group pictures.
 
 use std::fmt::Debug;
 use std::sync::Arc;

@@ -16,7 +16,7 @@ import { moveFocus } from "../ui/menu.tsx";
 const PAGE = 20;
 /** The server counts no further. */
 const MOST_UNREAD = 32;
-/** 30 s: the inbox tells only of the first unread reply of a thread, so the list asks for the rest. */
+/** 30 s: the inbox names only the first unread reply of a thread, so the list asks again. */
 const REFRESH_MS = 30_000;
 
 export function Threads() {

@@ -334,8 +334,8 @@ impl MemberRow {
     /// The end of a range of hidden events that still grows.
     pub const OPEN: Seq = Seq(u64::MAX);
 
-    /// Returns whether the account may see an event. [`read::visible`](super::read::visible) has the
-    /// same rule as ranges.
+    /// Returns whether the account may see an event. [`read::visible`](super::read::visible) has
+    /// the same rule as ranges.
     #[must_use]
     pub fn may_see(&self, seq: Seq) -> bool {
         let is_in = |ranges: &[(Seq, Seq)]| ranges.iter().any(|(first, last)| (*first..=*last).contains(&seq));
