@@ -28,7 +28,7 @@ export interface Offer {
 
 const SHOWN = 6;
 
-/** 200: the page loads the names of all members up to this size. The server searches larger groups. */
+/** 200: up to this size, the page loads all names. The server searches larger groups. */
 const SMALL_GROUP = 200;
 
 const EVERYONE: Account = { id: "everyone", handle: "everyone", name: t("Everyone here"), isDeleted: false };
@@ -37,7 +37,7 @@ const EVERYONE: Account = { id: "everyone", handle: "everyone", name: t("Everyon
 const found = signal<{ chat: Chat; typed: string; accounts?: Account[] }>();
 let isSearching = false;
 
-/** Asks the server, one search at a time. Its answer draws the composer again, which asks for later letters. */
+/** Runs one search at a time. Its answer draws the composer, which asks for later letters. */
 function search(chat: Chat, typed: string): void {
   const last = found.peek();
   if (isSearching || (last?.chat === chat && last.typed === typed)) return;
@@ -51,7 +51,7 @@ function search(chat: Chat, typed: string): void {
     });
 }
 
-/** Returns whether the folded letters begin a word of an account's names. In Chinese, any letter does. */
+/** Returns whether the letters begin a word of the names. Some scripts attach their words. */
 function matches({ handle, name }: Account, typed: string): boolean {
   const names = fold(`${handle} ${name}`);
   if (/^[\u0590-\uffff]/.test(typed)) return names.includes(typed);
