@@ -18,9 +18,11 @@ use crate::error::Error;
 use crate::search::history::{Cursor, Source, found, position};
 use crate::search::{Filters, Found, Partial, Query, SearchQuery, SearchResults, Wanted};
 
-/// How long a step waits for a connection: an app that has just started has one by then.
+/// How long a step waits for a connection: an app that has just started, or has lost its node, has
+/// one by then.
 const CONNECT_MS: u64 = 3_000;
-const POLL_MS: u64 = 20;
+/// How often a step looks at the connection.
+const POLL_MS: u64 = 50;
 
 impl<S: Shell> Api<S> {
     /// Takes one step of a search. `stored` returns the matches in the store that the app may see
@@ -81,17 +83,28 @@ impl<S: Shell> Api<S> {
 
     /// Returns the response, or why the server cannot search.
     async fn search_server(&self, search: &Search) -> Result<Result<SearchPage, Partial>, Error> {
-        let mut waited_ms = 0;
-        while self.0.look(|core| core.session_id().is_none() && !core.is_closed()) {
-            if waited_ms >= CONNECT_MS {
+        let (mut reply, mut offline_ms) = (None, 0);
+        let answer: Result<SearchPage, Error> = loop {
+            if self.0.look(|core| core.session_id().is_some() || core.is_closed()) {
+                offline_ms = 0;
+                // The client repeats the request by itself if the session is lost.
+                if reply.is_none() {
+                    reply = Some(self.ask(Ok(request(Method::Search, search)), response::<SearchPage>));
+                }
+            } else if offline_ms >= CONNECT_MS {
                 return Ok(Err(Partial::Offline));
             }
-            self.0.sleep(POLL_MS).await;
-            waited_ms += POLL_MS;
-        }
-        match self.ask(Ok(request(Method::Search, search)), response).await {
+            offline_ms += POLL_MS;
+            let Some(reply) = &mut reply else {
+                self.0.sleep(POLL_MS).await;
+                continue;
+            };
+            if let Some(answer) = self.within(POLL_MS, reply).await {
+                break answer;
+            }
+        };
+        match answer {
             Err(Error::Server { code: ErrorCode::Unsupported, .. }) => Ok(Err(Partial::OldServer)),
-            Err(Error::Timeout(_)) if self.0.look(|core| core.session_id().is_none()) => Ok(Err(Partial::Offline)),
             other => other.map(Ok),
         }
     }

@@ -7,7 +7,7 @@ use rove_protocol::file::{self, Attachments, FileInfo, FileKind};
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, Post, Search, SearchPage};
-use rove_protocol::registry::{EventKind, Role};
+use rove_protocol::registry::{EventKind, Role, Setting};
 
 use super::files::with_files;
 use super::support::*;
@@ -68,7 +68,8 @@ struct Said {
     position: (u64, MessageId),
     author: u64,
     file: Option<&'static str>,
-    /// The text and the accounts that got it: of the message, then of each edit.
+    /// For the message, then for each edit: the text, the accounts that got it, and whether the
+    /// apply version was raised by then.
     versions: Vec<(String, BTreeSet<u64>, bool)>,
     gone_ms: u64,
 }
@@ -186,6 +187,11 @@ impl Story {
                     let joins = members.insert(who) || !members.remove(&who);
                     let role = if joins { Role::Member } else { Role::None };
                     found(&self.world.change(person(owner), id, &[(person(who), role)]));
+                    // The first group shows its new members all that was written since the raise.
+                    let shared = self.said.iter_mut().filter(|said| joins && owner == 1 && said.conversation == id);
+                    for version in shared.flat_map(|said| &mut said.versions).filter(|version| version.2) {
+                        version.1.insert(who);
+                    }
                 }
             }
             7 if self.is_raised => {
@@ -263,6 +269,8 @@ fn rove_12_1_1_a_search_returns_exactly_the_readable_matches() {
             if step == seed % 2 * 120 {
                 story.world.raise_to(ApplyVersions::THIS.highest);
                 story.is_raised = true;
+                let first = ConversationId::group(alice().account, [5; 16]);
+                story.world.set(alice(), first, &[Setting::History.to(&true)]);
             }
             story.step();
         }
