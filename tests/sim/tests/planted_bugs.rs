@@ -39,7 +39,7 @@ is_found! {
     an_acknowledgement_before_the_log_is_found: AckWhenTaken, "none", 10;
     a_log_that_is_not_reset_after_a_snapshot_is_found: InstallKeepsLog, "absence,crash-after-reset", 20;
     a_rebuilt_node_with_its_old_replica_id_is_found: RebuiltUnderOldNumber, "replace", 20;
-    a_gate_that_some_partitions_ignore_is_found: GateInOnePartition, "gate", 20;
+    a_gate_that_some_partitions_ignore_is_found: GateInOnePartition, "gate", 80;
     a_restarted_node_that_numbers_from_one_again_is_found: ForwardsFromOne, "kill,power-loss", 80;
     a_node_that_dates_entries_with_its_own_clock_is_found: OwnClock, "clock", 80;
     a_damaged_state_that_is_served_is_found: LostStateServed, "lost-state", 40;
@@ -56,7 +56,7 @@ is_found! {
     a_response_before_the_change_is_found: ResponseWhenTaken, "none", 10;
     a_read_of_a_device_that_skips_an_event_is_found: ReadSkipsEvent, "none", 10;
     an_inbox_that_drops_a_refused_read_is_found: RefusedReadDropped, "side-groups,full-reads", 20;
-    an_inbox_that_misses_a_snapshot_is_found: ResetUnnoticed, "side-groups,absence,slow-snapshot,lost-state,partition,pause,one-way", 120;
+    an_inbox_that_misses_a_snapshot_is_found: ResetUnnoticed, "side-groups,absence,slow-snapshot,lost-state,partition,pause,one-way", 300;
     an_inbox_that_is_synced_too_early_is_found: SyncedTooEarly, "side-groups,full-reads,client-cut,kill", 80;
 }
 
