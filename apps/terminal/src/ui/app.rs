@@ -96,7 +96,7 @@ pub async fn run(client: Client, first: Option<ConversationId>, look: Look, prof
 
 /// The result of a background task.
 enum Done {
-    Named(AccountId, Result<String, rove_client::Error>),
+    Named(Vec<(AccountId, Result<String, rove_client::Error>)>),
     Made(Result<ConversationId, rove_client::Error>),
     Decided(Result<String, rove_client::Error>),
     Older(ConversationId, Result<bool, rove_client::Error>),
@@ -373,16 +373,7 @@ impl App {
 
     async fn done(&mut self, done: Done) -> Result<(), UiError> {
         match done {
-            Done::Named(account, Ok(name)) => {
-                self.names.learn(account, name);
-                self.refresh_rows();
-                self.refresh_pane().await?;
-            }
-            // The server does not name this account, so another request is useless.
-            Done::Named(account, Err(rove_client::Error::NotFound(_))) => {
-                self.names.learn(account, format!("#{account}"));
-            }
-            Done::Named(account, Err(_)) => self.names.forget(account),
+            Done::Named(names) => self.names_loaded(names).await?,
             Done::Decided(result) => {
                 self.state.notice = Some(result.unwrap_or_else(|error| explain::error(&error)));
                 self.refresh_rows();
@@ -455,11 +446,41 @@ impl App {
         Ok(())
     }
 
+    /// Loads unknown names. With a connection, one task asks for one after the other: the client
+    /// loads the authors of a timeline together, and a request for each would reach a rate limit.
     fn ask_for_names(&mut self) {
-        for account in self.names.to_request() {
+        let accounts = self.names.to_request();
+        let is_connected = matches!(self.state.connection, Connection::Connected { .. });
+        for some in accounts.chunks(if is_connected { PAGE } else { 1 }).map(<[_]>::to_vec) {
             let client = self.client.clone();
-            self.jobs.spawn(async move { Done::Named(account, shown::clear_name(&client, account).await) });
+            self.jobs.spawn(async move {
+                let mut names = Vec::new();
+                for account in some {
+                    names.push((account, shown::clear_name(&client, account).await));
+                }
+                Done::Named(names)
+            });
         }
+    }
+
+    async fn names_loaded(
+        &mut self,
+        names: Vec<(AccountId, Result<String, rove_client::Error>)>,
+    ) -> Result<(), UiError> {
+        let has_news = names.iter().any(|(_, name)| name.is_ok());
+        for (account, name) in names {
+            match name {
+                Ok(name) => self.names.learn(account, name),
+                // The server does not name this account, so another request is useless.
+                Err(rove_client::Error::NotFound(_)) => self.names.learn(account, format!("#{account}")),
+                Err(_) => self.names.forget(account),
+            }
+        }
+        if has_news {
+            self.refresh_rows();
+            self.refresh_pane().await?;
+        }
+        Ok(())
     }
 
     fn start_typing(&mut self) {
