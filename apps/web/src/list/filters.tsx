@@ -59,7 +59,7 @@ export function FilterChips() {
   );
 }
 
-function Chip({ name, value, choose, clear }: { name: string; value?: string; choose(): void; clear(): void }) {
+function Chip({ name, value, choose, clear }: { name: string; value?: string; choose: () => void; clear: () => void }) {
   return (
     <button class="chip" aria-pressed={!!value} title={value} onClick={value ? clear : choose}>
       <bdi>{value || name}</bdi>

@@ -39,13 +39,15 @@ export function useMatches(text: string, options: HistorySearchOptions, isWanted
         (last) => isOver || setProgress({ key, found: [...before.found, ...last.messages], last }),
         (error) => isOver || setProgress({ ...before, key, error }),
       );
-    const timer = setTimeout(step, steps.current === 1 ? PAUSE_MS : 0);
+    const timer = setTimeout(() => void step(), steps.current === 1 ? PAUSE_MS : 0);
     return () => ((isOver = true), clearTimeout(timer));
   }, [key, progress, isRunning]);
 
   const retry = () => setRound(round + 1);
   const mayImprove = last?.partial === "offline" && connection.value.status === "connected";
-  useEffect(() => void (mayImprove && retry()), [mayImprove]);
+  useEffect(() => {
+    if (mayImprove) retry();
+  }, [mayImprove]);
 
   return {
     messages: isWanted ? [...found, ...(last?.preview ?? [])] : [],

@@ -31,7 +31,7 @@ function Profile({ id }: { id: string }) {
         {status && <p dir="auto">{status}</p>}
         {about && !isMe && <p>{about}</p>}
         {handle && !isDeleted && !isMe && (
-          <button class="button primary" onClick={() => (dismiss(), attempt(enter(client.createDirect(handle))))}>
+          <button class="button primary" onClick={() => (dismiss(), void attempt(enter(client.createDirect(handle))))}>
             {t("verb|Message")}
           </button>
         )}

@@ -43,7 +43,10 @@ export function Results() {
     if (!isDue) return;
     opensFirst.value = false;
     const first = list.current!.querySelector<HTMLElement>("section :is(a, .line)");
-    if (first) (first.click(), endSearch());
+    if (first) {
+      first.click();
+      endSearch();
+    }
   }, [isDue]);
 
   return (

@@ -32,7 +32,7 @@ interface Loaded<T> {
 }
 
 /** Loads a value, and again when `inputs` change. After an error, the next connection retries. */
-export function useLoad<T>(load: () => Promise<T> | undefined, inputs: unknown[]): Loaded<T> & { reload(): void } {
+export function useLoad<T>(load: () => Promise<T> | undefined, inputs: unknown[]): Loaded<T> & { reload: () => void } {
   const [state, setState] = useState<Loaded<T>>({});
   const [round, setRound] = useState(0);
   const reload = () => setRound((last) => last + 1);

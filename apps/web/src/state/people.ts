@@ -50,8 +50,11 @@ export function usePeople(text: string, { conversation, limit, version }: Option
   const isConnected = connection.value.status === "connected";
   useEffect(() => {
     if (!text) return setAnswer(undefined);
-    const timer = setTimeout(load, PAUSE_MS);
-    return () => (clearTimeout(timer), void round.current++);
+    const timer = setTimeout(() => void load(), PAUSE_MS);
+    return () => {
+      clearTimeout(timer);
+      round.current++;
+    };
   }, [text, conversation, version, isConnected]);
 
   const isAnswered = answer?.text === text;
