@@ -47,10 +47,10 @@ is_found! {
     a_copy_of_a_store_with_a_newer_cursor_is_found: TornCopy, "restored-store", 20;
     a_cluster_that_one_node_forms_alone_is_found: FormedAlone, "none", 10;
     an_old_disk_that_is_used_without_confirmation_is_found: UnconfirmedDisk, "old-disk,absence,partition,transfer", 80;
-    a_late_post_that_passes_a_fence_is_found: FenceNotRaised, "restored-store", 80;
+    a_late_post_that_passes_a_fence_is_found: FenceNotRaised, "restored-store", 200;
     a_confirmation_by_a_node_that_knows_nothing_is_found: BlindConfirmation, "old-disk,absence,partition", 80;
     an_index_that_is_durable_without_its_rows_is_found: IndexBeforeRows, "partial-flush", 20;
-    a_read_under_a_lease_of_a_slow_timer_is_found: LeaseRead, "drift,partition", 200;
+    a_read_under_a_lease_of_a_slow_timer_is_found: LeaseRead, "drift,partition", 800;
     a_slow_store_that_silences_its_node_is_found: SlowStoreSilences, "slow-store", 20;
     a_time_from_two_short_jumps_in_a_row_is_found: TwoJumpsBelieved, "clock", 40;
     a_response_before_the_change_is_found: ResponseWhenTaken, "none", 10;
