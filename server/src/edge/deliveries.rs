@@ -5,7 +5,7 @@
 //! counts, so it reveals no block.
 
 use rove_core::conversation::ReadError;
-use rove_core::inbox::View;
+use rove_core::conversation::View;
 use rove_protocol::limits;
 use rove_protocol::message::{Delivered, MarkDelivered};
 

@@ -8,9 +8,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use rove_core::conversation::View;
 use rove_core::conversation::{ReadError, read};
 use rove_core::directory::{AccountRow, AccountState, DirectoryError};
-use rove_core::inbox::View;
 use rove_core::push::look::People as _;
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};

@@ -7,8 +7,8 @@ use rove_core::apply_version::{WITH_FILES, WITH_HISTORY};
 use rove_core::command::ConversationCommand;
 use rove_core::conversation::ReadError;
 use rove_core::conversation::read::{self, ThreadCursor, ThreadSearch};
-use rove_core::versioned::RowField;
 use rove_core::push::look::People as _;
+use rove_core::versioned::RowField;
 use rove_protocol::ids::{PartitionId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{

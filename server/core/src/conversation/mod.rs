@@ -37,6 +37,7 @@ mod settings;
 mod tests;
 mod threads;
 mod unread;
+mod view;
 
 use crate::apply_version::CannotApply;
 use crate::command::CommandError;
@@ -53,6 +54,7 @@ pub use rows::{
     ReportRow, Standing,
 };
 pub use services::{SERVICES, Services};
+pub use view::View;
 
 /// The state cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

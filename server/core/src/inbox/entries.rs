@@ -7,9 +7,9 @@ use bytes::Bytes;
 use rove_protocol::ids::{AccountId, MessageId};
 use rove_protocol::message::InboxLine;
 
+use super::Place;
 use super::line::line;
-use super::{Place, View};
-use crate::conversation::{ReadError, is_member_key};
+use crate::conversation::{ReadError, View, is_member_key};
 use crate::fanout::Held;
 use crate::store::{StateRead, StoreError};
 

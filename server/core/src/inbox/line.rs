@@ -8,9 +8,8 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ConversationKind, LineExtension, Role};
 use rove_protocol::wire::Wire as _;
 
-use super::View;
 use crate::conversation::read::StoredEvent;
-use crate::conversation::{MemberRow, Mention, ReadError, read};
+use crate::conversation::{MemberRow, Mention, ReadError, View, read};
 use crate::fanout::{Held, inline};
 use crate::store::StateRead;
 

@@ -26,7 +26,6 @@ mod published;
 mod search;
 #[cfg(test)]
 mod tests;
-mod view;
 
 use rove_protocol::ids::{ConversationId, PartitionId};
 
@@ -36,7 +35,6 @@ pub use entries::{Entry, SharedRows, entries};
 pub use machine::{ENTRIES, Inbox, Step, retry_ms};
 pub use published::{Published, SearchLimits};
 pub use search::Search;
-pub use view::View;
 
 /// A conversation with its partition.
 pub type Place = (PartitionId, ConversationId);

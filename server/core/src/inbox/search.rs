@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId};
 use rove_protocol::registry::ConversationKind;
 
-use super::{Place, Published, View};
-use crate::conversation::{ReadError, read};
+use super::{Place, Published};
+use crate::conversation::{ReadError, View, read};
 use crate::store::StateRead;
 
 #[derive(Debug, Clone, Copy)]

@@ -12,8 +12,7 @@ use super::sieve::{Sieve, has_blocked};
 use super::{Position, SEEK, Searcher, Work};
 use crate::conversation::read::{self, StoredEvent};
 use crate::conversation::rows::{EditedRow, Row as _};
-use crate::conversation::{MemberRow, ReadError, keys};
-use crate::inbox::View;
+use crate::conversation::{MemberRow, ReadError, View, keys};
 use crate::store::StateRead;
 
 /// The longest chunk. Its seeks are then a small part of its cost, and it holds at most 32 MB.

@@ -4,7 +4,7 @@ use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq}
 use rove_protocol::message::LineStanding;
 use rove_protocol::registry::{ConversationKind, Standing};
 
-use crate::conversation::{ConversationRow, MemberRow, ReadError, Standing as MemberStanding, read};
+use super::{ConversationRow, MemberRow, ReadError, Standing as MemberStanding, read};
 use crate::store::StateRead;
 
 /// The rows of a conversation and of one of its present or former members.
