@@ -67,7 +67,8 @@ mod tests {
 
     #[test]
     fn filters_are_taken_out_of_the_words() {
-        let parse = |line: &str| TypedSearch::parse(&Vec::from_iter(line.split(' ')), &TimeZone::UTC, 10 * 86_400_000);
+        let parse =
+            |line: &str| TypedSearch::parse(&line.split(' ').collect::<Vec<_>>(), &TimeZone::UTC, 10 * 86_400_000);
         let search = parse("at From:@Bob 12:30 in:here has:file since:3d before:1970-01-10").unwrap();
         assert_eq!((search.query.text.as_str(), search.author.as_deref()), ("at 12:30", Some("@Bob")));
         assert_eq!((search.query.from_ms, search.query.until_ms), (Some(7 * 86_400_000), Some(9 * 86_400_000)));

@@ -40,6 +40,7 @@ use super::hub::OpenLive;
 use super::marks::Marker;
 use super::pending::{Outcome, Pending, Proposal, frame_of};
 use super::session::Session;
+use super::stall;
 use super::view::{self, Next, Page, View};
 use crate::limits::Limit;
 
@@ -213,7 +214,7 @@ impl Stream {
                 && let Some(written) = outgoing.write_some().now_or_never()
             {
                 written?;
-                self.session.writes.note();
+                stall::written(&self.session);
                 continue;
             }
             if outgoing.is_empty() && (self.end == End::Closed || (self.ended && self.pending.is_empty())) {
@@ -228,7 +229,7 @@ impl Stream {
                 },
                 written = outgoing.write_some(), if !outgoing.is_empty() => {
                     written?;
-                    self.session.writes.note();
+                    stall::written(&self.session);
                 }
                 (post_no, outcome) = self.pending.answered(), if answers_fit && self.end != End::Closed => {
                     self.answer(machine, outgoing, post_no, &outcome);

@@ -16,6 +16,7 @@ use rove_protocol::transport::ReadError;
 use super::control;
 use super::frames::{Duplex, Outgoing};
 use super::session::Session;
+use super::stall;
 use crate::engine::CallError;
 
 /// Limit of entries that are read together with those of other sessions. More wait for their
@@ -93,7 +94,7 @@ impl Stream {
                 if outgoing.flush().await.is_err() {
                     return Ok(());
                 }
-                self.session.writes.note();
+                stall::written(&self.session);
             }
             match step {
                 Step::Search(search) => Box::pin(self.search(search)).await?,

@@ -201,6 +201,7 @@ pub(crate) struct Shared {
     /// The current value of [`EdgeConfig::lifetimes`].
     lifetimes: Mutex<Lifetimes>,
     scans: search::Scans,
+    stalls: stall::Stalls,
     hub: Arc<Hub>,
     node: Node,
     http: ServeHttp,
@@ -277,6 +278,7 @@ impl Edge {
         let shared = Arc::new(Shared {
             lifetimes: Mutex::new(config.lifetimes),
             scans: search::Scans::new(config.search_concurrency),
+            stalls: stall::Stalls::default(),
             config,
             places,
             websockets,
@@ -295,6 +297,7 @@ impl Edge {
         tasks.spawn(leases(shared.clone()));
         tasks.spawn(send_to_peers(shared.clone()));
         tasks.spawn(usage::watch(shared.clone()));
+        tasks.spawn(stall::watch(shared.clone()));
         Ok(Self { endpoint, tasks, shared })
     }
 

@@ -38,7 +38,7 @@ use super::early::{Begun, Confirm, Confirmed, Passage, confirmation};
 use super::entry::{Entry, Failed, authenticate, control_stream_error, enter, entered, timed_out};
 use super::frames::{Duplex, Incoming, Outgoing};
 use super::hub::{Link, Subscriber};
-use super::stall::{Stall, Writes};
+use super::stall::Writes;
 use super::stats::StreamKind;
 use super::{Shared, control, conversation, fetch, inbox};
 use crate::cluster::{Turn, Wave};
@@ -337,7 +337,6 @@ async fn serve(greeted: Box<Greeted>) {
                 Err(error) => break error,
             },
             () = main.datagrams.work() => {}
-            () = session.writes.nudge(&connection, &mut main.stall), if main.state == ClientState::Foreground => {}
             changed = session.subscriber.profiles.next(), if outgoing.is_empty() => outgoing.answer(changed.to_frame()),
             () = session.subscriber.presence_wake.notified() => main.datagrams.presence(),
             () = session.subscriber.watch_again.notified(), if main.watch_again.is_none() => {
@@ -385,7 +384,6 @@ struct Main {
     control: Control,
     requests: FuturesUnordered<BoxFuture<'static, Response>>,
     datagrams: Datagrams,
-    stall: Stall,
     state: ClientState,
     /// When the server closes the connection, after it has sent `GoAway`.
     drain: Option<Instant>,
@@ -402,7 +400,6 @@ impl Main {
             session: session.clone(),
             control,
             requests: FuturesUnordered::new(),
-            stall: Stall::default(),
             state: ClientState::Foreground,
             drain: None,
             go: None,
@@ -454,6 +451,7 @@ impl Main {
     fn set_state(&mut self, state: ClientState) {
         let (hub, subscriber) = (&self.session.edge.hub, &self.session.subscriber);
         self.state = state;
+        self.session.writes.set_foreground(state == ClientState::Foreground);
         match state {
             ClientState::Foreground => hub.beat(subscriber.account, subscriber.session),
             ClientState::Leaving => hub.goodbye(subscriber.account, subscriber.session),

@@ -4,68 +4,124 @@
 //! 10 s away, and a client that only listens sends nothing either. So while written data stays
 //! unacknowledged, the session sends a tiny datagram every second. Its acknowledgement makes QUIC
 //! repeat the lost data at once.
+//!
+//! One task watches all sessions. A timer in each session would wake its task twice for a delivery.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use rove_protocol::transport::Connection as _;
-use rove_quic::Connection;
 use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use super::Shared;
+use super::session::Session;
 
 const EVERY: Duration = Duration::from_secs(1);
+/// The pause between two looks at the watches that are due.
+const STEP: Duration = Duration::from_millis(50);
 /// One frame of the grease type 126 without a body. Every client skips it (ROVE-2.6-1).
 const NUDGE: &[u8] = &[1, 126];
 
-/// Tells the task of a session that its streams have written something.
+/// The values of [`Writes::state`]: no watch, a watch, and a watch with later writes.
+const IDLE: u8 = 0;
+const WATCHED: u8 = 1;
+const WRITTEN: u8 = 2;
+
+/// Records whether the writes of a session are watched.
 #[derive(Debug, Default)]
 pub(super) struct Writes {
-    is_new: AtomicBool,
-    first: Notify,
+    state: AtomicU8,
+    /// A client in the background must not be woken.
+    is_foreground: AtomicBool,
 }
 
 impl Writes {
-    pub(super) fn note(&self) {
-        if !self.is_new.swap(true, Ordering::Relaxed) {
-            self.first.notify_one();
-        }
-    }
-
-    /// Sends the next datagram: when a write has had no acknowledgement for two seconds, and then
-    /// every second until a packet arrives. A session without writes has no timer.
-    pub(super) async fn nudge(&self, connection: &Connection, stall: &mut Stall) {
-        // TCP has its own timers, which a datagram would not pass.
-        let Some(quic) = connection.quinn() else { return std::future::pending().await };
-        loop {
-            let Some(watch) = &mut stall.0 else {
-                self.first.notified().await;
-                self.is_new.store(false, Ordering::Relaxed);
-                let timer = tokio::time::interval_at(tokio::time::Instant::now() + EVERY, EVERY);
-                stall.0 = Some(Box::new(Watch { timer, before: Counts::of(quic), is_late: false }));
-                continue;
-            };
-            watch.timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-            watch.timer.tick().await;
-            let now = Counts::of(quic);
-            // Without repeats, everything was acknowledged before the watch began.
-            if now.received != watch.before.received || now.sent == watch.before.sent {
-                stall.0 = None;
-            } else if std::mem::replace(&mut watch.is_late, true) {
-                return connection.send_datagram(Bytes::from_static(NUDGE));
-            }
-        }
+    pub(super) fn set_foreground(&self, is_foreground: bool) {
+        self.is_foreground.store(is_foreground, Ordering::Relaxed);
     }
 }
 
-/// The state of [`Writes::nudge`], which makes it cancel safe.
-#[derive(Debug, Default)]
-pub(super) struct Stall(Option<Box<Watch>>);
+/// The watches of a node, in the order in which they are due. A session has at most one.
+#[derive(Default)]
+pub(super) struct Stalls {
+    watches: Mutex<VecDeque<Watch>>,
+    added: Notify,
+}
 
-#[derive(Debug)]
 struct Watch {
-    timer: tokio::time::Interval,
+    session: Weak<Session>,
+    due: Instant,
     before: Counts,
     is_late: bool,
+}
+
+impl Stalls {
+    fn add(&self, session: &Arc<Session>, before: Counts, is_late: bool) {
+        let watch = Watch { session: Arc::downgrade(session), due: Instant::now() + EVERY, before, is_late };
+        let mut watches = self.watches.lock();
+        watches.push_back(watch);
+        if watches.len() == 1 {
+            self.added.notify_one();
+        }
+    }
+
+    fn take_due(&self, now: Instant) -> Option<Watch> {
+        let mut watches = self.watches.lock();
+        if watches.front()?.due <= now { watches.pop_front() } else { None }
+    }
+}
+
+/// Notes that a stream of the session has written something.
+pub(super) fn written(session: &Arc<Session>) {
+    // TCP has its own timers, which a datagram would not pass.
+    let Some(quic) = session.connection.quinn() else { return };
+    if session.writes.state.swap(WRITTEN, Ordering::Relaxed) == IDLE {
+        session.writes.state.store(WATCHED, Ordering::Relaxed);
+        session.edge.stalls.add(session, Counts::of(quic), false);
+    }
+}
+
+/// Sends the datagrams: when a write has had no acknowledgement for two seconds, and then every
+/// second until a packet arrives. Ends with the last connection of the edge.
+pub(super) async fn watch(shared: Arc<Shared>) {
+    let stalls = &shared.stalls;
+    let watching = async {
+        loop {
+            let due = stalls.watches.lock().front().map(|watch| watch.due);
+            match due {
+                Some(due) => tokio::time::sleep_until(due.max(Instant::now() + STEP)).await,
+                None => stalls.added.notified().await,
+            }
+            let now = Instant::now();
+            while let Some(watch) = stalls.take_due(now) {
+                look(watch);
+                tokio::task::coop::consume_budget().await;
+            }
+        }
+    };
+    tokio::select! {
+        () = watching => {}
+        () = shared.connections.wait() => {}
+    }
+}
+
+fn look(Watch { session, before, is_late, .. }: Watch) {
+    let Some(session) = session.upgrade() else { return };
+    let Some(now) = session.connection.quinn().map(Counts::of) else { return };
+    // Without repeats, everything was acknowledged before the watch began.
+    if now.received == before.received && now.sent != before.sent {
+        if is_late && session.writes.is_foreground.load(Ordering::Relaxed) {
+            session.connection.send_datagram(Bytes::from_static(NUDGE));
+        }
+        session.edge.stalls.add(&session, before, true);
+    } else if session.writes.state.swap(IDLE, Ordering::Relaxed) == WRITTEN {
+        written(&session);
+    }
 }
 
 #[derive(Debug)]

@@ -16,4 +16,5 @@ mod groups;
 mod inbox;
 mod profiles;
 mod quotas;
+mod stall;
 mod support;

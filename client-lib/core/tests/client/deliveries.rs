@@ -148,9 +148,13 @@ fn a_list_requests_the_author_of_a_last_message_after_a_gap() {
         let mut shell = synced(MINOR);
         let list = Command::OpenFeed(FeedId(1), Shows::Conversations(Filter::All, 10));
         let (first, second) = if is_list_first { (Some(list), None) } else { (None, Some(list)) };
-        first.into_iter().for_each(|list| shell.command(0, list));
+        if let Some(list) = first {
+            shell.command(0, list);
+        }
         tell(&mut shell, ROOM, 500, 4_000);
-        second.into_iter().for_each(|list| shell.command(0, list));
+        if let Some(list) = second {
+            shell.command(0, list);
+        }
         let asked = bodies(&shell, Method::GetProfiles)
             .flat_map(|body| GetProfiles::decode_body(body).unwrap().accounts.into_vec());
         assert_eq!(asked.map(|one| one.account).collect::<Vec<_>>(), [BOB]);

@@ -344,7 +344,7 @@ fn rove_12_1_3_thousands_of_conversations_need_few_requests() {
     for no in 1..=3 {
         world.now_ms += 1;
         let post = message(no, if no == 1 { "hotel" } else { "other" });
-        world.entry(&Vec::from_iter(ids.iter().map(|id| post_command(*id, alice(), writer_of(alice()), &post))));
+        world.entry(&ids.iter().map(|id| post_command(*id, alice(), writer_of(alice()), &post)).collect::<Vec<_>>());
     }
     let mut request = Search::new("absent".into());
     let all = pages(&world, alice().account, request.clone(), Budget { events: 100, ..Budget::default() });
