@@ -179,18 +179,20 @@ impl Client {
         self.opened(|client| async move { client.create_direct(&handle).await }).await
     }
 
-    /// Creates a group with these accounts, at most 500. This account becomes its owner. Without
-    /// `history`, new members see only the events from their join on.
-    #[uniffi::method(default(history = None))]
-    pub async fn create_group(
+    /// Creates a group with these accounts, at most 500. This account becomes its owner.
+    pub async fn create_group(&self, title: String, members: Vec<String>) -> Result<Arc<Conversation>, RoveError> {
+        let members: Vec<AccountId> = take(&members)?;
+        self.opened(|client| async move { client.create_group(&title, &members).await }).await
+    }
+
+    /// Like `create_group`, and sets what later members see of the history.
+    pub async fn create_group_with(
         &self,
         title: String,
         members: Vec<String>,
-        history: Option<History>,
+        history: History,
     ) -> Result<Arc<Conversation>, RoveError> {
-        let members: Vec<AccountId> = take(&members)?;
-        let history: Option<rove_client::History> = take(&history)?;
-        let history = history.unwrap_or_default();
+        let (members, history): (Vec<AccountId>, rove_client::History) = (take(&members)?, take(&history)?);
         self.opened(|client| async move { client.create_group_with(&title, &members, history).await }).await
     }
 

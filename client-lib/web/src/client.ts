@@ -185,11 +185,13 @@ export class Client {
     return this.#open(this.#caller.call("createDirect", { handle }));
   }
 
-  /**
-   * Creates a group with these accounts, at most 500. This account becomes its owner. Without
-   * `history`, new members see only the events from their join on.
-   */
-  createGroup(title: string, members: readonly string[] = [], history?: T.History): Promise<Conversation> {
+  /** Creates a group with these accounts, at most 500. This account becomes its owner. */
+  createGroup(title: string, members: readonly string[] = []): Promise<Conversation> {
+    return this.createGroupWith(title, members, "joined");
+  }
+
+  /** Like `createGroup`, and sets what later members see of the history. */
+  createGroupWith(title: string, members: readonly string[], history: T.History): Promise<Conversation> {
     const nonce = crypto.getRandomValues(new Uint8Array(16));
     return this.#open(this.#caller.call("createGroup", { title, members, history, nonce }));
   }

@@ -1,7 +1,6 @@
 //! Simulates clusters under all faults. Every invariant must hold.
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
 
 use rove_sim::batch::{Batch, run};
 use rove_sim::faults::{Fault, Faults};
@@ -11,6 +10,9 @@ use rove_sim::world::World;
 
 /// Runs with all faults in `make test`: about 10 s.
 const RUNS: u64 = 18;
+
+/// The first seed in which a loss of power drops a write.
+const POWER_LOSS_SEED: u64 = 45;
 
 /// Runs with all faults in `make test-all`, including those of `make test`.
 const ALL_RUNS: u64 = 150;
@@ -52,7 +54,7 @@ fn batch_of(faults: Faults, runs: u64, steps: u64) -> Batch {
 }
 
 /// Runs these seeds with all faults. Each fault of `needed` must take effect.
-fn check_with_all_faults(seeds: RangeInclusive<u64>, needed: Faults) {
+fn check_with_all_faults(seeds: impl Iterator<Item = u64>, needed: Faults) {
     let mut batch = Batch::default();
     for seed in seeds {
         batch.add(run(Options::new(seed)));
@@ -65,7 +67,10 @@ fn check_with_all_faults(seeds: RangeInclusive<u64>, needed: Faults) {
 #[test]
 fn a_batch_of_seeds_holds_every_invariant() {
     // These two are too rare for so few runs.
-    check_with_all_faults(1..=RUNS, Faults::all().without(Fault::Remove).without(Fault::LostState));
+    check_with_all_faults(
+        (1..=RUNS).chain([POWER_LOSS_SEED]),
+        Faults::all().without(Fault::Remove).without(Fault::LostState),
+    );
 }
 
 #[test]

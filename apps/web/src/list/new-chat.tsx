@@ -26,7 +26,7 @@ function NewChat() {
 
 function NewGroup() {
   const create = ({ title = "", accounts = "", history = "" }) =>
-    enter(client.createGroup(title, idsOf(accounts), history as History));
+    enter(client.createGroupWith(title, idsOf(accounts), history as History));
   return (
     <FormDialog title={t("New group")} submit={t("Create group")} action={create}>
       <Field label={t("Group name")} name="title" required />

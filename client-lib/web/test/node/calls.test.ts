@@ -127,7 +127,7 @@ describe("the calls", { timeout: 2 * PATIENCE_MS }, () => {
 
   call("a group has settings, pins, a link and members", async () => {
     const [alice, bob] = await Promise.all([signUp(), signUp()]);
-    const group = await alice.createGroup("Lunch");
+    const group = await alice.createGroupWith("Lunch", [], "all");
     const post = await group.send("pin me");
     const position = await post.posted();
     await group.setTitle("Dinner");

@@ -265,8 +265,16 @@ impl StateRead for Counting<'_> {
         self.1.set(self.1.get() + 1);
         self.0.get(key)
     }
-    fn scan(&self, _: &[u8], _: &[u8], _: bool, _: &mut dyn FnMut(&[u8], &[u8]) -> bool) -> Result<(), StoreError> {
-        panic!("apply scanned")
+    fn scan(
+        &self,
+        from: &[u8],
+        to: &[u8],
+        down: bool,
+        visit: &mut dyn FnMut(&[u8], &[u8]) -> bool,
+    ) -> Result<(), StoreError> {
+        assert_eq!((from.to_vec(), to.to_vec()), crate::conversation::keys::gates(PARTITION), "only gates are scanned");
+        self.1.set(self.1.get() + 1);
+        self.0.scan(from, to, down, visit)
     }
 }
 
@@ -284,7 +292,7 @@ fn a_change_of_many_members_reads_and_writes_each_row_once() {
     let mut machine = PartitionMachine::load(&world.store, PARTITION).unwrap();
     let store = Counting(&world.store, Cell::new(0));
     machine.apply(&store, 5, &data, &mut Vec::new()).unwrap();
-    assert_eq!(store.1.get(), 4 + 500, "two gates, the group, the actor, and each of the new members");
+    assert_eq!(store.1.get(), 3 + 500, "the gates, the group, the actor, and each of the new members");
     assert_eq!(machine.take_batch().ops.len(), 3 + 2 * 500, "event, group, partition; two rows per member");
 }
 
