@@ -136,7 +136,11 @@ impl World {
         let deadline_us = self.queue.now_us() + LISTS_WITHIN_US;
         let is_equal = |record: &Record| matches!(record, Record::List { shown, in_logs, .. } if shown == in_logs);
         let mut lists = self.lists();
-        while !lists.iter().all(is_equal) && self.queue.now_us() < deadline_us && !self.checker.has_failed() {
+        // A client may send a late mark meanwhile. The run must not end before that is in the log.
+        while !(lists.iter().all(is_equal) && self.is_settled())
+            && self.queue.now_us() < deadline_us
+            && !self.checker.has_failed()
+        {
             let next_us = self.queue.now_us() + COMPARE_EVERY_US;
             while self.queue.now_us() < next_us {
                 self.step();
