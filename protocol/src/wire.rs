@@ -361,6 +361,33 @@ macro_rules! wire_struct {
 }
 pub(crate) use wire_struct;
 
+/// Like `wire_struct!`, for a `#[non_exhaustive]` struct. Other crates create it with `new`.
+macro_rules! sealed_wire_struct {
+    (
+        $(#[$meta:meta])*
+        pub struct $name:ident {
+            $( $(#[$field_meta:meta])* pub $field:ident : $type:ty, )*
+        }
+    ) => {
+        $crate::wire::wire_struct! {
+            $(#[$meta])*
+            #[non_exhaustive]
+            pub struct $name {
+                $( $(#[$field_meta])* pub $field: $type, )*
+            }
+        }
+
+        impl $name {
+            /// Creates the value from its fields, in their order on the wire.
+            #[allow(clippy::too_many_arguments, reason = "the fields of a published struct never change")]
+            pub fn new($( $field: $type ),*) -> Self {
+                Self { $( $field ),* }
+            }
+        }
+    };
+}
+pub(crate) use sealed_wire_struct;
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -52,7 +52,7 @@ impl Provider {
             )
             .map_err(failed)?;
         let key = KeyPair::generate_for(&PKCS_ED25519).map_err(failed)?;
-        // One document is the answer to both requests of a node: for the discovery, and for the keys.
+        // One document answers both requests of a node: for the discovery, and for the keys.
         let keys = json!([{ "kty": "OKP", "crv": "Ed25519", "x": URL_SAFE_NO_PAD.encode(key.public_key_raw()) }]);
         let document = json!({ "jwks_uri": format!("{issuer}/keys"), "keys": keys }).to_string();
         let (acceptor, mut server) = (TlsAcceptor::from(Arc::new(tls)), JoinSet::new());

@@ -35,12 +35,12 @@ impl PeopleOptions {
     /// Returns the request. It cuts a text that is longer than any name.
     pub(crate) fn request(self, text: &str) -> FindPeople {
         let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
-        FindPeople {
-            text: rove_text::cut(rove_text::trim(text), limits::TITLE).to_owned(),
-            conversation: self.conversation,
-            skip: number(self.skip),
-            limit: number(self.limit).clamp(1, limits::FOUND_PEOPLE),
-        }
+        FindPeople::new(
+            rove_text::cut(rove_text::trim(text), limits::TITLE).to_owned(),
+            self.conversation,
+            number(self.skip),
+            number(self.limit).clamp(1, limits::FOUND_PEOPLE),
+        )
     }
 }
 
@@ -66,8 +66,8 @@ pub struct FoundPeople {
 }
 
 impl FoundPeople {
-    pub(crate) fn of(message::FoundPeople { people, total, complete }: message::FoundPeople) -> Self {
-        let person = |message::FoundPerson { account, handle, name, avatar, role }| {
+    pub(crate) fn of(message::FoundPeople { people, total, complete, .. }: message::FoundPeople) -> Self {
+        let person = |message::FoundPerson { account, handle, name, avatar, role, .. }| {
             let names = message::AccountInfo { account, handle, name };
             FoundPerson { info: AccountInfo { avatar: avatar.map(AvatarId), ..names.into() }, role }
         };

@@ -3,9 +3,9 @@
 use super::body;
 use crate::ids::{ConversationId, Seq};
 use crate::limits;
-use crate::wire::{List, wire_struct};
+use crate::wire::{List, sealed_wire_struct};
 
-wire_struct! {
+sealed_wire_struct! {
     /// How far a device has stored a conversation.
     #[derive(Copy)]
     pub struct Delivered {
@@ -16,7 +16,7 @@ wire_struct! {
 }
 body!(Delivered);
 
-wire_struct! {
+sealed_wire_struct! {
     /// The body of [`Method::MarkDelivered`](crate::registry::Method::MarkDelivered). The response
     /// has no body.
     pub struct MarkDelivered {

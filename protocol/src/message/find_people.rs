@@ -4,9 +4,9 @@ use super::body;
 use crate::ids::{AccountId, ConversationId};
 use crate::limits;
 use crate::registry::Role;
-use crate::wire::{List, wire_struct};
+use crate::wire::{List, sealed_wire_struct};
 
-wire_struct! {
+sealed_wire_struct! {
     /// The body of [`Method::FindPeople`](crate::registry::Method::FindPeople). The response is
     /// [`FoundPeople`].
     pub struct FindPeople {
@@ -23,7 +23,7 @@ wire_struct! {
 }
 body!(FindPeople, |find| find.text.len() <= limits::TITLE && (1..=limits::FOUND_PEOPLE).contains(&find.limit));
 
-wire_struct! {
+sealed_wire_struct! {
     /// An account that matches a search.
     pub struct FoundPerson {
         pub account: AccountId,
@@ -38,7 +38,7 @@ wire_struct! {
 }
 body!(FoundPerson);
 
-wire_struct! {
+sealed_wire_struct! {
     /// The response to [`FindPeople`].
     pub struct FoundPeople {
         /// One page, best match first.

@@ -7,7 +7,7 @@ use crate::ids::{AccountId, ConversationId, RequestId, Seq};
 use crate::limits;
 use crate::message::MemberChange;
 use crate::registry::{ConversationKind, ErrorCode, Method, NotifyLevel, Role};
-use crate::wire::{List, wire_struct};
+use crate::wire::{List, sealed_wire_struct, wire_struct};
 
 wire_struct! {
     /// Calls a method. All methods are idempotent.
@@ -55,7 +55,7 @@ wire_struct! {
 }
 body!(CreateGroup, |create| create.title.len() <= limits::TITLE && create.members.len() <= limits::MEMBERS_PER_REQUEST);
 
-wire_struct! {
+sealed_wire_struct! {
     /// The body of [`Method::CreateGroupWith`]. It begins with the fields of [`CreateGroup`].
     pub struct CreateGroupWith {
         pub nonce: [u8; 16],

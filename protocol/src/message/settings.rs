@@ -7,7 +7,7 @@ use crate::extension::Extensions;
 use crate::ids::{ConversationId, Seq};
 use crate::limits;
 use crate::registry::{ConversationKind, PostExtension, Role, Setting};
-use crate::wire::{List, Reader, Wire, wire_struct};
+use crate::wire::{List, Reader, Wire, sealed_wire_struct, wire_struct};
 
 wire_struct! {
     /// The body of [`Method::ChangeSettings`](crate::registry::Method::ChangeSettings). The
@@ -192,7 +192,7 @@ wire_struct! {
 }
 body!(Joined);
 
-wire_struct! {
+sealed_wire_struct! {
     /// The body of [`Method::PreviewLink`](crate::registry::Method::PreviewLink). The response is
     /// [`LinkPreview`].
     pub struct PreviewLink {
@@ -204,7 +204,7 @@ wire_struct! {
 }
 body!(PreviewLink);
 
-wire_struct! {
+sealed_wire_struct! {
     /// The response to [`PreviewLink`].
     #[derive(Default)]
     pub struct LinkPreview {

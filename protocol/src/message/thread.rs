@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::body;
 use crate::ids::{ConversationId, Seq};
 use crate::limits;
-use crate::wire::{List, wire_struct};
+use crate::wire::{List, sealed_wire_struct, wire_struct};
 
 wire_struct! {
     /// The body of [`Method::MarkThread`](crate::registry::Method::MarkThread). The response is
@@ -30,7 +30,7 @@ wire_struct! {
 }
 body!(ThreadState);
 
-wire_struct! {
+sealed_wire_struct! {
     /// The body of [`Method::GetThreads`](crate::registry::Method::GetThreads). The response is
     /// [`Threads`].
     pub struct GetThreads {
@@ -42,7 +42,7 @@ wire_struct! {
 }
 body!(GetThreads, |get| (1..=limits::LISTED_THREADS).contains(&(get.limit as usize)));
 
-wire_struct! {
+sealed_wire_struct! {
     /// A thread that the account follows.
     #[derive(Copy)]
     pub struct ThreadInfo {
@@ -58,7 +58,7 @@ wire_struct! {
 }
 body!(ThreadInfo);
 
-wire_struct! {
+sealed_wire_struct! {
     /// The response to [`GetThreads`]: the newest threads of the part that the server has searched.
     pub struct Threads {
         /// Descending by `last_ms`.

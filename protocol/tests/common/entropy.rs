@@ -172,6 +172,44 @@ macro_rules! make_struct {
     (@ $source:ident, $entropy:ident, $value:expr) => {{ let $entropy = &mut *$source; $value }};
 }
 
+/// Like `make_struct!`, for structs that are `#[non_exhaustive]`.
+macro_rules! make_with_new {
+    ($($type:ident { $($field:ident $(= |$entropy:ident| $value:expr)?),* $(,)? })*) => {
+        $(impl Make for $type {
+            fn make(entropy: &mut Entropy<'_>) -> Self {
+                $( let $field = make_struct!(@ entropy $(, $entropy, $value)?); )*
+                $type::new($($field),*)
+            }
+        }
+        fields! { $type { $($field),* } })*
+    };
+}
+
+make_with_new! {
+    CreateGroupWith {
+        nonce, title = |e| e.text(limits::TITLE), members = |e| e.list(limits::MEMBERS_PER_REQUEST), shares_history,
+    }
+    PreviewLink { conversation, secret, offset }
+    LinkPreview {
+        title = |e| e.text(limits::TITLE), member_count, is_member, approval, shares_history, picture_id,
+        picture_size = |e| e.int(0, limits::AVATAR as u64) as u32, picture = |e| e.bytes(0, 200),
+    }
+    GetThreads { limit = |e| e.int(1, limits::LISTED_THREADS as u64) as u32, cursor = |e| e.bytes(0, 24) }
+    ThreadInfo { conversation, root, last, last_ms, unread }
+    Threads { threads = |e| e.list(limits::LISTED_THREADS), cursor = |e| e.bytes(0, 24) }
+    FindPeople {
+        text = |e| e.text(limits::TITLE), conversation = |e| bool::make(e).then(|| Make::make(e)), skip,
+        limit = |e| e.int(1, limits::FOUND_PEOPLE.into()) as u32,
+    }
+    FoundPerson {
+        account, handle = |e| e.text(limits::HANDLE), name = |e| e.text(limits::TITLE),
+        avatar = |e| bool::make(e).then(|| Make::make(e)), role,
+    }
+    FoundPeople { people = |e| e.list(6), total, complete }
+    Delivered { conversation, delivered }
+    MarkDelivered { conversations = |e| e.list(limits::DELIVERIES) }
+}
+
 make_struct! {
     Hello {
         device, secret = |e| e.bytes(limits::SECRET, limits::SECRET), minor, state,
@@ -249,28 +287,6 @@ make_struct! {
     Asking { accounts = |e| e.list(limits::ASKING) }
     MarkThread { conversation, thread, read, follow = |e| bool::make(e).then(|| Make::make(e)) }
     ThreadState { following }
-    CreateGroupWith {
-        nonce, title = |e| e.text(limits::TITLE), members = |e| e.list(limits::MEMBERS_PER_REQUEST), shares_history,
-    }
-    PreviewLink { conversation, secret, offset }
-    LinkPreview {
-        title = |e| e.text(limits::TITLE), member_count, is_member, approval, shares_history, picture_id,
-        picture_size = |e| e.int(0, limits::AVATAR as u64) as u32, picture = |e| e.bytes(0, 200),
-    }
-    GetThreads { limit = |e| e.int(1, limits::LISTED_THREADS as u64) as u32, cursor = |e| e.bytes(0, 24) }
-    ThreadInfo { conversation, root, last, last_ms, unread }
-    Threads { threads = |e| e.list(limits::LISTED_THREADS), cursor = |e| e.bytes(0, 24) }
-    FindPeople {
-        text = |e| e.text(limits::TITLE), conversation = |e| bool::make(e).then(|| Make::make(e)), skip,
-        limit = |e| e.int(1, limits::FOUND_PEOPLE.into()) as u32,
-    }
-    FoundPerson {
-        account, handle = |e| e.text(limits::HANDLE), name = |e| e.text(limits::TITLE),
-        avatar = |e| bool::make(e).then(|| Make::make(e)), role,
-    }
-    FoundPeople { people = |e| e.list(6), total, complete }
-    Delivered { conversation, delivered }
-    MarkDelivered { conversations = |e| e.list(limits::DELIVERIES) }
     FileRef { sha256, size }
     PostFiles { files = |e| e.filled_list(limits::FILES_PER_POST) }
     FileInfo {

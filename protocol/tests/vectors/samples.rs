@@ -511,10 +511,11 @@ fn bodies_of_settings() -> Vec<Sample> {
     let link = JoinLink { secret, until_ms: 0, max_uses: 10, used: 3, approval: true };
     let mark = MarkThread { conversation, thread: Seq(2), read: Seq(9), follow: Some(true) };
     let members = vec![member(43, Role::Member)].into();
-    let create = CreateGroupWith { nonce: [0x11; 16], title: "Lunch".into(), members, shares_history: true };
-    let preview = LinkPreview { title: "Lunch".into(), member_count: 12, approval: true, ..LinkPreview::default() };
-    let thread = ThreadInfo { conversation, root: Seq(2), last: Seq(9), last_ms: 1_800_000_000_000, unread: 3 };
-    let threads = Threads { threads: vec![thread].into(), cursor: Bytes::new() };
+    let create = CreateGroupWith::new([0x11; 16], "Lunch".into(), members, true);
+    let mut preview = LinkPreview::default();
+    (preview.title, preview.member_count, preview.approval) = ("Lunch".into(), 12, true);
+    let thread = ThreadInfo::new(conversation, Seq(2), Seq(9), 1_800_000_000_000, 3);
+    let threads = Threads::new(vec![thread].into(), Bytes::new());
     vec![
         ("ChangeSettings", "A topic and a pin.", ChangeSettings { conversation, changes }.encode_body()),
         ("Settings", "Only admins post. The messages 9 and 300 are pinned.", settings.encode_body()),
@@ -525,23 +526,23 @@ fn bodies_of_settings() -> Vec<Sample> {
         ("MarkThread", "Reads and follows a thread.", mark.encode_body()),
         ("ThreadState", "The account follows the thread.", ThreadState { following: true }.encode_body()),
         ("CreateGroupWith", "New members will see the history.", create.encode_body()),
-        ("PreviewLink", "The first request for a link.", PreviewLink { conversation, secret, offset: 0 }.encode_body()),
+        ("PreviewLink", "The first request for a link.", PreviewLink::new(conversation, secret, 0).encode_body()),
         ("LinkPreview", "Twelve members, and no picture.", preview.encode_body()),
-        ("GetThreads", "The newest twenty.", GetThreads { limit: 20, cursor: Bytes::new() }.encode_body()),
+        ("GetThreads", "The newest twenty.", GetThreads::new(20, Bytes::new()).encode_body()),
         ("Threads", "One thread with three unread replies.", threads.encode_body()),
     ]
 }
 
 fn bodies_of_people() -> Vec<Sample> {
-    let find = FindPeople { text: "bo".into(), conversation: Some(CONVERSATION), skip: 0, limit: 20 };
+    let find = FindPeople::new("bo".into(), Some(CONVERSATION), 0, 20);
     let (handle, name) = ("bob".into(), "Bob".into());
-    let bob = FoundPerson { account: AccountId(43), handle, name, avatar: Some([7; 8]), role: Role::Member };
-    let found = FoundPeople { people: vec![bob].into(), total: 1, complete: true };
-    let conversations = vec![Delivered { conversation: CONVERSATION, delivered: Seq(9) }].into();
+    let bob = FoundPerson::new(AccountId(43), handle, name, Some([7; 8]), Role::Member);
+    let found = FoundPeople::new(vec![bob].into(), 1, true);
+    let conversations = vec![Delivered::new(CONVERSATION, Seq(9))].into();
     vec![
         ("FindPeople", "The first page, in one group.", find.encode_body()),
         ("FoundPeople", "One member, who has an avatar.", found.encode_body()),
-        ("MarkDelivered", "The device has stored 9 events.", MarkDelivered { conversations }.encode_body()),
+        ("MarkDelivered", "The device has stored 9 events.", MarkDelivered::new(conversations).encode_body()),
     ]
 }
 

@@ -73,7 +73,7 @@ pub(super) async fn find(session: &Arc<Session>, find: FindPeople) -> Reply {
         for person in &mut people {
             person.avatar = directory.avatar(person.account)?.map(|file| AvatarId::of(file.sha256).0);
         }
-        Ok(FoundPeople { people: people.into(), total, complete: !candidates.is_partial })
+        Ok(FoundPeople::new(people.into(), total, !candidates.is_partial))
     });
     Ok(control::directory(read.await)?.encode_body())
 }
@@ -260,7 +260,7 @@ fn page(
     });
     let person = |Match { account, handle, name, .. }| {
         let role = candidates.get(&account).map_or(Role::None, |candidate| candidate.role);
-        FoundPerson { account, handle, name, avatar: None, role }
+        FoundPerson::new(account, handle, name, None, role)
     };
     matches.into_iter().skip(skip).take(limit).map(person).collect()
 }

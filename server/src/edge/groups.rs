@@ -66,7 +66,7 @@ pub(super) async fn join(session: &Session, Join { conversation, secret }: Join)
 
 pub(super) async fn preview_link(
     session: &Session,
-    PreviewLink { conversation, secret, offset }: PreviewLink,
+    PreviewLink { conversation, secret, offset, .. }: PreviewLink,
 ) -> Reply {
     let (node, account) = (&session.node, session.account());
     let (partition, now_ms) = (node.partition_of(conversation), node.now_ms());
@@ -87,7 +87,7 @@ pub(super) async fn preview_link(
     Ok(preview.encode_body())
 }
 
-pub(super) async fn get_threads(session: &Session, GetThreads { limit, cursor }: GetThreads) -> Reply {
+pub(super) async fn get_threads(session: &Session, GetThreads { limit, cursor, .. }: GetThreads) -> Reply {
     let (node, hub, account) = (&session.node, &session.edge.hub, session.account());
     let decoded = (!cursor.is_empty()).then(|| ThreadCursor::decode(&cursor).ok_or(ErrorCode::InvalidArgument));
     let mut from = decoded.transpose()?;
@@ -104,7 +104,7 @@ pub(super) async fn get_threads(session: &Session, GetThreads { limit, cursor }:
     let (search, cursor) = control::state(read.await)?;
     // The work is done, so only later requests wait.
     _ = hub.limits().call(account, ((THREAD_ROWS - search.budget()) / ROWS_PER_CALL) as u64, node.now_ms());
-    Ok(Threads { threads: search.newest(limit as usize).into(), cursor: cursor.into() }.encode_body())
+    Ok(Threads::new(search.newest(limit as usize).into(), cursor.into()).encode_body())
 }
 
 pub(super) async fn mark_thread(session: &Session, mark: MarkThread) -> Reply {

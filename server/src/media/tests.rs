@@ -1,4 +1,4 @@
-//! Tests repairs, and races between posts and deletions, on a real node without its background work.
+//! Tests repairs, and races between posts and deletions, on a real node without background work.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -264,8 +264,8 @@ impl Leader {
         }
         for (partition, led) in &mut self.led {
             let Changes { messages, newest, missed } = self.news.take(*partition);
-            // No other id has this time part. Rounded up, it equals the newest id in the state, from
-            // which a restarted node sees that all is settled.
+            // No other id has this time part. Rounded up, it equals the newest id in the state,
+            // from which a restarted node sees that all is settled.
             led.planner.moved(MessageId::last(newest.0 >> MessageId::SHARD_BITS));
             for (conversation, (seq, message_id)) in messages {
                 led.planner.message(conversation, seq, message_id, now);

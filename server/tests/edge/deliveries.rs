@@ -8,8 +8,8 @@ use crate::consent::{done, frames, opened};
 use crate::support::{Client, Stream, User, World, post};
 
 async fn report(client: &mut Client, conversation: ConversationId, seq: u64) {
-    let conversations = vec![Delivered { conversation, delivered: Seq(seq) }].into();
-    done(client, Method::MarkDelivered, MarkDelivered { conversations }.encode_body()).await;
+    let conversations = vec![Delivered::new(conversation, Seq(seq))].into();
+    done(client, Method::MarkDelivered, MarkDelivered::new(conversations).encode_body()).await;
 }
 
 /// Makes a request twice. The hub learns of a change after its answer, and before the next answer.

@@ -22,7 +22,7 @@ async fn page(client: &mut Client, find: FindPeople) -> Result<FoundPeople, Erro
 }
 
 async fn find(client: &mut Client, text: &str, conversation: Option<ConversationId>) -> Result<String, ErrorCode> {
-    let found = page(client, FindPeople { text: text.into(), conversation, skip: 0, limit: 4 }).await?;
+    let found = page(client, FindPeople::new(text.into(), conversation, 0, 4)).await?;
     Ok(found.people.iter().map(|one| one.handle.as_str()).collect::<Vec<_>>().join(" "))
 }
 
@@ -118,7 +118,7 @@ async fn all_members_of_a_large_group_are_found_recent_authors_first() {
 
     let mut found: Vec<AccountId> = Vec::new();
     for skip in [0, 50, 100] {
-        let find = FindPeople { text: "user10".into(), conversation: Some(id), skip, limit: 50 };
+        let find = FindPeople::new("user10".into(), Some(id), skip, 50);
         let page = page(&mut a, find).await.unwrap();
         assert!(page.total == 100 && page.complete && page.people.iter().all(|one| one.role == Role::Member));
         found.extend(page.people.iter().map(|one| one.account));

@@ -198,18 +198,16 @@ impl Cast {
             Method::Join => Join { conversation, secret: [0; 16] }.encode_body(),
             Method::CreateGroupWith => {
                 let members = vec![MemberChange { account, role: Role::Member }].into();
-                CreateGroupWith { nonce: fresh(), title: "New".to_owned(), members, shares_history: true }.encode_body()
+                CreateGroupWith::new(fresh(), "New".to_owned(), members, true).encode_body()
             }
-            Method::PreviewLink => PreviewLink { conversation, secret: [0; 16], offset: 0 }.encode_body(),
+            Method::PreviewLink => PreviewLink::new(conversation, [0; 16], 0).encode_body(),
             Method::Search => Search::new("boat".to_owned()).encode_body(),
-            Method::GetThreads => GetThreads { limit: 1, cursor: bytes::Bytes::new() }.encode_body(),
+            Method::GetThreads => GetThreads::new(1, bytes::Bytes::new()).encode_body(),
             Method::MarkThread => MarkThread { conversation, thread: Seq(0), read: Seq(1), follow: None }.encode_body(),
-            Method::FindPeople => {
-                FindPeople { text: String::new(), conversation: Some(conversation), skip: 0, limit: 1 }.encode_body()
-            }
+            Method::FindPeople => FindPeople::new(String::new(), Some(conversation), 0, 1).encode_body(),
             Method::MarkDelivered => {
-                let conversations = vec![Delivered { conversation, delivered: Seq(1) }].into();
-                MarkDelivered { conversations }.encode_body()
+                let conversations = vec![Delivered::new(conversation, Seq(1))].into();
+                MarkDelivered::new(conversations).encode_body()
             }
             Method::SetPrivacy => SetPrivacy::default().encode_body(),
             Method::GetPrivacy => GetPrivacy {}.encode_body(),

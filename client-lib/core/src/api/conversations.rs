@@ -49,9 +49,7 @@ fn create_group(nonce: [u8; 16], title: &str, members: &[AccountId], history: Hi
     Ok(match history {
         // Every server has this method.
         History::Joined => request(Method::CreateGroup, &CreateGroup { nonce, title, members }),
-        History::All => {
-            request(Method::CreateGroupWith, &CreateGroupWith { nonce, title, members, shares_history: true })
-        }
+        History::All => request(Method::CreateGroupWith, &CreateGroupWith::new(nonce, title, members, true)),
     })
 }
 

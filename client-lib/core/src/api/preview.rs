@@ -18,7 +18,7 @@ impl<S: Shell> Api<S> {
         let GroupLink { conversation, secret, .. } = *link;
         let (mut jpeg, mut picture_id) = (Vec::new(), None);
         loop {
-            let ask = PreviewLink { conversation, secret, offset: u32::try_from(jpeg.len()).unwrap_or(u32::MAX) };
+            let ask = PreviewLink::new(conversation, secret, u32::try_from(jpeg.len()).unwrap_or(u32::MAX));
             let answer = self.ask(Ok(request(Method::PreviewLink, &ask)), response::<LinkPreview>).await;
             let part = answer.map_err(|error| link.explain(error, nodes))?;
             let is_same = *picture_id.get_or_insert(part.picture_id) == part.picture_id;

@@ -352,8 +352,8 @@ impl EventPrefix {
 /// each range, ascending, without overlap.
 ///
 /// All other seqs up to `head` are unavailable to the member. The events that added and removed the
-/// member are visible, and so is the history that a group has shared with it. Events that are hidden
-/// from the member are not.
+/// member are visible, and so is the history that a group has shared with it. Events that are
+/// hidden from the member are not.
 #[must_use]
 pub fn visible(member: &MemberRow, head: Seq) -> Vec<(Seq, Seq)> {
     let mut parts = member.shared();

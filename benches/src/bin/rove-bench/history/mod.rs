@@ -28,7 +28,7 @@ pub(crate) struct Args {
     #[arg(long, default_value_t = 10_000_000, value_parser = clap::value_parser!(u64).range(100..=1_000_000_000))]
     pub(crate) messages: u64,
 
-    /// Keep the large store in this directory, and use it again if it is there; runs do not change it
+    /// Keep the large store in this directory, and use it again; runs do not change it
     #[arg(long, value_name = "DIR")]
     pub(crate) keep: Option<PathBuf>,
 

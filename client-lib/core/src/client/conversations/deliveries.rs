@@ -108,7 +108,7 @@ impl Conversations {
         }
         if !reports.is_empty() {
             self.deliveries.not_before_ms = now_ms + REPORT_EVERY_MS;
-            let body = MarkDelivered { conversations: reports.into() }.encode_body();
+            let body = MarkDelivered::new(reports.into()).encode_body();
             self.request(Purpose::Delivered, Method::MarkDelivered, body.into());
         }
     }
@@ -141,7 +141,7 @@ impl Conversations {
         if !is_closing && (delivered < held.cursor || (due.fetched > Seq(0) && held.head > due.fetched)) {
             self.plan_report(io, id);
         }
-        is_news.then_some(Delivered { conversation: id, delivered })
+        is_news.then_some(Delivered::new(id, delivered))
     }
 
     pub(super) fn is_reporting(&self) -> bool {

@@ -32,7 +32,9 @@ pub fn link_preview(
         }
         // `Join` succeeds for this account too, and tells it only the title.
         (_, Some(own)) if own.standing == Standing::Asked => {
-            return Ok(Ok((LinkPreview { title: row.title_for(own), approval: true, ..LinkPreview::default() }, None)));
+            let mut preview = LinkPreview::default();
+            (preview.title, preview.approval) = (row.title_for(own), true);
+            return Ok(Ok((preview, None)));
         }
         (Some(_), _) => return Ok(Err(ErrorCode::Forbidden)),
         (None, _) => return Ok(Err(ErrorCode::NotFound)),
@@ -46,8 +48,9 @@ pub fn link_preview(
         picture = None;
     }
     let (shares_history, member_count) = (row.shares_history(), row.member_count);
-    let preview =
-        LinkPreview { title: row.title, member_count, is_member, approval, shares_history, ..LinkPreview::default() };
+    let mut preview = LinkPreview::default();
+    (preview.title, preview.member_count, preview.shares_history) = (row.title, member_count, shares_history);
+    (preview.is_member, preview.approval) = (is_member, approval);
     Ok(Ok((preview, picture)))
 }
 

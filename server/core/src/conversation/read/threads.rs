@@ -132,6 +132,6 @@ impl ThreadSearch {
         let is_unread = |reply: &&Mention| reply.author != self.account && own.has_not_read(reply.seq, Some(root));
         let last = thread.replies.iter().rfind(is_shown).map_or(root, |reply| reply.seq);
         let unread = thread.replies.iter().filter(is_shown).filter(is_unread).count();
-        ThreadInfo { conversation, root, last, last_ms: 0, unread: u32::try_from(unread).unwrap_or(u32::MAX) }
+        ThreadInfo::new(conversation, root, last, 0, u32::try_from(unread).unwrap_or(u32::MAX))
     }
 }

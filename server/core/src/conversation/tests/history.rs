@@ -281,14 +281,17 @@ fn rove_8_2_4_a_preview_is_refused_like_a_join() {
     assert_eq!(preview(&world, ConversationId([9; 16]), bob(), LINK.secret), Err(ErrorCode::NotFound));
 
     world.set(alice(), id, &[Setting::Link.to(&JoinLink { max_uses: 2, ..LINK })]);
-    let shown = LinkPreview { title: "ours".into(), member_count: 1, shares_history: true, ..LinkPreview::default() };
+    let mut shown = LinkPreview::default();
+    (shown.title, shown.member_count, shown.shares_history) = ("ours".into(), 1, true);
     assert_eq!(preview(&world, id, bob(), LINK.secret), Ok(shown.clone()));
     assert_eq!(world.run(join(bob(), id)), Done);
     assert!(preview(&world, id, bob(), [0; 16]).unwrap().is_member);
     world.change(alice(), id, &[(bob(), Role::None)]);
-    assert_eq!(preview(&world, id, bob(), LINK.secret), Ok(LinkPreview { approval: true, ..shown }));
+    shown.approval = true;
+    assert_eq!(preview(&world, id, bob(), LINK.secret), Ok(shown));
     assert_eq!(world.run(join(bob(), id)), Done);
-    let only_title = LinkPreview { title: "ours".into(), approval: true, ..LinkPreview::default() };
+    let mut only_title = LinkPreview::default();
+    (only_title.title, only_title.approval) = ("ours".into(), true);
     assert_eq!(preview(&world, id, bob(), [0; 16]), Ok(only_title));
     assert_eq!(preview(&world, id, carol(), LINK.secret), Err(ErrorCode::Forbidden));
 }
