@@ -10,7 +10,7 @@ use rove_protocol::limits;
 
 use crate::consent;
 
-/// What new members of a group see, as the user types it.
+/// A group's rule for the history of new members, as the user types it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum NewMembersSee {
     /// Also the earlier messages that were written under this rule

@@ -1,4 +1,4 @@
-//! What `rove search` and `/search` share, and the words of `/search`.
+//! The code that `rove search` and `/search` share, and the parser of `/search`.
 
 use jiff::tz::TimeZone;
 use rove_client::ids::AccountId;

@@ -1,4 +1,4 @@
-// What users of other chats expect: emoji, formatting, keys, Back and their reading place.
+// Tests the habits of other chats: emoji, formatting, keys, Back and the reading place.
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";

@@ -25,7 +25,7 @@ pub(crate) struct Plan {
     pub(crate) dir: PathBuf,
     /// The number of the round, from 1.
     pub(crate) round: usize,
-    /// Whether to leave out all measurements that `rove-bench aims` does not need.
+    /// If true, only the measurements for `rove-bench aims` run.
     pub(crate) only_aims: bool,
 }
 

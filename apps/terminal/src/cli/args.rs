@@ -346,7 +346,7 @@ pub struct NewGroupArgs {
     #[arg(value_name = "HANDLE")]
     pub handles: Vec<String>,
 
-    /// What new members see
+    /// The history that new members see
     #[arg(long, value_name = "RULE", default_value = "joined")]
     pub history: crate::group::NewMembersSee,
 

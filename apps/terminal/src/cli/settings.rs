@@ -39,7 +39,7 @@ pub struct SettingsArgs {
     #[arg(long, value_name = "TIME", value_parser = keep)]
     keep: Option<SettingChange>,
 
-    /// What accounts see if they join from now on
+    /// The history that accounts see if they join from now on
     #[arg(long, value_name = "RULE")]
     history: Option<NewMembersSee>,
 

@@ -1,4 +1,4 @@
-// What the first screen does not need, but the next click may. It loads right after the start.
+// The parts of the page that the next click may need. They load right after the first screen.
 // The first screen must not import a file that is named here, or that file loads with it.
 
 import "../platform/keyboard.ts";

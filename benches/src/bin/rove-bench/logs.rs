@@ -58,7 +58,7 @@ enum Cue {
     Post(Arc<str>),
 }
 
-/// What a device has seen.
+/// The measurements of one device.
 struct Seen {
     /// From when each message of another speaker was due until it was shown.
     times: Vec<Duration>,

@@ -82,7 +82,7 @@ async fn measure(service: &mut Service, account: &Credentials, args: &Args) -> R
     let mut report = Report::new("search", what);
     for (name, word, every) in WORDS {
         let expected = usize::try_from(u64::from(args.messages) / every).unwrap_or(usize::MAX);
-        // Nobody reads all messages with a common word.
+        // For a common word, a user reads only the first screen of hits.
         let wanted = if name == "common" { SCREEN } else { usize::MAX };
         let (mut first, mut all, mut requests) = (Vec::new(), Vec::new(), 0);
         for _ in 0..args.rounds {

@@ -13,7 +13,7 @@ use crate::ui::{layout, view};
 /// Threads in the list: two screens. `rove threads` lists more.
 const THREADS: usize = 50;
 
-/// What the server has answered for a page.
+/// The server's answer for a page.
 pub(super) enum Offer {
     Link(Picker),
     /// The user is a member of the link's group.
