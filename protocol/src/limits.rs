@@ -123,3 +123,23 @@ pub const SEARCH_HITS: u32 = 100;
 pub const FOUND_PEOPLE: u32 = 50;
 /// Conversations in one report of deliveries: about 3 KB.
 pub const DELIVERIES: usize = 128;
+/// Largest body of an encrypted post: the whole post, its padding and the fields of MLS.
+pub const SEALED_BODY: usize = BODY + 4 * 1024;
+/// Accounts in an encrypted conversation.
+pub const ENCRYPTED_MEMBERS: u32 = 100;
+/// Devices of one account that have a leaf.
+pub const LEAVES: usize = 8;
+/// Length of a key package, which has about 400 bytes.
+pub const KEY_PACKAGE: usize = 560;
+/// One-time key packages of a device, and devices in one claim. As many fit into a frame.
+pub const KEY_PACKAGES: usize = 50;
+/// Leaves in one page of a roster: 22 kB.
+pub const ROSTER_LEAVES: usize = 400;
+/// Length of a commit with its Welcome. That of the largest group fits, and so does a log entry.
+pub const COMMIT: usize = 500_000;
+/// Bytes of a commit in one request or response.
+pub const COMMIT_PART: usize = 30_000;
+/// Age of a claim after which a commit with its key packages is refused: an hour.
+pub const CLAIM_MS: u64 = 3_600_000;
+/// Time without new key packages after which a device loses its leaf: 90 days.
+pub const LEAF_MS: u64 = 90 * 86_400_000;

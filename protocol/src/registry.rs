@@ -13,7 +13,8 @@ use std::fmt;
 pub const ALPN: &[u8] = b"rove/1";
 
 /// The highest minor version of `rove/1` that this library supports. Since 1, servers answer
-/// [`FrameType::Confirm`]; since 2, [`FrameType::FetchRelated`]; since 3, [`Method::Search`].
+/// [`FrameType::Confirm`]; since 2, [`FrameType::FetchRelated`]; since 3, [`Method::Search`] and
+/// [`Method::Commit`].
 pub const MINOR: u16 = 3;
 
 /// Returns whether `value` is grease: reserved, and without a meaning.
@@ -199,12 +200,26 @@ registry! {
         FindPeople = 0x1a,
         /// Reports how far the device has stored conversations that it has not opened.
         MarkDelivered = 0x1b,
-        /// Like `CreateGroup`, with the rule for the history of new members.
+        /// Like `CreateGroup`, with the rule for the history of new members, or encrypted.
         CreateGroupWith = 0x1c,
         /// Returns the title, the size and the picture of the group of a join link.
         PreviewLink = 0x1d,
         /// Returns the threads that the account follows.
         GetThreads = 0x1e,
+        /// Registers the leaf of the device for encryption, and replaces its key packages.
+        PutKeys = 0x20,
+        /// Returns the identity key of an account, and the state of the own leaf.
+        GetKeys = 0x21,
+        /// Takes one key package of each of some devices.
+        ClaimKeys = 0x22,
+        /// Returns the epoch of an encrypted conversation, and a page of its members' leaves.
+        GetRoster = 0x23,
+        /// Appends a commit to an encrypted conversation.
+        Commit = 0x24,
+        /// Returns a commit, or the Welcome for the device.
+        FetchCommit = 0x25,
+        /// Finds the first commit that welcomes the device.
+        FindWelcome = 0x26,
     }
 }
 
@@ -277,6 +292,12 @@ registry! {
         WriterTaken = 0x2f,
         /// A file of the post is not stored; upload it again.
         FileMissing = 0x30,
+        /// The post or commit is not for the present epoch and roster of an encrypted conversation.
+        WrongEpoch = 0x31,
+        /// An account or a device has no keys for encrypted conversations.
+        NoKeys = 0x32,
+        /// The account has another identity key, or the device has a newer leaf.
+        KeysChanged = 0x33,
         /// The client's outbox is full; nothing was sent.
         OutboxFull = 0x40,
     }
@@ -302,6 +323,8 @@ registry! {
         SettingsChanged = 0x07,
         /// A cancelled post: it uses up its number and appends nothing. Never an event.
         Void = 0x08,
+        /// A new epoch of an encrypted conversation begins: a `CommitInfo`.
+        Commit = 0x09,
     }
 }
 
@@ -492,6 +515,8 @@ registry! {
         Keep = 0x0b,
         /// The byte 1 if new members see the earlier events that were written with this value.
         History = 0x0c,
+        /// The byte 1 if the conversation is encrypted end to end. It never changes back.
+        Encrypted = 0x0d,
     }
 }
 
@@ -542,6 +567,8 @@ registry! {
         Erased = 0x04,
         /// A caption, and the keys and descriptions of files: an `Attachments`.
         Files = 0x05,
+        /// Only in the store of a client: its own note about encryption. Never on the wire.
+        Notice = 0x06,
     }
 }
 
@@ -597,6 +624,8 @@ registry! {
         /// The stream carries no events. The inbox reports a new head, and the client fetches the
         /// events.
         Pull = 0x02,
+        /// Like `Live`, and the conversation is encrypted.
+        Encrypted = 0x03,
     }
 }
 
@@ -610,6 +639,8 @@ registry! {
         NotMember = 0x02,
         /// The events are hidden from the account, for example because it had blocked their author.
         Hidden = 0x03,
+        /// Only in the store of a client: the messages were encrypted before this device had keys.
+        BeforeDevice = 0x04,
     }
 }
 

@@ -199,6 +199,8 @@ pub fn describe(code: ErrorCode) -> String {
         ErrorCode::BodyTooLarge => "the text or the file is too large",
         ErrorCode::TooManyMembers => "the group is full",
         ErrorCode::FileMissing => "the file is lost or damaged: attach it again",
+        ErrorCode::NoKeys => "an account or a device has no keys for encrypted conversations",
+        ErrorCode::WrongEpoch => "the conversation is encrypted, and its keys have changed",
         ErrorCode::LogReplaced => "lost when the server was restored from a backup",
         ErrorCode::Cancelled => "cancelled",
         ErrorCode::RateLimited => "too many requests: wait a moment",

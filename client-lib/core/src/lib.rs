@@ -22,6 +22,7 @@
 //! | [`lifecycle`] | when the client of a phone app runs, and when it pauses |
 //! | [`timeline`], [`unread`] | the messages that a user sees, and the number of unread ones |
 //! | [`compose`], [`push`] | the arguments of calls, as posts and requests |
+//! | [`encryption`] | the keys of a device, and what it commits, seals and opens |
 //! | [`consent`] | requests, invitations, blocks and reports |
 //! | [`settings`], [`join`] | changes of settings, and join links |
 //! | [`feed`] | lists that an app receives as changes |
@@ -42,6 +43,7 @@ mod comparison;
 pub mod compose;
 pub mod consent;
 pub mod download;
+pub mod encryption;
 pub mod error;
 pub mod event_stream;
 pub mod failover;

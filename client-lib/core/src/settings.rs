@@ -159,6 +159,7 @@ impl fmt::Display for SettingChange {
             Self::Unknown(id) if *id == Setting::History.0 => {
                 f.write_str("changed what new members see of the history")
             }
+            Self::Unknown(id) if *id == Setting::Encrypted.0 => f.write_str("turned on end-to-end encryption"),
             Self::Unknown(_) => f.write_str("changed a setting"),
         }
     }

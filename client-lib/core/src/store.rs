@@ -1,11 +1,13 @@
 //! The rows that a client keeps on disk, and changes of these rows.
 //!
-//! Only the account, the writer and the outbox are more than a cache of the server's state.
+//! The account, the writer, the outbox and the keys are more than a cache of the server's state.
+//! So are the events of encrypted conversations: the store has their only readable copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::consent::Standing;
+use crate::encryption::RowChange;
 use crate::outbox::{self, Item};
 use crate::preference::{Flags, Preference};
 use crate::sync::Held;
@@ -140,6 +142,8 @@ pub struct Loaded {
     /// The highest local id that was ever assigned.
     pub last_local: u64,
     pub expiring: Expiring,
+    /// The rows of [`Change::Keys`], in any order.
+    pub keys: Vec<(Bytes, Bytes)>,
 }
 
 #[derive(Debug, Clone)]
@@ -181,6 +185,19 @@ pub enum Change {
     },
     /// Deletes the events and ranges of a conversation, because its log was replaced.
     Forget(ConversationId),
+    /// Deletes the events with seqs in this range, their expiries, and the ranges that begin in it.
+    Remove {
+        conversation: ConversationId,
+        from: Seq,
+        /// The last seq; `u64::MAX` for the end of the log.
+        to: Seq,
+    },
+    /// Writes and deletes rows of the encryption keys, in this order. The old value of a row must
+    /// not stay readable on the disk.
+    Keys {
+        rows: Vec<RowChange>,
+        is_durable: bool,
+    },
     Outbox {
         conversation: ConversationId,
         change: outbox::Change,
@@ -217,6 +234,7 @@ impl Change {
             // These are rare, and still useful when the server that sent them is gone.
             Self::Account(_) | Self::Writer(_) | Self::Nodes(_) => true,
             Self::Outbox { change, .. } => change.is_durable(),
+            Self::Keys { is_durable, .. } => *is_durable,
             _ => false,
         }
     }

@@ -1,6 +1,7 @@
 //! Chooses the conversations that have a stream of their own, up to the server's limit. Those with
 //! unsent posts come first, then those that the app has open. Of these, conversations with missing
-//! events come first, then the last used ones.
+//! events come first, then the last used ones. Encrypted conversations that the app does not show
+//! come last.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +12,7 @@ struct Want {
     handles: u32,
     unsent: bool,
     behind: bool,
+    follows_keys: bool,
     used: u64,
 }
 
@@ -18,6 +20,8 @@ struct Want {
 pub struct Streams {
     wants: BTreeMap<ConversationId, Want>,
     clock: u64,
+    /// How many conversations follow their keys.
+    following: usize,
 }
 
 impl Streams {
@@ -59,15 +63,32 @@ impl Streams {
         self.wants.get_mut(&id).is_some_and(|want| std::mem::replace(&mut want.behind, behind) != behind)
     }
 
+    /// Sets whether an encrypted conversation has to be read or to commit. Returns whether this is
+    /// new.
+    pub fn set_follows_keys(&mut self, id: ConversationId, follows: bool) -> bool {
+        if self.wants.get(&id).is_some_and(|want| want.follows_keys) == follows {
+            return false;
+        }
+        self.wants.entry(id).or_default().follows_keys = follows;
+        self.following = if follows { self.following + 1 } else { self.following - 1 };
+        self.forget_unwanted(id);
+        true
+    }
+
+    /// Returns whether any encrypted conversation has to be read or to commit.
+    pub fn follows_keys(&self) -> bool {
+        self.following > 0
+    }
+
     fn forget_unwanted(&mut self, id: ConversationId) {
-        if self.wants.get(&id).is_some_and(|want| want.handles == 0 && !want.unsent) {
+        if self.wants.get(&id).is_some_and(|want| want.handles == 0 && !want.unsent && !want.follows_keys) {
             self.wants.remove(&id);
         }
     }
 
     pub fn selection(&self, limit: usize) -> Vec<ConversationId> {
         let mut wanted: Vec<_> = self.wants.iter().collect();
-        wanted.sort_by_key(|(_, want)| std::cmp::Reverse((want.unsent, want.behind, want.used)));
+        wanted.sort_by_key(|(_, want)| std::cmp::Reverse((want.unsent, want.handles > 0, want.behind, want.used)));
         wanted.into_iter().take(limit).map(|(id, _)| *id).collect()
     }
 }

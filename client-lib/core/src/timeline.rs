@@ -17,6 +17,7 @@ use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged,
 use rove_protocol::registry::{ContentType, EventKind, FileKind, PostExtension, Role, UnavailableReason};
 use rove_protocol::wire::List;
 
+use crate::encryption::is_meant_for;
 use crate::error::Error;
 use crate::files::{self, Attachment, AvatarId, Progress};
 use crate::format::Span;
@@ -304,9 +305,10 @@ pub struct Source<'a> {
     pub pending: &'a [Pending<'a>],
 }
 
-/// Returns whether an event of this kind is an item of its own. The others change an item.
+/// Returns whether an event of this kind is an item of its own. The others change an item, or
+/// only fill their seq in the store.
 pub fn is_line(kind: EventKind) -> bool {
-    ![EventKind::Edit, EventKind::Deletion, EventKind::Reaction].contains(&kind)
+    ![EventKind::Edit, EventKind::Deletion, EventKind::Reaction, EventKind::Void].contains(&kind)
 }
 
 /// Returns the root, if the event is a reply in a thread.
@@ -370,6 +372,10 @@ pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
             (replies.count, replies.last_ms) = (replies.count + 1, event.time_ms);
         }
         let Some(target) = lines.get_mut(&event.refers_to) else { continue };
+        let message = source.events.binary_search_by_key(&event.refers_to, |message| message.seq);
+        if message.is_ok_and(|at| !is_meant_for(event, &source.events[at])) {
+            continue;
+        }
         if is_understood(event) || event.kind == EventKind::Deletion {
             apply(target, event.kind, event.author, event.content_type, &event.body);
         } else if event.kind == EventKind::Edit && may_edit(target, event.author) {

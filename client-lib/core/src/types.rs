@@ -177,6 +177,11 @@ impl ConversationSummary {
         GroupPicture::decode_body(self.settings.get(Setting::Picture)?.clone()).ok()
     }
 
+    /// Returns whether the conversation is encrypted end to end.
+    pub fn is_encrypted(&self) -> bool {
+        self.settings.is_encrypted()
+    }
+
     /// Returns whether this account has a right. Use it to disable buttons: the server decides.
     pub fn can(&self, right: Right) -> bool {
         let is_excluded = matches!(self.standing, Standing::Blocked(_)) || (self.is_notes && right == Right::Add);

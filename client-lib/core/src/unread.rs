@@ -94,6 +94,15 @@ impl Unread {
         }
     }
 
+    /// Removes the messages after `last`.
+    pub(crate) fn truncate(&mut self, last: Seq) {
+        self.runs.retain(|run| run.first <= last);
+        if let Some(run) = self.runs.back_mut() {
+            run.last = run.last.min(last);
+        }
+        self.recount();
+    }
+
     /// Hides the present messages of the blocked accounts, and shows all others.
     pub fn hide(&mut self, is_blocked: &dyn Fn(AccountId) -> bool) {
         self.runs.iter_mut().for_each(|run| run.is_hidden = is_blocked(run.author));

@@ -3,6 +3,7 @@
 //! The enums at the end of this module list them: `ControlUp` has the messages from client to
 //! server on the control stream, `ControlDown` those from server to client.
 
+mod commit;
 mod conversation;
 mod datagram;
 mod delivery;
@@ -11,6 +12,7 @@ mod fetch;
 mod find_people;
 mod hello;
 mod inbox;
+mod keys;
 mod people;
 mod post;
 mod profile;
@@ -29,6 +31,10 @@ use crate::frame::{RawFrame, put_frame};
 use crate::registry::FrameType;
 use crate::wire::{Reader, Wire};
 
+pub use commit::{
+    Commit, CommitInfo, CommitPart, CommitRecord, FetchCommit, FindWelcome, FoundCommit, FoundWelcome, GetRoster,
+    Plaintext, Roster,
+};
 pub use conversation::{Closed, Confirm, Confirmed, Fence, KnownEvent, Mark, Open, Opened, Receipt, Unavailable};
 pub use datagram::{Heartbeat, HeartbeatAck, Presence, PresenceItem, Typing};
 pub use delivery::{Delivered, MarkDelivered};
@@ -38,6 +44,9 @@ pub use find_people::{FindPeople, FoundPeople, FoundPerson};
 pub use hello::{Alternative, GoAway, Hello, Limits, Suspend, Welcome};
 pub use inbox::{
     InboxLine, InboxOpen, InboxSynced, LastMessage, LineDetails, PartitionCursor, Preferences, Unread, UnreadMention,
+};
+pub use keys::{
+    AccountKeys, ClaimKeys, ClaimedKey, ClaimedKeys, DeviceRef, GetKeys, KeyPackage, LeafInfo, PublicKey, PutKeys,
 };
 pub use people::{AnswerRequest, Block, EventRef, GetPrivacy, LineStanding, Report, SetPrivacy};
 pub use post::{Post, Posted, Refused};
@@ -78,13 +87,15 @@ macro_rules! for_each_message {
                 FindPeople FoundPeople MarkDelivered
                 PostFiles Attachments GroupPicture Restore NewTokens Tokens
                 Search SearchPage
+                PutKeys GetKeys AccountKeys ClaimKeys ClaimedKeys GetRoster Roster Commit CommitInfo
+                CommitRecord CommitPart FetchCommit FoundCommit FindWelcome FoundWelcome Plaintext
             }
             // Items of lists.
             items {
                 Alternative PartitionCursor MemberChange MemberInfo AccountRef HandleRef
                 FoundPerson Delivered
                 AccountInfo PresenceItem UnreadMention Field EventRef Profile FileRef FileInfo ThreadInfo
-                SearchHit
+                SearchHit KeyPackage LeafInfo DeviceRef ClaimedKey
             }
             // Fields that are structs. They have no extensions.
             plain { Limits QuietHours Status }

@@ -64,6 +64,9 @@ sealed_wire_struct! {
         /// If true, the group has [`Setting::History`](crate::registry::Setting::History) from its
         /// first event on.
         pub shares_history: bool,
+        /// If true, the group has [`Setting::Encrypted`](crate::registry::Setting::Encrypted). It
+        /// cannot share its history.
+        pub is_encrypted: bool,
     }
 }
 body!(CreateGroupWith, |create| {

@@ -511,7 +511,7 @@ fn bodies_of_settings() -> Vec<Sample> {
     let link = JoinLink { secret, until_ms: 0, max_uses: 10, used: 3, approval: true };
     let mark = MarkThread { conversation, thread: Seq(2), read: Seq(9), follow: Some(true) };
     let members = vec![member(43, Role::Member)].into();
-    let create = CreateGroupWith::new([0x11; 16], "Lunch".into(), members, true);
+    let create = CreateGroupWith::new([0x11; 16], "Lunch".into(), members, true, false);
     let mut preview = LinkPreview::default();
     (preview.title, preview.member_count, preview.approval) = ("Lunch".into(), 12, true);
     let thread = ThreadInfo::new(conversation, Seq(2), Seq(9), 1_800_000_000_000, 3);

@@ -90,7 +90,7 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
         Method::CreateDirect => create_direct(session, CreateDirect::decode_body(body).map_err(code)?).await,
         Method::CreateGroup => {
             let CreateGroup { nonce, title, members } = Body::decode_body(body).map_err(code)?;
-            create_group(session, CreateGroupWith::new(nonce, title, members, false)).await
+            create_group(session, CreateGroupWith::new(nonce, title, members, false, false)).await
         }
         Method::CreateGroupWith => create_group(session, Body::decode_body(body).map_err(code)?).await,
         Method::ChangeMembers => change_members(session, ChangeMembers::decode_body(body).map_err(code)?).await,

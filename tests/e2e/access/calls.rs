@@ -198,7 +198,7 @@ impl Cast {
             Method::Join => Join { conversation, secret: [0; 16] }.encode_body(),
             Method::CreateGroupWith => {
                 let members = vec![MemberChange { account, role: Role::Member }].into();
-                CreateGroupWith::new(fresh(), "New".to_owned(), members, true).encode_body()
+                CreateGroupWith::new(fresh(), "New".to_owned(), members, true, false).encode_body()
             }
             Method::PreviewLink => PreviewLink::new(conversation, [0; 16], 0).encode_body(),
             Method::Search => Search::new("boat".to_owned()).encode_body(),

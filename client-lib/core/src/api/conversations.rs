@@ -20,7 +20,7 @@ use crate::settings::{self, History, SettingChange, notes_id};
 use crate::timeline::ItemId;
 use crate::types::{AccountInfo, ConversationDetails};
 
-fn created(answer: Answer) -> Result<ConversationId, Error> {
+pub(super) fn created(answer: Answer) -> Result<ConversationId, Error> {
     Ok(response::<ConversationInfo>(answer)?.conversation)
 }
 
@@ -40,16 +40,21 @@ fn member_changes(changes: Vec<MemberChange>) -> Result<List<MemberChange>, Erro
     Ok(changes.into())
 }
 
-fn create_group(nonce: [u8; 16], title: &str, members: &[AccountId], history: History) -> Result<Command, Error> {
+/// Returns the request for a group without options.
+pub(super) fn group_request(nonce: [u8; 16], title: &str, members: &[AccountId]) -> Result<CreateGroupWith, Error> {
     if title.len() > limits::TITLE {
         return Err(Error::TooLong { what: "the title", limit: limits::TITLE });
     }
     let members = members.iter().map(|&account| MemberChange { account, role: Role::Member }).collect();
-    let (title, members) = (title.to_owned(), member_changes(members)?);
+    Ok(CreateGroupWith::new(nonce, title.to_owned(), member_changes(members)?, false, false))
+}
+
+fn create_group(nonce: [u8; 16], title: &str, members: &[AccountId], history: History) -> Result<Command, Error> {
+    let CreateGroupWith { title, members, .. } = group_request(nonce, title, members)?;
     Ok(match history {
         // Every server has this method.
         History::Joined => request(Method::CreateGroup, &CreateGroup { nonce, title, members }),
-        History::All => request(Method::CreateGroupWith, &CreateGroupWith::new(nonce, title, members, true)),
+        History::All => request(Method::CreateGroupWith, &CreateGroupWith::new(nonce, title, members, true, false)),
     })
 }
 

@@ -14,6 +14,7 @@
 //! | `account` | log-in, devices, passwords, export, push |
 //! | `people` | accounts, profiles, blocks, reports, privacy |
 //! | `conversations` | creating and joining, members, settings, preferences |
+//! | `encryption` | keys, encrypted conversations, safety numbers |
 //! | `messages` | reading, feeds, threads, read positions |
 //! | `posts` | composing and cancelling posts |
 //! | `search` | the search in the whole history |
@@ -22,6 +23,7 @@
 
 mod account;
 mod conversations;
+mod encryption;
 mod messages;
 mod people;
 mod posts;

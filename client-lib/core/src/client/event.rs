@@ -11,6 +11,7 @@ use rove_protocol::registry::{ErrorCode, Method};
 use super::account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
 use super::conversations::{FeedId, ItemChange, Query, Rows, Shows};
 use super::trace::TraceEvent;
+use crate::encryption::KeysCommand;
 use crate::error::Error;
 use crate::feed::timeline::End;
 use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId, TransferRequest};
@@ -214,6 +215,8 @@ pub enum Command {
     Upload(ConversationId, FileRef),
     /// Store the nodes of the cluster, best first.
     SetNodes(Vec<String>),
+    /// Change the keys of end-to-end encryption.
+    Keys(KeysCommand),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -41,6 +41,7 @@ use std::collections::VecDeque;
 use std::mem::take;
 
 use crate::carriers::Carriers;
+use crate::encryption::{Keyring, Mls, Rules};
 use crate::error::Error;
 pub use crate::ids::{CallId, ConnectionId, StreamId};
 pub use crate::store::Expiring;
@@ -91,7 +92,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// The client connects after [`Command::Start`].
+    /// The client connects after [`Command::Start`]. A store with [`Loaded::keys`] needs
+    /// [`Client::with_encryption`].
     pub fn new(options: Options, mut loaded: Loaded) -> Self {
         let account = Account::new(loaded.account.take().unwrap_or_default());
         let (nodes, networks) = (take(&mut loaded.nodes), take(&mut loaded.networks_without_udp));
@@ -99,6 +101,20 @@ impl Client {
         conversations.set_account(account.row());
         let link = Link::new(options, nodes, networks);
         Self { io: Io::new(), link, account, conversations, actions: VecDeque::new() }
+    }
+
+    /// Creates a client that can take part in encrypted conversations. It needs the feature
+    /// `encryption`. Fails if [`Loaded::keys`] are damaged.
+    pub fn with_encryption(
+        options: Options,
+        mut loaded: Loaded,
+        mls: Box<dyn Mls>,
+        rules: Rules,
+    ) -> Result<Self, Error> {
+        let keyring = Keyring::load(mls, rules, take(&mut loaded.keys))?;
+        let mut client = Self::new(options, loaded);
+        client.conversations.set_keyring(keyring);
+        Ok(client)
     }
 
     /// Handles an event. [`Client::poll_action`] returns the actions that follow from it.
@@ -151,6 +167,7 @@ impl Client {
         self.account.advance(&mut self.io);
         self.link.advance_roaming(&mut self.io);
         self.relay();
+        self.conversations.store_keys(&mut self.io);
         self.io.advance_writes(|id| self.conversations.all().get(&id).map(|conv| &conv.row));
         self.link.advance_pause(&mut self.io);
         self.relay();
@@ -205,6 +222,7 @@ impl Client {
             Command::TransferToken => return account.transfer_token(io, call),
             Command::SetAvatar(jpeg) => return account.set_avatar(io, call, jpeg),
 
+            Command::Keys(command) => return conversations.keys_command(io, call, command),
             Command::Settle => return conversations.settle(call),
             Command::Open(id) => conversations.open(id),
             Command::Release(id) => conversations.release(id),

@@ -8,6 +8,7 @@ use rove_protocol::message::Status;
 use rove_protocol::registry::ErrorCode;
 
 use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry};
+use crate::encryption::{EncryptionStatus, Keyring, Mls, PublicKey, SafetyNumber, Shared, safety_number};
 use crate::error::Error;
 use crate::feed::Change;
 use crate::places::Places;
@@ -181,6 +182,38 @@ impl Client {
     /// Returns whether the server has recently refused to name this account.
     pub fn is_left_out(&self, account: AccountId) -> bool {
         self.conversations.profiles().is_left_out(&self.io, account)
+    }
+
+    /// Returns the state of this device's keys. Without keys it is [`EncryptionStatus::Off`], also
+    /// if the account has some.
+    pub fn encryption_status(&self) -> EncryptionStatus {
+        self.conversations.encryption_status()
+    }
+
+    /// Returns the verified accounts that have another identity now. Posts to them wait.
+    pub fn changed_identities(&self) -> Vec<AccountId> {
+        self.conversations.keyring().map(Keyring::changed_identities).unwrap_or_default()
+    }
+
+    /// Returns the identity and the pins for another device of the account.
+    pub fn shared_keys(&self) -> Option<Shared> {
+        self.conversations.keyring()?.shared()
+    }
+
+    /// Returns the cryptography of the shell, if the client has encryption.
+    pub fn mls(&self) -> Option<&dyn Mls> {
+        self.conversations.keyring().map(Keyring::mls)
+    }
+
+    pub(crate) fn safety_number(&self, account: AccountId, identity: PublicKey) -> Option<SafetyNumber> {
+        let keyring = self.conversations.keyring()?;
+        let both = [(self.account().account, keyring.identity()?), (account, identity)];
+        let verified = keyring.pin_of(account).and_then(|pin| pin.verified);
+        Some(SafetyNumber {
+            digits: safety_number(keyring.mls(), both).ok()?,
+            is_verified: verified == Some(identity),
+            has_changed: verified.is_some_and(|verified| verified != identity),
+        })
     }
 
     pub fn presence(&self) -> &PresenceTable {

@@ -211,6 +211,17 @@ impl Timeline {
         *self = Self { range: Some(NOTHING), restarts: self.restarts + 1, thread: self.thread, ..Self::new(self.me) };
     }
 
+    /// Removes all that came after `last`, because the log has lost it.
+    pub fn truncate(&mut self, last: Seq) {
+        let mut kept = BTreeMap::new();
+        for line in self.lines.values().filter(|_| self.follows()) {
+            let changes = line.references.values().cloned().map(Origin::Event);
+            kept.extend(changes.chain([line.origin.clone()]).map(|origin| (origin.first(), origin)));
+        }
+        self.restart();
+        kept.into_values().take_while(|origin| origin.first() <= last).for_each(|origin| self.add(origin));
+    }
+
     pub fn range(&self) -> Option<(Seq, Seq)> {
         self.range
     }

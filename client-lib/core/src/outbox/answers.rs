@@ -97,7 +97,10 @@ impl Outbox {
         if refused.consumed {
             if let Some(index) = index {
                 let code = self.entries[index].item.void.unwrap_or(code);
-                if !self.upload_again(index, code, effects) {
+                if code == ErrorCode::WrongEpoch {
+                    let entry = &mut self.entries[index];
+                    (entry.is_stale, entry.unchecked) = (true, false);
+                } else if !self.upload_again(index, code, effects) {
                     self.resolve(index, Outcome::Refused(code), effects);
                 }
             }

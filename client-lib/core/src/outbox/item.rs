@@ -15,6 +15,8 @@ use rove_protocol::wire::{List, Reader, Wire};
 const SOURCE: u32 = u32::MAX;
 /// An extension of drafts that is stored and never sent: the server has acknowledged the post.
 pub(super) const ACKNOWLEDGED: PostExtension = PostExtension(u32::MAX - 1);
+/// An extension of drafts that is stored and never sent: the epoch and the encrypted body.
+const SEALED: PostExtension = PostExtension(u32::MAX - 2);
 
 /// The id of a post in the local store, assigned when the post is queued. Later posts have higher
 /// ids.
@@ -118,7 +120,22 @@ impl Draft {
 
     /// Returns the extensions without those that only the store has.
     pub(crate) fn sent_extensions(&self) -> Extensions {
-        self.extensions.clone().with_flag(PostExtension(SOURCE), false).with_flag(ACKNOWLEDGED, false)
+        let stored = [PostExtension(SOURCE), ACKNOWLEDGED, SEALED];
+        stored.into_iter().fold(self.extensions.clone(), |extensions, id| extensions.with_flag(id, false))
+    }
+
+    /// Returns the epoch and the encrypted body of a post that has its number.
+    pub(super) fn sealed(&self) -> Option<(u64, Bytes)> {
+        let mut reader = Reader::new(self.extensions.get(SEALED.0)?.clone());
+        Wire::take(&mut reader).ok().zip(Wire::take(&mut reader).ok())
+    }
+
+    pub(super) fn set_sealed(&mut self, sealed: Option<(u64, &Bytes)>) {
+        let extensions = std::mem::take(&mut self.extensions);
+        self.extensions = match sealed {
+            Some((epoch, body)) => extensions.with(SEALED.0, [epoch.to_bytes(), body.to_bytes()].concat().into()),
+            None => extensions.with_flag(SEALED, false),
+        };
     }
 
     /// Returns the text, or the caption of the files.
@@ -152,6 +169,14 @@ pub struct Item {
 impl Item {
     /// Returns the message to send under `number`.
     pub(super) fn post(&self, number: PostNo) -> Post {
+        let post = self.plain_post(number);
+        let Some((crypto_epoch, body)) = self.draft.sealed() else { return post };
+        let extensions = post.extensions.with_format(false);
+        Post { content_type: ContentType::Mls, crypto_epoch, body, extensions, ..post }
+    }
+
+    /// Returns the message with its text.
+    pub(super) fn plain_post(&self, number: PostNo) -> Post {
         let mut extensions = self.draft.sent_extensions().with_flag(PostExtension::Forwarded, self.draft.forwarded);
         if let Some(tag) = self.tag {
             extensions = extensions.with(PostExtension::Tag.0, Bytes::copy_from_slice(&tag.0));

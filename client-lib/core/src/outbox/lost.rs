@@ -6,10 +6,11 @@
 
 use rove_protocol::ids::{PostTag, Seq};
 use rove_protocol::message::{Event, KnownEvent};
-use rove_protocol::registry::{ErrorCode, EventKind, PostExtension};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
 
 use super::item::ACKNOWLEDGED;
 use super::{Change, Draft, Effects, Item, Kept, LocalId, Outbox, Outcome};
+use crate::encryption::TARGET;
 
 const LOST: Outcome = Outcome::Refused(ErrorCode::LogReplaced);
 
@@ -19,13 +20,15 @@ impl Draft {
             kind: event.kind,
             refers_to: event.refers_to,
             content_type: event.content_type,
-            crypto_epoch: event.crypto_epoch,
+            // An opened event still names its epoch.
+            crypto_epoch: if event.content_type == ContentType::Mls { event.crypto_epoch } else { 0 },
             mentions: event.mentions.iter().map(|mention| mention.account).collect(),
             body: event.body,
             forwarded: event.extensions.is_forwarded(),
             extensions: event
                 .extensions
                 .with_flag(PostExtension::Tag, false)
+                .with_flag(TARGET, false)
                 .with_flag(PostExtension::Forwarded, false),
         }
     }

@@ -22,7 +22,8 @@
 //! Numbers have no gaps. If a post is cancelled after it got a number, a *void* is sent instead: it
 //! uses up the number and appends nothing.
 //!
-//! A post with files gets its number only when the server has them. Later posts overtake it.
+//! A post with files gets its number only when the server has them. Later posts overtake it. In
+//! an encrypted conversation, a post is sealed when it gets its number (`sealing`).
 //!
 //! # When the store is an old copy
 //!
@@ -90,6 +91,7 @@
 mod answers;
 mod item;
 mod lost;
+mod sealing;
 mod sending;
 mod settling;
 mod waiting;
@@ -101,6 +103,7 @@ use rove_protocol::limits;
 use rove_protocol::registry::{ErrorCode, PostExtension};
 
 pub use item::{Change, Delivery, Draft, Effects, Item, LocalId, Outcome};
+pub use sealing::Privacy;
 
 /// Limit of refused posts that are kept until the user dismisses them. The oldest go first. A
 /// larger outbox keeps as many as it can queue, because a group that closes refuses them all.
@@ -138,6 +141,8 @@ struct Entry {
     /// The void came too late: the server has other bytes under this number, probably the post
     /// itself. So the post is sent again unchanged, to get its outcome.
     as_it_was: bool,
+    /// The server has answered `WrongEpoch`. The post needs a new number and new bytes.
+    is_stale: bool,
     /// The app knows that the post was refused. Only the number still has to be used up.
     reported: bool,
     /// How often the server has missed a file of the post in this run.
@@ -153,6 +158,7 @@ impl Entry {
             void_stored: false,
             disputed: false,
             as_it_was: false,
+            is_stale: false,
             reported: false,
             uploads_again: 0,
         }
@@ -162,6 +168,8 @@ impl Entry {
     fn unbind(&mut self, writer: WriterId) {
         self.item.writer = writer;
         self.item.number = None;
+        self.item.draft.set_sealed(None);
+        self.is_stale = false;
         (self.unchecked, self.stored, self.disputed, self.as_it_was) = (false, false, false, false);
     }
 }
@@ -221,6 +229,7 @@ pub struct Pending<'a> {
 pub struct Outbox {
     writer: WriterId,
     verified: bool,
+    privacy: Privacy,
     limit: usize,
     window: usize,
     last_numbers: BTreeMap<WriterId, PostNo>,
@@ -238,6 +247,7 @@ impl Outbox {
         Self {
             writer,
             verified: false,
+            privacy: Privacy::Plain,
             limit,
             window: limits::UNANSWERED_POSTS,
             last_numbers: BTreeMap::new(),
@@ -312,6 +322,7 @@ impl Outbox {
         }
         // The retry of a lost post is a new post.
         draft.set_acknowledged(false);
+        draft.set_sealed(None);
         let (tag, writer) = (Some(tag), self.writer);
         let item = Item { local, tag, writer, number: None, draft, created_ms: now_ms, void: None };
         if item.draft.needs_upload() {

@@ -6,7 +6,7 @@ use rove_protocol::ids::{PostNo, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::Post;
 
-use super::{Change, Effects, Entry, InFlight, Item, Outbox, Stream};
+use super::{Change, Effects, Entry, InFlight, Item, Outbox, Privacy, Stream};
 
 impl Outbox {
     /// Returns the writer for which to open the stream: that of the oldest unanswered post.
@@ -58,26 +58,24 @@ impl Outbox {
     /// Assigns numbers to as many posts as may be in flight. A post may be sent after its
     /// [`Change::Put`] is durable and was reported.
     pub fn number(&mut self, effects: &mut Effects) {
-        let Some(stream) = &self.stream else { return };
-        if !self.verified || stream.writer != self.writer {
-            return;
+        while let Some(index) = self.next_to_number().filter(|index| !self.lacks_seal(&self.entries[*index].item)) {
+            let last = self.last_numbers.entry(self.writer).or_default();
+            *last = last.next();
+            let entry = &mut self.entries[index];
+            (entry.item.number, entry.stored) = (Some(*last), false);
+            effects.changes.push(Change::Put(entry.item.clone()));
         }
-        let mut last = self.last_numbers.get(&self.writer).copied().unwrap_or_default();
-        for entry in self.entries.iter_mut().take(self.window) {
-            if entry.item.writer != self.writer || entry.disputed {
-                break;
-            }
-            if entry.item.number.is_none() {
-                if entry.unchecked {
-                    break;
-                }
-                last = last.next();
-                entry.item.number = Some(last);
-                entry.stored = false;
-                effects.changes.push(Change::Put(entry.item.clone()));
-            }
+    }
+
+    /// Returns the index of the post that gets the next number, if it may get it now.
+    pub(super) fn next_to_number(&self) -> Option<usize> {
+        let is_open = self.stream.as_ref().is_some_and(|stream| stream.writer == self.writer);
+        if !is_open || !self.verified || self.privacy == Privacy::Unknown {
+            return None;
         }
-        self.last_numbers.insert(self.writer, last);
+        let is_in_order = |entry: &&Entry| entry.item.writer == self.writer && !entry.disputed && !entry.is_stale;
+        let mut entries = self.entries.iter().take(self.window).take_while(is_in_order);
+        entries.position(|entry| entry.item.number.is_none()).filter(|index| !self.entries[*index].unchecked)
     }
 
     /// Returns the last assigned number, for [`Outbox::stored`]. The caller reads it before it
@@ -125,6 +123,9 @@ impl Outbox {
         for entry in self.entries.iter().take_while(|entry| entry.item.writer == stream.writer) {
             if entry.unchecked && !stream.seen_all {
                 return None;
+            }
+            if entry.is_stale {
+                continue;
             }
             first = first.or(entry.item.number);
             if entry.disputed {

@@ -46,6 +46,7 @@ impl Outbox {
     /// Handles a new cursor. When it reaches the confirmed head, posts of earlier runs may be sent.
     pub fn caught_up(&mut self, cursor: Seq, effects: &mut Effects) {
         self.passed(cursor, effects);
+        self.unbind_stale(effects);
         let Some(stream) = &mut self.stream else { return };
         let Some((last, head)) = stream.confirmed else { return };
         if cursor < head {
@@ -86,6 +87,7 @@ impl Outbox {
     /// Moves the posts of a replaced writer to the current one, if one of their numbers is useless.
     /// This waits until the server has answered all numbers that it knows.
     pub(super) fn settle(&mut self, effects: &mut Effects) {
+        self.unbind_stale(effects);
         let Some(stream) = &self.stream else { return };
         let Some((last, _)) = stream.confirmed else { return };
         let old = stream.writer;
@@ -96,7 +98,7 @@ impl Outbox {
         for entry in self.entries.iter().filter(|entry| entry.item.writer == old) {
             if entry.disputed {
                 disputed = true;
-            } else if entry.item.number.is_some_and(|number| number <= last) {
+            } else if !entry.is_stale && entry.item.number.is_some_and(|number| number <= last) {
                 return;
             }
         }

@@ -7,7 +7,7 @@
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::Right;
-use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
+use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Role};
 
 use super::{Conversation, Conversations};
 use crate::client::io::Io;
@@ -97,6 +97,8 @@ impl Conversations {
         let content = match item.content {
             // An open timeline still has the texts that were erased in the store.
             Content::Text(_) if self.profiles.is_deleted(item.author) => Content::Deleted,
+            // A block hides no notice about keys.
+            Content::Other { kind: EventKind::Commit, .. } => return item,
             Content::Text(_) | Content::Other { .. } if self.hides(id, item.author) => Content::Blocked,
             _ => return item,
         };
@@ -123,6 +125,9 @@ impl Conversations {
     pub(crate) fn explain_refusal(&self, id: ConversationId, code: ErrorCode) -> String {
         if code == ErrorCode::LimitExceeded {
             return "this account has no room for more files: delete some messages with files".to_owned();
+        }
+        if let Some(why) = self.encryption_status().obstacle().filter(|_| code == ErrorCode::NoKeys) {
+            return why.to_owned();
         }
         let Some(conv) = self.all.get(&id).filter(|_| code == ErrorCode::Forbidden) else {
             return describe(code);

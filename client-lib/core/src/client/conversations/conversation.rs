@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use rove_protocol::ids::{AccountId, ConversationId, MessageId, PostNo, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{Body, Confirmed, ConversationInfo, Event, KnownEvent, Mark, Opened, Unavailable};
 use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, Role, StreamMode};
@@ -12,10 +12,11 @@ use super::Conversations;
 use crate::client::io::Io;
 use crate::client::{Action, CallId, ConnectionId, Note};
 use crate::consent::Standing;
-use crate::outbox::{Effects, Outbox, Outcome};
+use crate::encryption::is_meant_for;
+use crate::outbox::{Effects, Outbox, Outcome, Privacy};
 use crate::receipts::Receipts;
 use crate::store::{Change, ConversationRow};
-use crate::sync::Arrival;
+use crate::sync::{Arrival, Held};
 use crate::timeline::{self, LocalId, UnavailableRange};
 use crate::types::AccountInfo;
 use crate::unread::{self, ServerCount, Unread};
@@ -77,6 +78,7 @@ impl Conversation {
         let Some(last) = self.last.as_mut().filter(|last| last.seq == change.refers_to) else { return };
         match change.kind {
             EventKind::Edit if !timeline::is_understood(change) => return,
+            EventKind::Edit if change.author != last.author || !is_meant_for(change, last) => return,
             EventKind::Edit if last.kind != EventKind::Deletion && change.content_type != ContentType::Erased => {
                 timeline::edit_event(last, change);
             }
@@ -86,7 +88,13 @@ impl Conversation {
         self.row.last_event = last.encode_body().into();
     }
 
-    pub(super) fn new(mut row: ConversationRow, outbox: Outbox) -> Self {
+    pub(super) fn new(mut row: ConversationRow, mut outbox: Outbox) -> Self {
+        if row.settings.is_encrypted() {
+            outbox.set_privacy(Privacy::Encrypted);
+        } else if row.partition == PartitionId(0) {
+            // No inbox entry has told the settings.
+            outbox.set_privacy(Privacy::Unknown);
+        }
         let last = (!row.last_event.is_empty()).then(|| Event::decode_body(row.last_event.clone()).ok()).flatten();
         // Stores of older versions have no known event.
         if let Some(last) = last.as_ref().filter(|last| last.seq <= row.held.cursor) {
@@ -148,7 +156,7 @@ impl Conversation {
     }
 
     /// Returns whether the range may begin near the head of the log, without the older events.
-    fn may_start_anywhere(&self) -> bool {
+    pub(super) fn may_start_anywhere(&self) -> bool {
         // If the store is a copy, queued posts may be in the part of the log that would be skipped.
         self.row.held.cursor == Seq(0) && !self.outbox.is_unchecked()
     }
@@ -270,7 +278,7 @@ impl Conversations {
     }
 
     /// Creates a new writer for the whole store (D1).
-    fn mint_writer(&mut self, io: &mut Io) {
+    pub(super) fn mint_writer(&mut self, io: &mut Io) {
         let writer = WriterId(io.random_bytes());
         io.act(Action::Note(Note::WriterMinted(writer)));
         self.writer = writer;
@@ -289,18 +297,23 @@ impl Conversations {
 
     /// Chooses where the range of a new conversation begins.
     pub(super) fn choose_start(&mut self, id: ConversationId) {
-        let events = self.initial_events;
+        let (events, opens) = (self.initial_events, self.opens(id));
         let conv = self.conv(id);
-        if conv.may_start_anywhere() {
+        if conv.may_start_anywhere() && !opens {
             conv.row.held.start_near_head(events);
         }
     }
 
     pub(super) fn opened(&mut self, io: &mut Io, id: ConversationId, opened: &Opened) -> Next {
         let (session, events) = (self.session_id(), self.initial_events);
+        let has_moved = self.set_encrypted(id, opened.mode == StreamMode::Encrypted);
+        let opens = self.opens(id);
+        if has_moved || (opens && self.seeks_welcome(io, id, opened.head)) {
+            return Next::Reopen;
+        }
         let Some(conv) = self.all.get_mut(&id) else { return Next::Reopen };
         conv.row.held.raise_head(opened.head);
-        if conv.may_start_anywhere() && opened.head.0 > events.saturating_mul(2) {
+        if conv.may_start_anywhere() && !opens && opened.head.0 > events.saturating_mul(2) {
             // The log is longer than expected. The next stream begins near its head.
             return Next::Reopen;
         }
@@ -354,16 +367,41 @@ impl Conversations {
         (conv.unread, conv.listed) = (Unread::default(), Seq(0));
         conv.receipts.clear();
         self.expiring.retain(|(_, of, _)| *of != id);
-        self.own_messages.forget(id);
+        self.own_messages.forget(id, Seq(0));
         self.feeds.restart(id);
         io.write(Change::Forget(id));
         self.row_changed(io, id);
+    }
+
+    /// Deletes the events after `common`, which the server has lost. An encrypted conversation
+    /// keeps the others: the device could not open them again.
+    pub(super) fn truncate(&mut self, io: &mut Io, id: ConversationId, common: KnownEvent) {
+        let Some(conv) = self.all.get_mut(&id) else { return };
+        let (held, last) = (&mut conv.row.held, common.seq);
+        let known = if last <= held.cursor { Some(common) } else { held.known };
+        let (floor, cursor) = (held.floor.min(last), held.cursor.min(last));
+        *held = Held { floor, cursor, head: last, known, epoch: held.epoch + 1 };
+        (conv.stored, conv.reported, conv.listed) = (conv.stored.min(cursor), Seq(0), Seq(0));
+        (conv.row.last_message_id, conv.row.server_count) = (common.message_id, ServerCount::default());
+        if conv.last.take_if(|event| event.seq > last).is_some() {
+            conv.row.last_event = Bytes::new();
+        }
+        conv.unread.truncate(last);
+        conv.receipts.clear();
+        self.expiring.retain(|(_, of, seq)| *of != id || *seq <= last);
+        self.own_messages.forget(id, last);
+        self.feeds.truncate(id, last);
+        io.write(Change::Remove { conversation: id, from: last.next(), to: Seq(u64::MAX) });
     }
 
     /// Handles an event of a stream, of a page after the cursor, or of an inbox entry.
     pub(super) fn event(&mut self, io: &mut Io, id: ConversationId, event: Event) -> Next {
         let (me, device) = (self.me.account, self.me.device);
         let session = self.session_id();
+        let is_next = self.all.get(&id).is_some_and(|conv| event.seq == conv.row.held.cursor.next());
+        let Some(event) = (if is_next { self.open_event(io, id, event) } else { Some(event) }) else {
+            return Next::Reopen;
+        };
         self.unarchive_by_event(io, id, &event);
         self.remember(id, &event);
         self.erase_author(io, id, &event);
@@ -388,10 +426,10 @@ impl Conversations {
         let mut effects = Effects::default();
         if event.author == me && event.post_no > PostNo(0) {
             conv.outbox.own_event(&event, &mut effects);
-            // If the user had read everything before, the own post counts as read too.
-            if event.device == device && conv.row.read.next() == event.seq {
-                conv.row.read = event.seq;
-            }
+        }
+        // If the user had read everything before, an own post or commit counts as read too.
+        if (event.author, event.device) == (me, device) && conv.row.read.next() == event.seq {
+            conv.row.read = event.seq;
         }
         self.feeds.event(id, &event);
         if self.feeds.shows_authors(id) {
@@ -432,6 +470,10 @@ impl Conversations {
     }
 
     pub(super) fn unavailable(&mut self, io: &mut Io, id: ConversationId, range: &Unavailable) -> Next {
+        let cursor = self.all.get(&id).map_or(Seq(0), |conv| conv.row.held.cursor);
+        if (range.from..=range.to).contains(&cursor.next()) && self.hides_commits(io, id, range) {
+            return Next::Reopen;
+        }
         let Some(conv) = self.all.get_mut(&id) else { return Next::Reopen };
         let from = range.from.max(conv.row.held.cursor.next());
         match conv.row.held.unavailable(range.from, range.to) {

@@ -99,6 +99,10 @@ impl Feeds {
         self.timelines_of(id).for_each(Timeline::restart);
     }
 
+    pub(super) fn truncate(&mut self, id: ConversationId, last: Seq) {
+        self.timelines_of(id).for_each(|timeline| timeline.truncate(last));
+    }
+
     pub(super) fn loading(&mut self, feed: FeedId) -> Option<Loading> {
         self.timelines.get_mut(&feed).map(|(_, timeline)| timeline.loading())
     }

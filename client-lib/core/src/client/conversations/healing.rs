@@ -8,7 +8,8 @@
 //! 3. An entry that names the newest event that the device knows ends the doubt. The other
 //!    conversations are [compared](crate::comparison) with the server, one at a time.
 //! 4. If events are lost, one transaction deletes the stored events and keeps the device's own lost
-//!    messages as refused posts. A conversation that the server does not have leaves the list.
+//!    messages as refused posts. An encrypted conversation loses only the lost events. A
+//!    conversation that the server does not have leaves the list.
 //! 5. The store gets the time of the restore last. So a client that is killed begins again, and
 //!    finds nothing to do where it has finished.
 //!
@@ -100,6 +101,7 @@ impl Conversations {
             self.files.outbox_changed(*id, &[]);
         }
         self.profiles.forget_names(io);
+        self.doubt_packages();
         io.act(Action::Note(Note::Restored(restore)));
         !is_empty
     }
@@ -125,7 +127,7 @@ impl Conversations {
             let conv = self.all.get(&id);
             conv.is_some_and(|conv| conv.outbox.refers_after(conv.row.held.known.map_or(Seq(0), |known| known.seq)))
         };
-        self.is_healing(id) || (self.session.is_none() && needs_welcome())
+        self.is_healing(id) || self.encryption.holds_stream(id) || (self.session.is_none() && needs_welcome())
     }
 
     /// Returns an inbox entry, unless it has to wait for the comparison of its conversation.
@@ -231,7 +233,16 @@ impl Conversations {
         self.keep_lost_posts(io, id, common.seq, difference);
         let row = &self.conv(id).row;
         let (read, newest) = (row.read.min(common.seq), row.last_message_id);
-        if is_refused || difference.has_lost || row.held.cursor > common.seq {
+        let has_lost = is_refused || difference.has_lost || row.held.cursor > common.seq;
+        if is_refused {
+            self.doubt_packages();
+        }
+        if self.opens(id) {
+            self.keys_outlived_log(id, common.seq);
+        }
+        if has_lost && self.opens(id) && common.seq > Seq(0) {
+            self.truncate(io, id, common);
+        } else if has_lost {
             self.forget(io, id);
         } else {
             let row = &mut self.conv(id).row;
@@ -244,11 +255,12 @@ impl Conversations {
         (conv.row.read, conv.row.read_sent, conv.read_confirmed, conv.fence) = (read, Seq(0), Seq(0), 0);
         conv.was_requested = false;
         if difference.is_absent {
-            let row = &mut conv.row;
+            let (is_encrypted, row) = (conv.is_encrypted(), &mut conv.row);
             // If lost messages keep it in the list, it stays in its place.
             (row.role, row.member_count, row.last_message_id) = (Role::None, 0, newest);
             (row.flags, row.notify) = (Flags::default(), Preference::default());
             (row.settings, row.asking) = (Settings::default(), Vec::new());
+            self.set_encrypted(id, is_encrypted);
             self.set_standing(io, id, Standing::Normal);
         }
         if let Some(line) = line {

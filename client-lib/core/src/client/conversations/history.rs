@@ -239,7 +239,11 @@ impl Conversations {
     pub(super) fn missing(&self, id: ConversationId) -> Option<(Seq, u32, Seq)> {
         let row = &self.all.get(&id)?.row;
         let limit = u32::try_from(row.held.head.0.saturating_sub(row.held.cursor.0)).ok()?;
-        let wanted = !self.has_stream(id) && row.held.head > row.read && (1..=limits::PAGE_EVENTS).contains(&limit);
+        // An encrypted conversation gets a stream whenever it is behind.
+        let wanted = !self.has_stream(id)
+            && !self.follows_keys(self.all.get(&id)?)
+            && row.held.head > row.read
+            && (1..=limits::PAGE_EVENTS).contains(&limit);
         wanted.then_some((row.held.cursor.next(), limit, row.held.head))
     }
 
@@ -248,10 +252,13 @@ impl Conversations {
             FetchDown::Event(event) => self.fetches.page.events.push(event),
             FetchDown::Unavailable(range) => self.fetches.page.unavailable.push(range),
             FetchDown::Page(end) => {
-                let page = std::mem::take(&mut self.fetches.page);
+                let mut page = std::mem::take(&mut self.fetches.page);
                 self.fetches.is_sent = false;
                 let Some((purpose, _)) = self.fetches.queue.pop_front() else { return };
                 let id = end.conversation;
+                if matches!(purpose, Purpose::Jump(_) | Purpose::Older(_)) {
+                    page.events = page.events.into_iter().map(|event| self.without_keys(id, event)).collect();
+                }
                 match purpose {
                     Purpose::Jump(call) => self.jump_answered(io, call, page, &end),
                     Purpose::Compare => self.compare_page(&page),
@@ -362,9 +369,10 @@ impl Conversations {
             return;
         }
         // Pages overlap if two commands have asked at the same time.
-        conv.older(&page.events[..page.events.partition_point(|event| event.seq <= floor)], me, &self.blocked);
-        for event in page.events {
-            self.store_event(io, id, &event);
+        let events = &page.events[..page.events.partition_point(|event| event.seq <= floor)];
+        conv.older(events, me, &self.blocked);
+        for event in events {
+            self.store_event(io, id, event);
         }
         for range in page.unavailable {
             let range = UnavailableRange { from: range.from, to: range.to, reason: range.reason };

@@ -5,7 +5,7 @@ use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{
     Body, Event, InboxLine, InboxOpen, LastMessage, LineDetails, PartitionCursor, Preferences,
 };
-use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, LineExtension, Role};
+use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, LineExtension, Role, Setting};
 use rove_protocol::session::client as machines;
 
 use super::Conversations;
@@ -121,6 +121,14 @@ impl Conversations {
         let is_new = !self.all.contains_key(&id);
         let standing = details.standing.map_or(Standing::Normal, Standing::from_line);
         self.set_standing(io, id, standing);
+        let mut settings = details.settings.clone().unwrap_or_default();
+        let has_moved = self.set_encrypted(id, settings.is_encrypted());
+        if has_moved {
+            self.reopen(io, id);
+        }
+        if self.conv(id).is_encrypted() {
+            settings.set(Setting::Encrypted.to(&true));
+        }
         let row = &mut self.conv(id).row;
         if matches!(standing, Standing::Request(_) | Standing::Asked) && line.role == Role::None {
             // An invitation has no event that gives it a place in the list.
@@ -132,7 +140,7 @@ impl Conversations {
         row.member_count = line.member_count().unwrap_or(row.member_count);
         row.title = line.title;
         row.peer = line.peer;
-        row.settings = details.settings.clone().unwrap_or_default();
+        row.settings = settings;
         row.asking = asking;
         row.last_message_id = row.last_message_id.max(line.last_message_id);
         row.read = row.read.max(line.read);
@@ -166,12 +174,15 @@ impl Conversations {
 
     /// Handles the event at the head of an inbox entry, or its last message.
     fn listed_event(&mut self, io: &mut Io, id: ConversationId, event: Event) {
-        let Some(conv) = self.all.get_mut(&id) else { return };
-        let held = conv.row.held;
-        let is_erased = event.content_type == ContentType::Erased;
+        let Some(held) = self.all.get(&id).map(|conv| conv.row.held) else { return };
         if event.seq == held.cursor.next() {
             self.event(io, id, event);
-        } else if (event.seq > held.cursor || event.seq <= held.floor)
+            return;
+        }
+        let (event, opens) = (self.without_keys(id, event), self.opens(id));
+        let Some(conv) = self.all.get_mut(&id) else { return };
+        let is_erased = event.content_type == ContentType::Erased;
+        if (event.seq > held.cursor || event.seq <= held.floor || (opens && conv.last.is_none()))
             && conv.last.as_ref().is_none_or(|last| last.seq < event.seq || (last.seq == event.seq && is_erased))
             && is_in_timeline(&event)
         {
@@ -195,8 +206,9 @@ impl Conversations {
     /// Handles the last edit of the last message. One that is too large for an entry is fetched.
     fn listed_edit(&mut self, id: ConversationId, edit: Bytes) {
         let Ok(LastMessage { seq, event }) = LastMessage::decode_body(edit) else { return };
+        let edit = event.and_then(|event| Event::decode_body(event).ok()).map(|edit| self.without_keys(id, edit));
         let conv = self.conv(id);
-        if let Some(edit) = event.and_then(|event| Event::decode_body(event).ok()) {
+        if let Some(edit) = edit {
             conv.change_last(&edit);
         } else if seq > conv.row.held.cursor {
             self.counting.uncounted.insert(id);

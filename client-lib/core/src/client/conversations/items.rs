@@ -44,8 +44,9 @@ pub(super) struct OwnMessages {
 }
 
 impl OwnMessages {
-    pub(super) fn forget(&mut self, conversation: ConversationId) {
-        self.seqs.retain(|_, (of, _)| *of != conversation);
+    /// Forgets the messages of a conversation after `last`.
+    pub(super) fn forget(&mut self, conversation: ConversationId, last: Seq) {
+        self.seqs.retain(|_, (of, seq)| *of != conversation || *seq <= last);
         self.order.retain(|tag| self.seqs.contains_key(tag));
     }
 
@@ -97,7 +98,7 @@ impl Conversations {
         if draft.body.len() > limits::BODY {
             return self.done(io, call, Err(Error::TooLong { what: "the message", limit: limits::BODY }));
         }
-        if let Err(error) = self.check_consent(id) {
+        if let Err(error) = self.check_consent(id).and_then(|()| self.check_keys(id, draft.kind)) {
             return self.done(io, call, Err(error));
         }
         let (local, tag) = (LocalId(self.last_local + 1), self.tag.unwrap_or_else(|| PostTag(io.random_bytes())));
@@ -186,7 +187,7 @@ impl Conversations {
         self.shown_event(id, seq).map(|event| (event.author, thread_of(event)))
     }
 
-    fn shown_event(&self, id: ConversationId, seq: Seq) -> Option<&Event> {
+    pub(super) fn shown_event(&self, id: ConversationId, seq: Seq) -> Option<&Event> {
         let mut timelines = self.feeds.timelines.values().filter(|(of, _)| *of == id);
         timelines.find_map(|(_, timeline)| timeline.event_at(seq))
     }

@@ -107,10 +107,11 @@ impl Conversations {
     }
 
     /// Returns whether to read a seq from the store. A device that is behind prefers the server,
-    /// which may have newer edits.
+    /// which may have newer edits, unless only the store has the texts.
     fn reads_store(&self, id: ConversationId, seq: Seq) -> bool {
         self.all.get(&id).map(|conv| conv.row.held).is_some_and(|held| {
-            held.floor < seq && seq <= held.cursor && (held.is_up_to_date() || self.has_related() != Some(true))
+            let is_best = held.is_up_to_date() || self.has_related() != Some(true) || self.opens(id);
+            held.floor < seq && seq <= held.cursor && is_best
         })
     }
 

@@ -10,6 +10,7 @@
 //! | `history` | the fetch stream: older pages, large groups, counting |
 //! | `jumps` | old messages and threads, which are shown and not stored |
 //! | `mentions` | mentions and unread threads |
+//! | `encryption` | keys, commits, and the sealing and opening of messages |
 //! | `expiry` | disappearing messages |
 //! | `conversation` | how events, posts and receipts change a conversation |
 //! | `deliveries` | reports of stored messages, for conversations without a stream |
@@ -29,6 +30,7 @@ mod consent;
 mod conversation;
 mod decisions;
 mod deliveries;
+mod encryption;
 mod expiry;
 mod feeds;
 mod files;
@@ -56,6 +58,7 @@ use rove_protocol::registry::ErrorCode;
 use super::io::{Io, LinkEvent, Session};
 use super::{Action, Answer, CallId, ConnectionId, Options};
 use crate::consent::Standing;
+use crate::encryption::IS_BUILT;
 use crate::error::Error;
 use crate::files::AvatarId;
 use crate::inbox::InboxCursors;
@@ -111,6 +114,7 @@ pub(super) struct Conversations {
     requests: requests::Requests,
     decisions: decisions::Decisions,
     deliveries: deliveries::Deliveries,
+    encryption: encryption::Encryption,
     preferences: preferences::Preferences,
     subscriptions: subscriptions::Subscriptions,
     fetches: history::Fetches,
@@ -198,6 +202,9 @@ impl Conversations {
     pub(super) fn set_account(&mut self, row: &AccountRow) {
         self.me = Me { account: row.account, device: row.device, handle: row.handle.clone() };
         self.profiles.set_own(row.account);
+        if let Some(keyring) = self.encryption.keyring_mut() {
+            keyring.set_device(row.account, row.device);
+        }
     }
 
     pub(super) fn set_tag(&mut self, tag: Option<PostTag>) {
@@ -243,6 +250,7 @@ impl Conversations {
                 self.preferences_lost();
                 self.profiles.session_over();
                 self.healing.session_over();
+                self.encryption.session_over();
                 self.store_acknowledged(io);
             }
             LinkEvent::Answered { sent_ms, inbox_version } => {
@@ -276,6 +284,7 @@ impl Conversations {
         self.advance_inbox(io);
         self.advance_expiry(io);
         self.advance_healing(io);
+        self.advance_encryption(io);
         self.advance_subscriptions(io);
         self.advance_files(io, places, token);
         self.advance_preferences(io);
@@ -325,6 +334,9 @@ impl Conversations {
         if call == healing::COMPARE {
             // Only a read that has failed ends here.
             return self.compare_later(io);
+        }
+        if IS_BUILT && call == encryption::READ_TARGET {
+            return self.target_read(result);
         }
         self.edits.remove(&call);
         io.done(call, result);

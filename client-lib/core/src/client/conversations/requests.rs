@@ -10,13 +10,14 @@ use rove_protocol::error::Violation;
 use rove_protocol::ids::{AccountId, ConversationId, RequestId};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    AccountRef, Accounts, Body, ChangeSettings, ConversationInfo, CreateDirect, GetAccounts, GetProfiles, Message,
-    NewTokens, Profiles, Request, Response, SetProfile, Watch,
+    AccountRef, Accounts, Body, ChangeSettings, ConversationInfo, CreateDirect, CreateGroupWith, Field, GetAccounts,
+    GetProfiles, Message, NewTokens, Profiles, Request, Response, SetProfile, Watch,
 };
 use rove_protocol::registry::{ErrorCode, Method, Setting};
 use rove_protocol::wire::List;
 
 use super::Conversations;
+use super::encryption::Job;
 use crate::client::io::{ConversationsEvent, Io, Kind, NEW_TOKENS, Output};
 use crate::client::{Action, CallId, Note};
 use crate::error::{Error, describe};
@@ -31,7 +32,8 @@ pub(super) const PATIENCE_MS: u64 = 20_000;
 const OVERLOAD_MS: u64 = 100;
 /// The first minor version of the protocol in which every server has `GetProfiles`.
 const WITH_PROFILES: u16 = 2;
-/// The first minor version with `Setting::History`. Older servers store it without an effect.
+/// The first minor version with `Setting::History` and `Setting::Encrypted`. Older servers store
+/// them without an effect.
 const WITH_HISTORY: u16 = 3;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,6 +49,7 @@ pub(super) enum Purpose {
     Size(ConversationId),
     /// A lost conversation that has queued posts.
     Create(ConversationId),
+    Encryption(Job),
 }
 
 #[derive(Debug)]
@@ -60,10 +63,10 @@ struct PendingRequest {
 }
 
 impl PendingRequest {
-    fn sets_history(&self) -> bool {
+    fn has_new_setting(&self) -> bool {
+        let is_new = |field: &Field| [Setting::History, Setting::Encrypted].contains(&Setting(field.id));
         self.method == Method::ChangeSettings
-            && ChangeSettings::decode_body(self.body.clone())
-                .is_ok_and(|change| change.changes.iter().any(|field| field.id == Setting::History.0))
+            && ChangeSettings::decode_body(self.body.clone()).is_ok_and(|change| change.changes.iter().any(is_new))
     }
 }
 
@@ -123,6 +126,7 @@ pub(super) fn activity(method: Method) -> &'static str {
         Method::GetPrivacy => "loading the privacy settings",
         Method::SetProfile => "changing the profile",
         Method::GetProfiles => "loading the profile",
+        Method::GetKeys => "loading the keys",
         Method::Search => "the search",
         Method::NewTokens => "renewing the access to the server",
         _ => "a request",
@@ -139,8 +143,10 @@ fn reason(method: Method, code: ErrorCode) -> String {
     };
     let reason = match (method, code) {
         (Method::CreateGroup | Method::ChangeSettings, ErrorCode::Unsupported) => {
-            "this server cannot show the history to new members until all its nodes are upgraded"
+            "this server cannot encrypt, or show the history to new members, until all its nodes are upgraded"
         }
+        (_, ErrorCode::NoKeys) => "every member of an encrypted conversation must turn on encryption first",
+        (Method::GetKeys, ErrorCode::Unsupported) => "this server has no end-to-end encryption",
         (Method::Join | Method::GetThreads, ErrorCode::Unsupported) => "the server is too old for this",
         (Method::CreateDirect, ErrorCode::InvalidArgument) => {
             "an account cannot chat with itself; use a group for notes"
@@ -216,7 +222,7 @@ impl Conversations {
         }
         self.ask_for_names();
         self.ask_for_profiles();
-        self.refuse_history(io);
+        self.refuse_new_settings(io);
         let now_ms = io.now_ms();
         let mut wake_ms = u64::MAX;
         let mut awaits = false;
@@ -243,10 +249,10 @@ impl Conversations {
         io.transmit(control);
     }
 
-    /// Refuses changes of the history that the server would store without an effect.
-    fn refuse_history(&mut self, io: &mut Io) {
+    /// Refuses changes of settings that the server would store without an effect.
+    fn refuse_new_settings(&mut self, io: &mut Io) {
         while self.session.as_ref().is_some_and(|session| session.minor < WITH_HISTORY)
-            && let Some((id, _)) = self.requests.all.iter().find(|(_, pending)| pending.sets_history())
+            && let Some((id, _)) = self.requests.all.iter().find(|(_, pending)| pending.has_new_setting())
         {
             let refusal =
                 Response { id: RequestId(*id), code: ErrorCode::Unsupported, retry_after_ms: 0, body: Bytes::new() };
@@ -331,6 +337,11 @@ impl Conversations {
             Purpose::Profiles | Purpose::Delivered | Purpose::Size(_) | Purpose::Create(_) if is_overload(code) => {
                 self.ask_again(io, pending, response.retry_after_ms);
             }
+            // The parts of a commit are repeated together.
+            Purpose::Encryption(_) if is_overload(code) && pending.method != Method::Commit => {
+                self.ask_again(io, pending, response.retry_after_ms);
+            }
+            Purpose::Encryption(job) => self.encryption_answered(io, job, pending.method, &response),
             Purpose::Watch if is_overload(code) => {
                 let not_before_ms = io.now_ms() + overload_ms(io, response.retry_after_ms);
                 self.ask_for_presence(not_before_ms);
@@ -390,6 +401,10 @@ impl Conversations {
                     .then(|| CreateDirect::decode_body(pending.body.clone()).ok().map(|create| create.peer))
                     .flatten();
                 if let Ok(info) = ConversationInfo::decode_body(body.clone()) {
+                    let create = || CreateGroupWith::decode_body(pending.body.clone());
+                    if pending.method == Method::CreateGroupWith && create().is_ok_and(|create| create.is_encrypted) {
+                        self.set_encrypted(info.conversation, true);
+                    }
                     self.described(io, &info, peer);
                 }
             }
@@ -428,7 +443,11 @@ impl Conversations {
                 Purpose::Call(..) | Purpose::Size(_) | Purpose::Create(_) => self.requests.push(pending),
                 Purpose::Names(accounts) => self.profiles.names_lost(accounts),
                 // The next session sends these by itself.
-                Purpose::Profiles | Purpose::Watch | Purpose::Delivered | Purpose::Preference(_) => {}
+                Purpose::Profiles
+                | Purpose::Watch
+                | Purpose::Delivered
+                | Purpose::Preference(_)
+                | Purpose::Encryption(_) => {}
             }
         }
     }
@@ -451,6 +470,7 @@ impl Conversations {
             _ => None,
         });
         let older = std::mem::take(&mut self.older).into_iter().map(|older| older.call);
-        calls.chain(older).chain(self.decisions.take_calls()).collect()
+        let keys = self.take_keys_calls();
+        calls.chain(older).chain(keys).chain(self.decisions.take_calls()).collect()
     }
 }

@@ -32,6 +32,7 @@ impl Conversations {
                         self.subscriptions.touched.insert(*conversation);
                     }
                 }
+                Change::Keys { .. } => self.keys_stored(),
                 _ => {}
             }
         }

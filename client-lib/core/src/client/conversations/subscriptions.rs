@@ -84,6 +84,8 @@ impl Conversations {
     pub(super) fn want_stream(&mut self, id: ConversationId) {
         if let Some(conv) = self.all.get(&id) {
             self.subscriptions.reselect |= self.subscriptions.wanted.set_unsent(id, conv.has_unsent());
+            let follows_keys = self.follows_keys(conv);
+            self.subscriptions.reselect |= self.subscriptions.wanted.set_follows_keys(id, follows_keys);
             self.subscriptions.reselect |= self.subscriptions.wanted.set_behind(id, !conv.row.held.is_up_to_date());
         }
     }
@@ -113,6 +115,14 @@ impl Conversations {
             && *at_ms > now_ms + LONG_MS
         {
             *at_ms = now_ms;
+        }
+    }
+
+    /// Ends the wait for a new stream: the last one has not failed.
+    pub(super) fn open_stream_now(&mut self, id: ConversationId) {
+        self.subscriptions.touched.insert(id);
+        if let Some(subscription) = self.subscriptions.all.get_mut(&id).filter(|one| one.stream.is_err()) {
+            (subscription.stream, subscription.backoff) = (Err(0), Backoff::new(REOPEN_CAP_MS));
         }
     }
 
@@ -160,6 +170,9 @@ impl Conversations {
                 self.open_conversation(io, id);
             }
             self.send_posts(io, id);
+        }
+        if self.subscriptions.reselect {
+            io.wake_at(now_ms);
         }
     }
 
@@ -216,6 +229,7 @@ impl Conversations {
             self.confirmed(io, id, &Confirmed { head, last_post_no });
             self.caught_up(io, id);
         }
+        self.advance_group(io, id);
         let mut effects = Effects::default();
         self.conv(id).outbox.number(&mut effects);
         if !effects.changes.is_empty() {
@@ -301,6 +315,9 @@ impl Conversations {
             }
             ConversationDown::Refused(refused) => {
                 self.conv(id).outbox.refused(&refused, now_ms, random, &mut effects);
+                if refused.code == ErrorCode::WrongEpoch {
+                    self.wrong_epoch(id);
+                }
                 if refused.code == ErrorCode::RateLimited && !refused.consumed {
                     self.posts_limited(io, id, refused.retry_after_ms);
                 }

@@ -12,6 +12,7 @@
 //!
 //! - before it sends a post: the post and its number must be stored
 //! - before the app learns that a post is queued or cancelled
+//! - before it sends key packages or a commit: their secrets must be stored
 //! - before it sends a `Mark`, which confirms that this device has the events
 
 use std::collections::BTreeSet;
@@ -98,6 +99,10 @@ impl Io {
             || !self.writes.pending.is_empty()
             || !self.writes.rows.is_empty()
             || !self.writes.waiting.is_empty()
+    }
+
+    pub(crate) fn is_in_transaction(&self) -> bool {
+        self.writes.under_way.is_some()
     }
 
     pub(crate) fn write_row(&mut self, id: ConversationId) {

@@ -1,0 +1,263 @@
+//! Compares the own keys with the directory, registers them, and answers the commands of the app.
+
+use bytes::Bytes;
+use rove_protocol::message::{AccountKeys, Body as _, GetKeys, Response};
+use rove_protocol::registry::{ErrorCode, Method};
+
+use super::super::Conversations;
+use super::super::requests::{PATIENCE_MS, Purpose, overload_ms};
+use super::{Job, REFUSED_MS, WITH_ENCRYPTION};
+use crate::client::io::Io;
+use crate::client::{Answer, CallId};
+use crate::consent::Standing;
+use crate::encryption::{Check, EncryptionStatus, Keyring, KeysCommand, Secret, Wish};
+use crate::error::{Error, describe};
+
+/// The wait before a look at the own keys after a Welcome or a removal. Many of them cause one.
+const SOON_MS: u64 = 10_000;
+
+#[derive(Debug, Default)]
+enum Step {
+    #[default]
+    Idle,
+    Asking(u64),
+    /// A `PutKeys` waits for the change with this number.
+    Storing(Bytes, u64),
+    Putting(u64),
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Keys {
+    step: Step,
+    /// When the next look at the directory is due.
+    due_ms: u64,
+    /// The server's time of the last complete look.
+    pub(super) checked_ms: u64,
+    /// Whether the directory is known to have the present leaf and packages in this session. Until
+    /// then the device does not commit: others could not welcome it back.
+    pub(super) is_checked: bool,
+    /// Whether the packages were replaced in this session because a log was.
+    was_doubted: bool,
+    /// The server's time of a look after which old packages may be deleted.
+    forgets_after: Option<u64>,
+    /// The commands that wait, each with its deadline and, until it is carried out, its wish.
+    calls: Vec<(CallId, u64, Option<Wish>)>,
+}
+
+impl Keys {
+    pub(super) fn session_over(&mut self) {
+        *self = Self { calls: std::mem::take(&mut self.calls), checked_ms: self.checked_ms, ..Self::default() };
+    }
+
+    fn begin_again(&mut self) {
+        (self.step, self.due_ms, self.is_checked) = (Step::Idle, 0, false);
+    }
+
+    /// Returns whether a command may soon give the device keys.
+    pub(super) fn has_calls(&self) -> bool {
+        !self.calls.is_empty()
+    }
+}
+
+fn secret(io: &mut Io) -> Secret {
+    let halves = [io.random_bytes(), io.random_bytes()];
+    Secret(std::array::from_fn(|at| halves[at / 16][at % 16]))
+}
+
+fn refusal(code: ErrorCode) -> Error {
+    let why = match code {
+        ErrorCode::Unsupported => "this server cannot do it until all its nodes are upgraded".to_owned(),
+        ErrorCode::LimitExceeded => "too many devices of this account have keys; log one out first".to_owned(),
+        ErrorCode::Forbidden => "a bot cannot have keys".to_owned(),
+        code => describe(code),
+    };
+    Error::Server { code, message: format!("turning on encryption failed: {why}"), retry_after_ms: 0 }
+}
+
+impl Conversations {
+    pub(crate) fn keys_command(&mut self, io: &mut Io, call: CallId, command: KeysCommand) {
+        let Some(keyring) = self.encryption.keyring_mut() else {
+            return io.done(call, EncryptionStatus::Unsupported.check().map(|()| Answer::Done));
+        };
+        let wish = match command {
+            KeysCommand::Enable => Some(Wish::Enable),
+            KeysCommand::Reset => Some(Wish::Reset),
+            KeysCommand::Adopt(shared) => Some(Wish::Adopt(shared)),
+            KeysCommand::Seen(account, identity) => {
+                keyring.pin(account, identity);
+                None
+            }
+            KeysCommand::Verify(account, identity) => {
+                keyring.verify(account, identity);
+                None
+            }
+        };
+        if wish.is_none() {
+            self.keys_changed();
+            io.done_when_stored(call, Answer::Done);
+        } else if let Some(code) = self.closed {
+            io.done(call, Err(Error::Closed(code)));
+        } else {
+            let keys = &mut self.encryption.keys;
+            keys.calls.push((call, io.now_ms() + PATIENCE_MS, wish));
+            keys.due_ms = 0;
+        }
+    }
+
+    /// Removes the commands that wait for keys, and returns them.
+    pub(in super::super) fn take_keys_calls(&mut self) -> impl Iterator<Item = CallId> + use<> {
+        std::mem::take(&mut self.encryption.keys.calls).into_iter().map(|(call, ..)| call)
+    }
+
+    /// Plans a look at the own keys, because packages were used or the leaf may be gone.
+    pub(super) fn check_keys_soon(&mut self, io: &Io) {
+        let keys = &mut self.encryption.keys;
+        keys.due_ms = keys.due_ms.min(io.now_ms() + SOON_MS);
+    }
+
+    pub(super) fn check_keys_now(&mut self) {
+        self.encryption.keys.begin_again();
+    }
+
+    /// Replaces the key packages, because the cluster was restored.
+    pub(in super::super) fn doubt_packages(&mut self) {
+        if !std::mem::replace(&mut self.encryption.keys.was_doubted, true)
+            && let Some(keyring) = self.encryption.keyring_mut()
+        {
+            keyring.doubt_packages();
+            self.check_keys_now();
+        }
+    }
+
+    fn keys_changed(&mut self) {
+        self.want_encrypted_streams();
+        self.list_updated = true;
+    }
+
+    pub(super) fn advance_keys(&mut self, io: &mut Io) {
+        let (writer, now_ms) = (self.writer, io.now_ms());
+        if let Some(keyring) = self.encryption.keyring_mut().filter(|keyring| keyring.needs_leaf(writer)) {
+            keyring.new_leaf(writer, secret(io));
+            self.encryption.works.clear();
+            self.check_keys_now();
+            self.keys_changed();
+        }
+        let calls = &mut self.encryption.keys.calls;
+        for (call, ..) in calls.extract_if(.., |(_, deadline_ms, _)| *deadline_ms <= now_ms) {
+            io.done(call, Err(Error::Timeout("turning on encryption")));
+        }
+        calls.iter().for_each(|(_, deadline_ms, _)| io.wake_at(*deadline_ms));
+        let Some(minor) = self.session.as_ref().map(|session| session.minor) else { return };
+        if minor < WITH_ENCRYPTION {
+            return self.end_keys_calls(io, &Err(refusal(ErrorCode::Unsupported)));
+        }
+        let Some(keyring) = self.keyring() else { return };
+        let keys = &self.encryption.keys;
+        match &keys.step {
+            Step::Idle if !keyring.has_keys() && !keys.has_calls() => {}
+            Step::Idle if keys.due_ms > now_ms => io.wake_at(keys.due_ms),
+            Step::Idle => {
+                let number = io.next_id();
+                (self.encryption.keys.step, self.encryption.keys.due_ms) = (Step::Asking(number), u64::MAX);
+                self.ask_for(Job::Keys(number), Method::GetKeys, &GetKeys::new(self.me.account));
+            }
+            Step::Storing(request, change) if keyring.is_stored(*change) => {
+                let number = io.next_id();
+                self.request(Purpose::Encryption(Job::Keys(number)), Method::PutKeys, request.clone());
+                self.encryption.keys.step = Step::Putting(number);
+            }
+            Step::Asking(_) | Step::Storing(..) | Step::Putting(_) => {}
+        }
+        self.forget_packages();
+    }
+
+    /// Deletes old packages, once the device has read all commits from before its last look.
+    fn forget_packages(&mut self) {
+        let is_reading = !self.inbox.is_synced || !self.healing.is_done() || self.subscriptions.wanted.follows_keys();
+        let Some(read_ms) = self.encryption.keys.forgets_after.take_if(|_| !is_reading) else { return };
+        let has_hidden = self.encrypted().any(|conv| matches!(conv.row.standing, Standing::Blocked(_)));
+        if let Some(keyring) = self.encryption.keyring_mut() {
+            keyring.forget_packages(read_ms, has_hidden);
+        }
+    }
+
+    pub(super) fn keys_answered(&mut self, io: &mut Io, number: u64, method: Method, response: &Response) {
+        let keys = &mut self.encryption.keys;
+        if !matches!(keys.step, Step::Asking(sent) | Step::Putting(sent) if sent == number) {
+            return;
+        }
+        keys.step = Step::Idle;
+        let now_ms = self.expiry_time_ms(io);
+        match (response.code, method) {
+            (ErrorCode::None, Method::PutKeys) => {
+                if let Some(keyring) = self.encryption.keyring_mut() {
+                    keyring.registered(now_ms);
+                }
+                self.keys_checked(io);
+            }
+            (ErrorCode::None, _) => match AccountKeys::decode_body(response.body.clone()) {
+                Ok(keys) => self.compare_keys(io, &keys),
+                Err(error) => self.keys_failed(io, Error::Violation(error.into())),
+            },
+            // Another device, or a copy of this one, came first.
+            (ErrorCode::KeysChanged | ErrorCode::Internal, _) => {
+                self.encryption.keys.due_ms = io.now_ms() + overload_ms(io, 0);
+            }
+            (code, _) => self.keys_failed(io, refusal(code)),
+        }
+    }
+
+    fn compare_keys(&mut self, io: &mut Io, keys: &AccountKeys) {
+        let (writer, now_ms) = (self.writer, self.expiry_time_ms(io));
+        let mut calls = std::mem::take(&mut self.encryption.keys.calls);
+        let Some(keyring) = self.encryption.keyring_mut() else { return };
+        calls.retain_mut(|(call, _, wish)| {
+            let is_granted =
+                wish.take().is_none_or(|wish| keyring.grant(&wish, keys, writer, [secret(io), secret(io)]));
+            if !is_granted {
+                io.done(*call, EncryptionStatus::NeedsLink.check().map(|()| Answer::Done));
+            }
+            is_granted
+        });
+        let check = keyring.check(keys, now_ms);
+        let is_on = keyring.status() == EncryptionStatus::On;
+        self.encryption.keys.calls = calls;
+        self.encryption.keys.is_checked &= is_on;
+        match check {
+            Ok(Check::Done) => self.keys_checked(io),
+            Ok(Check::Put(request, change)) => self.encryption.keys.step = Step::Storing(request, change),
+            Ok(Check::IsCopy) => self.mint_writer(io),
+            Err(error) => self.keys_failed(io, Error::Store(format!("the keys could not be made: {error}"))),
+        }
+    }
+
+    fn keys_checked(&mut self, io: &mut Io) {
+        let (status, now_ms) = (self.encryption_status(), self.expiry_time_ms(io));
+        let every_ms = self.keyring().map(Keyring::rules).map_or(u64::MAX, |rules| rules.check_every_ms);
+        let keys = &mut self.encryption.keys;
+        (keys.is_checked, keys.checked_ms, keys.forgets_after) = (true, now_ms, Some(now_ms));
+        keys.due_ms = keys.due_ms.min(io.now_ms().saturating_add(every_ms));
+        for (call, ..) in keys.calls.extract_if(.., |(.., wish)| wish.is_none()) {
+            match status.check() {
+                Ok(()) => io.done_when_stored(call, Answer::Done),
+                Err(error) => io.done(call, Err(error)),
+            }
+        }
+        if keys.has_calls() {
+            keys.due_ms = 0;
+        }
+        self.keys_changed();
+    }
+
+    fn keys_failed(&mut self, io: &mut Io, error: Error) {
+        self.encryption.keys.due_ms = io.now_ms() + REFUSED_MS;
+        self.end_keys_calls(io, &Err(error));
+        self.keys_changed();
+    }
+
+    fn end_keys_calls(&mut self, io: &mut Io, result: &Result<Answer, Error>) {
+        for call in self.take_keys_calls() {
+            io.done(call, result.clone());
+        }
+    }
+}

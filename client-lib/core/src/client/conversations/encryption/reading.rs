@@ -1,0 +1,227 @@
+//! Opens the events of a log on their way to the store, and fetches what they lack.
+//!
+//! An event that needs a Welcome or a large commit is not taken, and neither is an unavailable
+//! range, which may hide commits. The conversation drops its stream and fetches the commit. A new
+//! stream then brings the event again. So no event waits in memory.
+
+use bytes::Bytes;
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::message::{
+    Body as _, CommitRecord, Event, FetchCommit, FindWelcome, FoundCommit, FoundWelcome, Response, Unavailable,
+};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, Setting, UnavailableReason};
+
+use super::super::Conversations;
+use super::Job;
+use crate::client::io::Io;
+use crate::encryption::{Committed, EncryptionNotice, Keyring, Reading, unopened};
+use crate::timeline;
+
+#[derive(Debug)]
+pub(super) struct Fetch {
+    number: u64,
+    /// The cursor when the fetch began. A commit applies only there.
+    cursor: Seq,
+    goal: Goal,
+    /// The parts of the record so far.
+    record: Vec<u8>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Goal {
+    /// Where the device begins to read.
+    Start,
+    /// The commits up to this seq.
+    Commits(Seq),
+    /// The hidden commits that lead to this epoch of the server.
+    Epoch(u64),
+}
+
+impl Conversations {
+    /// Returns the event that the store gets for the one after the cursor. `None` if that has to
+    /// wait for a fetch.
+    pub(in super::super) fn open_event(&mut self, io: &mut Io, id: ConversationId, event: Event) -> Option<Event> {
+        let switches = || event.extensions.changed_settings().is_some_and(|changed| changed.is_encrypted());
+        if event.kind == EventKind::Commit || (event.kind == EventKind::SettingsChanged && switches()) {
+            self.conv(id).row.settings.set(Setting::Encrypted.to(&true));
+            self.set_encrypted(id, true);
+        }
+        if !self.opens(id) {
+            return Some(unopened(event, false));
+        }
+        let (me, now_ms) = (self.me.account, self.expiry_time_ms(io));
+        let is_own = event.author == me && event.content_type == ContentType::Mls;
+        let own = self.all.get(&id).filter(|_| is_own).and_then(|conv| conv.outbox.plain_post_of(&event));
+        let keyring = self.encryption.keyring_mut()?;
+        let epoch = keyring.epoch(id);
+        let reading = keyring.read(id, &event, own, now_ms);
+        if keyring.epoch(id) != epoch {
+            self.epoch_changed(io, id);
+        }
+        match reading {
+            Reading::Unchanged => Some(event),
+            Reading::Stores(opened) => {
+                self.request_noted_names(io, &opened);
+                Some(opened)
+            }
+            Reading::Fetches => {
+                self.begin_fetch(io, id, Goal::Commits(event.seq));
+                None
+            }
+        }
+    }
+
+    fn request_noted_names(&mut self, io: &Io, event: &Event) {
+        if event.content_type == ContentType::Notice {
+            let notice = timeline::line(event, self.me.account).encryption_notice();
+            for account in notice.iter().flat_map(EncryptionNotice::accounts) {
+                self.profiles.request_name(io, account);
+            }
+        }
+    }
+
+    /// Returns an event from outside of the device's range, as it may be shown.
+    pub(in super::super) fn without_keys(&self, id: ConversationId, event: Event) -> Event {
+        let forbids_plain = self.keyring().is_some_and(|keyring| keyring.forbids_plain(id, event.seq));
+        unopened(event, forbids_plain)
+    }
+
+    /// Returns whether the range after the cursor has to wait for the commits that it hides.
+    pub(in super::super) fn hides_commits(&mut self, io: &mut Io, id: ConversationId, range: &Unavailable) -> bool {
+        let is_unread = |keyring: &Keyring| keyring.has_keys() && keyring.followed(id) < range.to;
+        let hides =
+            self.opens(id) && range.reason != UnavailableReason::NotMember && self.keyring().is_some_and(is_unread);
+        if hides {
+            self.begin_fetch(io, id, Goal::Commits(range.to));
+        }
+        hides
+    }
+
+    /// Asks where to begin a long log. Returns whether the stream has to wait for the answer.
+    pub(in super::super) fn seeks_welcome(&mut self, io: &mut Io, id: ConversationId, head: Seq) -> bool {
+        let seeks = self.keyring().is_some_and(|keyring| head.0 > keyring.rules().short_log)
+            && self.all.get(&id).is_some_and(|conv| conv.may_start_anywhere())
+            && !self.encryption.placed.contains(&id);
+        if seeks {
+            self.begin_fetch(io, id, Goal::Start);
+        }
+        seeks
+    }
+
+    pub(super) fn begin_fetch(&mut self, io: &mut Io, id: ConversationId, goal: Goal) {
+        if !self.encryption.fetches.contains_key(&id) {
+            let fetch = Fetch { number: io.next_id(), cursor: self.conv(id).row.held.cursor, goal, record: Vec::new() };
+            self.continue_fetch(id, fetch);
+        }
+    }
+
+    fn continue_fetch(&mut self, id: ConversationId, fetch: Fetch) {
+        let job = Job::Reading(id, fetch.number);
+        let after = fetch.cursor.max(self.keyring().map_or(Seq(0), |keyring| keyring.followed(id)));
+        let offset = u32::try_from(fetch.record.len()).unwrap_or(u32::MAX);
+        match fetch.goal {
+            Goal::Start => self.ask_for(job, Method::FindWelcome, &FindWelcome::new(id)),
+            Goal::Commits(until) => self.ask_for(job, Method::FetchCommit, &FetchCommit::new(id, after, until, offset)),
+            Goal::Epoch(_) => {
+                self.ask_for(job, Method::FetchCommit, &FetchCommit::new(id, after, Seq(u64::MAX), offset))
+            }
+        }
+        self.encryption.fetches.insert(id, fetch);
+    }
+
+    pub(super) fn fetch_answered(&mut self, io: &mut Io, id: ConversationId, number: u64, response: &Response) {
+        if self.encryption.fetches.get(&id).is_none_or(|fetch| fetch.number != number) {
+            return;
+        }
+        let Some(fetch) = self.encryption.fetches.remove(&id) else { return };
+        let body = Some(response.body.clone()).filter(|_| response.code == ErrorCode::None);
+        if fetch.cursor != self.conv(id).row.held.cursor || self.healing.doubts(id) {
+            return self.wake(io, id);
+        }
+        let is_taken = match fetch.goal {
+            Goal::Start => {
+                body.and_then(|body| FoundWelcome::decode_body(body).ok()).map(|found| self.begin_at(io, id, found))
+            }
+            _ => body
+                .and_then(|body| FoundCommit::decode_body(body).ok())
+                .and_then(|found| self.commit_found(io, id, fetch, &found)),
+        };
+        if is_taken.is_none() {
+            // The next stream asks again, after its backoff.
+            self.rest(io, id, 0);
+        } else if !self.encryption.holds_stream(id) {
+            self.open_stream_now(id);
+        }
+        self.row_changed(io, id);
+    }
+
+    /// Moves the empty range of a conversation to the Welcome of this device, or else to the head.
+    fn begin_at(&mut self, io: &mut Io, id: ConversationId, found: FoundWelcome) {
+        self.encryption.placed.insert(id);
+        let last = if found.welcome > Seq(0) { Seq(found.welcome.0 - 1) } else { found.head };
+        let skips = Seq(0) < found.first && found.first <= last;
+        let start = Seq(if skips { found.first.0 - 1 } else { last.0.saturating_sub(self.initial_events) });
+        let conv = self.conv(id);
+        conv.row.held.raise_head(found.head.max(start));
+        if !conv.may_start_anywhere() {
+            return;
+        }
+        (conv.row.held.floor, conv.row.held.cursor) = (start, start);
+        if let Some(keyring) = self.encryption.keyring_mut().filter(|_| skips) {
+            keyring.skip(id, found.first, last);
+            self.unavailable(
+                io,
+                id,
+                &Unavailable { from: found.first, to: last, reason: UnavailableReason::BeforeDevice },
+            );
+        }
+        self.updated.insert(id);
+    }
+
+    /// Handles a part of a commit's record. Returns `None` if the answer is useless.
+    fn commit_found(&mut self, io: &mut Io, id: ConversationId, mut fetch: Fetch, found: &FoundCommit) -> Option<()> {
+        let now_ms = self.expiry_time_ms(io);
+        let keyring = self.encryption.keyring_mut()?;
+        let epoch = keyring.epoch(id);
+        match fetch.goal {
+            Goal::Commits(until) if found.seq == Seq(0) => keyring.pass(id, until),
+            Goal::Epoch(newest) if found.seq == Seq(0) => keyring.jump_to(id, newest),
+            Goal::Commits(until) if found.seq > until => return None,
+            _ if found.seq <= fetch.cursor.max(keyring.followed(id)) || found.bytes.is_empty() => return None,
+            _ => {
+                fetch.record.extend_from_slice(&found.bytes);
+                if fetch.record.len() < found.size as usize {
+                    self.continue_fetch(id, fetch);
+                    return Some(());
+                }
+                let record = CommitRecord::decode_body(Bytes::from(std::mem::take(&mut fetch.record))).ok();
+                let is_welcome = record.as_ref().is_some_and(|record| !record.welcome.is_empty());
+                let FoundCommit { seq, message_id, author, device, .. } = *found;
+                if message_id.0 == epoch {
+                    keyring.pass(id, seq);
+                } else {
+                    keyring.apply(id, &Committed { seq, message_id, author, device, record }, now_ms);
+                }
+                if is_welcome {
+                    self.check_keys_soon(io);
+                }
+                if matches!(fetch.goal, Goal::Commits(until) if seq < until) {
+                    self.continue_fetch(id, fetch);
+                }
+            }
+        }
+        self.epoch_changed(io, id);
+        Some(())
+    }
+
+    /// Handles the loss of a conversation's events after `common`.
+    pub(in super::super) fn keys_outlived_log(&mut self, id: ConversationId, common: Seq) {
+        if let Some(keyring) = self.encryption.keyring_mut() {
+            keyring.log_replaced(id, common);
+            self.encryption.fetches.remove(&id);
+            self.encryption.works.remove(&id);
+            self.encryption.placed.remove(&id);
+            self.encryption.target.forget();
+        }
+    }
+}

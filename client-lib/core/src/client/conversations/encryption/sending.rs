@@ -1,0 +1,366 @@
+//! Seals the posts of a conversation, and makes the commit that they need first.
+//!
+//! The steps are: read the roster, claim the packages of new leaves, store the commit, send it, and
+//! wait for its event. A commit of another device ends the work, and it begins again. Like posts,
+//! commits wait for `Confirmed`, so a restored store makes none with its old leaf.
+
+use bytes::Bytes;
+use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{
+    Body as _, ChangeSettings, ClaimKeys, ClaimedKey, ClaimedKeys, CommitPart, DeviceRef, GetRoster, Post, Response,
+    Roster,
+};
+use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Method, Setting};
+
+use super::super::requests::{is_overload, overload_ms};
+use super::super::{Conversations, Query};
+use super::reading::Goal;
+use super::{Job, REFUSED_MS};
+use crate::client::io::Io;
+use crate::client::{Answer, CallId};
+use crate::encryption::{Draw, EncryptionStatus, Plan, needs_target};
+use crate::error::Error;
+use crate::outbox::Effects;
+
+/// The id under which the message of an edit or a reaction is read. No command has it.
+pub(in super::super) const READ_TARGET: CallId = CallId(u64::MAX - 4);
+/// Limit of the leaves of a roster.
+const LEAVES: usize = limits::ENCRYPTED_MEMBERS as usize * limits::LEAVES;
+
+#[derive(Debug)]
+pub(super) struct Work {
+    number: u64,
+    step: Step,
+}
+
+#[derive(Debug)]
+enum Step {
+    /// The pages so far.
+    Roster(Option<Roster>),
+    /// The log has a newer epoch. The device reads up to this seq first.
+    Reading(Seq),
+    Claiming {
+        draw: Draw,
+        unanswered: usize,
+        claimed_ms: u64,
+        keys: Vec<ClaimedKey>,
+    },
+    Storing,
+    /// This many parts have no answer.
+    Sending(usize),
+    /// The server has lost the switch of a direct conversation, and is asked for it again.
+    Switching,
+    /// Nothing happens until this time, or until the next epoch.
+    Resting(u64),
+}
+
+/// The message that the next edit or reaction refers to. One is read from the store at a time.
+#[derive(Debug, Default)]
+pub(super) struct Target {
+    reading: Option<(ConversationId, Seq)>,
+    known: Option<(ConversationId, Seq, Option<PostTag>)>,
+}
+
+impl Target {
+    pub(super) fn forget(&mut self) {
+        self.known = None;
+    }
+}
+
+impl Conversations {
+    /// Returns an error if this device could never send a post of this kind.
+    pub(in super::super) fn check_keys(&self, id: ConversationId, kind: EventKind) -> Result<(), Error> {
+        let needs_keys = kind != EventKind::Deletion && self.all.get(&id).is_some_and(|conv| conv.is_encrypted());
+        if needs_keys && !self.encryption.keys.has_calls() { self.encryption_status().check() } else { Ok(()) }
+    }
+
+    /// Seals the posts that get the next numbers, or prepares that.
+    pub(in super::super) fn advance_group(&mut self, io: &mut Io, id: ConversationId) {
+        match self.encryption_status() {
+            _ if !self.conv(id).is_encrypted() => {}
+            EncryptionStatus::On => {
+                self.seal_posts(io, id);
+                self.advance_work(io, id);
+            }
+            status if status.obstacle().is_none() || self.encryption.keys.has_calls() => {}
+            _ => self.refuse_unsealed(io, id, ErrorCode::NoKeys),
+        }
+    }
+
+    fn refuse_unsealed(&mut self, io: &mut Io, id: ConversationId, code: ErrorCode) {
+        let mut effects = Effects::default();
+        self.conv(id).outbox.refuse_unsealed(code, &mut effects);
+        if effects != Effects::default() {
+            self.outbox_effects(io, id, effects);
+            self.updated.insert(id);
+        }
+    }
+
+    fn seal_posts(&mut self, io: &mut Io, id: ConversationId) {
+        let (now_ms, mut effects) = (self.expiry_time_ms(io), Effects::default());
+        self.conv(id).outbox.number(&mut effects);
+        while let Some(post) = self.conv(id).outbox.next_to_seal() {
+            let (Some(keyring), Some(conv)) = (self.encryption.keyring_mut(), self.all.get(&id)) else { break };
+            if conv.outbox.has_other_epoch(keyring.epoch(id)) {
+                break;
+            }
+            if !keyring.may_seal(id, now_ms) {
+                // An identity may have changed.
+                self.list_updated |= !keyring.must_compare(id, now_ms);
+                break;
+            }
+            let Ok(target) = self.target_of(io, id, &post) else { break };
+            let Some((epoch, body)) = self.encryption.keyring_mut().and_then(|keyring| keyring.seal(id, &post, target))
+            else {
+                break;
+            };
+            self.conv(id).outbox.seal(epoch, &body, &mut effects);
+        }
+        if effects != Effects::default() {
+            self.outbox_effects(io, id, effects);
+        }
+    }
+
+    /// Returns the tag of the message that a post changes. Fails until the store has answered.
+    fn target_of(&mut self, io: &mut Io, id: ConversationId, post: &Post) -> Result<Option<PostTag>, ()> {
+        let seq = post.refers_to;
+        if !needs_target(post.kind) || seq == Seq(0) {
+            return Ok(None);
+        }
+        let last = self.all.get(&id).and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
+        if let Some(message) = self.shown_event(id, seq).or(last) {
+            return Ok(message.extensions.tag());
+        }
+        let target = &mut self.encryption.target;
+        if let Some((.., tag)) = target.known.filter(|known| (known.0, known.1) == (id, seq)) {
+            return Ok(tag);
+        }
+        if target.reading.is_none() {
+            target.reading = Some((id, seq));
+            self.read_rows(io, READ_TARGET, id, Query::After(Seq(seq.0 - 1), 1));
+        }
+        Err(())
+    }
+
+    pub(in super::super) fn target_read(&mut self, result: Result<Answer, Error>) {
+        let Some((id, seq)) = self.encryption.target.reading.take() else { return };
+        let events = if let Ok(Answer::Events(events)) = result { events } else { Vec::new() };
+        let tag = events.iter().find(|stored| stored.seq == seq).and_then(|stored| stored.event.extensions.tag());
+        self.encryption.target.known = Some((id, seq, tag));
+        let ids: Vec<ConversationId> = self.subscriptions.ids().collect();
+        self.subscriptions.touched.extend(ids);
+    }
+
+    /// Handles `WrongEpoch` for a post.
+    pub(in super::super) fn wrong_epoch(&mut self, id: ConversationId) {
+        self.set_encrypted(id, true);
+        if let Some(keyring) = self.encryption.keyring_mut() {
+            keyring.post_refused(id);
+        }
+    }
+
+    pub(super) fn epoch_changed(&mut self, io: &Io, id: ConversationId) {
+        if !self.encryption.works.get(&id).is_some_and(|work| matches!(work.step, Step::Reading(_))) {
+            self.encryption.works.remove(&id);
+        }
+        if self.all.get(&id).is_some_and(|conv| self.needs_care(conv)) {
+            self.check_keys_soon(io);
+        }
+        self.subscriptions.touched.insert(id);
+    }
+
+    /// Ends the rests that are over.
+    pub(super) fn advance_works(&mut self, io: &mut Io) {
+        let touched = &mut self.subscriptions.touched;
+        self.encryption.works.retain(|id, work| match work.step {
+            Step::Resting(until_ms) if until_ms <= io.now_ms() => {
+                touched.insert(*id);
+                false
+            }
+            Step::Resting(until_ms) => {
+                io.wake_at(until_ms);
+                true
+            }
+            _ => true,
+        });
+    }
+
+    fn set_step(&mut self, io: &mut Io, id: ConversationId, step: Step) -> Job {
+        let number = io.next_id();
+        self.encryption.works.insert(id, Work { number, step });
+        self.subscriptions.touched.insert(id);
+        Job::Sending(id, number)
+    }
+
+    /// Ends the work. The next one begins after `wait_ms`, or after a short random time.
+    pub(super) fn rest(&mut self, io: &mut Io, id: ConversationId, wait_ms: u32) {
+        let until_ms = io.now_ms() + overload_ms(io, wait_ms);
+        self.set_step(io, id, Step::Resting(until_ms));
+        io.wake_at(until_ms);
+    }
+
+    fn give_up_work(&mut self, io: &mut Io, id: ConversationId, code: ErrorCode) {
+        self.refuse_unsealed(io, id, code);
+        self.set_step(io, id, Step::Resting(io.now_ms() + REFUSED_MS));
+    }
+
+    fn advance_work(&mut self, io: &mut Io, id: ConversationId) {
+        let now_ms = self.expiry_time_ms(io);
+        let Some(conv) = self.all.get(&id) else { return };
+        match self.encryption.works.get(&id).map(|work| &work.step) {
+            Some(Step::Storing) => return self.send_commit(io, id),
+            Some(Step::Reading(head)) if *head <= conv.row.held.cursor => _ = self.encryption.works.remove(&id),
+            Some(_) => return,
+            None => {}
+        }
+        let is_free = self.encryption.keys.is_checked
+            && conv.outbox.is_verified()
+            && !conv.outbox.has_numbered()
+            && !self.is_healing(id)
+            && !self.encryption.holds_stream(id);
+        let cares = conv.row.held.is_up_to_date() && self.needs_care(conv);
+        let posts = conv.outbox.next_to_seal().is_some();
+        if is_free
+            && (cares || (posts && self.encryption.keyring_mut().is_some_and(|keys| keys.must_compare(id, now_ms))))
+        {
+            let job = self.set_step(io, id, Step::Roster(None));
+            self.ask_for(job, Method::GetRoster, &GetRoster::new(id, AccountId(0)));
+        }
+    }
+
+    pub(super) fn work_answered(&mut self, io: &mut Io, id: ConversationId, number: u64, response: &Response) {
+        if self.encryption.works.get(&id).is_none_or(|work| work.number != number) {
+            return;
+        }
+        let Some(Work { step, .. }) = self.encryption.works.remove(&id) else { return };
+        self.subscriptions.touched.insert(id);
+        let body = response.body.clone();
+        match step {
+            step if response.code != ErrorCode::None => self.work_refused(io, id, &step, response),
+            Step::Roster(pages) => match Roster::decode_body(body) {
+                Ok(page) => self.roster_page(io, id, pages, page),
+                Err(_) => self.give_up_work(io, id, ErrorCode::Malformed),
+            },
+            Step::Claiming { draw, unanswered, claimed_ms, mut keys } => {
+                let Ok(claimed) = ClaimedKeys::decode_body(body) else {
+                    return self.give_up_work(io, id, ErrorCode::Malformed);
+                };
+                let claimed_ms = claimed_ms.min(claimed.claimed_ms);
+                keys.extend(claimed.keys.into_vec());
+                if unanswered == 1 {
+                    return self.propose(io, id, &draw, (claimed_ms, &keys));
+                }
+                let step = Step::Claiming { draw, unanswered: unanswered - 1, claimed_ms, keys };
+                self.encryption.works.insert(id, Work { number, step });
+            }
+            // The event of the commit ends this rest.
+            Step::Sending(1) => _ = self.set_step(io, id, Step::Resting(io.now_ms() + REFUSED_MS)),
+            Step::Sending(parts) => {
+                _ = self.encryption.works.insert(id, Work { number, step: Step::Sending(parts - 1) })
+            }
+            Step::Switching | Step::Reading(_) | Step::Storing | Step::Resting(_) => {}
+        }
+        self.want_stream(id);
+    }
+
+    fn work_refused(&mut self, io: &mut Io, id: ConversationId, step: &Step, response: &Response) {
+        let code = response.code;
+        if is_overload(code) || [ErrorCode::Internal, ErrorCode::Gap].contains(&code) {
+            return self.rest(io, id, response.retry_after_ms);
+        }
+        if let Some(keyring) = self.encryption.keyring_mut().filter(|_| matches!(step, Step::Sending(_))) {
+            keyring.commit_refused(id);
+        }
+        let is_direct = self.conv(id).row.kind == ConversationKind::Direct;
+        match (step, code) {
+            // The wait keeps senders that collide apart.
+            (_, ErrorCode::WrongEpoch) => self.rest(io, id, 0),
+            (Step::Roster(_), ErrorCode::InvalidArgument) if is_direct => {
+                let job = self.set_step(io, id, Step::Switching);
+                let changes = vec![Setting::Encrypted.to(&true)].into();
+                self.ask_for(job, Method::ChangeSettings, &ChangeSettings { conversation: id, changes });
+            }
+            _ => self.give_up_work(io, id, code),
+        }
+    }
+
+    fn roster_page(&mut self, io: &mut Io, id: ConversationId, pages: Option<Roster>, page: Roster) {
+        let (has_more, is_empty) = (page.has_more, page.leaves.is_empty());
+        let roster = match pages {
+            // The numbers are those of the first page, so no leaf is older than they.
+            Some(mut roster) => {
+                roster.leaves = roster.leaves.iter().chain(page.leaves.iter()).copied().collect();
+                roster
+            }
+            None => page,
+        };
+        if roster.leaves.len() > LEAVES || (has_more && is_empty) {
+            self.give_up_work(io, id, ErrorCode::TooManyMembers);
+        } else if let Some(after) = roster.leaves.iter().last().map(|leaf| leaf.account).filter(|_| has_more) {
+            let job = self.set_step(io, id, Step::Roster(Some(roster)));
+            self.ask_for(job, Method::GetRoster, &GetRoster::new(id, after));
+        } else {
+            self.roster_read(io, id, &roster);
+        }
+    }
+
+    fn roster_read(&mut self, io: &mut Io, id: ConversationId, roster: &Roster) {
+        let now_ms = self.expiry_time_ms(io);
+        let (Some(keyring), Some(conv)) = (self.encryption.keyring_mut(), self.all.get_mut(&id)) else { return };
+        if keyring.epoch(id) != roster.epoch {
+            conv.row.held.raise_head(roster.head);
+            if conv.row.held.cursor < roster.head {
+                self.set_step(io, id, Step::Reading(roster.head));
+            } else {
+                self.begin_fetch(io, id, Goal::Epoch(roster.epoch));
+            }
+            return;
+        }
+        let (posts, is_group) = (conv.outbox.next_to_seal().is_some(), conv.row.kind != ConversationKind::Direct);
+        if !posts && !conv.may_commit_unasked() {
+            return;
+        }
+        match keyring.plan(id, roster, (posts, is_group), now_ms) {
+            Plan::Nothing => {}
+            Plan::Unlisted => {
+                self.check_keys_now();
+                self.rest(io, id, 1_000);
+            }
+            Plan::Send => _ = self.set_step(io, id, Step::Storing),
+            Plan::Claim(draw) if draw.add.is_empty() => self.propose(io, id, &draw, (0, &[])),
+            Plan::Claim(draw) => {
+                let devices: Vec<DeviceRef> = draw.add.iter().map(|leaf| DeviceRef::new(leaf.device)).collect();
+                let unanswered = devices.len().div_ceil(limits::KEY_PACKAGES);
+                let job =
+                    self.set_step(io, id, Step::Claiming { draw, unanswered, claimed_ms: u64::MAX, keys: Vec::new() });
+                for devices in devices.chunks(limits::KEY_PACKAGES) {
+                    self.ask_for(job, Method::ClaimKeys, &ClaimKeys::new(id, devices.iter().copied().collect()));
+                }
+            }
+        }
+    }
+
+    fn propose(&mut self, io: &mut Io, id: ConversationId, draw: &Draw, claimed: (u64, &[ClaimedKey])) {
+        let Some(keyring) = self.encryption.keyring_mut() else { return };
+        if keyring.propose(id, draw, claimed, io.random_bytes()).is_err() {
+            self.give_up_work(io, id, ErrorCode::Internal);
+        } else if keyring.pending(id).is_some() {
+            self.set_step(io, id, Step::Storing);
+        }
+    }
+
+    /// Sends the commit that waits, once it is on the disk.
+    fn send_commit(&mut self, io: &mut Io, id: ConversationId) {
+        let request: Bytes = match self.keyring().and_then(|keyring| keyring.pending(id)) {
+            Some((request, true)) => request.clone(),
+            Some((_, false)) => return,
+            None => return drop(self.encryption.works.remove(&id)),
+        };
+        let job = self.set_step(io, id, Step::Sending(request.len().div_ceil(limits::COMMIT_PART)));
+        let size = u32::try_from(request.len()).unwrap_or(u32::MAX);
+        for (offset, part) in (0..size).step_by(limits::COMMIT_PART).zip(request.chunks(limits::COMMIT_PART)) {
+            self.ask_for(job, Method::Commit, &CommitPart::new(offset, size, request.slice_ref(part)));
+        }
+    }
+}

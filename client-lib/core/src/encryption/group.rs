@@ -1,0 +1,133 @@
+//! The state of one encrypted conversation on this device, besides that of MLS.
+
+use bytes::Bytes;
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+
+use super::keyring::{Many, stored};
+use super::{Keyring, PublicKey};
+
+/// An own commit whose fate is not known yet. It stays until the log has a commit for its epoch, or
+/// until it can no longer succeed: the device could not follow it without its secrets.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Pending {
+    pub(super) nonce: [u8; 16],
+    pub(super) roster: u64,
+    /// The encoded `Commit`. Every attempt sends these bytes.
+    pub(super) request: Bytes,
+    /// The number of the change that stores it.
+    pub(super) change: u64,
+    pub(super) is_refused: bool,
+}
+stored!(Pending { nonce, roster, request }..Self::default());
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Group {
+    /// The message id of the last commit that the device knows.
+    pub(super) epoch: u64,
+    /// The device has dealt with all commits up to this seq.
+    pub(super) followed: Seq,
+    /// The first commit; 0 if none is known. Plain texts after it are forged.
+    pub(super) first: Seq,
+    /// The signature key of this device's leaf in the epoch; `None` if it is not in the tree.
+    pub(super) leaf: Option<PublicKey>,
+    /// The account whose commit this device could not follow. The others take it for a member, so
+    /// only its own restart helps.
+    pub(super) broken_by: Option<AccountId>,
+    /// True if the device may have been left out, until it has asked the server.
+    pub(super) is_suspect: bool,
+    /// True if the tree of this epoch was compared with the roster.
+    pub(super) is_compared: bool,
+    /// The posts that the device has sealed in this epoch.
+    pub(super) sealed: u32,
+    /// When the key of the own leaf was last renewed.
+    pub(super) renewed_ms: u64,
+    /// True if the timeline has a marker for the messages that were closed since the last Welcome.
+    pub(super) has_marker: bool,
+    /// The notice about a fetched commit, until an event shows it.
+    pub(super) notice: Bytes,
+    /// Hashes of the authors and tags of the newest posts, oldest first.
+    pub(super) tags: Many<u64>,
+    pub(super) pending: Option<Pending>,
+
+    /// True if the comparison is newer than the start of the program and the last change of a pin.
+    pub(super) is_fresh: bool,
+    /// True if the tree is known to have no other identities than the verified ones.
+    pub(super) is_trusted: bool,
+    /// True if a commit for this tree could not be made.
+    pub(super) must_restart: bool,
+}
+stored!(
+    Group {
+        epoch,
+        followed,
+        first,
+        leaf,
+        broken_by,
+        is_suspect,
+        is_compared,
+        sealed,
+        renewed_ms,
+        has_marker,
+        notice,
+        tags,
+        pending,
+    }..Self::default()
+);
+
+impl Group {
+    pub(super) fn begin_epoch(&mut self, epoch: u64) {
+        (self.epoch, self.sealed, self.pending) = (epoch, 0, None);
+        (self.is_compared, self.is_fresh, self.is_trusted, self.must_restart) = (false, false, false, false);
+    }
+}
+
+impl Keyring {
+    pub(crate) fn epoch(&self, id: ConversationId) -> u64 {
+        self.groups.get(&id).map_or(0, |group| group.epoch)
+    }
+
+    /// Returns the seq up to which the device has dealt with all commits.
+    pub(crate) fn followed(&self, id: ConversationId) -> Seq {
+        self.groups.get(&id).map_or(Seq(0), |group| group.followed)
+    }
+
+    /// Notes that the server has no further commit for this account up to `seq`.
+    pub(crate) fn pass(&mut self, id: ConversationId, seq: Seq) {
+        let group = self.group(id);
+        group.followed = group.followed.max(seq);
+    }
+
+    /// Notes that the device skips the seqs from the first commit to `last`, behind one marker.
+    pub(crate) fn skip(&mut self, id: ConversationId, first: Seq, last: Seq) {
+        let group = self.group(id);
+        (group.first, group.followed, group.has_marker) = (first, last, true);
+    }
+
+    /// Returns whether a plain text at this seq is forged.
+    pub(crate) fn forbids_plain(&self, id: ConversationId, seq: Seq) -> bool {
+        self.groups.get(&id).is_some_and(|group| group.first > Seq(0) && seq > group.first)
+    }
+
+    /// Handles the loss of the events after `common`. The roster shows whether the epoch is lost.
+    pub(crate) fn log_replaced(&mut self, id: ConversationId, common: Seq) {
+        let group = self.group(id);
+        group.followed = group.followed.min(common);
+        if group.first > common {
+            group.first = Seq(0);
+        }
+        (group.is_suspect, group.is_compared, group.has_marker) = (true, false, false);
+        // An author may send a lost post again.
+        group.tags.0.clear();
+    }
+
+    /// Takes the server's epoch, although no commit leads to it from that of the device.
+    pub(crate) fn jump_to(&mut self, id: ConversationId, epoch: u64) {
+        self.mls.leave(id);
+        let me = self.account;
+        let group = self.group(id);
+        group.begin_epoch(epoch);
+        if group.leaf.take().is_some() {
+            group.broken_by = Some(me);
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! All keys of a device, and their rows in the store.
+//!
+//! The first byte of a row's key names its kind. Those below [`FIRST_CORE_KEY`] belong to the
+//! [`Mls`]. Bytes at the end of a value are ignored, so that a later version can add fields.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use rove_mls_api::FIRST_CORE_KEY;
+use rove_protocol::error::DecodeError;
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
+use rove_protocol::wire::{Reader, Wire};
+
+use super::group::Group;
+use super::own::Own;
+use super::{Mls, Pin, RowChange, Rules};
+use crate::error::Error;
+use crate::store::Change;
+
+const OWN: u8 = FIRST_CORE_KEY;
+const GROUP: u8 = FIRST_CORE_KEY + 1;
+const PIN: u8 = FIRST_CORE_KEY + 2;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Row {
+    Own,
+    Group(ConversationId),
+    Pin(AccountId),
+}
+
+/// A list in a row.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Many<T>(pub(super) Vec<T>);
+
+impl<T: Wire> Wire for Many<T> {
+    fn put(&self, out: &mut Vec<u8>) {
+        (self.0.len() as u64).put(out);
+        self.0.iter().for_each(|item| item.put(out));
+    }
+
+    fn take(reader: &mut Reader) -> Result<Self, DecodeError> {
+        // Each item has at least one byte.
+        (0..reader.length()?).map(|_| T::take(reader)).collect::<Result<_, _>>().map(Self)
+    }
+}
+
+/// Encodes the named fields of a struct in this order. Further fields are not stored.
+macro_rules! stored {
+    ($name:ident { $($field:ident),* $(,)? } $(.. $rest:expr)?) => {
+        impl rove_protocol::wire::Wire for $name {
+            fn put(&self, out: &mut Vec<u8>) {
+                $( rove_protocol::wire::Wire::put(&self.$field, out); )*
+            }
+
+            fn take(reader: &mut rove_protocol::wire::Reader) -> Result<Self, rove_protocol::error::DecodeError> {
+                Ok(Self { $( $field: rove_protocol::wire::Wire::take(reader)?, )* $(.. $rest)? })
+            }
+        }
+    };
+}
+pub(super) use stored;
+
+#[derive(Debug)]
+pub(crate) struct Keyring {
+    pub(super) mls: Box<dyn Mls>,
+    pub(super) rules: Rules,
+    pub(super) account: AccountId,
+    pub(super) device: DeviceId,
+    pub(super) own: Option<Own>,
+    pub(super) groups: BTreeMap<ConversationId, Group>,
+    pub(super) pins: BTreeMap<AccountId, Pin>,
+    pub(super) changed: BTreeSet<Row>,
+    /// Whether the next change must survive a power failure.
+    needs_sync: bool,
+    /// How many changes were made for the store, and how many of them it has.
+    written: u64,
+    stored: u64,
+}
+
+impl Keyring {
+    pub(crate) fn load(mls: Box<dyn Mls>, rules: Rules, rows: Vec<(Bytes, Bytes)>) -> Result<Self, Error> {
+        let mut keyring = Self {
+            mls,
+            rules,
+            account: AccountId(0),
+            device: DeviceId(0),
+            own: None,
+            groups: BTreeMap::new(),
+            pins: BTreeMap::new(),
+            changed: BTreeSet::new(),
+            needs_sync: false,
+            written: 0,
+            stored: 0,
+        };
+        let (of_mls, own): (Vec<_>, Vec<_>) = rows.into_iter().partition(|(key, _)| key.first() < Some(&OWN));
+        for (key, value) in own {
+            let damaged = |error| Error::Store(format!("a row of the encryption keys is damaged: {error}"));
+            keyring.take_row(&key, value).map_err(damaged)?;
+        }
+        keyring.mls.load(of_mls);
+        Ok(keyring)
+    }
+
+    fn take_row(&mut self, key: &Bytes, value: Bytes) -> Result<(), DecodeError> {
+        let (mut name, value) = (Reader::new(key.slice(1..)), &mut Reader::new(value));
+        match key[0] {
+            OWN => self.own = Some(Wire::take(value)?),
+            GROUP => _ = self.groups.insert(Wire::take(&mut name)?, Wire::take(value)?),
+            PIN => _ = self.pins.insert(Wire::take(&mut name)?, Wire::take(value)?),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub(crate) fn set_device(&mut self, account: AccountId, device: DeviceId) {
+        (self.account, self.device) = (account, device);
+    }
+
+    pub(crate) fn mls(&self) -> &dyn Mls {
+        &*self.mls
+    }
+
+    pub(crate) fn rules(&self) -> &Rules {
+        &self.rules
+    }
+
+    /// Returns the state of a conversation, to change it.
+    pub(super) fn group(&mut self, id: ConversationId) -> &mut Group {
+        self.changed.insert(Row::Group(id));
+        self.groups.entry(id).or_default()
+    }
+
+    /// Makes the next change durable. Returns its number, for [`Self::is_stored`].
+    pub(super) fn sync(&mut self) -> u64 {
+        self.needs_sync = true;
+        self.written + 1
+    }
+
+    pub(crate) fn is_stored(&self, change: u64) -> bool {
+        change <= self.stored
+    }
+
+    pub(crate) fn change_stored(&mut self) {
+        self.stored += 1;
+    }
+
+    /// Returns all that has changed since the last call.
+    pub(crate) fn take_change(&mut self) -> Option<Change> {
+        let mut rows = self.mls.take_changes();
+        rows.extend(std::mem::take(&mut self.changed).into_iter().map(|row| self.encode(row)));
+        let is_durable = std::mem::take(&mut self.needs_sync);
+        (is_durable || !rows.is_empty()).then(|| {
+            self.written += 1;
+            Change::Keys { rows, is_durable }
+        })
+    }
+
+    fn encode(&self, row: Row) -> RowChange {
+        let (kind, name, value) = match row {
+            Row::Own => (OWN, Bytes::new(), self.own.as_ref().map(Wire::to_bytes)),
+            Row::Group(id) => (GROUP, id.to_bytes(), self.groups.get(&id).map(Wire::to_bytes)),
+            Row::Pin(account) => (PIN, account.to_bytes(), self.pins.get(&account).map(Wire::to_bytes)),
+        };
+        ([&[kind], &name[..]].concat().into(), value)
+    }
+}

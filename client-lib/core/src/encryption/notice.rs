@@ -1,0 +1,109 @@
+//! The notes about encryption in a timeline. The store has them as events with
+//! [`ContentType::Notice`].
+
+use bytes::Bytes;
+use rove_protocol::ids::AccountId;
+use rove_protocol::registry::{ContentType, UnavailableReason};
+use rove_protocol::wire::{Reader, Wire};
+
+use super::keyring::Many;
+use crate::timeline::{Content, TimelineItem};
+
+/// The accounts that a text names. It counts the others.
+const NAMED: usize = 5;
+
+/// An item of a timeline that is about encryption.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum EncryptionNotice {
+    /// A message that this device has not opened: the last one in the list of conversations before
+    /// the device has read up to it, or any in an app without encryption.
+    NotOpened,
+    /// Stands for the messages that were sent before this device had keys.
+    BeforeDevice,
+    /// A message that is damaged or forged.
+    Unreadable {
+        /// The account whose change of the keys was invalid, if that is the cause.
+        committer: Option<AccountId>,
+    },
+    /// The accounts that can read new messages have changed.
+    Keys {
+        /// The accounts that could not read the messages before.
+        entered: Vec<AccountId>,
+        /// The accounts that have another identity key than before.
+        changed: Vec<AccountId>,
+    },
+}
+
+impl EncryptionNotice {
+    /// Returns the notice that a content stands for.
+    pub fn of(content: &Content) -> Option<Self> {
+        match content {
+            Content::Unavailable { reason: UnavailableReason::BeforeDevice, .. } => Some(Self::BeforeDevice),
+            Content::Other { content_type: ContentType::Mls, .. } => Some(Self::NotOpened),
+            Content::Other { content_type: ContentType::Notice, body, .. } => Self::decode(body),
+            _ => None,
+        }
+    }
+
+    /// Returns the accounts that the notice names.
+    pub fn accounts(&self) -> Vec<AccountId> {
+        match self {
+            Self::NotOpened | Self::BeforeDevice => Vec::new(),
+            Self::Unreadable { committer } => committer.iter().copied().collect(),
+            Self::Keys { entered, changed } => [&entered[..], changed].concat(),
+        }
+    }
+
+    /// Describes the notice in English. `name` returns the name of an account.
+    pub fn describe(&self, name: &dyn Fn(AccountId) -> String) -> String {
+        let names = |accounts: &[AccountId]| {
+            let named = accounts.iter().take(NAMED).map(|account| name(*account)).collect::<Vec<_>>().join(", ");
+            if accounts.len() > NAMED { format!("{named} and {} more", accounts.len() - NAMED) } else { named }
+        };
+        match self {
+            Self::NotOpened => "Encrypted message".to_owned(),
+            Self::BeforeDevice => "Earlier messages were sent before this device had keys".to_owned(),
+            Self::Unreadable { committer: None } => "This message is damaged or forged, and cannot be read".to_owned(),
+            Self::Unreadable { committer: Some(account) } => {
+                format!("This message cannot be read: the keys from {} did not work on this device", name(*account))
+            }
+            Self::Keys { entered, changed } => {
+                let entered = (!entered.is_empty()).then(|| format!("{} can read new messages", names(entered)));
+                let changed = (!changed.is_empty()).then(|| format!("The safety number of {} changed", names(changed)));
+                [entered, changed].into_iter().flatten().collect::<Vec<_>>().join(". ")
+            }
+        }
+    }
+
+    pub(super) fn encode(&self) -> Bytes {
+        let (kind, first, second) = match self {
+            Self::NotOpened => (0u16, Vec::new(), Vec::new()),
+            Self::BeforeDevice => (1, Vec::new(), Vec::new()),
+            Self::Unreadable { .. } => (2, self.accounts(), Vec::new()),
+            Self::Keys { entered, changed } => (3, entered.clone(), changed.clone()),
+        };
+        [kind.to_bytes(), Many(first).to_bytes(), Many(second).to_bytes()].concat().into()
+    }
+
+    pub(super) fn decode(body: &Bytes) -> Option<Self> {
+        let reader = &mut Reader::new(body.clone());
+        let (kind, Many(first), Many(second)) =
+            (u16::take(reader).ok()?, Many::take(reader).ok()?, Many::take(reader).ok()?);
+        match kind {
+            0 => Some(Self::NotOpened),
+            1 => Some(Self::BeforeDevice),
+            2 => Some(Self::Unreadable { committer: first.first().copied() }),
+            3 => Some(Self::Keys { entered: first, changed: second }),
+            _ => None,
+        }
+    }
+}
+
+impl TimelineItem {
+    /// Returns the meaning of an item that is about encryption. Its content is [`Content::Other`]
+    /// or [`Content::Unavailable`].
+    pub fn encryption_notice(&self) -> Option<EncryptionNotice> {
+        EncryptionNotice::of(&self.content)
+    }
+}

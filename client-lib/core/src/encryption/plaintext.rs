@@ -1,0 +1,116 @@
+//! The content of an MLS message, and the events that the store gets in place of encrypted ones.
+//!
+//! The plaintext is the whole post. The server sees a copy of its kind, references and mentions,
+//! and could change that copy. So a reader takes from the event only the server's corrections: the
+//! root of the thread, a removed `Everyone`, and a shorter expiry.
+
+use bytes::Bytes;
+use rove_protocol::extension::Extensions;
+use rove_protocol::ids::{AccountId, PostTag, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{Body as _, Event, Plaintext, Post};
+use rove_protocol::registry::{ContentType, EventKind, PostExtension};
+use rove_protocol::wire::List;
+
+use super::EncryptionNotice;
+
+/// An extension of stored events that is never sent: the tag of the message that an edit or a
+/// reaction is meant for.
+pub(crate) const TARGET: PostExtension = PostExtension(u32::MAX - 3);
+
+/// Returns whether a post of this kind has a text. Deletions stay plain.
+pub(crate) fn needs_seal(kind: EventKind) -> bool {
+    [EventKind::Message, EventKind::Edit, EventKind::Reaction].contains(&kind)
+}
+
+/// Returns whether the plaintext names the tag of the message that the post refers to.
+pub(crate) fn needs_target(kind: EventKind) -> bool {
+    [EventKind::Edit, EventKind::Reaction].contains(&kind)
+}
+
+/// Returns false if the server has shown another message at the seq that a change refers to.
+pub(crate) fn is_meant_for(change: &Event, message: &Event) -> bool {
+    change.extensions.get(TARGET.0).is_none_or(|tag| message.extensions.get(PostExtension::Tag.0) == Some(tag))
+}
+
+pub(super) fn encode(post: &Post, target: Option<PostTag>) -> Vec<u8> {
+    Plaintext::new(post.encode_body().into(), target).encode_body()
+}
+
+pub(super) fn decode(plaintext: Bytes) -> Option<(Post, Option<PostTag>)> {
+    let Plaintext { post, target, .. } = Plaintext::decode_body(plaintext).ok()?;
+    Some((Post::decode_body(post).ok()?, target))
+}
+
+/// Returns the event with the content of its post. `None` if the two do not belong together, or if
+/// a server would refuse the post.
+pub(super) fn opened(event: &Event, post: Post, target: Option<PostTag>) -> Option<Event> {
+    let not_of_members = [ContentType::System, ContentType::Mls, ContentType::Erased, ContentType::Notice];
+    let (inner, outer) = (post.extensions, &event.extensions);
+    let is_valid = post.kind == event.kind
+        && inner.tag() == outer.tag()
+        && !not_of_members.contains(&post.content_type)
+        && post.body.len() <= limits::BODY
+        // The expiry and the target need room, and the highest ids are those of the store.
+        && inner.iter().count() + 2 <= limits::EXTENSIONS
+        && inner.iter().all(|extension| extension.id < TARGET.0);
+    if !is_valid {
+        return None;
+    }
+    let everyone = inner.has(PostExtension::Everyone) && outer.has(PostExtension::Everyone);
+    let thread = inner.thread().and(outer.thread());
+    let expiry = [inner.expires_s(), outer.expires_s()].into_iter().flatten().min();
+    let mut extensions = inner.with_flag(PostExtension::Everyone, everyone).with_thread(thread).with_expiry(expiry);
+    if let Some(target) = target.filter(|_| needs_target(post.kind)) {
+        extensions = extensions.with(TARGET.0, Bytes::copy_from_slice(&target.0));
+    }
+    let Post { refers_to, content_type, mentions, body, .. } = post;
+    Some(Event { refers_to, content_type, mentions, body, extensions, ..event.clone() })
+}
+
+/// Returns an event without content. It keeps its tag, by which the outbox finds its post.
+fn bare(event: &Event, kind: EventKind, content_type: ContentType, body: Bytes) -> Event {
+    let extensions = Extensions::with_tag(event.extensions.tag());
+    Event { kind, refers_to: Seq(0), content_type, mentions: List::default(), body, extensions, ..event.clone() }
+}
+
+/// Returns an event that only fills its seq.
+pub(super) fn hidden(event: &Event) -> Event {
+    bare(event, EventKind::Void, ContentType::None, Bytes::new())
+}
+
+/// Returns an event that shows an encoded notice and is never unread. An empty notice hides it.
+pub(super) fn noted(event: &Event, notice: Bytes) -> Event {
+    if notice.is_empty() { hidden(event) } else { bare(event, EventKind::Commit, ContentType::Notice, notice) }
+}
+
+/// Returns a message with this content in the place, the thread and the lifetime of `event`. An
+/// edit or a reaction is hidden.
+fn in_place(event: &Event, content_type: ContentType, body: Bytes) -> Event {
+    if event.kind != EventKind::Message {
+        return hidden(event);
+    }
+    let mut message = bare(event, event.kind, content_type, body);
+    message.extensions =
+        message.extensions.with_thread(event.extensions.thread()).with_expiry(event.extensions.expires_s());
+    message
+}
+
+pub(super) fn unreadable(event: &Event, committer: Option<AccountId>) -> Event {
+    in_place(event, ContentType::Notice, EncryptionNotice::Unreadable { committer }.encode())
+}
+
+/// Returns the event to show without keys: in the list, outside of the device's range, or in an app
+/// without encryption. With `forbids_plain`, a plain text is not shown either.
+pub(crate) fn unopened(event: Event, forbids_plain: bool) -> Event {
+    let has_text = needs_seal(event.kind) && event.content_type != ContentType::Erased;
+    if event.kind == EventKind::Commit {
+        hidden(&event)
+    } else if has_text && forbids_plain {
+        in_place(&event, ContentType::Mls, Bytes::new())
+    } else if event.content_type == ContentType::Mls && event.kind != EventKind::Message {
+        hidden(&event)
+    } else {
+        event
+    }
+}

@@ -1,0 +1,217 @@
+//! How a commit or a message of the log changes the keys, and what the store gets of it.
+
+use bytes::Bytes;
+use rove_mls_api::{Followed, Leaf};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostTag, Seq};
+use rove_protocol::message::{Body as _, CommitInfo, CommitRecord, Event, Post};
+use rove_protocol::registry::{ContentType, EventKind};
+
+use super::plaintext::{self, needs_seal};
+use super::{EncryptionNotice, Keyring, MlsError};
+
+/// Limit of the remembered tags of a conversation: a post is repeated within its writer's window.
+const TAGS: usize = 128;
+
+/// The result of reading the next event of a log.
+#[derive(Debug)]
+pub(crate) enum Reading {
+    /// The event is not encrypted, and is stored as it is.
+    Unchanged,
+    /// The store gets this event in its place.
+    Stores(Event),
+    /// The event lacks its commit, or the Welcome for this device. Nothing has changed.
+    Fetches,
+}
+
+/// A commit of the log.
+#[derive(Debug)]
+pub(crate) struct Committed {
+    pub(crate) seq: Seq,
+    pub(crate) message_id: MessageId,
+    pub(crate) author: AccountId,
+    pub(crate) device: DeviceId,
+    /// `None` if it does not decode.
+    pub(crate) record: Option<CommitRecord>,
+}
+
+/// The way from the device's epoch to that of a commit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Way {
+    Merge,
+    Join,
+    Follow,
+    /// The commit is not for this device, and the others know that.
+    Outside,
+    /// The others take the device for a member, but it lacks an earlier commit.
+    Lost,
+}
+
+impl Keyring {
+    /// Reads the event after the cursor. `own` is its post, if the outbox has it.
+    pub(crate) fn read(&mut self, id: ConversationId, event: &Event, own: Option<Post>, now_ms: u64) -> Reading {
+        if event.kind == EventKind::Commit {
+            return self.read_commit(id, event, now_ms);
+        }
+        if !needs_seal(event.kind) || event.content_type == ContentType::Erased {
+            return Reading::Unchanged;
+        }
+        if event.content_type != ContentType::Mls {
+            let is_forged = self.forbids_plain(id, event.seq) || event.content_type == ContentType::Notice;
+            return if is_forged { Reading::Stores(plaintext::unreadable(event, None)) } else { Reading::Unchanged };
+        }
+        // MLS cannot open own messages.
+        let opened = own.and_then(|post| plaintext::opened(event, post, None));
+        Reading::Stores(match opened.map_or_else(|| self.open(id, event), Ok) {
+            Ok(opened) if self.is_repeat(id, opened.author, opened.extensions.tag()) => plaintext::hidden(event),
+            Ok(opened) => opened,
+            Err(instead) => *instead,
+        })
+    }
+
+    /// Returns the opened event, or else the one that the store gets.
+    fn open(&mut self, id: ConversationId, event: &Event) -> Result<Event, Box<Event>> {
+        let (me, has_keys) = (self.account, self.own.is_some());
+        let is_own = (event.author, event.device) == (me, self.device);
+        let group = self.group(id);
+        let broken_by = group.broken_by.filter(|by| *by != me);
+        if is_own || (group.leaf.is_none() && broken_by.is_none()) {
+            group.is_suspect |= has_keys && !is_own;
+            let is_first = !std::mem::replace(&mut group.has_marker, true);
+            let marker = EncryptionNotice::BeforeDevice.encode();
+            return Err(Box::new(plaintext::noted(event, if is_first { marker } else { Bytes::new() })));
+        }
+        if broken_by.is_some() || event.crypto_epoch != group.epoch {
+            group.is_suspect = true;
+            return Err(Box::new(plaintext::unreadable(event, broken_by)));
+        }
+        let opened = self.mls.open(id, event.author, &event.body).ok().and_then(plaintext::decode);
+        let opened = opened.and_then(|(post, target)| plaintext::opened(event, post, target));
+        opened.ok_or_else(|| Box::new(plaintext::unreadable(event, None)))
+    }
+
+    /// Returns whether an author has recently posted this tag, and remembers it. A server could
+    /// make a device seal a post twice.
+    fn is_repeat(&mut self, id: ConversationId, author: AccountId, tag: Option<PostTag>) -> bool {
+        let Some(tag) = tag else { return false };
+        let hash = author.0 ^ u64::from_le_bytes(std::array::from_fn(|at| tag.0[at] ^ tag.0[at + 8]));
+        let tags = &mut self.group(id).tags.0;
+        if tags.contains(&hash) {
+            return true;
+        }
+        if tags.len() == TAGS {
+            tags.remove(0);
+        }
+        tags.push(hash);
+        false
+    }
+
+    fn read_commit(&mut self, id: ConversationId, event: &Event, now_ms: u64) -> Reading {
+        if event.seq > self.followed(id) && event.message_id.0 != self.epoch(id) {
+            let info = CommitInfo::decode_body(event.body.clone()).ok();
+            let lacks_commit = info.as_ref().is_some_and(|info| info.commit.is_empty());
+            let record = info.map(|info| CommitRecord::new(info, Bytes::new()));
+            let Event { seq, message_id, author, device, .. } = *event;
+            let commit = Committed { seq, message_id, author, device, record };
+            match self.way(id, &commit) {
+                Way::Join => return Reading::Fetches,
+                Way::Follow if lacks_commit => return Reading::Fetches,
+                _ => self.apply(id, &commit, now_ms),
+            }
+        }
+        Reading::Stores(plaintext::noted(event, std::mem::take(&mut self.group(id).notice)))
+    }
+
+    fn way(&self, id: ConversationId, commit: &Committed) -> Way {
+        let group = self.groups.get(&id);
+        let is_member = group.is_some_and(|group| group.leaf.is_some());
+        let Some(CommitRecord { info, .. }) = &commit.record else {
+            return if is_member { Way::Lost } else { Way::Outside };
+        };
+        let is_next = info.previous == self.epoch(id);
+        let is_pending = group.and_then(|group| group.pending.as_ref()).is_some_and(|own| own.nonce == info.nonce);
+        if is_pending && is_next && (commit.author, commit.device) == (self.account, self.device) {
+            Way::Merge
+        } else if self.own.is_some() && info.welcomed.iter().any(|one| one.device == self.device) {
+            Way::Join
+        } else if !is_member || info.restarts {
+            Way::Outside
+        } else if is_next {
+            Way::Follow
+        } else {
+            Way::Lost
+        }
+    }
+
+    /// Moves to the epoch of a commit. No event of the log lies between the cursor and it.
+    pub(crate) fn apply(&mut self, id: ConversationId, commit: &Committed, now_ms: u64) {
+        let (way, was_member) = (self.way(id, commit), self.group(id).leaf.is_some());
+        let before = if was_member { self.mls.tree(id).unwrap_or_default().leaves } else { Vec::new() };
+        if way != Way::Merge {
+            self.mls.abandon(id);
+        }
+        let tree = match self.go(id, way, commit) {
+            Ok(Followed::Member) => self.mls.tree(id).map(Some),
+            other => other.map(|_| None),
+        };
+        if !matches!(tree, Ok(Some(_))) {
+            self.mls.leave(id);
+        }
+        let group = self.group(id);
+        group.begin_epoch(commit.message_id.0);
+        group.followed = group.followed.max(commit.seq);
+        if group.first == Seq(0) {
+            group.first = commit.seq;
+        }
+        group.leaf = None;
+        match tree {
+            Ok(Some(tree)) => {
+                (group.leaf, group.broken_by, group.is_suspect) = (Some(tree.own), None, false);
+                (group.is_compared, group.is_fresh) = (way == Way::Merge, way == Way::Merge);
+                if way != Way::Follow {
+                    (group.renewed_ms, group.has_marker) =
+                        (now_ms, group.has_marker && way == Way::Merge && was_member);
+                }
+                self.announce(id, &before, &tree.leaves);
+            }
+            Ok(None) => group.is_suspect |= was_member,
+            Err(_) => group.broken_by = Some(commit.author),
+        }
+    }
+
+    fn go(&mut self, id: ConversationId, way: Way, commit: &Committed) -> Result<Followed, MlsError> {
+        match (way, &commit.record) {
+            (Way::Merge, _) => self.mls.merge(id).map(|()| Followed::Member),
+            (Way::Join, Some(CommitRecord { info, welcome, .. })) => {
+                let previous = info.restarts.then_some(info.previous);
+                self.mls.join(id, commit.author, previous, welcome).map(|()| Followed::Member)
+            }
+            (Way::Follow, Some(record)) => self.mls.follow(id, commit.author, &record.info.commit),
+            (Way::Outside, _) => Ok(Followed::Removed),
+            _ => Err(MlsError("an earlier commit is missing".to_owned())),
+        }
+    }
+
+    /// Pins the identities of a new tree, and notes which accounts have entered it or have changed.
+    fn announce(&mut self, id: ConversationId, before: &[Leaf], after: &[Leaf]) {
+        let (mut entered, mut changed) = match EncryptionNotice::decode(&self.group(id).notice) {
+            Some(EncryptionNotice::Keys { entered, changed }) => (entered, changed),
+            _ => (Vec::new(), Vec::new()),
+        };
+        for leaf in after {
+            let of_account = || before.iter().filter(|old| old.account == leaf.account);
+            if of_account().any(|old| old.identity == leaf.identity) {
+                continue;
+            }
+            let was_there = of_account().next().is_some();
+            if (self.pin(leaf.account, leaf.identity) || was_there) && !changed.contains(&leaf.account) {
+                changed.push(leaf.account);
+            }
+            if !was_there && leaf.account != self.account && !entered.contains(&leaf.account) {
+                entered.push(leaf.account);
+            }
+        }
+        if !entered.is_empty() || !changed.is_empty() {
+            self.group(id).notice = EncryptionNotice::Keys { entered, changed }.encode();
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Posts of an encrypted conversation.
+//!
+//! Drafts stay plain. A post is sealed when it gets its number, and its bytes are stored with the
+//! number. `WrongEpoch` uses up the number, and all later posts of that epoch get it too. When all
+//! numbered posts are answered, the refused ones lose their numbers and bytes together. They keep
+//! their tags and their order, and are sealed again.
+
+use bytes::Bytes;
+use rove_protocol::ids::PostNo;
+use rove_protocol::message::{Event, Post};
+use rove_protocol::registry::ErrorCode;
+
+use super::{Change, Effects, Entry, Item, Outbox, Outcome};
+use crate::encryption::needs_seal;
+
+/// Whether the texts of a conversation may be sent as they are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Privacy {
+    /// The server has not told yet, so no post gets a number.
+    Unknown,
+    Plain,
+    Encrypted,
+}
+
+impl Outbox {
+    pub fn set_privacy(&mut self, privacy: Privacy) {
+        self.privacy = privacy;
+    }
+
+    /// Returns whether a post has to be sealed before it gets a number.
+    pub(super) fn lacks_seal(&self, item: &Item) -> bool {
+        self.privacy == Privacy::Encrypted && needs_seal(item.draft.kind) && item.draft.sealed().is_none()
+    }
+
+    fn index_to_seal(&self) -> Option<usize> {
+        self.next_to_number().filter(|index| self.lacks_seal(&self.entries[*index].item))
+    }
+
+    /// Returns the plain form of the post that gets the next number, if it has to be sealed.
+    pub(crate) fn next_to_seal(&self) -> Option<Post> {
+        self.index_to_seal().map(|index| self.entries[index].item.plain_post(PostNo(1)))
+    }
+
+    /// Gives the post of [`Outbox::next_to_seal`] its encrypted body and its number.
+    pub(crate) fn seal(&mut self, epoch: u64, body: &Bytes, effects: &mut Effects) {
+        if let Some(index) = self.index_to_seal() {
+            self.entries[index].item.draft.set_sealed(Some((epoch, body)));
+            self.number(effects);
+        }
+    }
+
+    /// Refuses the posts that wait to be sealed.
+    pub(crate) fn refuse_unsealed(&mut self, code: ErrorCode, effects: &mut Effects) {
+        while let Some(index) = self.index_to_seal() {
+            self.resolve(index, Outcome::Refused(code), effects);
+            self.number(effects);
+        }
+    }
+
+    fn numbered_entries(&self) -> impl Iterator<Item = &Entry> {
+        self.entries.iter().take(self.window).filter(|entry| entry.item.number.is_some())
+    }
+
+    /// Returns whether a post has a number and no final answer.
+    pub(crate) fn has_numbered(&self) -> bool {
+        self.numbered_entries().next().is_some()
+    }
+
+    /// Returns whether such a post has a text that is not sealed in this epoch.
+    pub(crate) fn has_other_epoch(&self, epoch: u64) -> bool {
+        let mut texts = self.numbered_entries().map(|entry| &entry.item.draft).filter(|draft| needs_seal(draft.kind));
+        texts.any(|draft| draft.sealed().is_none_or(|(sealed_in, _)| sealed_in != epoch))
+    }
+
+    /// Returns whether the server has confirmed that no copy of the store has used the writer.
+    pub(crate) fn is_verified(&self) -> bool {
+        self.verified
+    }
+
+    /// Returns the plain form of an own event's post.
+    pub(crate) fn plain_post_of(&self, event: &Event) -> Option<Post> {
+        let mut items = self.all().map(|entry| &entry.item).chain(self.kept.values().map(|kept| &kept.item));
+        items.find(|item| item.tag.is_some() && item.is(event)).map(|item| item.plain_post(PostNo(1)))
+    }
+
+    /// Takes the numbers from the posts that got `WrongEpoch`, if no other post has a number.
+    pub(super) fn unbind_stale(&mut self, effects: &mut Effects) {
+        if !self.numbered_entries().all(|entry| entry.is_stale) {
+            return;
+        }
+        let mut index = 0;
+        while let Some(entry) = self.entries.get_mut(index).filter(|entry| entry.is_stale) {
+            if let Some(code) = entry.item.void {
+                self.resolve(index, Outcome::Refused(code), effects);
+            } else {
+                entry.unbind(self.writer);
+                effects.changes.push(Change::Put(entry.item.clone()));
+                index += 1;
+            }
+        }
+    }
+}
