@@ -1,0 +1,12 @@
+//! Tests of `OpenMls` through the trait `Mls`.
+
+#![allow(clippy::unwrap_used, clippy::expect_used)]
+
+mod device;
+mod forged;
+mod groups;
+mod interop;
+mod invalid;
+mod secrecy;
+mod sizes;
+mod stored;
