@@ -14,23 +14,26 @@ use rove_protocol::wire::{Reader, Wire};
 use super::group::Group;
 use super::own::Own;
 use super::{Mls, Pin, RowChange, Rules};
+use crate::archive::KnownVaults;
 use crate::error::Error;
 use crate::store::Change;
 
 const OWN: u8 = FIRST_CORE_KEY;
 const GROUP: u8 = FIRST_CORE_KEY + 1;
 const PIN: u8 = FIRST_CORE_KEY + 2;
+const VAULTS: u8 = FIRST_CORE_KEY + 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Row {
     Own,
     Group(ConversationId),
     Pin(AccountId),
+    Vaults,
 }
 
 /// A list in a row.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Many<T>(pub(super) Vec<T>);
+pub(crate) struct Many<T>(pub(crate) Vec<T>);
 
 impl<T: Wire> Wire for Many<T> {
     fn put(&self, out: &mut Vec<u8>) {
@@ -58,7 +61,7 @@ macro_rules! stored {
         }
     };
 }
-pub(super) use stored;
+pub(crate) use stored;
 
 #[derive(Debug)]
 pub(crate) struct Keyring {
@@ -69,6 +72,7 @@ pub(crate) struct Keyring {
     pub(super) own: Option<Own>,
     pub(super) groups: BTreeMap<ConversationId, Group>,
     pub(super) pins: BTreeMap<AccountId, Pin>,
+    vaults: KnownVaults,
     pub(super) changed: BTreeSet<Row>,
     /// Whether the next change must survive a power failure.
     needs_sync: bool,
@@ -87,6 +91,7 @@ impl Keyring {
             own: None,
             groups: BTreeMap::new(),
             pins: BTreeMap::new(),
+            vaults: KnownVaults::default(),
             changed: BTreeSet::new(),
             needs_sync: false,
             written: 0,
@@ -107,6 +112,7 @@ impl Keyring {
             OWN => self.own = Some(Wire::take(value)?),
             GROUP => _ = self.groups.insert(Wire::take(&mut name)?, Wire::take(value)?),
             PIN => _ = self.pins.insert(Wire::take(&mut name)?, Wire::take(value)?),
+            VAULTS => self.vaults = Wire::take(value)?,
             _ => {}
         }
         Ok(())
@@ -122,6 +128,17 @@ impl Keyring {
 
     pub(crate) fn rules(&self) -> &Rules {
         &self.rules
+    }
+
+    pub(crate) fn vaults(&self) -> KnownVaults {
+        self.vaults
+    }
+
+    pub(crate) fn keep_vaults(&mut self, vaults: &KnownVaults) {
+        if std::mem::replace(&mut self.vaults, *vaults) != *vaults {
+            self.changed.insert(Row::Vaults);
+            self.sync();
+        }
     }
 
     /// Returns the state of a conversation, to change it.
@@ -159,6 +176,7 @@ impl Keyring {
         let (kind, name, value) = match row {
             Row::Own => (OWN, Bytes::new(), self.own.as_ref().map(Wire::to_bytes)),
             Row::Group(id) => (GROUP, id.to_bytes(), self.groups.get(&id).map(Wire::to_bytes)),
+            Row::Vaults => (VAULTS, Bytes::new(), Some(self.vaults.to_bytes())),
             Row::Pin(account) => (PIN, account.to_bytes(), self.pins.get(&account).map(Wire::to_bytes)),
         };
         ([&[kind], &name[..]].concat().into(), value)

@@ -24,6 +24,8 @@ mod pins;
 mod plaintext;
 mod reading;
 mod sending;
+#[cfg(test)]
+mod tests;
 
 use bytes::Bytes;
 pub use rove_mls_api::{Mls, MlsError, PublicKey, RowChange, Secret};
@@ -32,12 +34,12 @@ use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::ErrorCode;
 
-pub(crate) use self::keyring::Keyring;
+pub(crate) use self::keyring::{Keyring, Many, stored};
 pub use self::notice::EncryptionNotice;
 pub(crate) use self::own::{Check, Wish};
 pub(crate) use self::pins::safety_number;
 pub use self::pins::{Pin, SafetyNumber};
-pub(crate) use self::plaintext::{TARGET, is_meant_for, needs_seal, needs_target, unopened};
+pub(crate) use self::plaintext::{TARGET, closed, is_meant_for, needs_seal, needs_target, unopened};
 pub(crate) use self::reading::{Committed, Reading};
 pub(crate) use self::sending::{Draw, Plan};
 use crate::error::Error;

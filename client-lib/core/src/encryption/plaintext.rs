@@ -84,6 +84,11 @@ pub(super) fn noted(event: &Event, notice: Bytes) -> Event {
     if notice.is_empty() { hidden(event) } else { bare(event, EventKind::Commit, ContentType::Notice, notice) }
 }
 
+/// Returns the event for a post from before this device. The first of a run is the marker.
+pub(crate) fn closed(event: &Event, is_marker: bool) -> Event {
+    noted(event, if is_marker { EncryptionNotice::BeforeDevice.encode() } else { Bytes::new() })
+}
+
 /// Returns a message with this content in the place, the thread and the lifetime of `event`. An
 /// edit or a reaction is hidden.
 fn in_place(event: &Event, content_type: ContentType, body: Bytes) -> Event {
