@@ -152,7 +152,7 @@ fn every_frame_and_method_lists_its_errors() {
 }
 
 /// The documents with requirements, in order.
-const DOCUMENTS: [&str; 11] = [
+const DOCUMENTS: [&str; 13] = [
     "framing.md",
     "streams.md",
     "messages.md",
@@ -164,6 +164,8 @@ const DOCUMENTS: [&str; 11] = [
     "files.md",
     "text.md",
     "search.md",
+    "history.md",
+    "encryption.md",
 ];
 
 /// Returns the ids of all requirements, in the order of the documents.

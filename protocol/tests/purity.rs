@@ -4,9 +4,9 @@
 
 use std::path::{Path, PathBuf};
 
-const CORES: [&str; 4] = ["protocol", "protocol/text", "server/core", "client-lib/core"];
+const CORES: [&str; 5] = ["protocol", "protocol/text", "server/core", "client-lib/core", "client-lib/mls/api"];
 /// Crates that no core may depend on, not even in its tests: I/O, time, threads, randomness.
-const IMPURE: [&str; 12] = [
+const IMPURE: [&str; 14] = [
     "tokio",
     "futures",
     "quinn",
@@ -19,6 +19,8 @@ const IMPURE: [&str; 12] = [
     "socket2",
     "chrono",
     "reqwest",
+    "openmls",
+    "openmls_rust_crypto",
 ];
 
 fn root() -> PathBuf {

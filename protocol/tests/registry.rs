@@ -19,15 +19,15 @@ fn file() -> toml::Table {
 /// Value, name and meaning of each entry.
 type Entries = Vec<(i64, String, String)>;
 
-fn of_code<T: Copy>(all: &[(T, &str, &str)], value: impl Fn(T) -> u32) -> Entries {
+fn of_code<T: Copy>(all: &[(T, &str, &str)], value: impl Fn(T) -> i64) -> Entries {
     let tidy = |doc: &str| doc.split_whitespace().collect::<Vec<_>>().join(" ");
-    all.iter().map(|(entry, name, doc)| (i64::from(value(*entry)), (*name).to_owned(), tidy(doc))).collect()
+    all.iter().map(|(entry, name, doc)| (value(*entry), (*name).to_owned(), tidy(doc))).collect()
 }
 
 fn registries_of_code() -> BTreeMap<String, Entries> {
     macro_rules! tables {
         ($($name:ident),*) => {
-            BTreeMap::from([$( (stringify!($name).to_owned(), of_code($name::ALL, |entry| entry.0)), )*])
+            BTreeMap::from([$( (stringify!($name).to_owned(), of_code($name::ALL, |entry| entry.0.into())), )*])
         };
     }
     tables!(
@@ -57,7 +57,8 @@ fn registries_of_code() -> BTreeMap<String, Entries> {
         Standing,
         RequestAnswer,
         Audience,
-        ReportReason
+        ReportReason,
+        VaultStage
     )
 }
 
@@ -165,6 +166,22 @@ fn limits_of_code() -> BTreeMap<String, u64> {
         DELIVERIES,
         SEARCH_TEXT,
         SEARCH_HITS,
+        REPORTED_COPIES,
+        SEALED_BODY,
+        ENCRYPTED_MEMBERS,
+        LEAVES,
+        KEY_PACKAGE,
+        KEY_PACKAGES,
+        ROSTER_LEAVES,
+        COMMIT,
+        COMMIT_PART,
+        CLAIM_MS,
+        LEAF_MS,
+        VAULT,
+        LINK_MS,
+        TRANSFER_MS,
+        ARCHIVE_PART,
+        ARCHIVE_PARTS,
     )
 }
 

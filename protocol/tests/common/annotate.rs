@@ -4,12 +4,14 @@ use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::{FileHash, FileKey, FileKind, FileRef};
 use rove_protocol::ids::{
-    AccountId, ConversationId, DeviceId, MessageId, NodeId, PartitionId, PostNo, RequestId, Seq, SessionId, WriterId,
+    AccountId, ConversationId, DeviceId, MessageId, NodeId, PartitionId, PostNo, PostTag, RequestId, Seq, SessionId,
+    WriterId,
 };
-use rove_protocol::message::{Limits, QuietHours, Status};
+use rove_protocol::message::{CommitInfo, CommitRecord, Limits, QuietHours, Status};
 use rove_protocol::registry::{
     Anchor, Audience, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, NotifyLevel,
     PresenceStatus, PushService, ReportReason, RequestAnswer, Role, Standing, StreamMode, UnavailableReason,
+    VaultStage,
 };
 use rove_protocol::wire::{List, Wire};
 use serde_json::{Value, json};
@@ -73,6 +75,7 @@ macro_rules! bytes {
 }
 bytes!(Bytes: |value| value, [u8; 16]: |value| value, ConversationId: |value| value.0, WriterId: |value| value.0);
 bytes!(FileHash: |value| value.0, FileKey: |value| value.0, [u8; 8]: |value| value);
+bytes!([u8; 32]: |value| value, PostTag: |value| value.0);
 
 macro_rules! named {
     ($($type:ty),*) => {$(
@@ -88,7 +91,7 @@ macro_rules! named {
 }
 named!(Anchor, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, PresenceStatus, Role);
 named!(NotifyLevel, PushService, StreamMode, UnavailableReason);
-named!(Audience, FileKind, ReportReason, RequestAnswer, Standing);
+named!(Audience, FileKind, ReportReason, RequestAnswer, Standing, VaultStage);
 
 impl<T: Annotate> Annotate for Option<T> {
     fn value(&self) -> Value {
@@ -111,7 +114,7 @@ macro_rules! fields_of_fields {
         }
     )*};
 }
-fields_of_fields!(FileRef, Limits, QuietHours, Status);
+fields_of_fields!(CommitInfo, CommitRecord, FileRef, Limits, QuietHours, Status);
 
 impl Annotate for Extensions {
     fn value(&self) -> Value {

@@ -9,13 +9,15 @@ use bytes::Bytes;
 use rove_protocol::extension::{Extension, Extensions};
 use rove_protocol::file::*;
 use rove_protocol::ids::{
-    AccountId, ConversationId, DeviceId, MessageId, NodeId, PartitionId, PostNo, RequestId, Seq, SessionId, WriterId,
+    AccountId, ConversationId, DeviceId, MessageId, NodeId, PartitionId, PostNo, PostTag, RequestId, Seq, SessionId,
+    WriterId,
 };
 use rove_protocol::limits;
 use rove_protocol::message::*;
 use rove_protocol::registry::{
     Anchor, Audience, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, NotifyLevel,
     PresenceStatus, PushService, ReportReason, RequestAnswer, Role, Standing, StreamMode, UnavailableReason,
+    VaultStage,
 };
 use rove_protocol::wire::{List, Wire};
 
@@ -76,6 +78,10 @@ impl<'a> Entropy<'a> {
     pub fn list<T: Make + Wire>(&mut self, high: usize) -> List<T> {
         let length = self.int(0, high.min(6) as u64);
         (0..length).map(|_| T::make(self)).collect()
+    }
+
+    pub fn option<T: Make>(&mut self) -> Option<T> {
+        bool::make(self).then(|| T::make(self))
     }
 
     /// A list with at least one item.
@@ -141,10 +147,10 @@ macro_rules! make_newtype {
     )*};
 }
 make_newtype!(AccountId, DeviceId, SessionId, NodeId, Seq, PostNo, PartitionId, MessageId, RequestId);
-make_newtype!(ConversationId, WriterId, FileHash, FileKey);
+make_newtype!(ConversationId, WriterId, FileHash, FileKey, PostTag);
 make_newtype!(Anchor, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, PresenceStatus, Role);
 make_newtype!(NotifyLevel, PushService, StreamMode, UnavailableReason);
-make_newtype!(Audience, FileKind, ReportReason, RequestAnswer, Standing);
+make_newtype!(Audience, FileKind, ReportReason, RequestAnswer, Standing, VaultStage);
 
 macro_rules! fields {
     ($type:ident { $($field:ident),* }) => {
@@ -188,6 +194,7 @@ macro_rules! make_with_new {
 make_with_new! {
     CreateGroupWith {
         nonce, title = |e| e.text(limits::TITLE), members = |e| e.list(limits::MEMBERS_PER_REQUEST), shares_history,
+        is_encrypted,
     }
     PreviewLink { conversation, secret, offset }
     LinkPreview {
@@ -198,16 +205,63 @@ make_with_new! {
     ThreadInfo { conversation, root, last, last_ms, unread }
     Threads { threads = |e| e.list(limits::LISTED_THREADS), cursor = |e| e.bytes(0, 24) }
     FindPeople {
-        text = |e| e.text(limits::TITLE), conversation = |e| bool::make(e).then(|| Make::make(e)), skip,
+        text = |e| e.text(limits::TITLE), conversation = |e| e.option(), skip,
         limit = |e| e.int(1, limits::FOUND_PEOPLE.into()) as u32,
     }
     FoundPerson {
         account, handle = |e| e.text(limits::HANDLE), name = |e| e.text(limits::TITLE),
-        avatar = |e| bool::make(e).then(|| Make::make(e)), role,
+        avatar = |e| e.option(), role,
     }
     FoundPeople { people = |e| e.list(6), total, complete }
     Delivered { conversation, delivered }
     MarkDelivered { conversations = |e| e.list(limits::DELIVERIES) }
+    EventCopy { seq, content_type, body = |e| e.bytes(0, 300) }
+    ReportWith {
+        conversation, account, events = |e| e.list::<EventRef>(limits::REPORTED_EVENTS), reason,
+        comment = |e| e.text(limits::REPORT_COMMENT), copies = |e| e.list(events.len()),
+    }
+    KeyPackage { bytes = |e| e.bytes(1, limits::KEY_PACKAGE) }
+    PutKeys {
+        identity, replaces = |e| e.option(), leaf, batch = |e| e.int(1, u64::MAX),
+        packages = |e| e.list(limits::KEY_PACKAGES), last_resort = |e| e.bytes(1, limits::KEY_PACKAGE),
+    }
+    GetKeys { account }
+    AccountKeys { identity = |e| e.option(), leaf = |e| e.option(), batch, packages }
+    LeafInfo { account, device, key }
+    DeviceRef { device }
+    ClaimKeys { conversation, devices = |e| e.list(limits::KEY_PACKAGES) }
+    ClaimedKey { device, package = |e| e.bytes(1, limits::KEY_PACKAGE) }
+    ClaimedKeys { claimed_ms, keys = |e| e.list(limits::KEY_PACKAGES) }
+    GetRoster { conversation, after }
+    Roster { epoch, roster, is_current, head, leaves = |e| e.list(limits::ROSTER_LEAVES), has_more }
+    CommitInfo { previous, nonce, restarts, welcomed = |e| e.list(6), commit = |e| e.bytes(0, 300) }
+    CommitRecord { info, welcome = |e| e.bytes(0, 300) }
+    Commit { conversation, roster, claimed_ms, record }
+    CommitPart { offset, size, bytes = |e| e.bytes(0, 300) }
+    FetchCommit { conversation, after, until, offset }
+    FoundCommit {
+        seq, message_id, author, device, size = |e| e.int(0, limits::COMMIT as u64) as u32, bytes = |e| e.bytes(0, 300),
+    }
+    FindWelcome { conversation }
+    FoundWelcome { first, welcome, head }
+    Plaintext { post = |e| e.bytes(0, 300), target = |e| e.option() }
+    PutVault {
+        id, is_lasting, renews, archive = |e| e.int(0, u64::MAX),
+        parts = |e| if archive == 0 { 0 } else { e.int(1, limits::ARCHIVE_PARTS.into()) as u32 },
+        sealed = |e| e.bytes(1, 300),
+    }
+    GetVault { id = |e| e.option() }
+    Vault {
+        is_lasting, stage, taker = |e| e.option(), written_ms, archive,
+        parts = |e| e.int(0, limits::ARCHIVE_PARTS.into()) as u32, sealed = |e| e.bytes(0, 300),
+    }
+    MarkVault { id = |e| e.option(), stage }
+    PutArchive {
+        is_lasting, archive = |e| e.int(1, u64::MAX), index = |e| e.int(0, u64::from(limits::ARCHIVE_PARTS) - 1) as u32,
+        bytes = |e| e.bytes(1, 300),
+    }
+    GetArchive { archive, index }
+    ArchivePart { bytes = |e| e.bytes(0, 300) }
 }
 
 make_struct! {
@@ -255,7 +309,7 @@ make_struct! {
     QuietHours { from = |e| e.int(0, 1_439) as u16, to = |e| e.int(0, 1_439) as u16 }
     RegisterPush {
         service, address = |e| e.text(limits::PUSH_ADDRESS), key = |e| e.bytes(0, 128), auth = |e| e.bytes(0, 128),
-        app = |e| e.text(limits::TITLE), sandbox, preview, quiet = |e| bool::make(e).then(|| Make::make(e)),
+        app = |e| e.text(limits::TITLE), sandbox, preview, quiet = |e| e.option(),
     }
     PushRegistered { reader = |e| e.text(80) }
     AnswerRequest { conversation, answer }
@@ -269,12 +323,12 @@ make_struct! {
     GetPrivacy {}
     Status { text = |e| e.text(limits::TITLE), until_ms }
     SetProfile {
-        name = |e| bool::make(e).then(|| e.text(limits::TITLE)), status = |e| bool::make(e).then(|| Make::make(e)),
+        name = |e| bool::make(e).then(|| e.text(limits::TITLE)), status = |e| e.option(),
     }
     GetProfiles { accounts = |e| e.list(limits::PROFILES_PER_REQUEST) }
     Profile {
         account, handle = |e| e.text(limits::HANDLE), name = |e| e.text(limits::TITLE),
-        status = |e| bool::make(e).then(|| Make::make(e)),
+        status = |e| e.option(),
     }
     Profiles { profiles = |e| e.list(limits::PROFILES_PER_REQUEST) }
     ProfilesChanged { accounts = |e| e.list(limits::WATCHED_ACCOUNTS) }
@@ -285,7 +339,7 @@ make_struct! {
     Join { conversation, secret }
     Joined { title = |e| e.text(limits::TITLE), asked }
     Asking { accounts = |e| e.list(limits::ASKING) }
-    MarkThread { conversation, thread, read, follow = |e| bool::make(e).then(|| Make::make(e)) }
+    MarkThread { conversation, thread, read, follow = |e| e.option() }
     ThreadState { following }
     FileRef { sha256, size }
     PostFiles { files = |e| e.filled_list(limits::FILES_PER_POST) }
@@ -377,8 +431,8 @@ fields! { Tokens { access_token, access_expires_in_s, refresh_token } }
 impl Make for Search {
     fn make(e: &mut Entropy<'_>) -> Self {
         let mut search = Self::new(e.text(limits::SEARCH_TEXT));
-        search.conversation = bool::make(e).then(|| Make::make(e));
-        search.author = bool::make(e).then(|| Make::make(e));
+        search.conversation = e.option();
+        search.author = e.option();
         (search.files, search.from_ms) = (Make::make(e), Make::make(e));
         (search.before_ms, search.before_id) = (Make::make(e), Make::make(e));
         search.limit = e.int(1, u64::from(limits::SEARCH_HITS)) as u32;

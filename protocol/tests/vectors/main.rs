@@ -14,6 +14,7 @@
 mod carrier;
 #[path = "../common/mod.rs"]
 mod common;
+mod encryption;
 mod samples;
 mod wrong;
 
@@ -86,7 +87,7 @@ fn of_samples() -> Vec<(&'static str, Vec<Value>)> {
         let place = json!({ "stream": "datagram", "direction": direction });
         files[4].1.push(vector(name, why, &place, &bytes));
     }
-    let bodies = samples::bodies().into_iter();
+    let bodies = samples::bodies().into_iter().chain(encryption::bodies());
     let bodies = bodies.map(|(name, why, bytes)| vector(name, why, &json!({ "stream": "body", "body": name }), &bytes));
     files.push(("bodies", bodies.collect()));
     files
@@ -147,7 +148,7 @@ fn of_each_message() -> Vec<Wrong> {
 /// Returns the files with their vectors.
 fn made() -> Vec<(&'static str, Vec<Value>)> {
     let mut files = of_samples();
-    let bodies = wrong::bodies();
+    let bodies: Vec<_> = wrong::bodies().into_iter().chain(encryption::wrong_bodies()).collect();
     let bodies = bodies
         .iter()
         .map(|(body, wrong)| vector(&wrong.name, wrong.why, &json!({ "stream": "body", "body": body }), &wrong.bytes));

@@ -129,3 +129,23 @@ impl Keyring {
         is_trusted
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn safety_numbers_match_the_vectors_from_both_sides() {
+        let file: serde_json::Value = serde_json::from_str(include_str!("../../../../spec/encryption.json")).unwrap();
+        for vector in file["safety_numbers"].as_array().unwrap() {
+            let side = |index: usize| {
+                let hex = vector["identities"][index].as_str().unwrap();
+                let identity = std::array::from_fn(|at| u8::from_str_radix(&hex[2 * at..2 * at + 2], 16).unwrap());
+                (AccountId(vector["accounts"][index].as_u64().unwrap()), identity)
+            };
+            for both in [[side(0), side(1)], [side(1), side(0)]] {
+                assert_eq!(safety_number(&rove_mls::OpenMls::new(), both).unwrap(), vector["digits"]);
+            }
+        }
+    }
+}

@@ -3,7 +3,7 @@
 use ed25519_dalek::{Signer as _, SigningKey};
 use rove_mls::api::{Claimed, Signer};
 
-use crate::device::{claim, signer};
+use super::device::{claim, signer};
 
 pub(crate) const NOT_AFTER: u64 = 4_102_444_800;
 

@@ -284,7 +284,8 @@ fn each_mutation_of_real_input_is_refused_without_a_panic() {
     let [mut alice, mut bob] = group();
     let (mut carol, author) = (Device::new(30), alice.me.account);
     let package = carol.package();
-    let claims: Vec<_> = mutations(&package.package).map(|bytes| claim(&carol.me, bytes)).chain([package.clone()]).collect();
+    let claims: Vec<_> =
+        mutations(&package.package).map(|bytes| claim(&carol.me, bytes)).chain([package.clone()]).collect();
     let (message, commit) = (alice.seal("text"), alice.commit(&[], &claims));
     assert_eq!(commit.added, [DeviceId(30)]);
     for mutated in mutations(&message) {

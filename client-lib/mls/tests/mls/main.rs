@@ -10,3 +10,4 @@ mod invalid;
 mod secrecy;
 mod sizes;
 mod stored;
+mod vectors;
