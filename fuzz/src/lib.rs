@@ -4,6 +4,7 @@ pub mod bodies;
 #[path = "../../protocol/tests/common/carriers.rs"]
 mod carriers;
 pub mod chats;
+pub mod encryption;
 pub mod exports;
 pub mod frames;
 pub mod messages;
