@@ -134,7 +134,8 @@ add_documents() {
     licences_of_crates | gzip -9n >"$docs/third-party.gz"
     printf '%s\n\n' "Rove is licensed under the MIT licence below, or under the Apache licence 2.0
 (/usr/share/common-licenses/Apache-2.0), at your option. third-party.gz has the
-licences of the Rust crates in the programs." | cat - LICENSE-MIT >"$docs/copyright"
+licences of the Rust crates in the programs. Their unchanged sources are in
+Cargo's default registry, under the names and versions in that file." | cat - LICENSE-MIT >"$docs/copyright"
     chmod -R u=rwX,go=rX "$share"
 }
 

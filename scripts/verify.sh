@@ -77,7 +77,7 @@ fi
 
 # Only the manifests and the archives. `make test-install` also builds the crates from them.
 check "crates that can be published" cargo package --no-verify --allow-dirty --locked --quiet \
-    --target-dir "$(target_dir)/crates" --package=rove-{protocol,quic,text,client-core,client}
+    --target-dir "$(target_dir)/crates" --package=rove-{protocol,quic,text,mls-api,mls,client-core,client}
 check "unused dependencies" scripts/unused-dependencies.sh
 if cargo deny --version >/dev/null 2>&1; then
     check "dependencies" cargo deny --log-level error check bans licenses sources

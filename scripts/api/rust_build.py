@@ -14,7 +14,7 @@ from typing import Any
 Json = dict[str, Any]
 
 # The public crates, and the crates whose items they export. Each one follows its dependencies.
-PACKAGES = ("rove-protocol", "rove-quic", "rove-client-core", "rove-client")
+PACKAGES = ("rove-protocol", "rove-quic", "rove-mls-api", "rove-client-core", "rove-client")
 
 
 def cargo(root: Path, *arguments: str) -> str:
