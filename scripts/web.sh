@@ -20,8 +20,19 @@ embed() {
     cp -R apps/web/dist/. server/page
 }
 
+# The link-time optimisation of a module uses one core, so both build at once. RUSTFLAGS would
+# replace the flags of encryption.toml.
+modules() {
+    local build=(cargo build --locked --quiet --package rove-wasm --target wasm32-unknown-unknown) small status=0
+    "${build[@]}" --profile web &
+    small=$!
+    env -u RUSTFLAGS "${build[@]}" --profile web-encryption --features encryption \
+        --config client-lib/web/wasm/encryption.toml || status=$?
+    wait "$small" && return "$status"
+}
+
 step "TypeScript fits the wasm" cargo run --locked --quiet --package rove-sdk -- --check
-step "client core as wasm" cargo build --locked --quiet --package rove-wasm --profile web --target wasm32-unknown-unknown
+step "client core as wasm, without and with encryption" modules
 web_packages
 step "npm package" web_npm run build
 step "web chat" chat_npm run build

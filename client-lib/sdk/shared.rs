@@ -1,8 +1,10 @@
 // The names that the expressions of the definitions can use. Both shells include this file.
 
+pub(crate) use rove_client_core::archive::{HistoryProgress, HistoryStep, HistorySummary, RecoveryStatus};
 pub(crate) use rove_client_core::client::{Command, Filter, ItemChange, PasswordChange, Shows, TraceEntry};
 pub(crate) use rove_client_core::compose::PostOptions;
 pub(crate) use rove_client_core::consent::{Report, Standing};
+pub(crate) use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus, SafetyNumber};
 pub(crate) use rove_client_core::error::Error;
 pub(crate) use rove_client_core::feed::timeline::{End, LINES};
 pub(crate) use rove_client_core::files::{Attachment, Progress};
@@ -80,5 +82,32 @@ fn members_of(content: &Content) -> &[(AccountId, Role)] {
     match content {
         Content::Created { members, .. } | Content::MembersChanged(members) | Content::RolesChanged(members) => members,
         _ => &[],
+    }
+}
+
+fn summary_of(item: &TimelineItem) -> String {
+    item.encryption_notice().map_or_else(|| item.summary().unwrap_or_default(), |notice| notice_text(&notice))
+}
+
+/// Returns the accounts that can read new messages now, and those with a new identity.
+fn accounts_of(notice: &EncryptionNotice) -> (&[AccountId], &[AccountId]) {
+    if let EncryptionNotice::Keys { entered, changed } = notice { (entered, changed) } else { (&[], &[]) }
+}
+
+/// Counts the accounts, because an item has only the name of its author.
+fn notice_text(notice: &EncryptionNotice) -> String {
+    let EncryptionNotice::Keys { entered, changed } = notice else {
+        return notice.describe(&|_| "another member".to_owned());
+    };
+    let count = |accounts: &[AccountId]| match accounts.len() {
+        0 => None,
+        1 => Some("1 account".to_owned()),
+        many => Some(format!("{many} accounts")),
+    };
+    let entered = count(entered).map(|accounts| format!("{accounts} can now read new messages"));
+    let changed = count(changed).map(|accounts| format!("The safety number of {accounts} changed"));
+    match (entered, changed) {
+        (Some(entered), Some(changed)) => format!("{entered}. {changed}"),
+        (entered, changed) => entered.or(changed).unwrap_or_default(),
     }
 }

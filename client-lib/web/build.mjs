@@ -1,4 +1,4 @@
-// Builds the package into dist/. The wasm must exist: scripts/web.sh of the repository builds it.
+// Builds the package into dist/. Both wasm modules must exist: scripts/web.sh builds them.
 
 import { execFileSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync } from "node:fs";
@@ -8,14 +8,19 @@ import { build } from "esbuild";
 
 process.chdir(fileURLToPath(new URL(".", import.meta.url)));
 const target = process.env.CARGO_TARGET_DIR ?? "../../target";
-const wasm = process.env.ROVE_WASM ?? resolve(target, "wasm32-unknown-unknown/web/rove_wasm.wasm");
-if (!existsSync(wasm)) {
-  console.error(`${wasm} is missing; build it first:`);
-  console.error("  cargo build -p rove-wasm --target wasm32-unknown-unknown --profile web");
-  process.exit(1);
-}
+const built = (profile) => resolve(target, "wasm32-unknown-unknown", profile, "rove_wasm.wasm");
+const modules = {
+  "rove.wasm": process.env.ROVE_WASM ?? built("web"),
+  "rove-encryption.wasm": process.env.ROVE_ENCRYPTION_WASM ?? built("web-encryption"),
+};
 mkdirSync("dist", { recursive: true });
-copyFileSync(wasm, "dist/rove.wasm");
+for (const [name, wasm] of Object.entries(modules)) {
+  if (!existsSync(wasm)) {
+    console.error(`${wasm} is missing; build it first with scripts/web.sh of the repository`);
+    process.exit(1);
+  }
+  copyFileSync(wasm, `dist/${name}`);
+}
 for (const name of ["LICENSE-APACHE", "LICENSE-MIT"]) copyFileSync(`../../${name}`, `dist/${name}`);
 
 const common = { bundle: true, format: "esm", target: "es2022" };

@@ -196,6 +196,17 @@ impl Client {
         self.opened(|client| async move { client.create_group_with(&title, &members, history).await }).await
     }
 
+    /// Creates a group that is encrypted end to end. It fails with `ErrorCode::NoKeys` unless this
+    /// device and all accounts have keys.
+    pub async fn create_encrypted_group(
+        &self,
+        title: String,
+        members: Vec<String>,
+    ) -> Result<Arc<Conversation>, RoveError> {
+        let members: Vec<AccountId> = take(&members)?;
+        self.opened(|client| async move { client.create_encrypted_group(&title, &members).await }).await
+    }
+
     /// Opens the account's notes: a group without other members. The first call creates it.
     pub async fn notes(&self) -> Result<Arc<Conversation>, RoveError> {
         self.opened(|client| async move { client.notes().await }).await

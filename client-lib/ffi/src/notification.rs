@@ -108,7 +108,7 @@ impl From<rove_client::Notification> for Notification {
 }
 
 /// Returns the messages to show for a push. Call it in the extension that the system starts for a
-/// push; it does not open the app's store.
+/// push; it does not lock or change the app's store, and reads it only for encrypted messages.
 ///
 /// `access` is the result of `register_push`. `payload` is the data that the push service gave to
 /// the app, as one JSON object. `directory` is a directory that only this function uses: it stores

@@ -189,9 +189,9 @@ impl Phone {
         self.0.push_failure().map(|error| error.to_string())
     }
 
-    /// Returns the messages to show for a push, like `read_notification`. It does not open the
-    /// store, so an extension of the app may call it. It fails with `RoveError::LoggedOut` if this
-    /// device is not registered.
+    /// Returns the messages to show for a push, like `read_notification`. It does not lock or
+    /// change the store, so an extension of the app may call it. It fails with
+    /// `RoveError::LoggedOut` if this device is not registered.
     pub async fn read_push(&self, payload: String, timeout_ms: i32) -> Result<Notification, RoveError> {
         let phone = self.0.clone();
         run(async move { phone.read_push(payload.as_bytes(), duration(timeout_ms)).await })

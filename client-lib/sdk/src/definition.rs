@@ -140,9 +140,9 @@ impl Member {
         let (before, inside, after) = parentheses(text);
         let (modifiers, name) = before.split_once("fn ").ok_or(format!("expected `fn name(…)`, not `{text}`"))?;
         let modifiers: Vec<String> = modifiers.split_whitespace().map(str::to_owned).collect();
-        if let Some(word) = modifiers.iter().find(|it| !["local", "once"].contains(&&it[..]) && !it.starts_with("as:"))
-        {
-            return Err(format!("`{word}` is none of `local`, `once` and `as:NAME`"));
+        let is_known = |word: &str| ["local", "once", "mls"].contains(&word) || word.starts_with("as:");
+        if let Some(word) = modifiers.iter().find(|word| !is_known(word)) {
+            return Err(format!("`{word}` is none of `local`, `once`, `mls` and `as:NAME`"));
         }
         let result = if after.is_empty() { "()" } else { after.trim_start_matches("-> ") };
         let arguments = split(inside).map(Self::field).collect::<Result<_>>()?;

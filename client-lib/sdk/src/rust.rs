@@ -241,7 +241,8 @@ fn group(all: &Definition, group: &Item) -> String {
         } else {
             format!("crate::calls::start::<{}, _, _>({body})", shown(&call.type_))
         };
-        format!("{:?} => {{\n{takes}{started}\n}}\n", call.wasm_name())
+        let guard = if call.is("mls") { "crate::encryption::check()?;\n" } else { "" };
+        format!("{:?} => {{\n{guard}{takes}{started}\n}}\n", call.wasm_name())
     });
     let owner = group.sources.first().map_or("Call", |(_, owner)| owner);
     let result = if group.kind == Kind::Feeds { "(Kind, usize)" } else { "Started<'a>" };

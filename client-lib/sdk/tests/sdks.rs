@@ -14,6 +14,8 @@ const DIFFERENCES: &[(Platform, &str, &str, &str)] = &[
     (Native, "Client", "pause resume", "a browser suspends a page without its help"),
     (Native, "Client", "stateAfter watchPresence presenceAfter", "UniFFI has no generators and no generic feeds"),
     (Web, "Client", "states", "the native packages build it from `stateAfter`"),
+    (Web, "Client", "encryption", "another tab can change the keys; a native app makes all calls itself"),
+    (Native, "Client", "decrypted", "it is for programs that read once and end; a page follows feeds"),
     (Web, "Client", "resetPassword spans", "they need the wasm; the native SDKs have plain functions"),
     (
         Web,

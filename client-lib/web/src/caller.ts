@@ -44,6 +44,11 @@ export class Caller {
     } catch (thrown) {
       if (this.#closing) throw closed("the client");
       const error = new RoveError(toFailure(thrown));
+      // The small wasm has refused the call before it began.
+      if ((error.kind as string) === "needsEncryption") {
+        await this.call("loadEncryption", {});
+        return this.once(name, args);
+      }
       if (error.kind === "interrupted" && engine === this.#engine) this.#attach();
       throw error;
     }

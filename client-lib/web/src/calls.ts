@@ -35,6 +35,22 @@ export interface Calls {
   "changePassword": { args: { logOutOthers?: boolean } & { password: string; newPassword: string }; result: void };
   "recoveryCodes": { args: { password: string }; result: string[] };
   "exportAccount": { args: { after?: string }; result: T.ExportPage };
+  "encryptionStatus": { args: Record<never, never>; result: T.EncryptionStatus };
+  "enableEncryption": { args: Record<never, never>; result: void };
+  "resetEncryption": { args: Record<never, never>; result: void };
+  "safetyNumber": { args: { account: string }; result: T.SafetyNumber };
+  "verifyIdentity": { args: { account: string; digits: string }; result: void };
+  "acceptIdentity": { args: { account: string }; result: void };
+  "changedIdentities": { args: Record<never, never>; result: string[] };
+  "createLinkCode": { args: Record<never, never>; result: string };
+  "sendHistory": { args: { code: string }; result: T.HistorySummary };
+  "cancelLinkCode": { args: { code: string }; result: void };
+  "useCode": { args: { code: string }; result: T.HistorySummary };
+  "createRecoveryCode": { args: Record<never, never>; result: string };
+  "renewRecovery": { args: Record<never, never>; result: T.HistorySummary };
+  "removeRecoveryCode": { args: Record<never, never>; result: void };
+  "recoveryStatus": { args: Record<never, never>; result: T.RecoveryStatus | undefined };
+  "historyProgress": { args: Record<never, never>; result: T.HistoryProgress | undefined };
   "summary": { args: { conversation: string }; result: T.ConversationSummary };
   "can": { args: { right: T.Right } & { conversation: string }; result: boolean };
   "items": { args: { last?: number } & { conversation: string }; result: T.TimelineItem[] };
@@ -63,6 +79,7 @@ export interface Calls {
   "revokeLink": { args: { conversation: string }; result: void };
   "approve": { args: { account: string } & { conversation: string }; result: void };
   "declineAsking": { args: { account: string } & { conversation: string }; result: void };
+  "encrypt": { args: { conversation: string }; result: void };
   "attach": { args: { device?: string }; result: Attached };
   "signUp": { args: LogIn & { handle: string; password: string }; result: Attached };
   "logIn": { args: LogIn & { handle: string; password: string }; result: Attached };
@@ -70,6 +87,8 @@ export interface Calls {
   "resetPassword": { args: { server: string; code: string; newPassword: string }; result: string };
   "logOut": { args: Record<never, never>; result: boolean };
   "deleteAccount": { args: { password?: string; idToken?: string }; result: number };
+  /** Returns whether only the wasm with encryption can open the store. */
+  "shell.hasKeys": { args: Record<never, never>; result: boolean };
   "synced": { args: Record<never, never>; result: void };
   "networkChanged": { args: Record<never, never>; result: void };
   "setTyping": { args: { conversation: string; isTyping: boolean }; result: void };
@@ -78,6 +97,7 @@ export interface Calls {
   "createDirect": { args: { handle: string }; result: string };
   /** The tab chooses the nonce, so that a repeat returns the same group. */
   "createGroup": { args: { nonce: Uint8Array; title: string; members: readonly string[]; history?: T.History }; result: string };
+  "createEncryptedGroup": { args: { nonce: Uint8Array; title: string; members: readonly string[] }; result: string };
   "notes": { args: Record<never, never>; result: string };
   "send": { args: Posting & T.SendOptions & { text: string; files?: readonly SealedFile[] }; result: string };
   "forward": { args: Posting & { text: string; formatted: boolean; id?: string }; result: string };
@@ -117,6 +137,7 @@ export interface Feeds {
   "summary": { args: { conversation: string }; result: T.ConversationSummary };
   "presence": { args: { accounts: readonly string[] }; result: T.Presence };
   "state": { args: Record<never, never>; result: T.ConnectionState };
+  "encryption": { args: Record<never, never>; result: T.EncryptionState };
 }
 
 export interface LogIn {

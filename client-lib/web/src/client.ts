@@ -196,6 +196,20 @@ export class Client {
     return this.#open(this.#caller.call("createGroup", { title, members, history, nonce }));
   }
 
+  /**
+   * Creates a group that is encrypted end to end. It fails with the code `noKeys` unless this
+   * device and all accounts have keys.
+   */
+  createEncryptedGroup(title: string, members: readonly string[] = []): Promise<Conversation> {
+    const nonce = crypto.getRandomValues(new Uint8Array(16));
+    return this.#open(this.#caller.call("createEncryptedGroup", { title, members, nonce }));
+  }
+
+  /** Returns a feed with one item, which follows this device's keys. It needs no connection. */
+  encryption(): Feed<T.EncryptionState> {
+    return new Feed(this.#caller, { shows: "encryption" });
+  }
+
   /** Opens the account's notes: a group without other members. The first call creates it. */
   notes(): Promise<Conversation> {
     return this.#open(this.#caller.call("notes", {}));
@@ -473,7 +487,10 @@ export class Client {
     return this.#caller.call("blocked", {});
   }
 
-  /** Reports an account to the operators of the server. The account is neither told nor blocked. */
+  /**
+   * Reports an account to the operators of the server. The account is neither told nor blocked. In
+   * an encrypted conversation, the operators get this device's copy of the named messages.
+   */
   async report(report: T.Report): Promise<void> {
     return this.#caller.call("report", { ...report });
   }
@@ -530,10 +547,115 @@ export class Client {
   /**
    * Returns a part of everything that the server has about the account: its devices, its
    * conversations and its messages. Begin without `after`, and continue with `next` of the previous
-   * page.
+   * page. The device adds the texts of the encrypted messages that it has opened.
    */
   async exportAccount(after?: string): Promise<T.ExportPage> {
     return this.#caller.call("exportAccount", { after });
+  }
+
+  /**
+   * Returns whether this device takes part in encrypted conversations. A device without keys asks
+   * the server whether the account has some.
+   */
+  async encryptionStatus(): Promise<T.EncryptionStatus> {
+    return this.#caller.call("encryptionStatus", {});
+  }
+
+  /**
+   * Creates the account's keys for end-to-end encryption, unless this device has them. It fails
+   * with the code `noKeys` if another device has created them: see `useCode`.
+   */
+  async enableEncryption(): Promise<void> {
+    return this.#caller.call("enableEncryption", {});
+  }
+
+  /**
+   * Gives the account new keys. Its other devices must be linked again, and its contacts see that
+   * its safety number has changed.
+   */
+  async resetEncryption(): Promise<void> {
+    return this.#caller.once("resetEncryption", {});
+  }
+
+  /** Returns the number that this user compares with the user of another account. */
+  async safetyNumber(account: string): Promise<T.SafetyNumber> {
+    return this.#caller.call("safetyNumber", { account });
+  }
+
+  /**
+   * Marks an account as verified, if these are the digits of its safety number. Other characters
+   * are ignored. If the account gets other keys later, posts to it wait.
+   */
+  async verifyIdentity(account: string, digits: string): Promise<void> {
+    return this.#caller.call("verifyIdentity", { account, digits });
+  }
+
+  /** Ends the verification of an account. Posts that have waited for that are sent. */
+  async acceptIdentity(account: string): Promise<void> {
+    return this.#caller.call("acceptIdentity", { account });
+  }
+
+  /** Returns the ids of the verified accounts that have other keys now. Posts to them wait. */
+  async changedIdentities(): Promise<string[]> {
+    return this.#caller.call("changedIdentities", {});
+  }
+
+  /**
+   * Returns a code for `useCode` on a new device. It works once, for 10 minutes, and replaces an
+   * earlier one. Call `sendHistory` next.
+   */
+  async createLinkCode(): Promise<string> {
+    return this.#caller.call("createLinkCode", {});
+  }
+
+  /**
+   * Waits up to 10 minutes until a new device uses the code, and sends it the history of the
+   * encrypted conversations.
+   */
+  async sendHistory(code: string): Promise<T.HistorySummary> {
+    return this.#caller.once("sendHistory", { code });
+  }
+
+  /** Ends a link code. A `sendHistory` that waits for it fails. */
+  async cancelLinkCode(code: string): Promise<void> {
+    return this.#caller.call("cancelLinkCode", { code });
+  }
+
+  /**
+   * Gets the account's keys and its encrypted history, with a link code or a recovery code. It
+   * fails with the code `notFound` if the code is wrong, used or expired. After other failures,
+   * repeat it with the same code.
+   */
+  async useCode(code: string): Promise<T.HistorySummary> {
+    return this.#caller.call("useCode", { code });
+  }
+
+  /**
+   * Uploads an encrypted archive of the keys and the history, and returns the code that opens it.
+   * An earlier code stops working. Show it to the user: the server cannot recover it.
+   */
+  async createRecoveryCode(): Promise<string> {
+    return this.#caller.call("createRecoveryCode", {});
+  }
+
+  /** Uploads a new archive for the present recovery code. The client also does that by itself. */
+  async renewRecovery(): Promise<T.HistorySummary> {
+    return this.#caller.call("renewRecovery", {});
+  }
+
+  /** Deletes the archive of the recovery code from the server. */
+  async removeRecoveryCode(): Promise<void> {
+    return this.#caller.call("removeRecoveryCode", {});
+  }
+
+  /** Asks the server for the state of the archive. There is none without a recovery code. */
+  async recoveryStatus(): Promise<T.RecoveryStatus | undefined> {
+    return this.#caller.call("recoveryStatus", {});
+  }
+
+  /** Returns the progress while this device sends or receives the history. Poll it for a bar. */
+  async historyProgress(): Promise<T.HistoryProgress | undefined> {
+    return this.#caller.call("historyProgress", {});
   }
 }
 

@@ -334,4 +334,12 @@ export class Conversation {
   async decline(account: string): Promise<void> {
     return this.#caller.call("declineAsking", { account, conversation: this.#openId() });
   }
+
+  /**
+   * Encrypts a direct conversation end to end, from now on and for ever. It fails with the code
+   * `noKeys` unless both accounts have called `Client.enableEncryption`.
+   */
+  async encrypt(): Promise<void> {
+    return this.#caller.call("encrypt", { conversation: this.#openId() });
+  }
 }

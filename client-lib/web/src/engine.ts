@@ -102,10 +102,10 @@ export type FileAction =
 
 /** A change of the store. Keys are ordered byte by byte, as IndexedDB orders binary keys. */
 export type StoreChange<Value = Uint8Array> =
-  /** `secret` marks the row with the device's tokens. A scan must return it as it was given. */
+  /** `secret` marks the device's tokens and keys. A scan must return them as they were given. */
   | { type: "put"; key: Uint8Array; value: Value; secret: boolean }
   /** Deletes the keys from `from` up to, but not including, `to`. `from` is less than `to`. */
-  | { type: "delete"; from: Uint8Array; to: Uint8Array };
+  | { type: "delete"; from: Uint8Array; to: Uint8Array; secret?: boolean };
 
 /** The keys from `from` up to, but not including, `to`. `from` is less than `to`. */
 export interface Scan {
@@ -169,13 +169,34 @@ interface Exports {
   rove_picture(): number;
 }
 
+/** The limit of one call of `crypto.getRandomValues`. */
+const RANDOM_BYTES = 65_536;
+
+/** Tells the two builds apart: only the one with encryption has imports. */
+export function hasEncryption(module: WebAssembly.Module): boolean {
+  return WebAssembly.Module.imports(module).length > 0;
+}
+
+/** Gives OpenMLS its clock and its random numbers. */
+async function instantiate(module: WebAssembly.Module): Promise<Exports> {
+  const random = (start: number, length: number) => {
+    const bytes = new Uint8Array(wasm.memory.buffer, start >>> 0, length >>> 0);
+    for (let at = 0; at < bytes.length; at += RANDOM_BYTES) {
+      crypto.getRandomValues(bytes.subarray(at, at + RANDOM_BYTES));
+    }
+  };
+  const { exports } = await WebAssembly.instantiate(module, { rove: { random, now: () => Date.now() } });
+  const wasm = exports as unknown as Exports;
+  return wasm;
+}
+
 /** The core's limit of a picture's file. */
 const PICTURE_BYTES = 128 << 20;
 
 /** Asks the core how to send a picture. It uses a new instance, because wasm memory only grows. */
 export async function examinePicture(module: WebAssembly.Module, picture: Blob): Promise<Examined | undefined> {
   if (picture.size > PICTURE_BYTES) return undefined;
-  const wasm = (await WebAssembly.instantiate(module)).exports as unknown as Exports;
+  const wasm = await instantiate(module);
   putInput(wasm, [new Uint8Array(await picture.arrayBuffer())]);
   return decode(outputOf(wasm, wasm.rove_picture())) as Examined | undefined;
 }
@@ -185,7 +206,7 @@ export class Sha256 {
   private constructor(private readonly wasm: Exports) {}
 
   static async create(module: WebAssembly.Module): Promise<Sha256> {
-    return new Sha256((await WebAssembly.instantiate(module)).exports as unknown as Exports);
+    return new Sha256(await instantiate(module));
   }
 
   update(bytes: Uint8Array): void {
@@ -235,8 +256,7 @@ export class Engine {
 
   /** Starts an engine. It loads the store, and connects when the first tab attaches. */
   static async start(module: WebAssembly.Module, host: Host, options: EngineOptions): Promise<Engine> {
-    const { exports } = await WebAssembly.instantiate(module);
-    const engine = new Engine(exports as unknown as Exports, host);
+    const engine = new Engine(await instantiate(module), host);
     engine.#step({ type: "start", app: options.app, carriers: options.carriers });
     return engine;
   }

@@ -19,7 +19,7 @@ export interface Options {
   readonly carriers?: readonly Carrier[];
 }
 
-/** The two files that the library loads. By default, it looks for them beside its own script. */
+/** The files that the library loads. By default, it looks for them beside its own script. */
 export interface Files {
   /**
    * The URL of `rove-client/worker.js`, or a function that starts it as a module. For a URL, the
@@ -28,6 +28,11 @@ export interface Files {
   readonly worker?: string | URL | (() => Worker);
   /** The URL of `rove-client/rove.wasm`. In Node, its path. */
   readonly wasm?: string | URL;
+  /**
+   * The URL of `rove-client/rove-encryption.wasm`. In Node, its path. The library loads it only
+   * when the device has keys for encryption, or is about to get them.
+   */
+  readonly encryptionWasm?: string | URL;
 }
 
 let files: Files = {};

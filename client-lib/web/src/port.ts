@@ -1,7 +1,9 @@
 import type { Calls, SealedFile } from "./calls.ts";
 
-/** The calls that `files/service.ts` answers itself, beside those of the wasm. */
-interface FileCalls {
+/** The calls that `shell.ts` and `files/service.ts` answer, beside those of the wasm. */
+interface ShellCalls {
+  /** Returns if the engine has encryption. Otherwise it replaces the engine, and is interrupted. */
+  loadEncryption: { args: Record<never, never>; result: void };
   seal: { args: { seal: string; size: number; start: number; piece: Blob }; result: void };
   discardSeals: { args: { seals: readonly string[] }; result: void };
   readFile: { args: { id: string; start: number; end: number }; result: Uint8Array<ArrayBuffer> };
@@ -26,9 +28,9 @@ export interface Examined {
 /** A file as a tab names it. `files/service.ts` adds the key and the hash, which no tab sees. */
 export type Sealing = Omit<SealedFile, "key" | "sha256"> & { readonly seal: string };
 
-export type Name = keyof (Calls & FileCalls);
-export type ArgsOf<N extends Name> = (Calls & FileCalls)[N]["args"];
-export type ResultOf<N extends Name> = (Calls & FileCalls)[N]["result"];
+export type Name = keyof (Calls & ShellCalls);
+export type ArgsOf<N extends Name> = (Calls & ShellCalls)[N]["args"];
+export type ResultOf<N extends Name> = (Calls & ShellCalls)[N]["result"];
 
 /**
  * The arguments of any call, for the code that only carries them. They survive `structuredClone`,

@@ -1,6 +1,10 @@
 // Joins an engine with the I/O of a platform.
+//
+// There are two builds of the wasm. A shell starts the small one, unless the store has keys. When a
+// call needs encryption, the platform closes the shell, and starts another with the larger build.
+// For the tabs, that is a takeover like any other.
 
-import { Engine, type Host, type Store } from "./engine.ts";
+import { Engine, type Host, type Store, hasEncryption } from "./engine.ts";
 import { RoveError } from "./error.ts";
 import { FileService, type FileStorage } from "./files/service.ts";
 import { type Dial, HTTP_TIMEOUT_MS, Network } from "./network.ts";
@@ -21,7 +25,15 @@ export interface Io {
   http(request: Parameters<Host["http"]>[0], signal: AbortSignal): ReturnType<Host["http"]>;
 }
 
+/** How a platform changes to the wasm with encryption. */
+export interface Upgrade {
+  load(): Promise<WebAssembly.Module>;
+  /** Closes the shell, and starts one with this module on the same store. */
+  restart(module: WebAssembly.Module): Promise<unknown>;
+}
+
 export interface Shell {
+  readonly hasEncryption: boolean;
   /** Makes a call of `Port` for a tab. */
   call(tab: string, name: string, args: Args): Promise<unknown>;
   /** Frees all that belongs to a tab that has gone. */
@@ -37,6 +49,7 @@ export async function startShell(
   { store, ...storage }: { readonly store: OpenStore } & FileStorage,
   io: Io,
   options: Options,
+  upgrade: Upgrade,
 ): Promise<Shell> {
   const network = new Network(io.dial, (event) => engine.handle(event));
   const files = new FileService(module, storage, io, () => engine);
@@ -64,12 +77,28 @@ export async function startShell(
       throw new RoveError({ kind: "invalidInput", message });
     }
     engine = await Engine.start(module, host, { app: options.app, carriers });
+    // If the store cannot be read, the first tab learns the reason when it attaches.
+    if (!hasEncryption(module) && (await engine.call("", "shell.hasKeys", {}).catch(() => false))) {
+      module = await load(upgrade);
+      engine = await Engine.start(module, host, { app: options.app, carriers });
+    }
   } catch (error) {
     await store.close();
     throw error;
   }
 
+  let isClosed = false;
+  let restarted: Promise<unknown> | undefined;
+  const loadEncryption = async () => {
+    if (hasEncryption(module)) return;
+    restarted ??= load(upgrade).then((larger) => isClosed || upgrade.restart(larger));
+    // After a failure, this engine goes on, and the next call tries again.
+    await restarted.finally(() => (restarted = undefined));
+    throw new RoveError({ kind: "interrupted", message: "the client has loaded its encryption; try again" });
+  };
+
   const close = async () => {
+    isClosed = true;
     await engine.close();
     network.close();
     for (const request of requests) request.abort();
@@ -77,11 +106,18 @@ export async function startShell(
     await store.close();
   };
   return {
-    call: (tab, name, args) => files.call(tab, name, args),
+    hasEncryption: hasEncryption(module),
+    call: (tab, name, args) => (name === "loadEncryption" ? loadEncryption() : files.call(tab, name, args)),
     release: (tab) => (engine.release(tab), files.release(tab)),
     networkChanged: () => engine.handle({ type: "networkChanged" }),
     close,
   };
+}
+
+async function load(upgrade: Upgrade): Promise<WebAssembly.Module> {
+  const module = await upgrade.load();
+  if (hasEncryption(module)) return module;
+  throw new RoveError({ kind: "internal", message: "`encryptionWasm` of `configure` is not rove-encryption.wasm" });
 }
 
 /** Returns the error for a store that cannot be opened. */

@@ -355,6 +355,8 @@ export interface ConversationSummary {
   readonly refused?: number;
   /** The number of members when this device last opened the conversation; 0 if it never has. */
   readonly memberCount: number;
+  /** True if the conversation is encrypted end to end. It then stays so. */
+  readonly isEncrypted: boolean;
 }
 
 /**
@@ -371,7 +373,7 @@ export interface ConversationSummary {
  *   "pinned a message".
  * - `missing`: One or more messages that this account cannot see, such as those from before it
  *   joined.
- * - `unknown`: An item of a later version. Show a line that says so.
+ * - `unknown`: An item with a `notice`, or an item of a later version. Show a line that says so.
  */
 export type ItemKind = "message" | "deleted" | "blocked" | "created" | "membersChanged" | "titleChanged" | "rolesChanged" | "settingsChanged" | "missing" | "unknown";
 
@@ -525,6 +527,98 @@ export interface TimelineItem {
   readonly summary: string;
   /** The id of the author's avatar, like `avatar` of an account. */
   readonly authorAvatar?: string;
+  /**
+   * Present if the item is about encryption. Show it instead of the line for its `kind`, which is
+   * `unknown` or `missing`.
+   */
+  readonly notice?: EncryptionNotice;
+}
+
+/** An item of an encrypted conversation that is no readable message. */
+export interface EncryptionNotice {
+  /**
+   * The subject of a notice about encryption.
+   * - `notOpened`: A message that this device has not opened: it has no keys, or has not read up to
+   *   it yet.
+   * - `beforeDevice`: Stands for the messages that were sent before this device had keys.
+   * - `unreadable`: A message that is damaged or forged.
+   * - `keys`: More accounts can read new messages, or an account has a new safety number.
+   * - `unknown`: A notice of a later version. Show its text.
+   */
+  readonly kind: "notOpened" | "beforeDevice" | "unreadable" | "keys" | "unknown";
+  /** The ids of the accounts that could not read the messages before, and can read new ones. */
+  readonly entered: readonly string[];
+  /** The ids of the accounts that have a new safety number. */
+  readonly changed: readonly string[];
+  /** The id of the account whose keys did not work, if that makes a message unreadable. */
+  readonly committer?: string;
+  /** A description in English, without names. `Client.accountInfo` returns them. */
+  readonly text: string;
+}
+
+/**
+ * Whether this device takes part in encrypted conversations.
+ * - `unsupported`: The native library was built without encryption. The npm package always has it.
+ * - `off`: The account has no keys. `Client.enableEncryption` creates them.
+ * - `needsLink`: The account has keys that this device lacks. Call `Client.useCode`, or else
+ *   `Client.resetEncryption`.
+ * - `registering`: The device has keys, and the server has not confirmed them yet.
+ * - `on`: Every message that is sent from now on opens on this device.
+ * - `replaced`: A copy of this device's store has taken its place. Log in again.
+ * - `unknown`: A state of a later version.
+ */
+export type EncryptionStatus = "unsupported" | "off" | "needsLink" | "registering" | "on" | "replaced" | "unknown";
+
+/** What this device knows about its keys, without asking the server. */
+export interface EncryptionState {
+  /** `off` may stand for `needsLink`. */
+  readonly status: EncryptionStatus;
+  /** The result of `Client.changedIdentities`. */
+  readonly changedIdentities: readonly string[];
+}
+
+/** The number that two users compare, once for all their devices. */
+export interface SafetyNumber {
+  /** 12 groups of 5 digits, separated by spaces. Both users see the same. */
+  readonly digits: string;
+  /** True if the user has confirmed these digits. */
+  readonly isVerified: boolean;
+  /**
+   * True if the user has confirmed other digits. Posts to this account wait until
+   * `Client.verifyIdentity` or `Client.acceptIdentity`.
+   */
+  readonly hasChanged: boolean;
+}
+
+/** The encrypted history that a call has sent or received. */
+export interface HistorySummary {
+  readonly conversations: number;
+  readonly messages: number;
+  /** False if the oldest messages did not fit into the archive, which has at most 60 MB. */
+  readonly isComplete: boolean;
+}
+
+/** The state of the archive that a recovery code opens. */
+export interface RecoveryStatus {
+  /** The time of the archive, in milliseconds of the Unix epoch. */
+  readonly renewedMs: number;
+  /** True if this device can renew the archive. */
+  readonly isRenewedHere: boolean;
+}
+
+/** How far a transfer of the history is. Show `done` only as a fraction of `total`. */
+export interface HistoryProgress {
+  /**
+   * The work that a transfer of the history is doing.
+   * - `registering`: The server registers the keys of this device.
+   * - `waiting`: The other device is not ready yet.
+   * - `reading`: The device loads the newest messages from the server.
+   * - `unknown`: A step of a later version.
+   */
+  readonly step: "registering" | "waiting" | "reading" | "sending" | "receiving" | "unknown";
+  readonly done: number;
+  /** 0 if it is unknown. */
+  readonly total: number;
 }
 
 /** A thread that this account follows. */
@@ -627,8 +721,12 @@ export interface SearchResults {
  * - `fileMissing`: The server does not have a file of the message.
  * - `outboxFull`: Too many messages are waiting to be sent.
  * - `unknown`: A code that this version does not know.
+ * - `wrongEpoch`: The keys of an encrypted conversation have changed. The client sends the message
+ *   again.
+ * - `noKeys`: This device or another account has no keys for encrypted conversations.
+ * - `keysChanged`: Another device has replaced the keys of the account.
  */
-export type ErrorCode = "none" | "internal" | "malformed" | "notCanonical" | "frameTooLarge" | "frameUnexpected" | "unknownFrame" | "criticalExtension" | "unknownStreamType" | "limitExceeded" | "timeout" | "unauthenticated" | "revoked" | "replaced" | "goingAway" | "unsupported" | "invalidArgument" | "notFound" | "forbidden" | "nameTaken" | "busy" | "unavailable" | "behind" | "gap" | "postNoReused" | "bodyTooLarge" | "tooManyMembers" | "logReplaced" | "cancelled" | "rateLimited" | "writerTaken" | "fileMissing" | "outboxFull" | "unknown";
+export type ErrorCode = "none" | "internal" | "malformed" | "notCanonical" | "frameTooLarge" | "frameUnexpected" | "unknownFrame" | "criticalExtension" | "unknownStreamType" | "limitExceeded" | "timeout" | "unauthenticated" | "revoked" | "replaced" | "goingAway" | "unsupported" | "invalidArgument" | "notFound" | "forbidden" | "nameTaken" | "busy" | "unavailable" | "behind" | "gap" | "postNoReused" | "bodyTooLarge" | "tooManyMembers" | "logReplaced" | "cancelled" | "rateLimited" | "writerTaken" | "fileMissing" | "outboxFull" | "unknown" | "wrongEpoch" | "noKeys" | "keysChanged";
 
 /** The conditions of a join link. */
 export interface LinkOptions {

@@ -6,7 +6,7 @@ import { type Answer, type FromWorker, type ToWorker, namesOf } from "./messages
 
 /** What a tab needs to run an engine. */
 export interface Program {
-  compile(): Promise<WebAssembly.Module>;
+  compile(withEncryption?: boolean): Promise<WebAssembly.Module>;
   startWorker(): Worker;
 }
 
@@ -23,6 +23,7 @@ export class Candidate {
   leads = false;
   /** Present while the engine runs. */
   epoch: number | undefined;
+  hasEncryption = false;
   readonly #worker: Worker;
   /** Ends the wait for the lock, or releases it. */
   readonly #stopped = new AbortController();
@@ -93,7 +94,13 @@ export class Candidate {
       case "answer":
         return this.listener.answered(message);
       case "started":
+        this.hasEncryption = message.hasEncryption;
         return this.listener.started((this.epoch = message.epoch));
+      case "needsEncryption":
+        return void this.program.compile(true).then(
+          (module) => this.post({ type: "encryption", module }),
+          (error) => this.post({ type: "encryption", failure: toFailure(error) }),
+        );
       case "failed":
         return this.listener.failed(message.failure);
       case "closed":

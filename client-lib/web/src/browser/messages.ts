@@ -23,15 +23,23 @@ export interface Answer {
 export type ToWorker =
   | Call
   | { type: "start"; module: WebAssembly.Module; options: Options }
+  /** The answer to `needsEncryption`. */
+  | { type: "encryption"; module?: WebAssembly.Module; failure?: Failure }
   | { type: "networkChanged" }
   | { type: "close" };
 
 /** From a worker to its own page. */
 export type FromWorker =
-  Answer | { type: "started"; epoch: number } | { type: "failed"; failure: Failure } | { type: "closed" };
+  | Answer
+  /** It comes a second time when the worker has changed to the wasm with encryption. */
+  | { type: "started"; epoch: number; hasEncryption: boolean }
+  | { type: "needsEncryption" }
+  | { type: "failed"; failure: Failure }
+  | { type: "closed" };
 
 /** Between all pages. The leader answers `ping` with `leading`, without an epoch while it starts. */
-export type Announcement = { type: "ping" } | { type: "leading"; epoch?: number } | { type: "loggedIn"; page: string };
+export type Announcement =
+  { type: "ping" } | { type: "leading"; epoch?: number; hasEncryption?: boolean } | { type: "loggedIn"; page: string };
 
 /** Returns the names that belong to a store. */
 export function namesOf({ store = "rove" }: Options) {

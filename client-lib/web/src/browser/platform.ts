@@ -18,7 +18,8 @@ const page = `${Math.random()}`;
 /** The end of the last turn, by the name of the store. */
 const turns = new Map<string, Promise<void>>();
 
-let compiled: Promise<WebAssembly.Module> | undefined;
+/** The small wasm, and the one with encryption. */
+const compiled: (Promise<WebAssembly.Module> | undefined)[] = [];
 let trustedUrl: string | undefined;
 
 export async function openPort(options: Options, files: Files): Promise<Port> {
@@ -29,7 +30,10 @@ export async function openPort(options: Options, files: Files): Promise<Port> {
     });
   }
   const entered = await takeTurn(namesOf(options).database);
-  const program = { compile: () => compile(files), startWorker: () => withNewestFrame(() => startWorker(files)) };
+  const program = {
+    compile: (withEncryption = false) => compile(files, withEncryption),
+    startWorker: () => withNewestFrame(() => startWorker(files)),
+  };
   const tab = await Tab.open(program, options).catch((error) => (entered(), Promise.reject(error)));
   return {
     async call(name, args) {
@@ -66,23 +70,30 @@ function loggedIn(options: Options): void {
   const channel = new BroadcastChannel(namesOf(options).lead);
   channel.postMessage({ type: "loggedIn", page } satisfies Announcement);
   channel.close();
-  // Otherwise the browser may delete the store, with unsent messages, when its disk is full.
+  persist();
+}
+
+/** Otherwise the browser may delete the store, with unsent messages, when its disk is full. */
+function persist(): void {
   navigator.storage?.persist?.().catch(() => {});
 }
 
-/** Compiles the wasm once for this page, while the worker loads. */
-function compile({ wasm = new URL("./rove.wasm", import.meta.url) }: Files): Promise<WebAssembly.Module> {
+/** Compiles a wasm once for this page. The small one compiles while the worker loads. */
+function compile(files: Files, withEncryption: boolean): Promise<WebAssembly.Module> {
+  // Bundlers find the files by this form of their URLs.
+  const wasm = withEncryption
+    ? (files.encryptionWasm ?? new URL("./rove-encryption.wasm", import.meta.url))
+    : (files.wasm ?? new URL("./rove.wasm", import.meta.url));
   const load = async () => {
+    // With keys, the store has the only readable copy of encrypted messages.
+    if (withEncryption) persist();
     const response = await fetch(wasm).catch(() => undefined);
     if (response?.ok) return WebAssembly.compile(await response.arrayBuffer());
     const kind = response ? "internal" : "offline";
     throw new RoveError({ kind, message: `${wasm} cannot be loaded; check the network, or see \`configure\`` });
   };
-  if (!compiled) {
-    compiled = load();
-    compiled.catch(() => (compiled = undefined));
-  }
-  return compiled;
+  const index = Number(withEncryption);
+  return (compiled[index] ??= load().catch((error) => ((compiled[index] = undefined), Promise.reject(error))));
 }
 
 function startWorker({ worker = new URL("./worker.js", import.meta.url) }: Files): Worker {

@@ -123,7 +123,7 @@ export class Tab implements Port {
         started: (epoch) => {
           this.#hasStoreFailed = false;
           this.#follow(epoch, candidate);
-          this.#announce({ type: "leading", epoch });
+          this.#announceLead(candidate);
         },
         answered: (answer) => this.#answered(answer),
         deposed: () => {
@@ -164,13 +164,19 @@ export class Tab implements Port {
     this.#announcements.postMessage(announcement);
   }
 
+  #announceLead({ epoch, hasEncryption }: Candidate): void {
+    this.#announce({ type: "leading", epoch, hasEncryption });
+  }
+
   #heard(announcement: Announcement): void {
     if (announcement.type === "ping" && this.#candidate?.leads) {
-      this.#announce({ type: "leading", epoch: this.#candidate.epoch });
+      this.#announceLead(this.#candidate);
     } else if (announcement.type === "leading") {
       this.#unansweredPings = 0;
       const { epoch = 0 } = announcement;
       if (epoch <= this.#epoch) return;
+      // This tab may have to take over without a network.
+      if (announcement.hasEncryption) this.program.compile(true).catch(() => {});
       const channel = new BroadcastChannel(this.#names.engine(epoch));
       this.#follow(epoch, { post: (call) => channel.postMessage(call), disconnect: () => channel.close() });
     }

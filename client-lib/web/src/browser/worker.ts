@@ -1,37 +1,54 @@
 // The worker. While its tab leads, it runs the engine for all tabs.
 
-import { toFailure } from "../error.ts";
+import { RoveError, toFailure } from "../error.ts";
 import { StoreVault } from "../files/vault.ts";
-import { type Shell, startShell, storeFailed } from "../shell.ts";
+import type { Options } from "../open.ts";
+import { type Shell, type Upgrade, startShell, storeFailed } from "../shell.ts";
 import { io } from "./io.ts";
 import { type Answer, type Call, type FromWorker, type ToWorker, namesOf } from "./messages.ts";
 import { IndexedStore } from "./store.ts";
 
 const tell = (message: FromWorker) => postMessage(message);
+const fail = (error: unknown) => tell({ type: "failed", failure: toFailure(error) });
 
 let shell: Shell | undefined;
+/** The end of the change to the wasm with encryption. */
+let restarted: Promise<void> | undefined;
+/** Receives the page's answer to `needsEncryption`. */
+let onEncryption: ((message: Extract<ToWorker, { type: "encryption" }>) => void) | undefined;
+/** The channels for answers to other tabs. */
+const followers = new Map<string, BroadcastChannel>();
 
 onmessage = async ({ data }: MessageEvent<ToWorker>) => {
   switch (data.type) {
     case "start":
-      return start(data).catch((error) => tell({ type: "failed", failure: toFailure(error) }));
+      return start(data.module, data.options).catch(fail);
     case "call":
       return tell(await answer(data));
+    case "encryption":
+      return onEncryption?.(data);
     case "networkChanged":
       return shell?.networkChanged();
     case "close":
+      await restarted;
       await shell?.close();
       return tell({ type: "closed" });
   }
 };
 
-async function start({ module, options }: Extract<ToWorker, { type: "start" }>): Promise<void> {
+/** Opens the store with a new epoch, which makes all tabs attach to the new engine. */
+async function start(module: WebAssembly.Module, options: Options): Promise<void> {
   const names = namesOf(options);
   const store = await IndexedStore.open(names.database);
-  store.onLost = (cause) => tell({ type: "failed", failure: toFailure(storeFailed(names.database, cause)) });
-  shell = await startShell(module, { store, vault: new StoreVault(store), cache: store }, io, options);
+  store.onLost = (cause) => fail(storeFailed(names.database, cause));
+  const restart = async (larger: WebAssembly.Module) => {
+    await shell?.close();
+    calls.close();
+    await start(larger, options);
+  };
+  const upgrade: Upgrade = { load: loadEncryption, restart: (larger) => (restarted = restart(larger).catch(fail)) };
+  shell = await startShell(module, { store, vault: new StoreVault(store), cache: store }, io, options, upgrade);
 
-  const followers = new Map<string, BroadcastChannel>();
   const admit = (tab: string) => {
     const channel = new BroadcastChannel(names.tab(tab));
     followers.set(tab, channel);
@@ -42,12 +59,21 @@ async function start({ module, options }: Extract<ToWorker, { type: "start" }>):
       shell?.release(tab);
     });
   };
-  new BroadcastChannel(names.engine(store.epoch)).onmessage = async ({ data: call }: MessageEvent<Call>) => {
+  const calls = new BroadcastChannel(names.engine(store.epoch));
+  calls.onmessage = async ({ data: call }: MessageEvent<Call>) => {
     if (!followers.has(call.tab)) admit(call.tab);
     const message = await answer(call);
     followers.get(call.tab)?.postMessage(message);
   };
-  tell({ type: "started", epoch: store.epoch });
+  tell({ type: "started", epoch: store.epoch, hasEncryption: shell.hasEncryption });
+}
+
+/** Asks the page for the module: it knows the URL, and keeps the module for its next worker. */
+function loadEncryption(): Promise<WebAssembly.Module> {
+  return new Promise((resolve, reject) => {
+    onEncryption = ({ module, failure }) => (module ? resolve(module) : reject(new RoveError(failure!)));
+    tell({ type: "needsEncryption" });
+  });
 }
 
 async function answer({ tab, id, name, args }: Call): Promise<Answer> {

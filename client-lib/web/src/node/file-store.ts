@@ -6,6 +6,7 @@
 //
 // The log ends before its first incomplete record. After a power failure, only writes that were
 // not durable can follow there. When the log has grown, a file with the present rows replaces it.
+// That also happens soon after a secret has changed, because an old key opens old messages.
 
 import { createHash } from "node:crypto";
 import { type FileHandle, mkdir, open, readFile, rename } from "node:fs/promises";
@@ -22,6 +23,10 @@ const CHANGE_HEADER = 1 + 4 + 4;
 const SLACK = 1024 * 1024;
 /** The rows in one record of a new log: at most 16 MB of messages. */
 const ROWS_PER_RECORD = 1_000;
+/** How long an old secret stays in a small log. Each encrypted message replaces a key. */
+const PURGE_MS = 10_000;
+/** In a log of more than 2 MB, it stays longer, so that purges write at most 200 kB in a second. */
+const PURGE_BYTES_PER_MS = 200;
 
 export class FileStore implements OpenStore {
   readonly #memory = new MemoryStore();
@@ -30,6 +35,8 @@ export class FileStore implements OpenStore {
   #size = 0;
   #hasChanged = false;
   #lastWrite: Promise<unknown> = Promise.resolve();
+  /** Present while the log may have an old secret. */
+  #purge: NodeJS.Timeout | undefined;
 
   private constructor(
     private readonly directory: string,
@@ -50,7 +57,7 @@ export class FileStore implements OpenStore {
   }
 
   write(changes: readonly StoreChange[], durable: boolean): Promise<void> {
-    const write = this.#append(changes, durable);
+    const write = this.#lastWrite.then(() => this.#append(changes, durable));
     this.#lastWrite = write.catch(() => {});
     return write;
   }
@@ -60,6 +67,9 @@ export class FileStore implements OpenStore {
   }
 
   async close(): Promise<void> {
+    await this.#lastWrite;
+    clearTimeout(this.#purge);
+    // A purge may have begun meanwhile.
     await this.#lastWrite;
     // This removes the texts of deleted messages. If it fails, the old log is still complete.
     if (this.#hasChanged) await this.#rewrite().catch(() => {});
@@ -72,13 +82,28 @@ export class FileStore implements OpenStore {
     if (!log) return this.#rewrite();
     if (!log.subarray(0, MAGIC.length).equals(MAGIC)) throw new Error("its format is unknown; update the library");
     this.#size = MAGIC.length;
+    let changes = 0;
     for (let body; (body = recordAt(log, this.#size)); this.#size += RECORD_HEADER + body.length) {
-      this.#memory.apply(decode(body));
+      const record = decode(body);
+      this.#memory.apply(record);
+      changes += record.length;
     }
     this.#file = await open(path, "r+");
     await this.#file.truncate(this.#size);
     // After a crash, rows may be only in the system's cache. The engine takes them as stored.
     await this.#file.sync();
+    // A crash has left old rows, and the log does not mark secrets.
+    this.#hasChanged = changes > this.#memory.rows.length;
+    if (this.#hasChanged) this.#purgeSoon();
+  }
+
+  #purgeSoon(): void {
+    const purge = async () => {
+      this.#purge = undefined;
+      if (this.#hasChanged) await this.#rewrite().catch(() => {});
+    };
+    const delayMs = Math.max(PURGE_MS, this.#memory.bytes / PURGE_BYTES_PER_MS);
+    this.#purge ??= setTimeout(() => (this.#lastWrite = this.#lastWrite.then(purge)), delayMs).unref();
   }
 
   async #append(changes: readonly StoreChange[], durable: boolean): Promise<void> {
@@ -93,6 +118,7 @@ export class FileStore implements OpenStore {
     this.#size += record.length;
     this.#hasChanged = true;
     this.#memory.apply(changes);
+    if (changes.some((change) => change.secret)) this.#purgeSoon();
 
     // After a log-out, the tokens and messages leave the file at once.
     const { rows, bytes } = this.#memory;

@@ -9,19 +9,32 @@ import type { Prepared } from "../files/sender.ts";
 import { StoreVault } from "../files/vault.ts";
 import type { Files, Options } from "../open.ts";
 import type { Port } from "../port.ts";
-import { type Io, startShell } from "../shell.ts";
+import { type Io, type OpenStore, startShell } from "../shell.ts";
 import type { FileUrl, Progress } from "../types.ts";
 import { FileStore } from "./file-store.ts";
 import { FileVault } from "./file-vault.ts";
 import { io, withoutBrackets } from "./io.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { Routes } from "./routes.ts";
+import { ShellPort } from "./shell-port.ts";
 
-let compiled: WebAssembly.Module | undefined;
+let small: WebAssembly.Module | undefined;
+let withEncryption: WebAssembly.Module | undefined;
+
+async function compileEncryption(files: Files): Promise<WebAssembly.Module> {
+  const path = files.encryptionWasm ?? new URL("./rove-encryption.wasm", import.meta.url);
+  try {
+    return (withEncryption ??= await WebAssembly.compile(await readFile(path)));
+  } catch (error) {
+    throw new RoveError({ kind: "internal", message: `${path} cannot be loaded, see \`configure\`: ${error}` });
+  }
+}
 
 export async function openPort(options: Options, files: Files): Promise<Port> {
-  compiled ??= await WebAssembly.compile(await readFile(files.wasm ?? new URL("./rove.wasm", import.meta.url)));
-  const store = options.store === undefined ? new MemoryStore() : await FileStore.open(options.store);
+  small ??= await WebAssembly.compile(await readFile(files.wasm ?? new URL("./rove.wasm", import.meta.url)));
+  const opened: OpenStore = options.store === undefined ? new MemoryStore() : await FileStore.open(options.store);
+  // The store stays locked while one shell replaces another.
+  const store = { write: opened.write.bind(opened), scan: opened.scan.bind(opened), close: async () => {} };
   const cache = new MemoryStore();
   const vault = options.store === undefined ? new StoreVault(cache) : new FileVault(resolve(options.store, "outgoing"));
   const routes = new Routes();
@@ -29,17 +42,20 @@ export async function openPort(options: Options, files: Files): Promise<Port> {
     routes.watch(withoutBrackets(new URL(target.origin).hostname));
     return io.dial(target, signal);
   };
-  const shell = await startShell(compiled, { store, vault, cache }, { ...io, dial }, options);
-  routes.start(() => shell.networkChanged());
+  const load = () => compileEncryption(files);
+  const port = await ShellPort.open(small, (module, restart) =>
+    startShell(module, { store, vault, cache }, { ...io, dial }, options, { load, restart }),
+  ).catch((error) => opened.close().then(() => Promise.reject(error)));
+  routes.start(() => port.networkChanged());
   return {
     call(name, args) {
       // A change that the app reports must not be reported again.
       if (name === "networkChanged") void routes.haveChanged();
-      return shell.call("node", name, args);
+      return port.call(name, args);
     },
     close() {
       routes.close();
-      return shell.close();
+      return port.close().finally(() => opened.close());
     },
   };
 }

@@ -21,7 +21,9 @@ await build({
   outfile: join(site, "assets/cut-worker.js"),
   format: "esm",
 });
-for (const file of ["worker.js", "rove.wasm"]) fs.copyFileSync(join("dist", file), join(site, "assets", file));
+for (const file of ["worker.js", "rove.wasm", "rove-encryption.wasm"]) {
+  fs.copyFileSync(join("dist", file), join(site, "assets", file));
+}
 fs.writeFileSync(join(site, "index.html"), '<!doctype html><script type="module" src="/assets/page.js"></script>');
 
 /** The variables for a server that serves the page. */

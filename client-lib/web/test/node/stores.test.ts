@@ -77,3 +77,23 @@ test("a store is locked until its process closes it or dies", async (t) => {
   await (await FileStore.open(directory)).close();
   assert.deepEqual(fs.readdirSync(directory), ["log"]);
 });
+
+test("an old secret leaves the log without a close, also after a crash", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const old = Array<number>(32).fill(42);
+  const hasOld = (directory: string) => fs.readFileSync(join(directory, "log")).includes(Buffer.from(old));
+  const directory = temporaryDirectory();
+  const store = await FileStore.open(directory);
+  await store.write([put([1], old, true)], true);
+  await store.write([put([1], [7], true)], true);
+  const copy = crashed(directory);
+  const reopened = await FileStore.open(copy);
+  assert.deepEqual([hasOld(directory), hasOld(copy)], [true, true]);
+
+  t.mock.timers.tick(10_000);
+  // A write waits for the purge.
+  await Promise.all([store, reopened].map((each) => each.write([put([2], [2])], true)));
+  assert.deepEqual([hasOld(directory), hasOld(copy)], [false, false]);
+  assert.equal((await store.scan(EVERYTHING)).join(" "), "1,7 2,2");
+  await Promise.all([store.close(), reopened.close()]);
+});

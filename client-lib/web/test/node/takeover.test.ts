@@ -58,7 +58,8 @@ class ChangingPort implements Port {
       write: async (changes) => void (isDead || this.#files.apply(changes as StoreChange[])),
       scan: (scan) => this.#files.scan(scan),
     });
-    return startShell(module, { store, vault, cache: new MemoryStore() }, io, {});
+    const never = () => assert.fail("these tests need no encryption");
+    return startShell(module, { store, vault, cache: new MemoryStore() }, io, {}, { load: never, restart: never });
   }
 }
 

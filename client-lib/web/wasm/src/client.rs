@@ -8,14 +8,11 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use rove_client_core::api::{self, Api};
-use rove_client_core::client::{
-    Action, Answer, CallId, Client as Core, Command, ConnectionId, Event, Options, StreamId,
-};
+use rove_client_core::client::{Action, Answer, CallId, Client as Core, Command, ConnectionId, Event, StreamId};
 use rove_client_core::error::Error;
 use rove_client_core::files::TransferId;
 use rove_client_core::http::{HttpFailure, HttpRequest, invalid_answer, refused};
 use rove_client_core::outbox::Outcome;
-use rove_client_core::store::Loaded;
 use rove_client_core::timeline::ItemId;
 use rove_client_core::types::{ConnectionState, ConversationSummary};
 use rove_protocol::ids::ConversationId;
@@ -64,11 +61,11 @@ pub(crate) struct Client {
 
 impl Client {
     /// `number` counts the clients of the engine.
-    pub(crate) fn new(io: &Rc<Io>, number: u64, origin: Origin, options: Options, loaded: Loaded) -> Rc<Self> {
+    pub(crate) fn new(io: &Rc<Io>, number: u64, origin: Origin, core: Core) -> Rc<Self> {
         let client = Rc::new(Self {
             io: io.clone(),
             origin,
-            core: RefCell::new(Core::new(options, loaded)),
+            core: RefCell::new(core),
             state: RefCell::new((ConnectionState::Connecting, 0)),
             version: Cell::new(0),
             held: RefCell::default(),

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use rove_client_core::encryption::EncryptionStatus;
 use rove_client_core::error::{Error, ErrorKind};
 use rove_protocol::registry::ErrorCode;
 
@@ -9,12 +10,19 @@ use crate::value::{FromValue, Value, record};
 
 pub(crate) type Result<T> = std::result::Result<T, Failure>;
 
+const NO_KEYS: &str = "this device has no keys for encrypted conversations: turn encryption on, or link the device";
+
 /// Only a pointer, because the code of every `?` moves it.
 #[derive(Debug, Clone)]
 pub(crate) struct Failure(Rc<Value>);
 
 impl Failure {
     pub(crate) fn new(kind: &'static str, code: ErrorCode, message: String, retry_after_ms: u32) -> Self {
+        // To an app, the small wasm is a device without keys.
+        let (code, message) = match EncryptionStatus::Unsupported.obstacle() {
+            Some(unsupported) if message == unsupported => (ErrorCode::NoKeys, NO_KEYS.to_owned()),
+            _ => (code, message),
+        };
         Self(Rc::new(record! { "kind": kind, "code": code, "message": message, "retryAfterMs": retry_after_ms }))
     }
 

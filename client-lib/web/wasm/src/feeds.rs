@@ -16,6 +16,7 @@ use rove_protocol::limits;
 
 use crate::calls::Call;
 use crate::client::Client;
+use crate::encryption;
 use crate::failure::{Failure, Result};
 use crate::handles::{Handle, Held, Kind};
 use crate::io::until;
@@ -184,6 +185,10 @@ fn changes(client: &Client, held: &Handle) -> Vec<Splice> {
             }
         }
         Kind::State => items.push(Show::<feeds::state>::show(&*client.state.borrow())),
+        Kind::Encryption => {
+            let core = client.core();
+            items.push(Show::<feeds::encryption>::show(&(encryption::status(&core), core.changed_identities())));
+        }
         Kind::Foreground | Kind::Conversation(_) => return Vec::new(),
     }
     let items = Value::List(items);

@@ -19,6 +19,7 @@ pub(crate) enum Kind {
     Summary(ConversationId),
     Presence(Vec<AccountId>),
     State,
+    Encryption,
 }
 
 impl Kind {

@@ -10,6 +10,7 @@
 //! | `value`, `failure` | the values and the errors that cross the boundary |
 //! | `tabs` | which tab has which client; log-in and log-out |
 //! | `client`, `origin` | drives the client core, and names its server |
+//! | `encryption`, `random` | the difference of the two builds, and the random numbers of MLS |
 //! | `transfers` | the uploads of the core, and its other actions on files |
 //! | `calls` | the calls of the public API |
 //! | `feeds`, `handles` | the feeds and conversations that tabs hold open |
@@ -18,6 +19,7 @@
 
 mod calls;
 mod client;
+mod encryption;
 mod engine;
 #[cfg(target_arch = "wasm32")]
 mod exports;
@@ -26,6 +28,8 @@ mod feeds;
 mod handles;
 mod io;
 mod origin;
+#[cfg(all(target_arch = "wasm32", feature = "encryption"))]
+mod random;
 mod store;
 mod tabs;
 #[cfg(test)]

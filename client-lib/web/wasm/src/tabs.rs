@@ -17,6 +17,7 @@ use rove_protocol::registry::ErrorCode;
 
 use crate::calls::{Call, Started, Tab};
 use crate::client::Client;
+use crate::encryption;
 use crate::failure::{Failure, Result};
 use crate::io::{Io, Lane, Turn};
 use crate::origin::Origin;
@@ -151,7 +152,7 @@ impl Tabs {
         }
     }
 
-    fn new_client(&self, origin: Origin, loaded: Loaded) -> Rc<Client> {
+    fn new_client(&self, origin: Origin, loaded: Loaded) -> Result<Rc<Client>> {
         let options = Options {
             name: self.app.clone(),
             nodes: origin.nodes(),
@@ -163,13 +164,18 @@ impl Tabs {
             carriers: self.carriers,
             quic_retry_ms: QUIC_RETRY_MS,
         };
-        Client::new(&self.io, self.clients.replace(self.clients.get() + 1), origin, options, loaded)
+        let core = encryption::new_core(options, loaded)?;
+        Ok(Client::new(&self.io, self.clients.replace(self.clients.get() + 1), origin, core))
     }
 
     fn start(&self, client: Rc<Client>) -> Rc<Client> {
         self.current.replace(Some(client.clone()));
         self.io.act(files(record! { "type": "keepFiles", "hashes": list(client.core().sealed_files()) }));
         client.submit(Command::Start);
+        if encryption::HAS_ENCRYPTION {
+            let api = client.api();
+            self.io.spawn(async move { api.keep_history().await });
+        }
         client
     }
 
@@ -180,7 +186,7 @@ impl Tabs {
         } else {
             let loaded = store::load(&self.io).await?;
             let origin = Origin::parse(&loaded.account.as_ref().ok_or(Error::NotLoggedIn)?.server)?;
-            self.start(self.new_client(origin, loaded))
+            self.start(self.new_client(origin, loaded)?)
         };
         let device = client.core().account().device;
         if earlier.is_some_and(|earlier| earlier != device) {
@@ -202,7 +208,7 @@ impl Tabs {
         // Rows may be left from a device that was logged out, or whose secrets are lost.
         let writer = WriterId(self.io.random());
         self.wipe(Some(writer)).await?;
-        let client = self.new_client(origin, Loaded { writer, ..Loaded::default() });
+        let client = self.new_client(origin, Loaded { writer, ..Loaded::default() })?;
         let entered = match secret {
             Secret::NewAccount { handle, password } | Secret::Password { handle, password } => {
                 let (handle, password, invitation) = (handle.into(), password.into(), invitation.map(Into::into));
@@ -251,7 +257,7 @@ impl Entry<'_> {
     }
 
     async fn reset_password(&self, server: &str, code: &str, new_password: &str) -> Result<String> {
-        let client = self.tabs.new_client(Origin::parse(server)?, Loaded::default());
+        let client = self.tabs.new_client(Origin::parse(server)?, Loaded::default())?;
         let handle = client.api().reset_password(code, new_password).await;
         client.end().await;
         handle.map_err(Failure::entering)

@@ -348,3 +348,15 @@ proptest! {
         }
     }
 }
+
+#[test]
+#[cfg(not(feature = "encryption"))]
+fn the_small_engine_refuses_keys_and_the_calls_that_need_them() {
+    let mut host = Host::logged_in();
+    assert_eq!(host.call("a", "enableEncryption", Value::Nothing), Err("needsEncryption".to_owned()));
+
+    host.write(vec![Change::Keys { rows: vec![("name".into(), Some("key".into()))], is_durable: true }]);
+    let mut host = Host::new(host.disk);
+    assert_eq!(host.call("", "shell.hasKeys", Value::Nothing), Ok(Value::Boolean(true)));
+    assert_eq!(host.call("a", "attach", Value::Nothing), Err("storeFailed".to_owned()));
+}

@@ -14,11 +14,13 @@ use std::pin::Pin;
 use std::rc::Rc;
 
 use rove_client_core::api::Api;
+use rove_client_core::encryption::EncryptionStatus;
 use rove_client_core::http::refused;
 use rove_client_core::search::{Filters, SearchQuery, SearchResults};
 
 use self::posts::Post;
 use crate::client::{Client, Shell};
+use crate::encryption::HAS_ENCRYPTION;
 use crate::failure::{Failure, Result};
 use crate::handles::Kind;
 use crate::store;
@@ -101,6 +103,10 @@ impl Call<'_> {
     /// Returns the server in join links.
     fn summary(&self, id: ConversationId) -> Result<ConversationSummary> {
         self.client.summary(id).ok_or_else(|| Error::NotFound("this conversation".to_owned()).into())
+    }
+
+    async fn encryption_status(&self) -> std::result::Result<EncryptionStatus, Error> {
+        if HAS_ENCRYPTION { self.api.encryption_status().await } else { self.api.status_without_keys().await }
     }
 
     async fn search(&self, wanted: Wanted) -> Result<Vec<Found>> {

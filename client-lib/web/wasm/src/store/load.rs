@@ -1,5 +1,6 @@
 //! Loads the rows that the core keeps in memory.
 
+use bytes::Bytes;
 use rove_client_core::error::Error;
 use rove_client_core::store::{Loaded, OutboxRow};
 use rove_client_core::types::AccountInfo;
@@ -9,8 +10,14 @@ use rove_protocol::wire::{Reader, Wire as _};
 
 use super::read::events;
 use super::rows::{take, take_account, take_conversation, take_many, take_post};
-use super::{Result, Row, Scan, Table, VERSION, damaged};
+use super::{Result, Row, Scan, Table, VERSION, VERSION_WITH_KEYS, damaged};
 use crate::io::Io;
+
+/// Returns whether the store has keys for encryption. It reads one row.
+pub(crate) async fn has_keys(io: &Io) -> Result<bool> {
+    let rows = Scan::within(io, &Table::Version.key()).all().await?;
+    Ok(rows.first().and_then(|row| u32::from_bytes(&row.value)) == Some(VERSION_WITH_KEYS))
+}
 
 pub(crate) async fn load(io: &Io) -> Result<Loaded> {
     let rows = Scan::new(io, Table::Version.key(), Table::Event.key()).all().await?;
@@ -18,8 +25,10 @@ pub(crate) async fn load(io: &Io) -> Result<Loaded> {
     match version {
         // No log-in has begun in this store.
         None => return Ok(Loaded::default()),
-        Some(Some(VERSION)) => {}
-        Some(Some(found @ 1..)) => return Err(Error::StoreVersion { found: found.into(), known: VERSION.into() }),
+        Some(Some(VERSION | VERSION_WITH_KEYS)) => {}
+        Some(Some(found @ 1..)) => {
+            return Err(Error::StoreVersion { found: found.into(), known: VERSION_WITH_KEYS.into() });
+        }
         Some(_) => return Err(damaged()),
     }
     let mut loaded = Loaded::default();
@@ -41,7 +50,7 @@ pub(crate) async fn load(io: &Io) -> Result<Loaded> {
 
 /// Rows come in the order of their keys. So the last row of a counter has the highest number.
 fn add(loaded: &mut Loaded, row: Row) -> std::result::Result<(), DecodeError> {
-    let reader = &mut Reader::new(row.value);
+    let reader = &mut Reader::new(row.value.clone());
     match Table::LOADED.iter().find(|table| row.key.0.starts_with(&[**table as u8])) {
         Some(Table::Account) => loaded.account = Some(take_account(reader)?),
         Some(Table::Writer) => loaded.writer = take(reader)?,
@@ -72,6 +81,7 @@ fn add(loaded: &mut Loaded, row: Row) -> std::result::Result<(), DecodeError> {
             loaded.names.push(AccountInfo { account, handle, name, avatar });
         }
         Some(Table::Expiring) => _ = loaded.expiring.insert((take(reader)?, take(reader)?, take(reader)?)),
+        Some(Table::Keys) => loaded.keys.push((Bytes::from(row.key.0).slice(1..), row.value)),
         _ => {}
     }
     Ok(())

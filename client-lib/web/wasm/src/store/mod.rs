@@ -20,13 +20,17 @@ use rove_protocol::ids::ConversationId;
 
 use crate::io::Io;
 use crate::value::{Value, record};
-pub(crate) use load::load;
+pub(crate) use load::{has_keys, load};
 pub(crate) use read::{find_own, read};
 pub(crate) use search::search;
 pub(crate) use write::{reset, write};
 
 /// The version of the keys and the values. A store of a newer version does not open.
 const VERSION: u32 = 1;
+/// The version from the first row of [`Table::Keys`] until the log-out. A library without
+/// encryption would move the cursors past commits. Other stores keep their version, so an app can
+/// still go back to that library.
+const VERSION_WITH_KEYS: u32 = 2;
 /// The rows of one scan: at most about 8 MB of events, and usually 100 kB.
 const PAGE: usize = 512;
 
@@ -36,7 +40,7 @@ type Result<T> = std::result::Result<T, Error>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Table {
     Version = 0,
-    /// The only row with secrets.
+    /// It has secrets.
     Account = 1,
     Writer = 2,
     Nodes = 3,
@@ -57,6 +61,8 @@ enum Table {
     Name = 11,
     /// Conversation and seq.
     Expiring = 12,
+    /// The core's name of the row. The values are secrets.
+    Keys = 13,
     /// Conversation and seq. All loaded tables come before this one.
     Event = 32,
     /// Conversation, the seq of the target, and the seq of the event.
@@ -72,7 +78,7 @@ struct Key(Vec<u8>);
 
 impl Table {
     /// The tables whose rows the core keeps in memory.
-    const LOADED: [Self; 12] = [
+    const LOADED: [Self; 13] = [
         Self::Account,
         Self::Writer,
         Self::Nodes,
@@ -85,6 +91,7 @@ impl Table {
         Self::Inbox,
         Self::Name,
         Self::Expiring,
+        Self::Keys,
     ];
 
     fn key(self) -> Key {
@@ -103,6 +110,10 @@ impl Key {
 
     fn number(&self, number: u64) -> Self {
         self.bytes(&number.to_be_bytes())
+    }
+
+    fn is_secret(&self) -> bool {
+        self.0.first().is_some_and(|table| [Table::Account as u8, Table::Keys as u8].contains(table))
     }
 
     /// Returns the first key after all keys that begin with this one.

@@ -149,8 +149,8 @@ fn a_newer_or_damaged_store_does_not_open() {
     let mut host = new_store();
     host.disk.insert(Table::Conversation.of(ROOM).0, ("\x01".into(), false));
     assert!(matches!(reload(&mut host), Err(Error::Store(_))));
-    host.disk.insert(Table::Version.key().0, (rows::row![VERSION + 1], false));
-    assert!(matches!(reload(&mut host), Err(Error::StoreVersion { found: 2, known: 1 })));
+    host.disk.insert(Table::Version.key().0, (rows::row![VERSION_WITH_KEYS + 1], false));
+    assert!(matches!(reload(&mut host), Err(Error::StoreVersion { found: 3, known: 2 })));
 }
 
 #[test]
@@ -268,4 +268,54 @@ fn a_name_from_before_avatars_is_loaded() {
     host.disk.insert(Table::Name.key().number(ME.0).0, (row, false));
     let names = reload(&mut host).unwrap().names;
     assert_eq!((names[0].handle.as_str(), names[0].avatar), ("alice", None));
+}
+
+#[test]
+fn keys_are_secret_and_close_the_store_to_older_libraries() {
+    let mut host = new_store();
+    let has_keys = |host: &mut Host| host.run(async |io| has_keys(io).await).unwrap();
+    let version = |host: &Host| host.disk[&Table::Version.key().0].0.clone();
+    let row = |name: &'static str, value: Option<&'static str>| (Bytes::from(name), value.map(Bytes::from));
+    assert_eq!((has_keys(&mut host), version(&host)), (false, rows::row![1_u32]));
+
+    let rows = vec![row("a", Some("old")), row("ab", Some("stays")), row("c", Some("old"))];
+    host.write(vec![Change::Keys { rows, is_durable: false }]);
+    host.write(vec![Change::Keys { rows: vec![row("a", None), row("c", Some("new"))], is_durable: true }]);
+    assert_eq!(host.writes[1..], [false, true]);
+    assert_eq!(reload(&mut host).unwrap().keys, [("ab".into(), "stays".into()), ("c".into(), "new".into())]);
+    assert_eq!(host.disk.values().filter(|(_, is_secret)| *is_secret).count(), 2);
+    assert_eq!((has_keys(&mut host), version(&host)), (true, rows::row![2_u32]));
+
+    host.run(async |io| reset(io, Some(WRITER)).await).unwrap();
+    assert!(!has_keys(&mut host) && !has_text(&host, "stays"));
+}
+
+#[test]
+fn a_removed_run_leaves_no_reference_range_or_expiry() {
+    let mut host = new_store();
+    for id in [ROOM, OTHER] {
+        let range = UnavailableRange { from: Seq(4), to: Seq(4), reason: UnavailableReason(1) };
+        host.write(vec![
+            stored(id, &event(1, EventKind::Message, 0, "first")),
+            stored(id, &event(2, EventKind::Edit, 1, "kept")),
+            stored(id, &event(3, EventKind::Edit, 1, "stored")),
+            Change::Unavailable { conversation: id, range },
+            Change::Expires { conversation: id, seq: Seq(3), at_ms: 9 },
+            stored(id, &event(6, EventKind::Edit, 1, "after")),
+        ]);
+    }
+    host.write(vec![
+        stored(ROOM, &event(5, EventKind::Edit, 1, "same transaction")),
+        Change::Remove { conversation: ROOM, from: Seq(3), to: Seq(5) },
+        // It finds the removed edits in the store.
+        Change::Erase { conversation: ROOM, seq: Seq(1) },
+    ]);
+    assert_eq!(seqs(&mut host, ROOM, Query::After(Seq(0), 9)), [1, 2, 6]);
+    assert_eq!(seqs(&mut host, ROOM, Query::Referring(Seq(0), Seq(9))), [2, 6]);
+    assert!(seqs(&mut host, ROOM, Query::Unavailable(Seq(0), Seq(9))).is_empty());
+    assert_eq!(reload(&mut host).unwrap().expiring, [(9, OTHER, Seq(3))].into());
+
+    host.write(vec![Change::Remove { conversation: OTHER, from: Seq(3), to: Seq(u64::MAX) }]);
+    assert_eq!(seqs(&mut host, OTHER, Query::After(Seq(0), 9)), [1, 2]);
+    assert_eq!(seqs(&mut host, OTHER, Query::Referring(Seq(0), Seq(9))), [2]);
 }

@@ -8,8 +8,9 @@ use rove_client_core::timeline::target;
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event};
 
+use super::read::events;
 use super::rows::{self, many, row};
-use super::{Key, Result, Scan, Table, VERSION};
+use super::{Key, Result, Scan, Table, VERSION, VERSION_WITH_KEYS};
 use crate::io::Io;
 use crate::value::{Value, record};
 
@@ -23,6 +24,9 @@ pub(crate) async fn write(io: &Io, changes: &[Change]) -> Result<()> {
         match change {
             Change::Erase { conversation, .. } | Change::EraseAuthor { conversation, .. } => {
                 transaction.erase(io, *conversation, change, &changes[..index]).await?;
+            }
+            Change::Remove { conversation, from, to } => {
+                transaction.remove(io, *conversation, (*from, *to), &changes[..index]).await?;
             }
             _ => transaction.apply(change),
         }
@@ -48,11 +52,11 @@ impl Transaction {
     }
 
     fn put(&mut self, key: &Key, value: Bytes) {
-        self.0.push(record! { "type": "put", "key": key, "value": value, "secret": *key == Table::Account.key() });
+        self.0.push(record! { "type": "put", "key": key, "value": value, "secret": key.is_secret() });
     }
 
     fn delete_range(&mut self, from: &Key, to: &Key) {
-        self.0.push(record! { "type": "delete", "from": from, "to": to });
+        self.0.push(record! { "type": "delete", "from": from, "to": to, "secret": from.is_secret() });
     }
 
     /// Deletes the keys that begin with `prefix`.
@@ -99,8 +103,19 @@ impl Transaction {
                 self.put(&Table::Name.key().number(info.account.0), row);
             }
             Change::ForgetNames => self.delete(&Table::Name.key()),
+            Change::Keys { rows, .. } => {
+                self.put(&Table::Version.key(), row![VERSION_WITH_KEYS]);
+                for (name, value) in rows {
+                    let key = Table::Keys.key().bytes(name);
+                    match value {
+                        Some(value) => self.put(&key, value.clone()),
+                        // The name of one row may begin that of another.
+                        None => self.delete_range(&key, &key.bytes(&[0])),
+                    }
+                }
+            }
             // These have to read first.
-            Change::Erase { .. } | Change::EraseAuthor { .. } => {}
+            Change::Erase { .. } | Change::EraseAuthor { .. } | Change::Remove { .. } => {}
         }
     }
 
@@ -133,6 +148,41 @@ impl Transaction {
         }
     }
 
+    /// Deletes a run of the log: from the store, and from the `earlier` changes of this
+    /// transaction.
+    async fn remove(&mut self, io: &Io, id: ConversationId, (from, to): (Seq, Seq), earlier: &[Change]) -> Result<()> {
+        if from > to {
+            return Ok(());
+        }
+        let range = |table: Table| (table.of(id).number(from.0), table.of(id).number(to.0).end());
+        // The second copy of an event is under its target, which may be outside of the run.
+        let mut delete_reference = |target: Seq, seq: Seq| {
+            if target.0 > 0 {
+                self.delete(&Table::Reference.of(id).number(target.0).number(seq.0));
+            }
+        };
+        let (first, end) = range(Table::Event);
+        let mut scan = Scan::new(io, first, end);
+        while let Some(rows) = scan.page().await? {
+            for event in &events(rows) {
+                delete_reference(target(event), event.seq);
+            }
+        }
+        for change in earlier {
+            if let Change::Event { conversation, seq, refers_to, .. } = change
+                && *conversation == id
+                && (from..=to).contains(seq)
+            {
+                delete_reference(*refers_to, *seq);
+            }
+        }
+        for table in [Table::Event, Table::Unavailable, Table::Expiring] {
+            let (first, end) = range(table);
+            self.delete_range(&first, &end);
+        }
+        Ok(())
+    }
+
     /// Removes the texts that `erasure` names: from the store, and from the `earlier` changes of
     /// this transaction.
     async fn erase(&mut self, io: &Io, id: ConversationId, erasure: &Change, earlier: &[Change]) -> Result<()> {
@@ -148,26 +198,32 @@ impl Transaction {
             let mut scan = Scan::within(io, prefix);
             while let Some(rows) = scan.page().await? {
                 for row in &rows {
-                    self.erase_event(id, erasure, &row.value);
+                    self.erase_event(id, erasure, &row.value, earlier);
                 }
             }
         }
-        for change in &earlier[forgotten.unwrap_or(0)..] {
+        for (index, change) in earlier.iter().enumerate().skip(forgotten.unwrap_or(0)) {
             if let Change::Event { conversation, seq, refers_to, encoded } = change
                 && *conversation == id
                 && message.is_none_or(|message| message == *seq || message == *refers_to)
             {
-                self.erase_event(id, erasure, encoded);
+                self.erase_event(id, erasure, encoded, &earlier[index..]);
             }
         }
         Ok(())
     }
 
-    fn erase_event(&mut self, id: ConversationId, erasure: &Change, encoded: &Bytes) {
+    /// An event that one of the changes `since` has removed must not come back.
+    fn erase_event(&mut self, id: ConversationId, erasure: &Change, encoded: &Bytes, since: &[Change]) {
         if let Some(stub) = erasure.erased(encoded)
             && let Ok(event) = Event::decode_body(encoded.clone())
+            && !since.iter().any(|change| removes(change, id, event.seq))
         {
             self.put_event(id, event.seq, target(&event), &stub);
         }
     }
+}
+
+fn removes(change: &Change, id: ConversationId, seq: Seq) -> bool {
+    matches!(change, Change::Remove { conversation, from, to } if *conversation == id && (*from..=*to).contains(&seq))
 }

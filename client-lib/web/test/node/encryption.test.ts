@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import * as fs from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { Client, type Conversation, configure } from "rove-client";
+import { first, textsUntil } from "../support/feeds.ts";
+import { PASSWORD, PATIENCE_MS, type Server, startServer, temporaryDirectory } from "../support/index.ts";
+
+const timeout = 2 * PATIENCE_MS;
+
+async function closedAfter(t: TestContext, opening: Promise<Client>): Promise<Client> {
+  const client = await opening;
+  t.after(() => client.close());
+  return client;
+}
+
+async function withKeys(t: TestContext, server: Server, handle: string, store?: string): Promise<Client> {
+  const client = await closedAfter(t, Client.signUp(server.address, handle, PASSWORD, { store }));
+  await client.enableEncryption();
+  return client;
+}
+
+const say = async (chat: Conversation, text: string) => (await chat.send(text)).posted();
+
+// The process keeps the module once it is loaded, so this test must be the first.
+test("only a call that needs keys loads the larger wasm, and nothing else notices", { timeout }, async (t) => {
+  const server = await startServer(t);
+  const encryptionWasm = join(temporaryDirectory(), "later.wasm");
+  configure({ encryptionWasm });
+  const store = temporaryDirectory();
+  await (await Client.signUp(server.address, "alice", PASSWORD, { store })).close();
+  const alice = await closedAfter(t, Client.open({ store }));
+  const notes = await alice.notes();
+  await say(notes, "plain");
+  assert.equal(await alice.encryptionStatus(), "off");
+  assert.deepEqual(await alice.changedIdentities(), []);
+
+  await assert.rejects(alice.enableEncryption(), { kind: "internal", message: /later.wasm cannot be loaded/ });
+  await say(notes, "after the failure");
+
+  fs.copyFileSync("dist/rove-encryption.wasm", encryptionWasm);
+  const isOn = first(alice.encryption(), ([state]) => state?.status === "on");
+  const timeline = textsUntil(notes, "last");
+  let isEnabled = false;
+  const enabling = alice.enableEncryption().finally(() => (isEnabled = true));
+  const texts = ["plain", "after the failure"];
+  const send = () => notes.send(texts[texts.push(`message ${texts.length}`) - 1]!);
+  while (texts.length < 100) {
+    for (const post of await Promise.all([send(), send()])) await post.posted();
+    if (isEnabled) break;
+  }
+  await Promise.all([enabling, isOn, say(notes, "last")]);
+  assert.deepEqual(await timeline, [...texts, "last"]);
+});
+
+test("a direct conversation and a group are encrypted, also after reopening", { timeout }, async (t) => {
+  const server = await startServer(t);
+  const store = temporaryDirectory();
+  const [before, bob] = await Promise.all([withKeys(t, server, "alice", store), withKeys(t, server, "bob")]);
+  const [direct, group] = [await before.createDirect("bob"), await before.createEncryptedGroup("Plans", [bob.account])];
+  assert.equal((await direct.summary()).isEncrypted, false);
+  await direct.encrypt();
+  for (const chat of [direct, group]) await say(chat, "the first secret");
+  await before.close();
+
+  const alice = await closedAfter(t, Client.open({ store }));
+  assert.equal(await alice.encryptionStatus(), "on");
+  for (const { id } of [direct, group]) {
+    const [mine, his] = [await alice.conversation(id), await bob.conversation(id)];
+    await textsUntil(his, "the first secret");
+    await say(his, "the second secret");
+    assert.deepEqual(await textsUntil(mine, "the second secret"), ["the first secret", "the second secret"]);
+    assert.equal((await his.summary()).isEncrypted, true);
+  }
+
+  const { digits } = await bob.safetyNumber(alice.account);
+  await assert.rejects(alice.verifyIdentity(bob.account, "12345"), { kind: "invalidInput" });
+  await alice.verifyIdentity(bob.account, digits);
+  assert.deepEqual(await alice.safetyNumber(bob.account), { digits, isVerified: true, hasChanged: false });
+  await bob.resetEncryption();
+  await say(await bob.conversation(direct.id), "new keys");
+  await first(alice.encryption(), ([state]) => state?.changedIdentities.includes(bob.account));
+  const timeline = (await alice.conversation(direct.id)).timeline();
+  await first(timeline, (items) => items.some(({ notice }) => notice?.changed.includes(bob.account)));
+});
+
+test("a new device reads nothing until a code gives it the keys and the history", { timeout }, async (t) => {
+  const server = await startServer(t);
+  const [phone, bob] = await Promise.all([withKeys(t, server, "alice"), withKeys(t, server, "bob")]);
+  const group = await phone.createEncryptedGroup("Plans", [bob.account]);
+  await say(group, "before the link");
+
+  const laptop = await closedAfter(t, Client.logIn(server.address, "alice", PASSWORD));
+  assert.equal(await laptop.encryptionStatus(), "needsLink");
+  const chat = await laptop.conversation(group.id);
+  const closed = await first(chat.timeline(), (items) => items.at(-1)?.notice?.kind === "notOpened");
+  assert.deepEqual([closed.at(-1)!.kind, closed.at(-1)!.summary], ["unknown", "Encrypted message"]);
+  await assert.rejects(say(chat, "without keys"), { code: "noKeys", message: /no keys/ });
+  await assert.rejects(laptop.useCode("no code"), { kind: "invalidInput" });
+
+  const code = await phone.createLinkCode();
+  const [, received] = await Promise.all([phone.sendHistory(code), laptop.useCode(code)]);
+  assert.deepEqual([received.conversations, received.isComplete], [1, true]);
+  await say(chat, "after the link");
+  for (const each of [chat, await bob.conversation(group.id)]) {
+    assert.deepEqual(await textsUntil(each, "after the link"), ["before the link", "after the link"]);
+  }
+});
