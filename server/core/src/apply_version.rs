@@ -86,6 +86,9 @@ pub const WITH_IMPORTED_FILES: u16 = 9;
 /// The first apply version in which a group can share its history with new members.
 pub const WITH_HISTORY: u16 = 9;
 
+/// The first apply version with end-to-end encryption.
+pub const WITH_ENCRYPTION: u16 = 9;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.

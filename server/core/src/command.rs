@@ -7,6 +7,8 @@
 
 mod consent;
 pub mod import;
+mod parts;
+mod vault;
 
 use bytes::Bytes;
 use rove_protocol::file::{FileHash, FileRef};
@@ -16,10 +18,12 @@ use serde::{Deserialize, Serialize};
 
 pub use self::consent::{Consent, PrivacyRow};
 use self::import::{Import, Imported, Readers};
+pub use self::parts::CommitParts;
+pub use self::vault::VaultChange;
 #[cfg(doc)]
 use crate::apply_version::WITH_MESSAGE_COUNTS;
 use crate::apply_version::{
-    FIRST, WITH_CONSENT, WITH_FILES, WITH_HISTORY, WITH_RETENTION, WITH_SETTINGS, WITH_THREADS,
+    FIRST, WITH_CONSENT, WITH_ENCRYPTION, WITH_FILES, WITH_HISTORY, WITH_RETENTION, WITH_SETTINGS, WITH_THREADS,
 };
 use crate::versioned::RowField;
 use crate::versioned::{self, VersionedError};
@@ -242,6 +246,32 @@ pub enum ConversationCommand {
     /// from apply version [`WITH_HISTORY`] on. If the command creates a group, this group shares
     /// its history with new members from its first event on.
     WithHistory { command: Box<Self> },
+    /// Like `CreateGroup` or `ChangeSettings`, also within `Ask` or `WithFiles`, but only from
+    /// apply version [`WITH_ENCRYPTION`] on. If the command creates a group, this group is
+    /// encrypted.
+    Encrypted { command: Box<Self> },
+    /// Begins a new epoch of an encrypted conversation. The outcome is
+    /// [`ConversationOutcome::Done`].
+    Commit {
+        actor: Actor,
+        conversation: ConversationId,
+        /// An encoded [`Commit`](rove_protocol::message::Commit).
+        commit: Bytes,
+    },
+    /// Like `Report`, with the reporter's copies of encrypted events: the seq, the type and the
+    /// body of each.
+    ReportWith {
+        actor: Actor,
+        conversation: ConversationId,
+        account: AccountId,
+        seqs: Vec<Seq>,
+        reason: ReportReason,
+        comment: String,
+        copies: Vec<(Seq, rove_protocol::registry::ContentType, Bytes)>,
+    },
+    /// Changes the vaults and archives of the actor's account. The outcome is
+    /// [`ConversationOutcome::Done`].
+    Vault { actor: Actor, change: VaultChange },
 }
 
 /// The voters' answer about the files of a command. Apply must not look at disks (D8),
@@ -273,6 +303,11 @@ pub enum Gate {
     AccountRestored(AccountId),
     /// Later commands are applied with this apply version (D8).
     ApplyVersion(u16),
+    /// The account has other leaves than before, so its encrypted conversations need a commit.
+    Leaves {
+        account: AccountId,
+        has_any: bool,
+    },
 }
 
 impl ConversationCommand {
@@ -308,7 +343,7 @@ impl ConversationCommand {
                 | Self::CloseReport { .. }
                 | Self::Expire { .. }
                 | Self::Purge { .. }
-        )
+        ) || matches!(self, Self::Vault { change, .. } if !change.adds())
     }
 
     /// Returns the lowest apply version that applies the command. Lower ones answer `Unavailable`.
@@ -329,6 +364,8 @@ impl ConversationCommand {
             Self::WithFiles { command, .. } => command.first_version().max(WITH_FILES),
             Self::Limited { .. } | Self::Purge { .. } => WITH_RETENTION,
             Self::WithHistory { .. } => WITH_HISTORY,
+            Self::Encrypted { .. } | Self::Commit { .. } | Self::Vault { .. } => WITH_ENCRYPTION,
+            Self::ReportWith { .. } => crate::apply_version::WITH_HISTORY,
             _ => FIRST,
         }
     }
@@ -349,16 +386,19 @@ impl ConversationCommand {
             | Self::Join { conversation, .. }
             | Self::MarkThread { conversation, .. }
             | Self::Answer { conversation, .. }
+            | Self::Commit { conversation, .. }
+            | Self::ReportWith { conversation, .. }
             | Self::Report { conversation, .. } => Some(*conversation),
             Self::Ask { command, .. }
             | Self::WithFiles { command, .. }
             | Self::Limited { command, .. }
+            | Self::Encrypted { command }
             | Self::WithHistory { command } => command.conversation(),
             Self::Import { import, .. } => Some(import.conversation()),
             Self::CreateDirect { actor, peer } | Self::Block { actor, peer, .. } => {
                 Some(ConversationId::direct(actor.account, *peer))
             }
-            Self::SetPrivacy { actor, .. } => Some(privacy_home(actor.account)),
+            Self::SetPrivacy { actor, .. } | Self::Vault { actor, .. } => Some(privacy_home(actor.account)),
             Self::CreateGroup { actor, nonce, .. } => Some(ConversationId::group(actor.account, *nonce)),
             Self::Gate { .. }
             | Self::PushSettled { .. }
@@ -369,8 +409,8 @@ impl ConversationCommand {
     }
 }
 
-/// Returns the conversation whose partition has the privacy settings of an account: its direct
-/// conversation with itself, which has no other use.
+/// Returns the conversation whose partition has the privacy settings and the vaults of an account:
+/// its direct conversation with itself, which has no other use.
 pub fn privacy_home(account: AccountId) -> ConversationId {
     ConversationId::direct(account, account)
 }

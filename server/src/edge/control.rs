@@ -11,7 +11,7 @@ use rove_core::conversation::{ReadError, read};
 use rove_core::directory::{AccountRow, AccountState, DirectoryError, DirectoryRead, HandleLookup};
 use rove_core::versioned::RowField;
 use rove_protocol::error::DecodeError;
-use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::ids::{AccountId, ConversationId, RequestId};
 use rove_protocol::limits;
 use rove_protocol::message::{
     AccountInfo, Accounts, AnswerRequest, Block, Body, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup,
@@ -26,6 +26,7 @@ use super::deliveries;
 use super::entitlement;
 use super::find_people;
 use super::groups;
+use super::keys;
 use super::people;
 use super::profiles;
 use super::session::Session;
@@ -68,9 +69,22 @@ impl From<TooOften> for Refusal {
 /// The body of a response.
 pub(super) type Reply = Result<Vec<u8>, Refusal>;
 
-pub(super) async fn answer(session: Arc<Session>, request: Request) -> Response {
-    let id = request.id;
-    let Refusal { code, retry_after_ms } = match dispatch(&session, request).await {
+/// Returns the future of the response. The parts of a commit are joined at once, so in the order of
+/// their requests.
+pub(super) fn answer(session: Arc<Session>, request: Request) -> impl Future<Output = Response> + Send {
+    let part = (request.method == Method::Commit).then(|| Box::new(keys::take_part(&session, request.body.clone())));
+    async move {
+        let id = request.id;
+        let reply = match part {
+            Some(part) => keys::commit(&session, *part).await,
+            None => dispatch(&session, request).await,
+        };
+        response(id, reply)
+    }
+}
+
+fn response(id: RequestId, reply: Reply) -> Response {
+    let Refusal { code, retry_after_ms } = match reply {
         Ok(body) if body.len() <= ANSWER_BYTES => {
             return Response { id, code: ErrorCode::None, retry_after_ms: 0, body: body.into() };
         }
@@ -83,7 +97,9 @@ pub(super) async fn answer(session: Arc<Session>, request: Request) -> Response 
 
 async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
     let body = request.body;
-    let calls = 1 + (body.len() / CALL_BYTES) as u64;
+    // Key packages, vaults and archives name no accounts, and have limits of their own.
+    let is_bulk = [Method::PutKeys, Method::PutVault, Method::PutArchive].contains(&request.method);
+    let calls = if is_bulk { 1 } else { 1 + (body.len() / CALL_BYTES) as u64 };
     session.edge.hub.limits().call(session.account(), calls, session.node.now_ms())?;
     let code = |error: DecodeError| error.code();
     match request.method {
@@ -101,6 +117,7 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
         Method::AnswerRequest => people::answer_request(session, AnswerRequest::decode_body(body).map_err(code)?).await,
         Method::Block => people::block(session, Block::decode_body(body).map_err(code)?).await,
         Method::Report => people::report(session, Report::decode_body(body).map_err(code)?).await,
+        Method::ReportWith => people::report_with(session, Body::decode_body(body).map_err(code)?).await,
         Method::SetPrivacy => people::set_privacy(session, SetPrivacy::decode_body(body).map_err(code)?).await,
         Method::GetPrivacy => {
             GetPrivacy::decode_body(body).map_err(code)?;
@@ -118,6 +135,15 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
         Method::RegisterPush => register_push(session, RegisterPush::decode_body(body).map_err(code)?).await,
         Method::SetPreferences => set_preferences(session, SetPreferences::decode_body(body).map_err(code)?).await,
         Method::Search => super::search::answer(session, Body::decode_body(body).map_err(code)?).await,
+        Method::PutKeys => keys::put_keys(session, Body::decode_body(body).map_err(code)?).await,
+        Method::GetKeys => keys::get_keys(session, Body::decode_body(body).map_err(code)?).await,
+        Method::ClaimKeys => keys::claim_keys(session, Body::decode_body(body).map_err(code)?).await,
+        Method::GetRoster => keys::get_roster(session, Body::decode_body(body).map_err(code)?).await,
+        Method::FetchCommit => keys::fetch_commit(session, Body::decode_body(body).map_err(code)?).await,
+        Method::FindWelcome => keys::find_welcome(session, Body::decode_body(body).map_err(code)?).await,
+        Method::PutVault | Method::GetVault | Method::MarkVault | Method::PutArchive | Method::GetArchive => {
+            super::vaults::answer(session, request.method, body).await
+        }
         Method::NewTokens => {
             NewTokens::decode_body(body).map_err(code)?;
             tokens::issue(session).await
@@ -137,6 +163,12 @@ async fn create_group(session: &Session, create: CreateGroupWith) -> Reply {
     if create.shares_history {
         groups::must_share_history(session)?;
     }
+    if create.is_encrypted {
+        keys::must_encrypt(session).await?;
+        if create.shares_history {
+            return Err(ErrorCode::InvalidArgument.into());
+        }
+    }
     let members = changes(&create.members);
     session.edge.hub.limits().change(session.account(), members.len(), session.node.now_ms())?;
     let accounts: Vec<AccountId> = members.iter().map(|(account, _)| *account).collect();
@@ -147,6 +179,8 @@ async fn create_group(session: &Session, create: CreateGroupWith) -> Reply {
     let mut command = people::asking(session, accounts, command).await?;
     if create.shares_history {
         command = ConversationCommand::WithHistory { command: Box::new(command) };
+    } else if create.is_encrypted {
+        command = ConversationCommand::Encrypted { command: Box::new(command) };
     }
     match propose(session, id, &command).await {
         // The group exists, and its creator has left. Return the part that the creator may still

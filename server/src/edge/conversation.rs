@@ -138,8 +138,13 @@ impl Stream {
             let has_known = known.map_or(Ok(true), |known| view::has_event(state, partition, id, &known))?;
             // An account that has left gets its events sent even in a large group: its log has an
             // end.
-            let is_member = view.member.is_member();
-            let mode = if is_member { hub.mode(partition, id, view.row.member_count) } else { StreamMode::Live };
+            let mode = if view.row.is_encrypted() {
+                StreamMode::Encrypted
+            } else if view.member.is_member() {
+                hub.mode(partition, id, view.row.member_count)
+            } else {
+                StreamMode::Live
+            };
             let last_post_no = read::last_post_no(state, partition, id, writer)?;
             let members = if view.row.member_count <= limits::RECEIPT_MEMBERS {
                 read::members(state, partition, id, AccountId(0), limits::RECEIPT_MEMBERS as usize)?

@@ -18,6 +18,7 @@ use rove_protocol::registry::{ErrorCode, Setting};
 
 use super::control::{self, Reply};
 use super::files;
+use super::keys;
 use super::session::Session;
 use super::view::{View, view_at};
 use crate::engine::CallError;
@@ -42,6 +43,10 @@ pub(super) async fn change_settings(
     if sets_history {
         must_share_history(session)?;
     }
+    let encrypts = changes.iter().any(|field| field.id == Setting::Encrypted.0);
+    if encrypts {
+        keys::must_encrypt(session).await?;
+    }
     let picture = files::of_settings(&changes).filter(|_| session.node.apply_version() >= WITH_FILES);
     let changes = changes.iter().map(RowField::from).collect();
     let mut command = ConversationCommand::ChangeSettings { actor: session.actor(), conversation, changes };
@@ -52,6 +57,8 @@ pub(super) async fn change_settings(
     if sets_history {
         // The partition may get the new apply version a little later than the directory.
         command = ConversationCommand::WithHistory { command: Box::new(command) };
+    } else if encrypts {
+        command = ConversationCommand::Encrypted { command: Box::new(command) };
     }
     control::propose(session, conversation, &command).await
 }

@@ -42,6 +42,7 @@ mod groups;
 mod hub;
 mod identity;
 mod inbox;
+mod keys;
 mod marks;
 mod notifications;
 mod pending;
@@ -54,6 +55,7 @@ mod stall;
 mod stats;
 mod tokens;
 mod usage;
+mod vaults;
 mod view;
 
 use std::net::{IpAddr, SocketAddr};

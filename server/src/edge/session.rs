@@ -19,7 +19,7 @@ use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
-use rove_core::command::Actor;
+use rove_core::command::{Actor, CommitParts};
 use rove_protocol::error::Violation;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::AccountId;
@@ -85,6 +85,7 @@ pub(super) struct Session {
     pub(super) subscriber: Arc<Subscriber>,
     pub(super) limits: Limits,
     pub(super) writes: Writes,
+    pub(super) commit: Mutex<CommitParts>,
     streams: Mutex<Streams>,
     confirmed: Confirmed,
 }
@@ -224,6 +225,7 @@ async fn greet(
         subscriber,
         limits,
         writes: Writes::default(),
+        commit: Mutex::default(),
         streams: Mutex::new(streams),
         confirmed,
     };

@@ -41,6 +41,10 @@ metrics! {
         post_duration_seconds: Timings,
         /// Requests received from clients over rove/1.
         requests: Counter,
+        /// Commits of encrypted conversations that clients of this node have appended.
+        encryption_commits: Counter,
+        /// Commits that were refused because the epoch, the roster or the claim was out of date.
+        encryption_commits_outdated: Counter,
         /// Events sent to conversation streams.
         events_sent: Counter,
         /// Time from applying an event until a stream that was open takes it from memory.

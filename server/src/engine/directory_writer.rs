@@ -153,8 +153,9 @@ impl DirectoryWriter {
         match *effect {
             // These callers wait on other nodes.
             DirectoryEffect::Answer { origin, .. } if origin.node != self.shared.id => {}
-            DirectoryEffect::Answer { origin, outcome } => {
+            DirectoryEffect::Answer { origin, ref outcome } => {
                 self.answered.push(origin.ticket);
+                let outcome = outcome.clone();
                 match outcome {
                     DirectoryOutcome::Gated { number } => {
                         self.gated.entry(number).or_default().push((origin, outcome));

@@ -44,9 +44,9 @@ use crate::storage::runs::RunRecord;
 use crate::storage::state::{StateDb, StateSnapshot};
 use crate::storage::stores::Stores;
 
-/// The largest encoded command, in bytes. The largest command that a frame can cause creates a
-/// group with 500 members. This leaves room above it.
-pub(super) const MAX_COMMAND: usize = 64 * 1024;
+/// The largest encoded command, in bytes. It is a commit of an encrypted conversation, which still
+/// fits into one entry. All other commands are below 64 KiB.
+pub(super) const MAX_COMMAND: usize = rove_protocol::limits::COMMIT + 1_024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]

@@ -529,7 +529,7 @@ async fn unknown_partitions_and_too_large_commands_are_rejected() {
     let large = ConversationCommand::CreateGroup {
         actor: ALICE,
         nonce: [0; 16],
-        title: "x".repeat(100_000),
+        title: "x".repeat(600_000),
         members: Vec::new(),
     };
     assert!(matches!(node.propose_conversation(PartitionId(1), &large), Err(ProposeError::TooLarge { .. })));

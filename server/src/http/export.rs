@@ -16,7 +16,7 @@ use rove_core::directory::DirectoryError;
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
 use rove_protocol::message::{AvatarId, Body as _, Event};
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::registry::{ContentType, ErrorCode};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -62,6 +62,9 @@ pub(super) enum ExportLine {
         /// The path of the account's avatar, if it has one.
         #[serde(skip_serializing_if = "Option::is_none")]
         avatar: Option<String>,
+        /// The public identity key for end-to-end encryption, in base64url, if the account has one.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        identity_key: Option<String>,
     },
     /// The account's privacy settings.
     Privacy { presence: String, activity: bool },
@@ -74,7 +77,14 @@ pub(super) enum ExportLine {
         until_ms: u64,
     },
     /// A device that is logged in.
-    Device { device: u64, name: String, created_ms: u64 },
+    Device {
+        device: u64,
+        name: String,
+        created_ms: u64,
+        /// Its public key for end-to-end encryption, in base64url, if it has one.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        leaf_key: Option<String>,
+    },
     /// A conversation. Its events follow.
     Conversation {
         /// The id, in hexadecimal.
@@ -98,6 +108,10 @@ pub(super) enum ExportLine {
         from: String,
         /// The seq of the event that this one answers, edits, deletes or reacts to; otherwise 0.
         refers_to: u64,
+        /// True if the event is end-to-end encrypted. The server then has no `text`, `body` or
+        /// `files`. The export of a client with the keys adds them.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        encrypted: bool,
         #[serde(skip_serializing_if = "Option::is_none")]
         text: Option<String>,
         /// A body that is not text, in base64url.
@@ -228,7 +242,7 @@ impl Page {
     fn event(&mut self, id: ConversationId, event: &Event) {
         let (text, files) = (readable::text(event), readable::files(event));
         self.bytes += files.len() * LINE;
-        let body = text.is_none() && !event.body.is_empty();
+        let body = text.is_none() && !event.body.is_empty() && !readable::is_sealed(event);
         let line = ExportLine::Event {
             conversation: id.to_string(),
             seq: event.seq.0,
@@ -237,6 +251,7 @@ impl Page {
             author: event.author.0,
             from: String::new(),
             refers_to: event.refers_to.0,
+            encrypted: event.content_type == ContentType::Mls,
             text,
             body: body.then(|| URL_SAFE_NO_PAD.encode(&event.body)),
             files,
@@ -287,9 +302,10 @@ async fn about(api: &Api, actor: Actor) -> Result<Page, ApiError> {
     let found = read_directory(api, move |directory| {
         let Some(account) = directory.account(actor.account)? else { return Ok(None) };
         let avatar = directory.avatar(actor.account)?;
-        Ok(Some((account, avatar, directory.status(actor.account)?, directory.devices_of(actor.account)?)))
+        let keys = (directory.identity_key(actor.account)?, directory.leaves_of(actor.account)?);
+        Ok(Some((account, avatar, keys, directory.status(actor.account)?, directory.devices_of(actor.account)?)))
     });
-    let (account, avatar, status, devices) =
+    let (account, avatar, (identity, leaves), status, devices) =
         found.await?.ok_or_else(|| ApiError::new(ErrorCode::NotFound, "the account does not exist any more"))?;
     let mut lines = vec![ExportLine::Account {
         account: account.id.0,
@@ -297,12 +313,14 @@ async fn about(api: &Api, actor: Actor) -> Result<Page, ApiError> {
         name: account.name,
         created_ms: account.created_ms,
         avatar: avatar.map(|file| format!("/v1/avatars/{}/{}", account.id.0, AvatarId::of(file.sha256))),
+        identity_key: identity.map(|row| URL_SAFE_NO_PAD.encode(row.key)),
     }];
     lines.extend(status.map(|row| ExportLine::Status { text: row.text, until_ms: row.until_ms }));
     let device = |device: rove_core::directory::DeviceRow| ExportLine::Device {
         device: device.id.0,
         name: device.name,
         created_ms: device.created_ms,
+        leaf_key: leaves.iter().find(|leaf| leaf.device == device.id).map(|leaf| URL_SAFE_NO_PAD.encode(leaf.key)),
     };
     lines.extend(devices.into_iter().map(device));
     let partition = api.node().partition_of(privacy_home(actor.account));

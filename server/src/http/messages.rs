@@ -177,6 +177,10 @@ fn refused(code: ErrorCode) -> ApiError {
             let message = "the Idempotency-Key was used for another message; use a new key for each message";
             return ApiError::new(ErrorCode::PostNoReused, message);
         }
+        ErrorCode::WrongEpoch => {
+            let message = "the conversation is end-to-end encrypted; post with an app or an SDK that has keys";
+            return ApiError::new(ErrorCode::Forbidden, message);
+        }
         ErrorCode::NotFound => "the account is not in this conversation; a member must add it",
         ErrorCode::Forbidden => "the account may not post here; ask an admin, then use a new Idempotency-Key",
         ErrorCode::InvalidArgument => "reply_to and thread must be the seqs of messages that the account can see",

@@ -10,9 +10,9 @@ use rove_protocol::ids::{AccountId, ConversationId};
 
 use super::quotas::Quotas;
 use super::table::{
-    CALLS, CHANGED_MEMBERS, CHANGES, FILE_REQUESTS, NEW_UPLOADS, PEOPLE_SEARCHES, POSTED_KIB, POSTS,
-    POSTS_DURING_FLOOD, POSTS_IN_CONVERSATION, PROFILES, REPORTS, SEARCH_MS, SEARCHED_PEOPLE, STRANGERS,
-    TRANSFER_TOKENS, UNKNOWN_ACCOUNTS,
+    ARCHIVE_PARTS, CALLS, CHANGED_MEMBERS, CHANGES, FILE_REQUESTS, KEY_CLAIMS, KEY_UPLOADS, NEW_UPLOADS,
+    PEOPLE_SEARCHES, POSTED_KIB, POSTS, POSTS_DURING_FLOOD, POSTS_IN_CONVERSATION, PROFILES, REPORTS, SEARCH_MS,
+    SEARCHED_PEOPLE, STRANGERS, TRANSFER_TOKENS, UNKNOWN_ACCOUNTS,
 };
 use super::{Buckets, Limit, Refusals, TooOften};
 
@@ -45,6 +45,9 @@ struct Tables {
     reports: Buckets<AccountId>,
     search_ms: Buckets<AccountId>,
     profiles: Buckets<AccountId>,
+    key_uploads: Buckets<AccountId>,
+    key_claims: Buckets<AccountId>,
+    archive_parts: Buckets<AccountId>,
     file_requests: Buckets<AccountId>,
     new_uploads: Buckets<AccountId>,
     transfer_tokens: Buckets<AccountId>,
@@ -66,6 +69,9 @@ impl AccountLimits {
             reports: Buckets::new(REPORTS),
             search_ms: Buckets::new(SEARCH_MS),
             profiles: Buckets::new(PROFILES),
+            key_uploads: Buckets::new(KEY_UPLOADS),
+            key_claims: Buckets::new(KEY_CLAIMS),
+            archive_parts: Buckets::new(ARCHIVE_PARTS),
             file_requests: Buckets::new(FILE_REQUESTS),
             new_uploads: Buckets::new(NEW_UPLOADS),
             transfer_tokens: Buckets::new(TRANSFER_TOKENS),
@@ -86,6 +92,21 @@ impl AccountLimits {
         bytes: usize,
         now_ms: u64,
     ) -> Result<(), TooOften> {
+        self.append(account, Some(to), bytes, now_ms)
+    }
+
+    /// Counts a commit like a post. Its conversation is not known yet.
+    pub(crate) fn commit(&self, account: AccountId, bytes: usize, now_ms: u64) -> Result<(), TooOften> {
+        self.append(account, None, bytes.min(rove_protocol::limits::COMMIT), now_ms)
+    }
+
+    fn append(
+        &self,
+        account: AccountId,
+        to: Option<ConversationId>,
+        bytes: usize,
+        now_ms: u64,
+    ) -> Result<(), TooOften> {
         if !self.enabled.load(Ordering::Relaxed) {
             return Ok(());
         }
@@ -93,11 +114,13 @@ impl AccountLimits {
         self.refusals.unless_free(Limit::PostedInDay, tables.quotas.wait(account, now_ms))?;
         let (posts, data) = (tables.posts.wait(&account, now_ms), tables.posted_kib.wait(&account, now_ms));
         self.refusals.unless_free(if posts >= data { Limit::Posts } else { Limit::PostedData }, posts.max(data))?;
-        if tables.conversations.wait(&to, now_ms) > 0 {
-            self.refusals.unless_free(Limit::PostsInConversation, tables.during_flood.wait(&account, now_ms))?;
-            tables.during_flood.take(account, now_ms);
+        if let Some(to) = to {
+            if tables.conversations.wait(&to, now_ms) > 0 {
+                self.refusals.unless_free(Limit::PostsInConversation, tables.during_flood.wait(&account, now_ms))?;
+                tables.during_flood.take(account, now_ms);
+            }
+            tables.conversations.take(to, now_ms);
         }
-        tables.conversations.take(to, now_ms);
         tables.quotas.count(account, bytes as u64);
         tables.posts.take(account, now_ms);
         tables.posted_kib.take_many(account, (bytes as u64).div_ceil(1_024), now_ms);
@@ -148,6 +171,19 @@ impl AccountLimits {
     /// Counts a change of the name, the status or the avatar.
     pub(crate) fn profile(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
         self.take(Limit::Profiles, |tables| &mut tables.profiles, account, 1, now_ms)
+    }
+
+    pub(crate) fn put_keys(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::KeyUploads, |tables| &mut tables.key_uploads, account, 1, now_ms)
+    }
+
+    /// Counts a claim of key packages. An empty one is an entry of the log too.
+    pub(crate) fn claim_keys(&self, account: AccountId, devices: usize, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::KeyClaims, |tables| &mut tables.key_claims, account, devices.max(1) as u64, now_ms)
+    }
+
+    pub(crate) fn archive_part(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::ArchiveParts, |tables| &mut tables.archive_parts, account, 1, now_ms)
     }
 
     pub(crate) fn file_request(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
@@ -316,6 +352,20 @@ mod tests {
             }
         }
         assert!(scanned_ms.abs_diff(60_000 + 250_000) < 1_000, "{scanned_ms} ms");
+    }
+
+    #[test]
+    fn commits_use_up_the_posted_data_and_count_for_the_quota() {
+        let limits = AccountLimits::new(true, Arc::default());
+        assert_eq!((0..999).take_while(|_| limits.commit(ALICE, 500_000, NOW).is_ok()).count(), 9);
+        assert!(limits.post(ALICE, CHAT, 1, NOW).is_err());
+        assert_eq!(limits.take_posted(), [(ALICE, 9 * 500_128)]);
+    }
+
+    #[test]
+    fn claims_suffice_to_start_the_largest_group_many_times() {
+        let limits = AccountLimits::new(true, Arc::default());
+        assert_eq!((0..9_999).take_while(|_| limits.claim_keys(ALICE, 50, NOW).is_ok()).count(), 25 * 800 / 50);
     }
 
     #[test]

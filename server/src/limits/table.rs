@@ -121,6 +121,16 @@ pub(crate) const UNKNOWN_ACCOUNTS: Rate = Rate { burst: 2_000, every_ms: 10_000 
 pub(crate) const PEOPLE_SEARCHES: Rate = Rate { burst: 600, every_ms: 50 };
 pub(crate) const SEARCHED_PEOPLE: usize = 500;
 
+/// Sets of key packages that the devices of an account register. Each is 20 kB in the log, and may
+/// cause a gate. A device that is welcomed to 1,000 conversations at once needs a few dozen.
+pub(crate) const KEY_UPLOADS: Rate = Rate { burst: 200, every_ms: 30_000 };
+/// Key packages that an account claims. The burst starts the largest group 25 times, or adds a new
+/// device of each member to 200 groups of 100.
+pub(crate) const KEY_CLAIMS: Rate = Rate { burst: 20_000, every_ms: 50 };
+/// Vaults and parts of archives that an account writes, each up to 30 kB in the log. The burst is
+/// three full archives, and the rate is 260 MB a day.
+pub(crate) const ARCHIVE_PARTS: Rate = Rate { burst: 6_000, every_ms: 10_000 };
+
 /// Requests of an account for files. The burst is a long gallery, and the rate is 100 previews a
 /// second or 400 MiB in pieces.
 pub(crate) const FILE_REQUESTS: Rate = Rate { burst: 2_000, every_ms: 10 };
@@ -180,10 +190,10 @@ mod tests {
             Limit::FailedLogInsOfPair => ("failed log-ins", "network and account", rate(FAILED_LOG_INS_OF_PAIR), LIMITED),
             Limit::FailedLogInsOfPrefix => ("failed log-ins from unknown networks", "prefix", rate(FAILED_LOG_INS_OF_PREFIX), LIMITED),
             Limit::FailedLogInsToAccount => ("failed log-ins from unknown networks", "account", rate(FAILED_LOG_INS_TO_ACCOUNT), LIMITED),
-            Limit::Posts => ("posts and mentions", "account", rate(POSTS), AGAIN),
+            Limit::Posts => ("posts, mentions, and commits of encrypted conversations", "account", rate(POSTS), AGAIN),
             Limit::PostsInConversation => ("posts", "conversation", flood, AGAIN),
-            Limit::PostedData => ("posted data", "account", rate_in(" KiB", POSTED_KIB), AGAIN),
-            Limit::PostedInDay => ("posted data", "account, on all nodes together", day, AGAIN),
+            Limit::PostedData => ("posted data, with commits", "account", rate_in(" KiB", POSTED_KIB), AGAIN),
+            Limit::PostedInDay => ("posted data, with commits", "account, on all nodes together", day, AGAIN),
             Limit::Calls => ("requests in a session", "account", calls, LIMITED),
             Limit::Reads => ("reads that wait; accounts take turns", "account", format!("{READS_PER_ACCOUNT}, of {READS} in all"), BUSY),
             Limit::Searches => ("searches of messages that run or wait; accounts take turns", "account", format!("{SEARCHES_PER_ACCOUNT}, for {SEARCHING_ACCOUNTS} accounts; `search_concurrency` run at once"), "`Busy`"),
@@ -194,6 +204,9 @@ mod tests {
             Limit::Strangers => ("requests and invitations to strangers", "account", rate(STRANGERS), "`RateLimited`; `LimitExceeded` for more in one request"),
             Limit::Reports => ("reports to the operators", "account", rate(REPORTS), LIMITED),
             Limit::Profiles => ("changes of the name, the status or the avatar", "account", rate(PROFILES), LIMITED),
+            Limit::KeyUploads => ("new sets of key packages", "account", rate(KEY_UPLOADS), "`RateLimited`"),
+            Limit::KeyClaims => ("claimed key packages", "account", rate(KEY_CLAIMS), "`RateLimited`"),
+            Limit::ArchiveParts => ("vaults, and parts of archives of encrypted messages", "account", rate(ARCHIVE_PARTS), "`RateLimited`"),
             Limit::TransfersOfAccount => ("uploads and downloads in progress", "account", transfers, BUSY),
             Limit::TransfersOfNetwork => ("uploads in progress, and as many downloads", "network", places(&format!("1/{TRANSFER_NETWORKS} of those of the node")), BUSY),
             Limit::Transfers => ("uploads in progress, and as many downloads", "node", "`transfers`".to_owned(), BUSY),

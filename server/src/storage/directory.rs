@@ -27,7 +27,7 @@ pub use sql::DirectoryRows;
 /// How long a connection waits for a lock. The writer holds one for at most one transaction.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The limit of cached prepared statements for each connection. There are fewer than this.
-const STATEMENTS: usize = 64;
+const STATEMENTS: usize = 128;
 
 /// The database of the directory, with its only writer.
 #[derive(Debug)]

@@ -14,6 +14,7 @@ mod find_people;
 mod first_flight;
 mod groups;
 mod inbox;
+mod keys;
 mod profiles;
 mod quotas;
 mod stall;

@@ -3,16 +3,19 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rove_protocol::frame::RawFrame;
-use rove_protocol::ids::{RequestId, Seq, WriterId};
+use rove_protocol::ids::{ConversationId, RequestId, Seq, WriterId};
 use rove_protocol::message::{
-    AccountRef, AnswerRequest, Block, Body as _, ChangeMembers, ChangeSettings, Confirm, ConversationDown,
-    CreateDirect, CreateGroup, CreateGroupWith, Delivered, Fence, Fetch, FetchDown, FetchRelated, FindAccounts,
-    FindPeople, GetAccounts, GetConversation, GetPrivacy, GetProfiles, GetThreads, HandleRef, Join, Mark,
-    MarkDelivered, MarkThread, MemberChange, Message as _, NewTokens, Open, PreviewLink, RegisterPush, Report, Request,
-    Search, SetPreferences, SetPrivacy, SetProfile, Watch,
+    AccountRef, AnswerRequest, Block, Body as _, ChangeMembers, ChangeSettings, ClaimKeys, Commit, CommitInfo,
+    CommitPart, CommitRecord, Confirm, ConversationDown, CreateDirect, CreateGroup, CreateGroupWith, Delivered, Fence,
+    Fetch, FetchCommit, FetchDown, FetchRelated, FindAccounts, FindPeople, FindWelcome, GetAccounts, GetArchive,
+    GetConversation, GetKeys, GetPrivacy, GetProfiles, GetRoster, GetThreads, GetVault, HandleRef, Join, Mark,
+    MarkDelivered, MarkThread, MarkVault, MemberChange, Message as _, NewTokens, Open, PreviewLink, PutArchive,
+    PutKeys, PutVault, RegisterPush, Report, ReportWith, Request, Search, SetPreferences, SetPrivacy, SetProfile,
+    Watch,
 };
 use rove_protocol::registry::{
     Anchor, ErrorCode, FrameType, Method, PushService, ReportReason, RequestAnswer, Role, Setting, StreamType,
+    VaultStage,
 };
 use rove_protocol::transport::{Connection as _, SendStream as _};
 use rove_protocol::wire::put_varint;
@@ -38,6 +41,8 @@ pub(super) enum Needs {
     History,
     /// To be a member now.
     Membership,
+    /// To be a member of an encrypted conversation. Those of the cast are not encrypted.
+    Encryption,
     /// To be a member that may do more than read.
     Role,
 }
@@ -58,11 +63,19 @@ impl Call {
 
     pub(super) fn needs(self) -> Needs {
         match self {
-            Self::Method(Method::CreateDirect | Method::CreateGroup | Method::CreateGroupWith | Method::Block) => {
-                Needs::Peer
-            }
-            Self::Method(Method::GetConversation | Method::Report | Method::SetPreferences)
+            Self::Method(
+                Method::CreateDirect | Method::CreateGroup | Method::CreateGroupWith | Method::Block | Method::GetKeys,
+            ) => Needs::Peer,
+            Self::Method(
+                Method::GetConversation
+                | Method::FetchCommit
+                | Method::FindWelcome
+                | Method::Report
+                | Method::ReportWith
+                | Method::SetPreferences,
+            )
             | Self::Frame(FrameType::Open | FrameType::Fetch | FrameType::FetchRelated) => Needs::History,
+            Self::Method(Method::GetRoster | Method::ClaimKeys | Method::Commit) => Needs::Encryption,
             Self::Method(Method::ChangeMembers | Method::ChangeSettings) | Self::Frame(FrameType::Post) => Needs::Role,
             Self::Method(
                 Method::Join | Method::PreviewLink | Method::MarkThread | Method::AnswerRequest | Method::FindPeople,
@@ -161,6 +174,13 @@ fn fresh() -> [u8; 16] {
     bytes
 }
 
+/// Returns the only part of a first commit.
+fn whole_commit(conversation: ConversationId) -> CommitPart {
+    let info = CommitInfo::new(0, fresh(), true, Vec::new().into(), bytes::Bytes::new());
+    let commit = Commit::new(conversation, 1, 0, CommitRecord::new(info, bytes::Bytes::new())).encode_body();
+    CommitPart::new(0, commit.len().try_into().unwrap(), commit.into())
+}
+
 impl Cast {
     /// Returns the body of a request. Where a change is possible, the caller tries to become an
     /// owner.
@@ -192,6 +212,10 @@ impl Cast {
                 let (events, reason, comment) = (Vec::new().into(), ReportReason::Spam, String::new());
                 Report { conversation, account, events, reason, comment }.encode_body()
             }
+            Method::ReportWith => {
+                let (events, copies) = (Vec::new().into(), Vec::new().into());
+                ReportWith::new(conversation, account, events, ReportReason::Spam, String::new(), copies).encode_body()
+            }
             Method::ChangeSettings => {
                 ChangeSettings { conversation, changes: vec![Setting::Title.to_text("Mine")].into() }.encode_body()
             }
@@ -209,6 +233,19 @@ impl Cast {
                 let conversations = vec![Delivered::new(conversation, Seq(1))].into();
                 MarkDelivered::new(conversations).encode_body()
             }
+            // The calls come in the order of their numbers, so each finds what the one before has stored.
+            Method::PutVault => PutVault::new([1; 16], true, false, 0, 0, "vault".into()).encode_body(),
+            Method::GetVault => GetVault::new(Some([1; 16])).encode_body(),
+            Method::MarkVault => MarkVault::new(Some([2; 16]), VaultStage::Ended).encode_body(),
+            Method::PutArchive => PutArchive::new(true, 1, 0, "part".into()).encode_body(),
+            Method::GetArchive => GetArchive::new(1, 0).encode_body(),
+            Method::PutKeys => PutKeys::new([1; 32], None, [2; 32], 1, Vec::new().into(), "key".into()).encode_body(),
+            Method::GetKeys => GetKeys::new(account).encode_body(),
+            Method::ClaimKeys => ClaimKeys::new(conversation, Vec::new().into()).encode_body(),
+            Method::GetRoster => GetRoster::new(conversation, caller).encode_body(),
+            Method::Commit => whole_commit(conversation).encode_body(),
+            Method::FetchCommit => FetchCommit::new(conversation, Seq(0), Seq(9), 0).encode_body(),
+            Method::FindWelcome => FindWelcome::new(conversation).encode_body(),
             Method::SetPrivacy => SetPrivacy::default().encode_body(),
             Method::GetPrivacy => GetPrivacy {}.encode_body(),
             Method::NewTokens => NewTokens::default().encode_body(),

@@ -7,6 +7,7 @@
 //! - [`expired`] and [`due_ms`] are the schedule.
 
 mod chunks;
+mod keys;
 mod reconcile;
 #[cfg(test)]
 mod tests;

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::ids::{AccountId, DeviceId, PartitionId, Seq};
 
+use super::keys::reconcile_keys;
 use crate::apply_version::FIRST;
 use crate::command::Gate;
 use crate::conversation::{ReadError, read};
@@ -67,14 +68,19 @@ pub fn reconcile(
                     known.suspended_in += u16::from(suspends);
                     known.newest = known.newest.max((number, suspends));
                 }
-                Gate::ApplyVersion(_) => {}
+                Gate::ApplyVersion(_) | Gate::Leaves { .. } => {}
             }
         })?;
     }
 
     let mut gates =
         Vec::from_iter((lowest_version < meta.apply_version).then_some(Gate::ApplyVersion(meta.apply_version)));
+    let mut lost_leaves = Vec::new();
     for (device, count) in revoked_in {
+        if let Some(leaf) = directory.leaf(device)? {
+            directory.remove_leaf(device)?;
+            lost_leaves.push(leaf.account);
+        }
         meta.last_device = meta.last_device.max(device.0);
         revoke(directory, device, meta.time_ms)?;
         gates.extend((count < partitions).then_some(Gate::DeviceRevoked(device)));
@@ -103,7 +109,7 @@ pub fn reconcile(
         last_gate += 1;
         directory.put_outbox(&OutboxRow { number: last_gate, gate })?;
     }
-    meta.last_gate = last_gate;
+    meta.last_gate = reconcile_keys(directory, state, partitions, &lost_leaves, last_gate)?;
     Ok(directory.put_meta(&meta)?)
 }
 

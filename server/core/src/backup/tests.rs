@@ -14,7 +14,8 @@ use crate::apply_version::ApplyVersions;
 use crate::command::{Actor, Batch, ConversationCommand, ConversationOutcome, Effect, Envelope, Gate, Origin};
 use crate::conversation::{PartitionMachine, partition_range};
 use crate::directory::{
-    AccountRow, AccountState, DeviceRow, Digest, DirectoryRead as _, DirectoryTx as _, MemoryDirectory, Meta, OutboxRow,
+    AccountRow, AccountState, DeviceRow, Digest, DirectoryRead as _, DirectoryTx as _, IdentityKeyRow, LeafRow,
+    MemoryDirectory, Meta, OutboxRow,
 };
 use crate::raft::Committed;
 use crate::store::{MemoryStore, StateRead, StateStore as _};
@@ -228,6 +229,46 @@ fn directory(state: AccountState) -> MemoryDirectory {
 fn reconciled(rows: &mut MemoryDirectory, blocked: &Blocked, state: &State) -> Vec<(u64, Gate)> {
     reconcile(rows, blocked, &state.store, 2).unwrap();
     rows.outbox(10).unwrap().into_iter().map(|row| (row.number, row.gate)).collect()
+}
+
+/// Returns a directory in which Alice's device has a leaf, which gate 4 has announced.
+fn directory_with_keys() -> MemoryDirectory {
+    let (mut rows, Actor { account, device }) = (directory(AccountState::Active), ALICE);
+    rows.put_identity_key(&IdentityKeyRow { account, key: [1; 32], gate: 4 }).unwrap();
+    rows.put_leaf(&LeafRow { device, account, key: [2; 32], batch: 1, packages: 1, put_ms: 0 }).unwrap();
+    rows.put_key_packages(device, &["last".into(), "once".into()]).unwrap();
+    rows
+}
+
+#[test]
+fn leaves_are_announced_again_unless_all_partitions_have_their_gate() {
+    let leaves = |has_any| Gate::Leaves { account: ALICE.account, has_any };
+    for (numbers, wanted) in
+        [([4, 4], None), ([4, 3], Some(6)), ([0, 4], Some(6)), ([0, 0], Some(6)), ([9, 9], Some(10))]
+    {
+        let (mut state, mut rows) = (State::raised(), directory_with_keys());
+        for (partition, number) in [ONE, TWO].into_iter().zip(numbers) {
+            state.gate(partition, number, leaves(true));
+        }
+        let gates = reconciled(&mut rows, &Blocked::default(), &state);
+        assert_eq!(gates, Vec::from_iter(wanted.map(|number| (number, leaves(true)))), "{numbers:?}");
+        assert_eq!(rows.identity_key(ALICE.account).unwrap().unwrap().gate, wanted.unwrap_or(4));
+        let packages = [0, 1].map(|slot| rows.key_package(ALICE.device, slot).unwrap());
+        assert_eq!((rows.leaf(ALICE.device).unwrap().unwrap().packages, packages), (0, [Some("last".into()), None]));
+    }
+}
+
+#[test]
+fn a_directory_that_is_older_than_the_partitions_takes_leaves_back() {
+    let (mut state, mut rows, bob) = (State::raised(), directory_with_keys(), AccountId(2));
+    for partition in [ONE, TWO] {
+        state.gate(partition, 4, Gate::Leaves { account: ALICE.account, has_any: true });
+        state.gate(partition, 7, Gate::DeviceRevoked(ALICE.device));
+        state.gate(partition, 8, Gate::Leaves { account: bob, has_any: true });
+    }
+    let none = |account| Gate::Leaves { account, has_any: false };
+    assert_eq!(reconciled(&mut rows, &Blocked::default(), &state), [(9, none(ALICE.account)), (10, none(bob))]);
+    assert_eq!((rows.leaf(ALICE.device).unwrap(), rows.meta().unwrap().last_gate), (None, 10));
 }
 
 #[test]

@@ -56,7 +56,9 @@ impl ConversationRow {
             return false;
         }
         let deletions = if kind == EventKind::Deletion { limits::REQUEST_EVENTS } else { 0 };
-        let is_full = self.head.0 > limits::REQUEST_EVENTS + deletions;
+        // The switch to encryption and the commits have limits of their own.
+        let of_keys = self.encryption().map_or(0, |encryption| 1 + encryption.commits);
+        let is_full = self.head.0 > limits::REQUEST_EVENTS + deletions + of_keys;
         self.is_blocked_by(account) || (is_full && self.asker() == Some(account))
     }
 }
@@ -143,6 +145,9 @@ impl<S: StateRead> Applier<'_, S> {
         let new = if row.member_count == 0 { Role::Owner } else { role };
         let counts = (row.member_count + 1, row.owner_count + u32::from(new == Role::Owner));
         let end = End::of(row);
+        if let Some(code) = self.join_refusal(id, counts.0, [account])? {
+            return Ok(failed(code));
+        }
         self.commit_changes(
             account,
             id,

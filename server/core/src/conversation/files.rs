@@ -212,7 +212,7 @@ impl<S: StateRead> Applier<'_, S> {
         Ok(())
     }
 
-    fn uncached<R: Row>(&self, key: &[u8]) -> Result<Option<R>, ReadError> {
+    pub(super) fn uncached<R: Row>(&self, key: &[u8]) -> Result<Option<R>, ReadError> {
         self.appended_row(key)?.map(|row| R::decode(&row)).transpose()
     }
 

@@ -233,7 +233,7 @@ impl<S: StateRead> Applier<'_, S> {
         let parent = parent.filter(|seq| member.is_some_and(|member| member.may_see(*seq)));
         // `post` would record a refusal, and a later run would get it again.
         let row = self.conversation(id)?;
-        let may_post = row.allows(Right::Post, role) && !row.lacks_consent(author, post.kind);
+        let may_post = row.allows(Right::Post, role) && !row.lacks_consent(author, post.kind) && !row.is_encrypted();
         let age_ms = self.row.last_time_ms.saturating_sub(time_ms);
         if self.imported_seq(id, writer)?.is_some() {
             imported.repeated += 1;

@@ -4,7 +4,7 @@
 //! length, so keys have the same order as the ids and numbers in them.
 
 use rove_protocol::file::FileHash;
-use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, Seq, WriterId};
 
 use crate::command::{Expiry, Gate};
 
@@ -32,6 +32,14 @@ mod table {
     pub(super) const FREED: u8 = 20;
     pub(super) const ERASED: u8 = 21;
     pub(super) const GUESTS: u8 = 22;
+    pub(super) const LEAVES: u8 = 23;
+    pub(super) const ROSTER: u8 = 24;
+    pub(super) const COMMIT: u8 = 25;
+    pub(super) const COMMIT_PART: u8 = 26;
+    pub(super) const WELCOME: u8 = 27;
+    pub(super) const VAULT: u8 = 28;
+    pub(super) const VAULT_END: u8 = 29;
+    pub(super) const ARCHIVE: u8 = 30;
 }
 
 fn key(partition: PartitionId, table: u8, parts: &[&[u8]]) -> Vec<u8> {
@@ -254,6 +262,49 @@ pub(crate) fn reports(partition: PartitionId) -> (Vec<u8>, Vec<u8>) {
     (key(partition, table::REPORT, &[]), key(partition, table::REPORT + 1, &[]))
 }
 
+pub(crate) fn leaves(partition: PartitionId, account: AccountId) -> Vec<u8> {
+    key(partition, table::LEAVES, &[&account.0.to_be_bytes()])
+}
+
+pub(crate) fn all_leaves(partition: PartitionId) -> (Vec<u8>, Vec<u8>) {
+    (key(partition, table::LEAVES, &[]), key(partition, table::LEAVES + 1, &[]))
+}
+
+pub(crate) fn roster(partition: PartitionId, id: ConversationId) -> Vec<u8> {
+    key(partition, table::ROSTER, &[&id.0])
+}
+
+pub(crate) fn commit(partition: PartitionId, id: ConversationId, seq: Seq) -> Vec<u8> {
+    key(partition, table::COMMIT, &[&id.0, &seq.0.to_be_bytes()])
+}
+
+/// Returns the key of a part of a commit's record for welcomed devices, or of that for the others.
+pub(crate) fn commit_part(partition: PartitionId, id: ConversationId, seq: Seq, welcome: bool, part: usize) -> Vec<u8> {
+    let place = [u8::from(welcome), u8::try_from(part).unwrap_or(u8::MAX)];
+    key(partition, table::COMMIT_PART, &[&id.0, &seq.0.to_be_bytes(), &place])
+}
+
+pub(crate) fn welcome(partition: PartitionId, id: ConversationId, device: DeviceId, seq: Seq) -> Vec<u8> {
+    key(partition, table::WELCOME, &[&id.0, &device.0.to_be_bytes(), &seq.0.to_be_bytes()])
+}
+
+pub(crate) fn vaults(partition: PartitionId, account: AccountId) -> Vec<u8> {
+    key(partition, table::VAULT, &[&account.0.to_be_bytes()])
+}
+
+pub(crate) fn sealed_vault(partition: PartitionId, account: AccountId, is_lasting: bool) -> Vec<u8> {
+    key(partition, table::VAULT, &[&account.0.to_be_bytes(), &[u8::from(is_lasting)]])
+}
+
+/// Returns the key which records when a vault or an upload of the account expires.
+pub(crate) fn vault_end(partition: PartitionId, time_ms: u64, account: AccountId) -> Vec<u8> {
+    key(partition, table::VAULT_END, &[&time_ms.to_be_bytes(), &account.0.to_be_bytes()])
+}
+
+pub(crate) fn archive_part(partition: PartitionId, account: AccountId, archive: u64, index: u32) -> Vec<u8> {
+    key(partition, table::ARCHIVE, &[&account.0.to_be_bytes(), &archive.to_be_bytes(), &index.to_be_bytes()])
+}
+
 /// The subject of a gate: [`GATE_DEVICE`] or [`GATE_ACCOUNT`], and the id.
 pub(crate) type GateSubject = (u8, u64);
 
@@ -270,14 +321,14 @@ pub(crate) fn subject_of_gate(key: &[u8]) -> Option<GateSubject> {
     Some((*rest.last()?, u64::from_be_bytes(*number)))
 }
 
-/// Returns the subject of a gate, and whether the gate blocks it. `None` if the gate has no
-/// subject.
+/// Returns the subject of a gate, and whether the gate blocks it. `None` for the kinds of
+/// gates that block nothing.
 pub(crate) fn gate_subject(gate: &Gate) -> Option<(GateSubject, bool)> {
     match gate {
         Gate::DeviceRevoked(device) => Some(((GATE_DEVICE, device.0), true)),
         Gate::AccountSuspended(account) => Some(((GATE_ACCOUNT, account.0), true)),
         Gate::AccountRestored(account) => Some(((GATE_ACCOUNT, account.0), false)),
-        Gate::ApplyVersion(_) => None,
+        Gate::ApplyVersion(_) | Gate::Leaves { .. } => None,
     }
 }
 

@@ -63,6 +63,9 @@ impl<S: StateRead> Applier<'_, S> {
         if row.member_count >= limits::MEMBERS {
             return Ok(failed(ErrorCode::TooManyMembers));
         }
+        if let Some(code) = self.join_refusal(id, row.member_count + 1, [account])? {
+            return Ok(failed(code));
+        }
         if asks && row.asking.len() >= limits::ASKING {
             return Ok(failed(ErrorCode::LimitExceeded));
         }

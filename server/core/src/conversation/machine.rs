@@ -11,6 +11,7 @@ use rove_protocol::registry::{ErrorCode, EventKind};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::cache::Cache;
+use super::encryption::Rosters;
 use super::gates::Gates;
 use super::keys::{self, GateSubject};
 use super::rows::event::EventRow;
@@ -54,6 +55,7 @@ pub(super) struct Rows {
     pub(super) members: Cache<(ConversationId, AccountId)>,
     pub(super) writers: Cache<(ConversationId, WriterId)>,
     pub(super) gates: Gates,
+    pub(super) rosters: Rosters,
     /// Rows of this round without a cache, such as events and memberships. An empty value deletes
     /// the row.
     pub(super) appended: BTreeMap<Bytes, Bytes>,
@@ -83,6 +85,7 @@ impl PartitionMachine {
             members: Cache::default(),
             writers: Cache::default(),
             gates: Gates::default(),
+            rosters: Rosters::default(),
             appended: BTreeMap::new(),
         };
         Ok(Self { versions, row, changed: false, failed: false, rows })
@@ -170,8 +173,8 @@ impl PartitionMachine {
             let batch = BatchRef::decode(data).map_err(unreadable)?;
             self.row.last_time_ms = self.row.last_time_ms.max(batch.time_ms.min(LAST_TIME_MS));
             hash.time(self.row.last_time_ms);
-            let (versions, rows, row) = (self.versions, &mut self.rows, &mut self.row);
-            let mut applier = Applier { store, versions, rows, row, hash: &mut hash, effects, keep_s: None };
+            let (versions, rows, row, entry_ms) = (self.versions, &mut self.rows, &mut self.row, batch.time_ms);
+            let mut applier = Applier { store, versions, rows, row, hash: &mut hash, effects, entry_ms, keep_s: None };
             for envelope in batch.commands {
                 let command = ConversationCommand::decode(envelope.command).map_err(unreadable)?;
                 applier.command(envelope.origin, command)?;
@@ -216,6 +219,8 @@ pub(super) struct Applier<'a, S> {
     pub(super) row: &'a mut PartitionRow,
     pub(super) hash: &'a mut ChangeHash,
     pub(super) effects: &'a mut Vec<Effect>,
+    /// The time of the entry. Unlike that of the partition, it recovers from a clock that was ahead.
+    pub(super) entry_ms: u64,
     /// The limit of the present command for the life of its messages.
     pub(super) keep_s: Option<u64>,
 }
@@ -264,9 +269,10 @@ impl<S: StateRead> Applier<'_, S> {
             command => (None, command),
         };
         self.keep_s = keep_s;
-        let (shared, command) = match command {
-            ConversationCommand::WithHistory { command } => (self.yet_to_create(&command)?, *command),
-            command => (None, command),
+        let (shared, encrypts, command) = match command {
+            ConversationCommand::WithHistory { command } => (self.yet_to_create(&command)?, false, *command),
+            ConversationCommand::Encrypted { command } => (None, true, *command),
+            command => (None, false, command),
         };
         let (strangers, command) = match command {
             ConversationCommand::Ask { strangers, command } => (Some(strangers), *command),
@@ -276,7 +282,7 @@ impl<S: StateRead> Applier<'_, S> {
             ConversationCommand::WithFiles { check, command } => (Some(check), *command),
             command => (None, command),
         };
-        let outcome = self.outcome(command, strangers.as_deref(), check)?;
+        let outcome = self.outcome(command, strangers.as_deref(), check, encrypts)?;
         shared.map(|id| self.share_from_creation(id)).transpose()?;
         self.answer_to(origin, outcome);
         Ok(())
@@ -287,6 +293,7 @@ impl<S: StateRead> Applier<'_, S> {
         command: ConversationCommand,
         strangers: Option<&[AccountId]>,
         check: Option<FileCheck>,
+        encrypts: bool,
     ) -> Result<ConversationOutcome, ApplyError> {
         Ok(match command {
             ConversationCommand::Post { conversation, actor, writer, post } => {
@@ -304,7 +311,7 @@ impl<S: StateRead> Applier<'_, S> {
             }
             ConversationCommand::CreateDirect { actor, peer } => self.create_direct(actor, peer, strangers)?,
             ConversationCommand::CreateGroup { actor, nonce, title, members } => {
-                self.create_group(actor, nonce, title, members, strangers)?
+                self.create_group(actor, nonce, title, members, strangers, encrypts)?
             }
             ConversationCommand::ChangeMembers { actor, conversation, changes } => {
                 self.change_members(actor, conversation, changes, strangers)?
@@ -313,6 +320,9 @@ impl<S: StateRead> Applier<'_, S> {
                 self.mark_read(conversation, account, read)?
             }
             ConversationCommand::Gate { gate: Gate::ApplyVersion(version), .. } => self.raise(version)?,
+            ConversationCommand::Gate { number, gate: Gate::Leaves { account, has_any } } => {
+                self.stamp_leaves(number, account, has_any)?
+            }
             ConversationCommand::Gate { number, gate } => self.gate(number, &gate)?,
             ConversationCommand::SetPreferences { conversation, account, preferences } => {
                 self.set_preferences(conversation, account, preferences)?
@@ -321,12 +331,16 @@ impl<S: StateRead> Applier<'_, S> {
             // The commands that wrap another one come only in the order of `command`.
             ConversationCommand::Limited { .. }
             | ConversationCommand::WithHistory { .. }
+            | ConversationCommand::Encrypted { .. }
             | ConversationCommand::Ask { .. }
             | ConversationCommand::WithFiles { .. } => failed(ErrorCode::InvalidArgument),
             ConversationCommand::Answer { actor, conversation, accept } => self.answer(actor, conversation, accept)?,
             ConversationCommand::Block { actor, peer, blocked } => self.block(actor, peer, blocked)?,
             ConversationCommand::Report { actor, conversation, account, seqs, reason, comment } => {
-                self.report(actor, conversation, account, &seqs, (reason, comment))?
+                self.report(actor, conversation, account, (&seqs, &[]), (reason, comment))?
+            }
+            ConversationCommand::ReportWith { actor, conversation, account, seqs, reason, comment, copies } => {
+                self.report(actor, conversation, account, (&seqs, &copies), (reason, comment))?
             }
             ConversationCommand::ChangeSettings { actor, conversation, changes } => {
                 self.change_settings(actor, conversation, &changes, check)?
@@ -335,9 +349,11 @@ impl<S: StateRead> Applier<'_, S> {
             ConversationCommand::MarkThread { conversation, account, thread, read, follow } => {
                 self.mark_thread(conversation, account, thread, read, follow)?
             }
+            ConversationCommand::Commit { actor, conversation, commit } => self.commit(actor, conversation, commit)?,
             ConversationCommand::Expire { due } => self.expire(&due)?,
             ConversationCommand::Purge { before_ms, events } => self.purge(before_ms, &events)?,
             ConversationCommand::Import { import, readers } => self.import(*import, &readers, check)?,
+            ConversationCommand::Vault { actor, change } => self.change_vault(actor, change)?,
             ConversationCommand::CloseReport { report } => self.close_report(report)?,
             ConversationCommand::SetPrivacy { actor, presence, activity } => {
                 self.set_privacy(actor, presence, activity)?

@@ -113,13 +113,18 @@ impl<S: StateRead> Applier<'_, S> {
         title: String,
         members: Vec<(AccountId, Role)>,
         strangers: Option<&[AccountId]>,
+        encrypts: bool,
     ) -> Result<ConversationOutcome, ReadError> {
         if self.is_actor_blocked(actor)? {
             return Ok(failed(ErrorCode::Revoked));
         }
         let id = ConversationId::group(actor.account, nonce);
         let partition = self.rows.partition;
-        if self.rows.conversations.get(self.store, partition, id)?.is_some() {
+        if let Some(row) = self.rows.conversations.get(self.store, partition, id)? {
+            // The caller must not take a plain group for the encrypted one that it wants.
+            if encrypts && !row.is_encrypted() {
+                return Ok(failed(ErrorCode::InvalidArgument));
+            }
             let member = self.rows.members.get(self.store, partition, (id, actor.account))?;
             let found = member.is_some_and(MemberRow::is_member);
             return Ok(if found { ConversationOutcome::Conversation(id) } else { failed(ErrorCode::Forbidden) });
@@ -134,13 +139,20 @@ impl<S: StateRead> Applier<'_, S> {
         if !is_account(actor.account) || title.len() > limits::TITLE || !members.iter().all(sound) {
             return Ok(failed(ErrorCode::InvalidArgument));
         }
+        if encrypts && let Some(code) = self.entry_refusal(count(&members, |_| true) + 1, seen)? {
+            return Ok(failed(code));
+        }
         let mut all = Vec::with_capacity(members.len() + 1);
         all.push((actor.account, Role::Owner));
         let is_stranger = |(account, _): &(AccountId, Role)| strangers.is_some_and(|all| all.contains(account));
         let (invited, known): (Vec<_>, Vec<_>) = members.into_iter().partition(is_stranger);
         all.extend(known);
         let row = ConversationRow { title, ..ConversationRow::empty(ConversationKind::Group, [AccountId(0); 2]) };
+        let accounts = all.iter().map(|(account, _)| *account).collect();
         self.create(id, actor.account, row, all)?;
+        if encrypts {
+            self.encrypt(id, accounts)?;
+        }
         for member in invited {
             self.invite(id, actor.account, member)?;
         }
@@ -244,6 +256,10 @@ impl<S: StateRead> Applier<'_, S> {
         if members > limits::MEMBERS {
             return Ok(failed(ErrorCode::TooManyMembers));
         }
+        let added = effective.iter().filter(|change| change.old == Role::None).map(|change| change.account);
+        if let Some(code) = self.join_refusal(id, members, added.chain(invited.iter().map(|(account, _)| *account)))? {
+            return Ok(failed(code));
+        }
         for member in invited {
             self.invite(id, actor.account, member)?;
         }
@@ -312,6 +328,7 @@ impl<S: StateRead> Applier<'_, S> {
         for change in changes {
             self.commit_change(id, seq, end.messages, change)?;
         }
+        self.change_roster(id, changes)?;
         self.effects.push(Effect::Members { conversation: id, changes: roles });
         if members == 0 { self.remove_picture(id) } else { Ok(()) }
     }

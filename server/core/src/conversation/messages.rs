@@ -135,7 +135,7 @@ impl<S: StateRead> Applier<'_, S> {
         Ok(())
     }
 
-    fn put_expiry(&mut self, expiry: Expiry) {
+    pub(super) fn put_expiry(&mut self, expiry: Expiry) {
         self.append_row(keys::expiry(self.rows.partition, expiry), ExpiryRow.encode(self.row.apply_version));
     }
 
@@ -170,6 +170,8 @@ impl<S: StateRead> Applier<'_, S> {
             let event = decoded(&row)?;
             if event.kind == EventKind::Reaction {
                 self.erase_reaction(conversation, &row, event);
+            } else if event.kind == EventKind::Commit {
+                self.prune_commit(conversation, seq)?;
             } else {
                 self.retract(conversation, seq)?;
                 self.erase(conversation, EventKind::Deletion, seq, seq)?;

@@ -7,12 +7,14 @@
 //! The commands are implemented in `post` (posts), `members` (conversations and their members),
 //! `marks` (read positions, mentions, preferences), `consent` (requests, invitations, blocks),
 //! `settings`, `links`, `messages` (`@everyone`, expiry), `edits` (their mentions), `threads`,
-//! `history` (for new members), `files`, `reports` and `purge`.
+//! `history` (for new members), `encryption`, `commits`, `files`, `reports` and `purge`.
 //! The edge reads the state through [`read`].
 
 mod cache;
+mod commits;
 mod consent;
 mod edits;
+mod encryption;
 mod erase;
 mod erase_account;
 mod files;
@@ -37,6 +39,7 @@ mod settings;
 mod tests;
 mod threads;
 mod unread;
+mod vaults;
 mod view;
 
 use crate::apply_version::CannotApply;
@@ -54,6 +57,7 @@ pub use rows::{
     ReportRow, Standing,
 };
 pub use services::{SERVICES, Services};
+pub use vaults::{archive_part, expired_vaults, vault};
 pub use view::View;
 
 /// The state cannot be read.

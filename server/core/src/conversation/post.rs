@@ -19,12 +19,13 @@ use rove_protocol::message::{Body, Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, Role};
 use rove_protocol::wire::varint_prefix;
 
+use super::encryption::needs_seal;
 use super::erase::decoded;
 use super::machine::{Applier, End, advance};
 use super::messages::Extras;
-use super::rows::{Digest, PAGE, Recorded, RecordedPost, ReferenceRow, Row, WriterPageRow, WriterRow};
+use super::rows::{Digest, Encryption, PAGE, Recorded, RecordedPost, ReferenceRow, Row, WriterPageRow, WriterRow};
 use super::{MemberRow, ReadError, keys, read};
-use crate::apply_version::{WITH_CHECKED_CONTENT, WITH_FILES, WITH_THREADS};
+use crate::apply_version::{WITH_CHECKED_CONTENT, WITH_ENCRYPTION, WITH_FILES, WITH_THREADS};
 use crate::command::{Actor, ConversationOutcome, FileCheck, PostedOutcome, RefusedOutcome};
 use crate::store::StateRead;
 
@@ -75,6 +76,7 @@ impl<S: StateRead> Applier<'_, S> {
         };
         let end = End::of(row);
         let lacks_consent = row.lacks_consent(actor.account, post.kind);
+        let encryption = row.encryption().filter(|_| needs_seal(post.kind));
         // The first post of the asked account accepts the request.
         let accepts = row.asker().is_some_and(|asker| asker != actor.account);
         let member = self.rows.members.get(self.store, self.rows.partition, (conversation, actor.account))?;
@@ -97,7 +99,7 @@ impl<S: StateRead> Applier<'_, S> {
 
         let refusal = if lacks_consent {
             Some(ErrorCode::Forbidden)
-        } else if let Some(code) = self.refusal(conversation, end.head, actor, &mut post)? {
+        } else if let Some(code) = self.refusal(conversation, end.head, actor, &mut post, encryption)? {
             Some(code)
         } else {
             self.file_refusal(conversation, actor.account, &post, check)?
@@ -187,13 +189,14 @@ impl<S: StateRead> Applier<'_, S> {
     }
 
     /// Returns the reason to reject the writer's next post permanently, or `None`. See also
-    /// [`Applier::admit`].
+    /// [`Applier::admit`]. `encryption` is given if the post must be sealed.
     fn refusal(
         &mut self,
         conversation: ConversationId,
         head: Seq,
         actor: Actor,
         post: &mut Post,
+        encryption: Option<Encryption>,
     ) -> Result<Option<ErrorCode>, ReadError> {
         if post.kind == EventKind::Void {
             return Ok(Some(ErrorCode::Cancelled));
@@ -213,7 +216,11 @@ impl<S: StateRead> Applier<'_, S> {
         if post.content_type == ContentType::Erased && self.row.apply_version >= WITH_CHECKED_CONTENT {
             return Ok(Some(ErrorCode::InvalidArgument));
         }
-        if post.body.len() > limits::BODY {
+        // Only a client's own store has notices, so a member must not forge one.
+        if post.content_type == ContentType::Notice && self.row.apply_version >= WITH_ENCRYPTION {
+            return Ok(Some(ErrorCode::InvalidArgument));
+        }
+        if post.body.len() > if encryption.is_some() { limits::SEALED_BODY } else { limits::BODY } {
             return Ok(Some(ErrorCode::BodyTooLarge));
         }
         // The author of a reply need not see the root, which `admit` checks.
@@ -224,6 +231,11 @@ impl<S: StateRead> Applier<'_, S> {
         let role = member.role;
         if let Some(code) = self.admit(conversation, (actor.account, role), post)? {
             return Ok(Some(code));
+        }
+        if let Some(encryption) = encryption
+            && !self.is_current(conversation, encryption, post)?
+        {
+            return Ok(Some(ErrorCode::WrongEpoch));
         }
         match refers {
             Refers::ToNothing => Ok(None),

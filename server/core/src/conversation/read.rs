@@ -2,6 +2,7 @@
 //! single moment if its store is a snapshot.
 
 mod backup;
+mod encryption;
 mod files;
 mod links;
 mod related;
@@ -22,6 +23,8 @@ use super::{ConversationRow, MemberRow, PartitionRow, PrivacyRow, ReadError, Rep
 use crate::store::StateRead;
 
 pub(crate) use backup::{Age, age, events_first, gates};
+pub(crate) use encryption::leaf_gates;
+pub use encryption::{fetch_commit, find_welcome, roster};
 pub use files::{HeldFile, file, files, may_upload, used, visible_file};
 pub use links::link_preview;
 pub use related::{edited, expired, follows, last_edit, related, thread_of, wanted_mentions};

@@ -7,6 +7,7 @@
 //! list of numbered fields. Later additions go there and need no third version.
 
 mod consent;
+mod encryption;
 mod erased;
 pub(crate) mod event;
 mod files;
@@ -18,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::consent::BlockRow;
 pub use self::consent::ReportRow;
+pub(crate) use self::encryption::{CommitPartRow, CommitRow, Encryption, LeavesRow, RosterRow, WelcomeRow};
 pub(crate) use self::erased::ErasedRow;
 pub use self::files::FileRow;
 pub(crate) use self::files::{FreedRow, UsedRow};
@@ -515,6 +517,11 @@ rows! {
     FreedRow: "freed",
     ErasedRow: "erased",
     GuestsRow: "guests",
+    LeavesRow: "leaves",
+    RosterRow: "roster",
+    CommitRow: "commit",
+    CommitPartRow: "commit part",
+    WelcomeRow: "welcome",
 }
 
 macro_rules! rows_with_a_second_version {

@@ -15,7 +15,7 @@ use super::erase::decoded;
 use super::machine::{Applier, End, advance, failed};
 use super::members::system_event;
 use super::{ConversationRow, MemberRow, ReadError, Standing};
-use crate::apply_version::{WITH_FILES, WITH_HISTORY, WITH_SETTINGS};
+use crate::apply_version::{WITH_ENCRYPTION, WITH_FILES, WITH_HISTORY, WITH_SETTINGS};
 use crate::command::{Actor, ConversationOutcome, FileCheck};
 use crate::store::StateRead;
 use crate::versioned::RowField;
@@ -38,7 +38,21 @@ impl ConversationRow {
         pins.retain(|pin| member.may_see(*pin));
         settings.set_pins(&pins);
         settings.set_shares_history(self.shares_history());
+        settings.set(self.encrypted_setting());
         settings
+    }
+
+    fn encrypted_setting(&self) -> Field {
+        if self.is_encrypted() { Setting::Encrypted.to(&true) } else { Setting::Encrypted.to_default() }
+    }
+
+    /// Returns whether a change agrees with the rules of encryption. It never ends, a group chooses
+    /// it at its creation, and new members of an encrypted group cannot open its history.
+    fn fits_encryption(&self, field: &Field, apply: u16) -> bool {
+        if is_encryption(Setting(field.id), apply) {
+            return field.value[..] == [1] && (self.is_encrypted() || self.kind == ConversationKind::Direct);
+        }
+        !self.is_encrypted() || field.id != Setting::History.0 || field.value.is_empty()
     }
 
     /// Returns the title that an account may see: for a former member, that of its departure.
@@ -58,6 +72,10 @@ impl ConversationRow {
     fn may_set(&self, account: AccountId, role: Role, field: &Field, apply: u16) -> bool {
         let setting = Setting(field.id);
         if self.kind == ConversationKind::Direct {
+            // The first message of a request can be encrypted too.
+            if is_encryption(setting, apply) {
+                return !self.is_blocked_by(account);
+            }
             let is_wanted = self.asker().is_none() && !self.is_blocked_by(account);
             return is_wanted && matches!(setting, Setting::Pin | Setting::Unpin | Setting::Keep);
         }
@@ -140,6 +158,11 @@ fn has_rule(setting: Setting, apply: u16) -> bool {
     matches!(setting, Setting::Topic | Setting::Pin | Setting::Link | Setting::Keep)
         || right_of(setting).is_some()
         || is_history(setting, apply)
+        || is_encryption(setting, apply)
+}
+
+fn is_encryption(setting: Setting, apply: u16) -> bool {
+    setting == Setting::Encrypted && apply >= WITH_ENCRYPTION
 }
 
 /// Earlier apply versions treat the setting like an unknown one.
@@ -172,12 +195,16 @@ impl<S: StateRead> Applier<'_, S> {
         if apply >= WITH_HISTORY {
             values.settings.set_shares_history(row.shares_history());
         }
+        if apply >= WITH_ENCRYPTION {
+            values.settings.set(row.encrypted_setting());
+        }
         let mut made = Vec::new();
         for field in changes.iter().map(Field::from) {
             if !row.may_set(actor.account, role, &field, apply) {
                 return Ok(failed(ErrorCode::Forbidden));
             }
-            if field.id == Setting::Pin.0 && !self.can_pin(id, actor.account, &field)? {
+            let is_wrong_pin = field.id == Setting::Pin.0 && !self.can_pin(id, actor.account, &field)?;
+            if is_wrong_pin || !row.fits_encryption(&field, apply) {
                 return Ok(failed(ErrorCode::InvalidArgument));
             }
             let before = values.clone();
@@ -187,11 +214,18 @@ impl<S: StateRead> Applier<'_, S> {
                 Err(code) => return Ok(failed(code)),
             }
         }
+        let encrypts = apply >= WITH_ENCRYPTION && values.settings.is_encrypted() && !row.is_encrypted();
+        if encrypts && let Some(code) = self.entry_refusal(row.member_count, row.peers)? {
+            return Ok(failed(code));
+        }
         if let Some(code) = self.replace_picture(id, actor.account, &values.settings, check)? {
             return Ok(failed(code));
         }
         if !made.is_empty() {
             self.commit_settings(actor.account, id, values, made)?;
+        }
+        if encrypts {
+            self.encrypt(id, row.peers.to_vec())?;
         }
         Ok(ConversationOutcome::Done)
     }

@@ -9,8 +9,10 @@
 )]
 
 mod closed;
+mod commits;
 mod consent;
 mod counts;
+mod encryption;
 mod erasing;
 mod fences;
 mod files;
@@ -31,3 +33,4 @@ mod settings;
 mod support;
 mod threads;
 mod unread;
+mod vaults;

@@ -3,12 +3,14 @@
 //! Commands are on disk. Variants and fields are only added at the end, and a change of meaning is
 //! a new variant.
 
+use bytes::Bytes;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use super::handle::Handle;
+use super::keys::NewKeys;
 use super::rows::{CodePurpose, Digest, LinkRow, PushTargetRow, StatusRow};
 use crate::cluster::membership::MemberMap;
 use crate::command::{Actor, CommandError, Origin};
@@ -225,6 +227,13 @@ pub enum DirectoryCommand {
     /// Replaces the invitations for new nodes. The outcomes are those of
     /// [`DirectoryCommand::ChangeMembers`]. Proposed only from apply version 9 on.
     ChangeInvitations { invitations: Invitations },
+    /// Registers the leaf of a device, and replaces its key packages. The outcome is
+    /// [`DirectoryOutcome::Gated`] until all partitions know the account's leaves, and
+    /// [`DirectoryOutcome::Done`] from then on.
+    PutKeys { actor: Actor, keys: Box<NewKeys> },
+    /// Takes a key package of each of the `devices` that belongs to one of the `members`. The
+    /// outcome is [`DirectoryOutcome::Claimed`].
+    ClaimKeys { actor: Actor, members: Vec<AccountId>, devices: Vec<DeviceId> },
 }
 
 impl DirectoryCommand {
@@ -268,6 +277,8 @@ impl DirectoryCommand {
             | Self::Link(_)
             | Self::SetProfile { .. }
             | Self::SetAvatar { .. }
+            | Self::PutKeys { .. }
+            | Self::ClaimKeys { .. }
             | Self::SetQuota { .. } => false,
         }
     }
@@ -278,7 +289,7 @@ impl DirectoryCommand {
 }
 
 /// The outcome of a command. Not on disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DirectoryOutcome {
     /// The device is signed in with the credentials of the command.
     SignedIn {
@@ -307,6 +318,11 @@ pub enum DirectoryOutcome {
     /// Nothing was changed, because the map of members is no longer the one that the command was
     /// made for. The caller must start again from the current map.
     Overtaken,
+    /// The key packages of a claim, and its time.
+    Claimed {
+        claimed_ms: u64,
+        keys: Vec<(DeviceId, Bytes)>,
+    },
 }
 
 /// A result of applying an entry, in order. The node acts on it after the transaction is committed.

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a test suite: a failed check panics")]
 
+mod keys;
+
 use bytes::Bytes;
 use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{AccountId, DeviceId, NodeId};
@@ -44,6 +46,9 @@ pub fn suite<S: DirectoryStore>(make: impl Fn() -> S) {
     avatars_are_replaced_removed_and_listed_in_pages(&mut make());
     the_last_restore_replaces_earlier_ones(&mut make());
     the_last_invitations_replace_earlier_ones(&mut make());
+    keys::identity_keys_are_listed_in_pages_and_forgotten(&mut make());
+    keys::leaves_are_listed_by_account_and_by_age(&mut make());
+    keys::key_packages_are_replaced_cut_and_removed_with_their_leaf(&mut make());
     numbers_above_the_range_of_i64_round_trip(&mut make());
     the_machine_has_the_same_results_as_in_memory(&mut make());
 }
@@ -287,6 +292,8 @@ fn the_oldest_rows_of_the_outbox_are_removed_first<S: DirectoryStore>(store: &mu
         Gate::AccountSuspended(AccountId(8)),
         Gate::AccountRestored(AccountId(8)),
         Gate::ApplyVersion(u16::MAX),
+        Gate::Leaves { account: AccountId(8), has_any: true },
+        Gate::Leaves { account: AccountId(8), has_any: false },
     ];
     let rows: Vec<OutboxRow> = gates.into_iter().zip(1..).map(|(gate, number)| OutboxRow { number, gate }).collect();
     write(store, |tx| {

@@ -2,6 +2,7 @@
 
 mod bots;
 mod deletion;
+mod keys;
 mod passwords;
 mod recorder;
 mod sign_in;
@@ -114,6 +115,8 @@ impl DirectoryMachine {
             let batch = Batch::decode(data).map_err(|source| DirectoryError::Entry { index, source })?;
             let keeps_latest = self.meta.apply_version < WITH_ENTRY_TIME;
             step.meta.time_ms = if keeps_latest { self.meta.time_ms.max(batch.time_ms) } else { batch.time_ms };
+            // A single entry with a wrong time must not remove leaves.
+            step.remove_stale_leaves(self.meta.time_ms.min(batch.time_ms))?;
             for envelope in &batch.commands {
                 let command = DirectoryCommand::decode(&envelope.command)
                     .map_err(|source| DirectoryError::Entry { index, source })?;
@@ -200,6 +203,8 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
                 Ok(_) => self.set_avatar(actor.account, avatar).map(|()| DirectoryOutcome::Done),
                 Err(code) => Ok(DirectoryOutcome::Failed(code)),
             },
+            DirectoryCommand::PutKeys { actor, keys } => self.put_keys(actor, *keys),
+            DirectoryCommand::ClaimKeys { actor, members, devices } => self.claim_keys(actor, &members, devices),
             DirectoryCommand::RegisterPush { target } => self.register_push(&target),
             DirectoryCommand::DropPush { device, digest } => {
                 let known = self.tx.push_target(device)?;
@@ -325,7 +330,8 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             self.tx.remove_push_target(device)?;
         }
         self.effects.push(DirectoryEffect::DeviceRevoked(device));
-        self.gate(Gate::DeviceRevoked(device))
+        let gated = self.gate(Gate::DeviceRevoked(device))?;
+        Ok(self.remove_leaf(device)?.unwrap_or(gated))
     }
 
     fn suspend(&mut self, account: AccountId) -> Result<DirectoryOutcome, DirectoryError> {

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 
 use super::error::DirectoryError;
+use super::keys::{IdentityKeyRow, LeafRow};
 use super::rows::{
     AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId,
     IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
@@ -32,6 +34,9 @@ pub struct MemoryDirectory {
     usage: BTreeMap<AccountId, UsageRow>,
     links: BTreeMap<Digest, LinkRow>,
     erasures: BTreeMap<AccountId, u64>,
+    identity_keys: BTreeMap<AccountId, IdentityKeyRow>,
+    leaves: BTreeMap<DeviceId, LeafRow>,
+    key_packages: BTreeMap<DeviceId, Vec<Bytes>>,
     members: Option<MemberMap>,
     invitations: Invitations,
     restore: Option<RestoreRow>,
@@ -120,6 +125,27 @@ impl DirectoryRead for MemoryDirectory {
     }
     fn invitations(&self) -> Result<Invitations, DirectoryError> {
         Ok(self.invitations.clone())
+    }
+    fn identity_key(&self, account: AccountId) -> Result<Option<IdentityKeyRow>, DirectoryError> {
+        Ok(self.identity_keys.get(&account).copied())
+    }
+    fn identity_keys(&self, after: AccountId, limit: usize) -> Result<Vec<IdentityKeyRow>, DirectoryError> {
+        Ok(self.identity_keys.values().filter(|row| row.account > after).take(limit).copied().collect())
+    }
+    fn leaf(&self, device: DeviceId) -> Result<Option<LeafRow>, DirectoryError> {
+        Ok(self.leaves.get(&device).copied())
+    }
+    fn leaves_of(&self, account: AccountId) -> Result<Vec<LeafRow>, DirectoryError> {
+        Ok(self.leaves.values().filter(|row| row.account == account).copied().collect())
+    }
+    fn stale_leaves(&self, before_ms: u64, limit: usize) -> Result<Vec<LeafRow>, DirectoryError> {
+        let mut stale: Vec<_> = self.leaves.values().filter(|row| row.put_ms < before_ms).copied().collect();
+        stale.sort_by_key(|row| row.put_ms);
+        stale.truncate(limit);
+        Ok(stale)
+    }
+    fn key_package(&self, device: DeviceId, slot: u32) -> Result<Option<Bytes>, DirectoryError> {
+        Ok(self.key_packages.get(&device).and_then(|slots| slots.get(slot as usize)).cloned())
     }
     fn restore(&self) -> Result<Option<RestoreRow>, DirectoryError> {
         Ok(self.restore)
@@ -224,6 +250,7 @@ impl DirectoryTx for MemoryDirectory {
         self.links.retain(|_, row| row.account != account);
         self.statuses.remove(&account);
         self.usage.remove(&account);
+        self.identity_keys.remove(&account);
         self.devices.values_mut().filter(|row| row.account == account).for_each(|row| row.name.clear());
         Ok(())
     }
@@ -233,6 +260,27 @@ impl DirectoryTx for MemoryDirectory {
     }
     fn put_invitations(&mut self, invitations: &Invitations) -> Result<(), DirectoryError> {
         self.invitations = invitations.clone();
+        Ok(())
+    }
+    fn put_identity_key(&mut self, row: &IdentityKeyRow) -> Result<(), DirectoryError> {
+        self.identity_keys.insert(row.account, *row);
+        Ok(())
+    }
+    fn put_leaf(&mut self, row: &LeafRow) -> Result<(), DirectoryError> {
+        self.leaves.insert(row.device, *row);
+        Ok(())
+    }
+    fn remove_leaf(&mut self, device: DeviceId) -> Result<(), DirectoryError> {
+        self.leaves.remove(&device);
+        self.key_packages.remove(&device);
+        Ok(())
+    }
+    fn put_key_packages(&mut self, device: DeviceId, slots: &[Bytes]) -> Result<(), DirectoryError> {
+        self.key_packages.insert(device, slots.to_vec());
+        Ok(())
+    }
+    fn remove_key_packages(&mut self, device: DeviceId, from: u32) -> Result<(), DirectoryError> {
+        self.key_packages.entry(device).and_modify(|slots| slots.truncate(from as usize));
         Ok(())
     }
     fn put_restore(&mut self, row: &RestoreRow) -> Result<(), DirectoryError> {

@@ -23,6 +23,7 @@ pub mod contract;
 mod error;
 mod handle;
 pub mod invitations;
+mod keys;
 mod machine;
 mod memory;
 mod rows;
@@ -31,6 +32,7 @@ mod store;
 pub use command::{Credentials, DirectoryCommand, DirectoryEffect, DirectoryOutcome, NewCode, NewDevice, NewToken};
 pub use error::DirectoryError;
 pub use handle::{Handle, HandleError, HandleLookup};
+pub use keys::{IdentityKeyRow, LeafRow, NewKeys, account_keys, claimed_keys, roster_page};
 pub use machine::DirectoryMachine;
 pub use memory::MemoryDirectory;
 pub use rows::{

@@ -1,9 +1,11 @@
 //! The interface between the directory and its store.
 
+use bytes::Bytes;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 
 use super::error::DirectoryError;
+use super::keys::{IdentityKeyRow, LeafRow};
 use super::rows::{
     AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId,
     IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
@@ -68,6 +70,15 @@ pub trait DirectoryRead {
     fn members(&self) -> Result<Option<MemberMap>, DirectoryError>;
     /// Returns the invitations for new nodes.
     fn invitations(&self) -> Result<Invitations, DirectoryError>;
+    fn identity_key(&self, account: AccountId) -> Result<Option<IdentityKeyRow>, DirectoryError>;
+    /// Returns the identity keys of the accounts after `after`, ascending, at most `limit`.
+    fn identity_keys(&self, after: AccountId, limit: usize) -> Result<Vec<IdentityKeyRow>, DirectoryError>;
+    fn leaf(&self, device: DeviceId) -> Result<Option<LeafRow>, DirectoryError>;
+    /// Returns the leaves of an account, by ascending device.
+    fn leaves_of(&self, account: AccountId) -> Result<Vec<LeafRow>, DirectoryError>;
+    /// Returns at most `limit` leaves with a batch from before a time: the oldest, then by device.
+    fn stale_leaves(&self, before_ms: u64, limit: usize) -> Result<Vec<LeafRow>, DirectoryError>;
+    fn key_package(&self, device: DeviceId, slot: u32) -> Result<Option<Bytes>, DirectoryError>;
     /// Returns the last restore from a backup, if there was one.
     fn restore(&self) -> Result<Option<RestoreRow>, DirectoryError>;
 }
@@ -97,10 +108,18 @@ pub trait DirectoryTx: DirectoryRead {
     fn purge_usage(&mut self, day: u64, limit: usize) -> Result<(), DirectoryError>;
     fn put_link(&mut self, row: &LinkRow) -> Result<(), DirectoryError>;
     fn set_erasure(&mut self, account: AccountId, at_ms: Option<u64>) -> Result<(), DirectoryError>;
-    /// Removes the codes, links, status and usage of an account, and the names of its devices.
+    /// Removes the codes, links, status, usage and identity key of an account, and its devices' names.
     fn forget(&mut self, account: AccountId) -> Result<(), DirectoryError>;
     fn put_members(&mut self, map: &MemberMap) -> Result<(), DirectoryError>;
     fn put_invitations(&mut self, invitations: &Invitations) -> Result<(), DirectoryError>;
+    fn put_identity_key(&mut self, row: &IdentityKeyRow) -> Result<(), DirectoryError>;
+    fn put_leaf(&mut self, row: &LeafRow) -> Result<(), DirectoryError>;
+    /// Removes a leaf with its key packages.
+    fn remove_leaf(&mut self, device: DeviceId) -> Result<(), DirectoryError>;
+    /// Replaces all key packages of a device. The first one gets slot 0.
+    fn put_key_packages(&mut self, device: DeviceId, slots: &[Bytes]) -> Result<(), DirectoryError>;
+    /// Removes the key packages of a device from a slot on.
+    fn remove_key_packages(&mut self, device: DeviceId, from: u32) -> Result<(), DirectoryError>;
     fn put_restore(&mut self, row: &RestoreRow) -> Result<(), DirectoryError>;
     /// Removes the rows of the outbox up to and including `number`.
     fn remove_outbox(&mut self, number: u64) -> Result<(), DirectoryError>;

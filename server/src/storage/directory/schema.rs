@@ -149,6 +149,28 @@ const ADDITIONS: &[&str] = &[
         one INTEGER PRIMARY KEY CHECK (one = 1),
         list BLOB NOT NULL
      ) STRICT;",
+    // The public keys of end-to-end encryption.
+    "CREATE TABLE IF NOT EXISTS identity_key (
+        account INTEGER PRIMARY KEY,
+        key BLOB NOT NULL,
+        gate INTEGER NOT NULL
+     ) STRICT;
+     CREATE TABLE IF NOT EXISTS leaf (
+        device INTEGER PRIMARY KEY,
+        account INTEGER NOT NULL,
+        key BLOB NOT NULL,
+        batch INTEGER NOT NULL,
+        packages INTEGER NOT NULL,
+        put_ms INTEGER NOT NULL
+     ) STRICT;
+     CREATE INDEX IF NOT EXISTS leaf_of_account ON leaf (account, device);
+     CREATE INDEX IF NOT EXISTS leaf_by_time ON leaf (put_ms, device);
+     CREATE TABLE IF NOT EXISTS key_package (
+        device INTEGER NOT NULL,
+        slot INTEGER NOT NULL,
+        bytes BLOB NOT NULL,
+        PRIMARY KEY (device, slot)
+     ) STRICT, WITHOUT ROWID;",
 ];
 
 /// Returns the schema version of the file and the newest known one. Rejects a file of a newer

@@ -4,14 +4,15 @@ mod write;
 
 use std::ops::Deref;
 
+use bytes::Bytes;
 use rove_core::backup::Blocked;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::command::Gate;
 use rove_core::directory::invitations::Invitations;
 use rove_core::directory::{
     AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, DirectoryError,
-    DirectoryRead, FamilyId, IdempotencyRow, LinkRow, Meta, OutboxRow, PushOptions, PushTargetRow, QuietHours,
-    RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
+    DirectoryRead, FamilyId, IdempotencyRow, IdentityKeyRow, LeafRow, LinkRow, Meta, OutboxRow, PushOptions,
+    PushTargetRow, QuietHours, RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
 };
 use rove_core::versioned::VersionedError;
 use rove_protocol::file::{FileHash, FileRef};
@@ -206,6 +207,21 @@ fn usage(row: &Row<'_>) -> rusqlite::Result<UsageRow> {
     })
 }
 
+fn identity_key(row: &Row<'_>) -> rusqlite::Result<IdentityKeyRow> {
+    Ok(IdentityKeyRow { account: AccountId(number(row, 0)?), key: row.get(1)?, gate: number(row, 2)? })
+}
+
+fn leaf(row: &Row<'_>) -> rusqlite::Result<LeafRow> {
+    Ok(LeafRow {
+        device: DeviceId(number(row, 0)?),
+        account: AccountId(number(row, 1)?),
+        key: row.get(2)?,
+        batch: number(row, 3)?,
+        packages: row.get(4)?,
+        put_ms: number(row, 5)?,
+    })
+}
+
 fn outbox(row: &Row<'_>) -> rusqlite::Result<OutboxRow> {
     let subject = number(row, 2)?;
     let gate = match row.get(1)? {
@@ -213,6 +229,7 @@ fn outbox(row: &Row<'_>) -> rusqlite::Result<OutboxRow> {
         2 => Gate::AccountSuspended(AccountId(subject)),
         3 => Gate::AccountRestored(AccountId(subject)),
         4 => Gate::ApplyVersion(row.get(2)?),
+        kind @ (5 | 6) => Gate::Leaves { account: AccountId(subject), has_any: kind == 6 },
         other => return Err(unknown(1, other)),
     };
     Ok(OutboxRow { number: number(row, 0)?, gate })
@@ -394,6 +411,33 @@ impl<C: Deref<Target = Connection>> DirectoryRead for DirectoryRows<C> {
         let bytes = self.one("SELECT list FROM invitations", [], |row| row.get::<_, Vec<u8>>(0))?;
         let corrupt = |error: VersionedError| DirectoryError::Corrupt(format!("invitations: {error}"));
         bytes.map_or(Ok(Invitations::default()), |bytes| Invitations::decode(&bytes).map_err(corrupt))
+    }
+
+    fn identity_key(&self, account: AccountId) -> Result<Option<IdentityKeyRow>, DirectoryError> {
+        self.one("SELECT * FROM identity_key WHERE account = ?1", [sql(account.0)], identity_key)
+    }
+
+    fn identity_keys(&self, after: AccountId, limit: usize) -> Result<Vec<IdentityKeyRow>, DirectoryError> {
+        let query = "SELECT * FROM identity_key WHERE account > ?1 ORDER BY account LIMIT ?2";
+        self.all(query, [sql(after.0), sql(limit as u64)], identity_key)
+    }
+
+    fn leaf(&self, device: DeviceId) -> Result<Option<LeafRow>, DirectoryError> {
+        self.one("SELECT * FROM leaf WHERE device = ?1", [sql(device.0)], leaf)
+    }
+
+    fn leaves_of(&self, account: AccountId) -> Result<Vec<LeafRow>, DirectoryError> {
+        self.all("SELECT * FROM leaf WHERE account = ?1 ORDER BY device", [sql(account.0)], leaf)
+    }
+
+    fn stale_leaves(&self, before_ms: u64, limit: usize) -> Result<Vec<LeafRow>, DirectoryError> {
+        let query = "SELECT * FROM leaf WHERE put_ms < ?1 ORDER BY put_ms, device LIMIT ?2";
+        self.all(query, [sql(before_ms), sql(limit as u64)], leaf)
+    }
+
+    fn key_package(&self, device: DeviceId, slot: u32) -> Result<Option<Bytes>, DirectoryError> {
+        let query = "SELECT bytes FROM key_package WHERE device = ?1 AND slot = ?2";
+        self.one(query, (sql(device.0), slot), |row| row.get::<_, Vec<u8>>(0).map(Bytes::from))
     }
 
     fn restore(&self) -> Result<Option<RestoreRow>, DirectoryError> {

@@ -1,5 +1,6 @@
 //! Computes the state hash of the directory. All changes pass through a [`Recorder`] to the store.
 
+use bytes::Bytes;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 use serde::Serialize;
@@ -8,6 +9,7 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::cluster::membership::MemberMap;
 use crate::directory::error::DirectoryError;
 use crate::directory::invitations::Invitations;
+use crate::directory::keys::{IdentityKeyRow, LeafRow};
 use crate::directory::rows::{
     AccessTokenRow, AccountFilter, AccountRow, CodePurpose, CodeRow, DeviceRow, Digest, FamilyId, IdempotencyRow,
     LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow, UsageRow,
@@ -51,6 +53,11 @@ enum Change {
     Avatar,
     Restore,
     Invitations,
+    IdentityKey,
+    Leaf,
+    RemoveLeaf,
+    KeyPackages,
+    RemoveKeyPackages,
 }
 
 impl<'a, T: DirectoryTx + ?Sized> Recorder<'a, T> {
@@ -153,6 +160,24 @@ impl<T: DirectoryTx + ?Sized> DirectoryRead for Recorder<'_, T> {
     fn invitations(&self) -> Result<Invitations, DirectoryError> {
         self.tx.invitations()
     }
+    fn identity_key(&self, account: AccountId) -> Result<Option<IdentityKeyRow>, DirectoryError> {
+        self.tx.identity_key(account)
+    }
+    fn identity_keys(&self, after: AccountId, limit: usize) -> Result<Vec<IdentityKeyRow>, DirectoryError> {
+        self.tx.identity_keys(after, limit)
+    }
+    fn leaf(&self, device: DeviceId) -> Result<Option<LeafRow>, DirectoryError> {
+        self.tx.leaf(device)
+    }
+    fn leaves_of(&self, account: AccountId) -> Result<Vec<LeafRow>, DirectoryError> {
+        self.tx.leaves_of(account)
+    }
+    fn stale_leaves(&self, before_ms: u64, limit: usize) -> Result<Vec<LeafRow>, DirectoryError> {
+        self.tx.stale_leaves(before_ms, limit)
+    }
+    fn key_package(&self, device: DeviceId, slot: u32) -> Result<Option<Bytes>, DirectoryError> {
+        self.tx.key_package(device, slot)
+    }
     fn restore(&self) -> Result<Option<RestoreRow>, DirectoryError> {
         self.tx.restore()
     }
@@ -241,6 +266,26 @@ impl<T: DirectoryTx + ?Sized> DirectoryTx for Recorder<'_, T> {
     fn put_invitations(&mut self, invitations: &Invitations) -> Result<(), DirectoryError> {
         self.fold(Change::Invitations, invitations)?;
         self.tx.put_invitations(invitations)
+    }
+    fn put_identity_key(&mut self, row: &IdentityKeyRow) -> Result<(), DirectoryError> {
+        self.fold(Change::IdentityKey, row)?;
+        self.tx.put_identity_key(row)
+    }
+    fn put_leaf(&mut self, row: &LeafRow) -> Result<(), DirectoryError> {
+        self.fold(Change::Leaf, row)?;
+        self.tx.put_leaf(row)
+    }
+    fn remove_leaf(&mut self, device: DeviceId) -> Result<(), DirectoryError> {
+        self.fold(Change::RemoveLeaf, &device)?;
+        self.tx.remove_leaf(device)
+    }
+    fn put_key_packages(&mut self, device: DeviceId, slots: &[Bytes]) -> Result<(), DirectoryError> {
+        self.fold(Change::KeyPackages, &(device, slots))?;
+        self.tx.put_key_packages(device, slots)
+    }
+    fn remove_key_packages(&mut self, device: DeviceId, from: u32) -> Result<(), DirectoryError> {
+        self.fold(Change::RemoveKeyPackages, &(device, from))?;
+        self.tx.remove_key_packages(device, from)
     }
     fn put_restore(&mut self, row: &RestoreRow) -> Result<(), DirectoryError> {
         self.fold(Change::Restore, row)?;

@@ -1,6 +1,7 @@
 mod avatars;
 mod bots;
 mod deletion;
+mod keys;
 mod passwords;
 mod usage;
 
@@ -48,7 +49,7 @@ impl World {
         let data = entry(index, self.now_ms, command);
         self.machine.apply(&mut self.rows, index, &data, &mut self.effects).unwrap();
         let Some(DirectoryEffect::Answer { outcome, .. }) = self.effects.last() else { panic!("no answer") };
-        *outcome
+        outcome.clone()
     }
 
     fn rotate(&mut self, presented: &str, next: &str) -> DirectoryOutcome {

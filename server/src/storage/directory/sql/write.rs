@@ -1,12 +1,13 @@
 //! Writes the rows of the tables.
 
+use bytes::Bytes;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::command::Gate;
 use rove_core::directory::invitations::Invitations;
 use rove_core::directory::{
     AccessTokenRow, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, DirectoryError, DirectoryTx,
-    FamilyId, IdempotencyRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow, RestoreRow, StatusRow,
-    UsageRow,
+    FamilyId, IdempotencyRow, IdentityKeyRow, LeafRow, LinkRow, Meta, OutboxRow, PushTargetRow, RefreshTokenRow,
+    RestoreRow, StatusRow, UsageRow,
 };
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
@@ -102,6 +103,7 @@ impl DirectoryTx for DirectoryRows<Transaction<'_>> {
             Gate::AccountSuspended(account) => (2, account.0),
             Gate::AccountRestored(account) => (3, account.0),
             Gate::ApplyVersion(version) => (4, u64::from(version)),
+            Gate::Leaves { account, has_any } => (5 + i32::from(has_any), account.0),
         };
         self.execute("INSERT OR REPLACE INTO outbox VALUES (?1, ?2, ?3)", params![sql(row.number), kind, sql(subject)])
     }
@@ -196,6 +198,7 @@ impl DirectoryTx for DirectoryRows<Transaction<'_>> {
         self.execute("DELETE FROM code WHERE account = ?1", [sql(account.0)])?;
         self.execute("DELETE FROM link WHERE account = ?1", [sql(account.0)])?;
         self.execute("DELETE FROM usage WHERE account = ?1", [sql(account.0)])?;
+        self.execute("DELETE FROM identity_key WHERE account = ?1", [sql(account.0)])?;
         self.set_status(account, None)?;
         self.execute("UPDATE device SET name = '' WHERE account = ?1 AND name != ''", [sql(account.0)])
     }
@@ -206,6 +209,32 @@ impl DirectoryTx for DirectoryRows<Transaction<'_>> {
 
     fn put_invitations(&mut self, invitations: &Invitations) -> Result<(), DirectoryError> {
         self.execute("INSERT OR REPLACE INTO invitations VALUES (1, ?1)", [invitations.encode()])
+    }
+
+    fn put_identity_key(&mut self, row: &IdentityKeyRow) -> Result<(), DirectoryError> {
+        let values = (sql(row.account.0), row.key, sql(row.gate));
+        self.execute("INSERT OR REPLACE INTO identity_key VALUES (?1, ?2, ?3)", values)
+    }
+
+    fn put_leaf(&mut self, row: &LeafRow) -> Result<(), DirectoryError> {
+        let values = (sql(row.device.0), sql(row.account.0), row.key, sql(row.batch), row.packages, sql(row.put_ms));
+        self.execute("INSERT OR REPLACE INTO leaf VALUES (?1, ?2, ?3, ?4, ?5, ?6)", values)
+    }
+
+    fn remove_leaf(&mut self, device: DeviceId) -> Result<(), DirectoryError> {
+        self.remove_key_packages(device, 0)?;
+        self.execute("DELETE FROM leaf WHERE device = ?1", [sql(device.0)])
+    }
+
+    fn put_key_packages(&mut self, device: DeviceId, slots: &[Bytes]) -> Result<(), DirectoryError> {
+        self.remove_key_packages(device, 0)?;
+        (0_u32..).zip(slots).try_for_each(|(slot, bytes)| {
+            self.execute("INSERT INTO key_package VALUES (?1, ?2, ?3)", (sql(device.0), slot, &bytes[..]))
+        })
+    }
+
+    fn remove_key_packages(&mut self, device: DeviceId, from: u32) -> Result<(), DirectoryError> {
+        self.execute("DELETE FROM key_package WHERE device = ?1 AND slot >= ?2", (sql(device.0), from))
     }
 
     fn put_restore(&mut self, row: &RestoreRow) -> Result<(), DirectoryError> {

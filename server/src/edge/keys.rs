@@ -1,0 +1,126 @@
+//! Answers the requests of end-to-end encryption: keys, rosters and commits.
+
+use bytes::Bytes;
+use rove_core::apply_version::WITH_ENCRYPTION;
+use rove_core::command::{CommitParts, ConversationCommand};
+use rove_core::conversation::{ReadError, read};
+use rove_core::directory::{self, DirectoryCommand, DirectoryOutcome};
+use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
+use rove_protocol::message::{
+    Body as _, ClaimKeys, CommitPart, FetchCommit, FindWelcome, GetKeys, GetRoster, PutKeys, Roster,
+};
+use rove_protocol::registry::ErrorCode;
+
+use super::control::{self, ANSWER_WITHIN, Refusal, Reply};
+use super::session::Session;
+use crate::engine::CallError;
+use crate::storage::state::StateSnapshot;
+
+/// Refuses a request while older nodes would not understand it. `Unavailable` would make the client
+/// retry until its time-out.
+pub(super) async fn must_encrypt(session: &Session) -> Result<(), ErrorCode> {
+    if session.node.apply_version() < WITH_ENCRYPTION {
+        // Another node may have answered such a request already.
+        session.node.catch_up_directory().await.map_err(CallError::code)?;
+    }
+    if session.node.apply_version() >= WITH_ENCRYPTION { Ok(()) } else { Err(ErrorCode::Unsupported) }
+}
+
+pub(super) async fn put_keys(session: &Session, put: PutKeys) -> Reply {
+    must_encrypt(session).await?;
+    session.edge.hub.limits().put_keys(session.account(), session.node.now_ms())?;
+    // The node returns the outcome only after every partition has applied the gate.
+    match propose(session, &DirectoryCommand::put_keys(session.actor(), &put)).await? {
+        DirectoryOutcome::Failed(code) => Err(code.into()),
+        _ => Ok(Vec::new()),
+    }
+}
+
+pub(super) async fn get_keys(session: &Session, GetKeys { account, .. }: GetKeys) -> Reply {
+    must_encrypt(session).await?;
+    let (node, actor) = (&session.node, session.actor());
+    if account != actor.account {
+        control::must_exist(session, vec![account]).await?;
+    }
+    node.catch_up_directory().await.map_err(CallError::code)?;
+    let keys = node.read_directory(move |rows| directory::account_keys(rows, actor, account));
+    Ok(control::directory(keys.await)??.encode_body())
+}
+
+pub(super) async fn claim_keys(session: &Session, claim: ClaimKeys) -> Reply {
+    session.edge.hub.limits().claim_keys(session.account(), claim.devices.len(), session.node.now_ms())?;
+    let (_, members) = roster(session, claim.conversation).await?;
+    let outcome = propose(session, &DirectoryCommand::claim_keys(session.actor(), members, &claim)).await?;
+    Ok(directory::claimed_keys(outcome)?.encode_body())
+}
+
+pub(super) async fn get_roster(session: &Session, GetRoster { conversation, after, .. }: GetRoster) -> Reply {
+    let (numbers, members) = roster(session, conversation).await?;
+    session.node.catch_up_directory().await.map_err(CallError::code)?;
+    let page = session.node.read_directory(move |rows| directory::roster_page(rows, numbers, &members, after));
+    Ok(control::directory(page.await)?.encode_body())
+}
+
+pub(super) async fn fetch_commit(session: &Session, fetch: FetchCommit) -> Reply {
+    let (id, actor) = (fetch.conversation, session.actor());
+    let found = newest(session, id, move |state, partition| read::fetch_commit(state, partition, actor, &fetch));
+    Ok(found.await?.encode_body())
+}
+
+pub(super) async fn find_welcome(session: &Session, FindWelcome { conversation: id, .. }: FindWelcome) -> Reply {
+    let actor = session.actor();
+    let found = newest(session, id, move |state, partition| read::find_welcome(state, (partition, id), actor));
+    Ok(found.await?.encode_body())
+}
+
+/// Adds a part to the commit of the session. Returns the command after the last one.
+///
+/// The first part pays for the whole commit. If a limit refused a later one, a busy account would
+/// never get all parts through.
+pub(super) fn take_part(session: &Session, body: Bytes) -> Result<Option<ConversationCommand>, Refusal> {
+    let mut parts = session.commit.lock();
+    let part = CommitPart::decode_body(body).map_err(|error| Refusal::from(error.code())).and_then(|part| {
+        if part.offset == 0 {
+            session.edge.hub.limits().commit(session.account(), part.size as usize, session.node.now_ms())?;
+        }
+        Ok(part)
+    });
+    let part = part.inspect_err(|_| *parts = CommitParts::default())?;
+    Ok(parts.push(session.actor(), &part)?)
+}
+
+/// Answers a part of a commit. `taken` is the result of [`take_part`].
+pub(super) async fn commit(session: &Session, taken: Result<Option<ConversationCommand>, Refusal>) -> Reply {
+    must_encrypt(session).await?;
+    let Some(command) = taken? else { return Ok(Vec::new()) };
+    let reply = control::propose(session, command.conversation().ok_or(ErrorCode::Internal)?, &command).await;
+    let stats = session.edge.stats();
+    match &reply {
+        Ok(_) => _ = stats.encryption_commits.inc(),
+        Err(refusal) if refusal.code == ErrorCode::WrongEpoch => _ = stats.encryption_commits_outdated.inc(),
+        Err(_) => {}
+    }
+    reply
+}
+
+async fn roster(session: &Session, id: ConversationId) -> Result<(Roster, Vec<AccountId>), ErrorCode> {
+    let account = session.account();
+    newest(session, id, move |state, partition| read::roster(state, (partition, id), account)).await
+}
+
+/// Reads one moment of a conversation's partition, which has everything acknowledged by now.
+async fn newest<T: Send + 'static>(
+    session: &Session,
+    id: ConversationId,
+    read: impl FnOnce(&StateSnapshot<'_>, PartitionId) -> Result<Result<T, ErrorCode>, ReadError> + Send + 'static,
+) -> Result<T, ErrorCode> {
+    must_encrypt(session).await?;
+    let partition = session.node.partition_of(id);
+    session.node.catch_up(partition).await.map_err(CallError::code)?;
+    control::state(session.node.read(move |state| read(&state.snapshot(), partition)).await)?
+}
+
+async fn propose(session: &Session, command: &DirectoryCommand) -> Result<DirectoryOutcome, ErrorCode> {
+    let outcome = tokio::time::timeout(ANSWER_WITHIN, session.node.propose_directory(command)).await;
+    outcome.map_err(|_| ErrorCode::Unavailable)?.map_err(CallError::code)
+}
