@@ -1,14 +1,14 @@
-//! Background tasks that erase deleted accounts, and deleted and expired messages.
+//! Background tasks that erase deleted accounts, deleted and expired messages, and expired vaults.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use rove_core::apply_version::FIRST;
+use rove_core::apply_version::{FIRST, WITH_ENCRYPTION};
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::command::{ConversationCommand, ConversationOutcome, Gate};
-use rove_core::conversation::{ReadError, erasure_step, read};
+use rove_core::command::{Actor, ConversationCommand, ConversationOutcome, Gate, VaultChange, privacy_home};
+use rove_core::conversation::{ReadError, erasure_step, expired_vaults, read};
 use rove_core::directory::{DirectoryCommand, DirectoryError, DirectoryOutcome};
-use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq};
 use tokio_util::sync::CancellationToken;
 
 use crate::engine::{CallError, EraseWithin, Node, ProposeError};
@@ -17,6 +17,8 @@ use crate::engine::{CallError, EraseWithin, Node, ProposeError};
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 /// Messages that one command erases. It delays posts by a few milliseconds.
 const EXPIRED_AT_ONCE: usize = 128;
+/// Accounts of a partition whose expired vaults one round frees. Messages wait meanwhile.
+const VAULTS_AT_ONCE: usize = 16;
 
 #[derive(Debug, thiserror::Error)]
 enum Interrupted {
@@ -46,6 +48,11 @@ async fn expire_messages(node: &Node) {
         // The partitions take turns, so that a long backlog in one does not delay the others.
         let mut partitions: VecDeque<_> = node.led().into_iter().filter(|partition| *partition != DIRECTORY).collect();
         let now_ms = node.now_ms();
+        for partition in partitions.iter().copied() {
+            if let Err(error) = expire_vaults(node, partition, now_ms).await {
+                tracing::info!(%partition, %error, "expired vaults are freed later");
+            }
+        }
         while let Some(partition) = partitions.pop_front() {
             match expire_some(node, partition, now_ms).await {
                 Ok(count) => partitions.extend((count == EXPIRED_AT_ONCE).then_some(partition)),
@@ -66,6 +73,19 @@ async fn expire_some(node: &Node, partition: PartitionId, now_ms: u64) -> Result
         return Err(Interrupted::NotApplied);
     }
     Ok(count)
+}
+
+async fn expire_vaults(node: &Node, partition: PartitionId, now_ms: u64) -> Result<(), Interrupted> {
+    for account in node.read(move |state| expired_vaults(state, partition, now_ms, VAULTS_AT_ONCE)).await?? {
+        change_vaults(node, account, VaultChange::Expire).await?;
+    }
+    Ok(())
+}
+
+async fn change_vaults(node: &Node, account: AccountId, change: VaultChange) -> Result<(), Interrupted> {
+    let command = ConversationCommand::Vault { actor: Actor { account, device: DeviceId(0) }, change };
+    let outcome = node.propose_conversation(node.partition_of(privacy_home(account)), &command)?.await;
+    if outcome == Ok(ConversationOutcome::Done) { Ok(()) } else { Err(Interrupted::NotApplied) }
 }
 
 async fn erase_accounts(node: &Node) {
@@ -91,6 +111,9 @@ async fn erase_due(node: &Node) -> Result<(), Interrupted> {
             for conversation in conversations_of(node, partition, account).await? {
                 erase_in(node, conversation, account).await?;
             }
+        }
+        if node.apply_version() >= WITH_ENCRYPTION {
+            change_vaults(node, account, VaultChange::Erase).await?;
         }
         node.propose_directory(&DirectoryCommand::ErasureDone { account }).await?;
         tracing::info!(%account, "an account was erased");

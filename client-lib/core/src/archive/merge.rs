@@ -1,0 +1,131 @@
+//! Decides what the import of a chunk writes to the store.
+//!
+//! A chunk fills the seqs for which the device has no event, and replaces those that it could not
+//! open. So an import can be repeated, and never changes what the device has read itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::message::Event;
+use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
+
+use super::Chunk;
+use crate::encryption::closed;
+use crate::timeline::UnavailableRange;
+use crate::unread::erases_author;
+
+/// Returns whether an event stands for a post that the device could not open.
+pub(super) fn is_closed(event: &Event) -> bool {
+    let is_placeholder = event.kind == EventKind::Void || event.content_type == ContentType::Notice;
+    event.content_type == ContentType::Mls || (is_placeholder && event.crypto_epoch != 0 && event.post_no.0 > 0)
+}
+
+/// Returns whether an event is a closed post that shows nothing.
+fn is_hidden(event: &Event) -> bool {
+    is_closed(event) && event.kind == EventKind::Void
+}
+
+/// Returns whether an event is the marker "before this device".
+fn is_marker(event: &Event) -> bool {
+    is_closed(event) && event.kind == EventKind::Commit
+}
+
+/// What the device's log has after the end of the archive.
+#[derive(Debug, Default)]
+pub(crate) struct Later {
+    /// The last seq that was looked at.
+    pub(crate) checked: Seq,
+    deleted: BTreeSet<Seq>,
+    erased: BTreeSet<AccountId>,
+    /// The first post that the device lacks after the import. The old marker is before it.
+    pub(crate) unmarked: Option<Event>,
+    has_post: bool,
+}
+
+impl Later {
+    pub(crate) fn after(end: Seq) -> Self {
+        Self { checked: end, ..Self::default() }
+    }
+
+    /// Looks at the next event of the store.
+    pub(crate) fn event(&mut self, event: &Event) {
+        self.checked = event.seq;
+        if event.kind == EventKind::Deletion {
+            self.deleted.insert(event.refers_to);
+        } else if erases_author(event) {
+            self.erased.insert(event.author);
+        } else if event.crypto_epoch != 0 && event.post_no.0 > 0 && !std::mem::replace(&mut self.has_post, true) {
+            self.unmarked = is_hidden(event).then(|| closed(event, true));
+        }
+    }
+
+    fn erases(&self, event: &Event) -> bool {
+        let message = if event.kind == EventKind::Edit { event.refers_to } else { event.seq };
+        self.deleted.contains(&message) || self.erased.contains(&event.author)
+    }
+}
+
+/// The changes that import a chunk, for one transaction.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Merged {
+    pub(crate) conversation: ConversationId,
+    /// The seqs that the device then has.
+    pub(crate) from: Seq,
+    pub(crate) to: Seq,
+    /// How often the log had been replaced when the store was read.
+    pub(crate) epoch: u64,
+    /// The deletions up to this seq are applied.
+    pub(crate) checked: Seq,
+    /// The first seqs of the unavailable ranges to delete.
+    pub(crate) dropped: Vec<Seq>,
+    /// Ascending by seq.
+    pub(crate) events: Vec<Event>,
+    pub(crate) unavailable: Vec<UnavailableRange>,
+}
+
+/// Returns what is left of a range without these seqs, which are ascending and within it.
+fn without(range: UnavailableRange, seqs: impl Iterator<Item = Seq>) -> Vec<UnavailableRange> {
+    let (mut pieces, mut from) = (Vec::new(), range.from);
+    for seq in seqs.chain([range.to.next()]) {
+        pieces.extend((from < seq).then(|| UnavailableRange { from, to: Seq(seq.0 - 1), ..range }));
+        from = seq.next();
+    }
+    pieces
+}
+
+/// Merges a chunk with `own`: the stored events in its range, and the stored ranges that touch it.
+pub(crate) fn merge(chunk: &Chunk, own: &Chunk, later: &Later, epoch: u64) -> Merged {
+    let mut stored: BTreeMap<Seq, &Event> = BTreeMap::new();
+    stored.extend(own.events.iter().map(|event| (event.seq, event)));
+    let mut events = BTreeMap::new();
+    for event in &chunk.events {
+        let is_better = |own: &&Event| {
+            let tells_more = !is_closed(event) || (is_hidden(own) && is_marker(event));
+            // After a restore of the cluster, the same seq may be another event.
+            is_closed(own) && tells_more && own.message_id == event.message_id
+        };
+        if stored.get(&event.seq).is_none_or(is_better) {
+            let erased = if later.erases(event) { event.erased() } else { None };
+            events.insert(event.seq, erased.unwrap_or_else(|| event.clone()));
+        }
+    }
+    let (mut dropped, mut unavailable) = (Vec::new(), Vec::new());
+    for range in own.unavailable.iter().filter(|range| range.from <= chunk.to && range.to >= chunk.from) {
+        dropped.push(range.from);
+        let (before, after) = (Seq(chunk.from.0 - 1), chunk.to.next());
+        unavailable.extend((range.from <= before).then_some(UnavailableRange { to: before, ..*range }));
+        unavailable.extend((after <= range.to).then_some(UnavailableRange { from: after, ..*range }));
+    }
+    for range in &chunk.unavailable {
+        let inside = || stored.range(range.from..=range.to);
+        let pieces = without(*range, inside().map(|(seq, _)| *seq));
+        let first = inside().map(|(_, own)| *own).find(|own| is_closed(own)).filter(|own| is_hidden(own));
+        if let Some(first) = first.filter(|_| range.reason == UnavailableReason::BeforeDevice && pieces.is_empty()) {
+            events.insert(first.seq, closed(first, true));
+        }
+        unavailable.extend(pieces);
+    }
+    let events = events.into_values().chain(later.unmarked.clone()).collect();
+    let Chunk { conversation, from, to, .. } = *chunk;
+    Merged { conversation, from, to, epoch, checked: later.checked, dropped, events, unavailable }
+}

@@ -1,0 +1,123 @@
+//! Brings the keys and the history of encrypted conversations to a new device. `spec/history.md`
+//! has the formats and the rules.
+//!
+//! A random *code* names and opens a small *vault* at the server. The vault has the account's
+//! identity, and the key of an *archive*: the stored events, in chunks, as an encrypted file.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `code` | codes as people type them, and the keys that follow from them |
+//! | `vault` | the contents of a vault |
+//! | `chunk` | the unit of an archive: a range of one conversation's log |
+//! | `stream` | the encryption of an archive, and its parts at the server |
+//! | `merge` | what an import writes to the store |
+
+mod chunk;
+mod code;
+mod merge;
+mod stream;
+mod vault;
+
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::message::Event;
+use rove_protocol::registry::{ErrorCode, EventKind};
+
+pub use self::chunk::Chunk;
+pub use self::code::{Code, VaultKey};
+pub use self::merge::Merged;
+pub(crate) use self::merge::{Later, merge};
+pub use self::stream::{Opener, Sealer};
+pub use self::vault::{ArchiveKey, Contents};
+use crate::client::FeedId;
+use crate::encryption::stored;
+use crate::error::Error;
+
+/// What an archive has.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HistorySummary {
+    pub conversations: u32,
+    /// The messages that can be read.
+    pub messages: u64,
+    /// False if the oldest messages of the longest conversations did not fit.
+    pub is_complete: bool,
+}
+stored!(HistorySummary { conversations, messages, is_complete });
+
+/// The state of the account's recovery code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RecoveryStatus {
+    /// When the archive was written, in milliseconds of the Unix epoch.
+    pub renewed_ms: u64,
+    /// Whether this device renews the archive. It does if it has created or used the code, or was
+    /// linked by a device that renews it.
+    pub is_renewed_here: bool,
+}
+
+/// A step in the transfer of the history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum HistoryStep {
+    /// The new device registers its keys.
+    Registering,
+    /// The new device waits for the archive of the other one.
+    Waiting,
+    /// The device reads the new messages of its conversations.
+    Reading,
+    Sending,
+    Receiving,
+}
+
+/// How far the transfer of the history has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HistoryProgress {
+    pub step: HistoryStep,
+    /// Only its ratio to `total` has a meaning.
+    pub done: u64,
+    /// 0 if unknown.
+    pub total: u64,
+}
+
+/// The keys of vaults that a device stores.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct KnownVaults {
+    /// That of the recovery code, with which the device renews the archive.
+    pub(crate) recovery: Option<VaultKey>,
+    /// That of an import that has not ended.
+    pub(crate) importing: Option<VaultKey>,
+    /// The sum of the cursors at this device's last renewal. Another sum means new events.
+    pub(crate) renewed_at: u64,
+}
+stored!(KnownVaults { recovery, importing, renewed_at });
+
+/// A step of the calls about the history.
+#[derive(Debug)]
+pub enum HistoryCommand {
+    /// Begin a transfer. The answer is false if another one runs.
+    Begin(HistoryStep),
+    /// Report the progress of the transfer, or its end.
+    Progress(Option<HistoryProgress>),
+    /// Store these keys durably.
+    Keep(Box<KnownVaults>),
+    /// Read the stored unavailable ranges that begin in this range.
+    Ranges(ConversationId, Seq, Seq),
+    /// Fetch the page of the server's log that ends at this seq, with up to this number of seqs.
+    Fetch(ConversationId, Seq, u32),
+    /// Write a part of an import. The answer is false if it is outdated and was not written.
+    Write(Box<Merged>),
+    /// Load the newest items of a timeline again.
+    Reload(FeedId),
+}
+
+/// Returns the error for a vault or an archive that does not open or decode.
+fn damaged(what: &str) -> Error {
+    let message = format!("the {what} at the server is damaged, or needs a newer app; make a new code");
+    Error::Server { code: ErrorCode::Malformed, message, retry_after_ms: 0 }
+}
+
+/// Returns whether an event is a message that the device can read.
+pub(crate) fn is_readable(event: &Event) -> bool {
+    event.kind == EventKind::Message && !merge::is_closed(event) && event.erased().is_some()
+}

@@ -1,0 +1,97 @@
+//! The contents of a vault, and their encryption.
+
+use std::fmt;
+
+use bytes::Bytes;
+use rove_protocol::error::DecodeError;
+use rove_protocol::ids::AccountId;
+use rove_protocol::wire::{Reader, Wire};
+
+use super::{HistorySummary, VaultKey, damaged};
+use crate::encryption::{Many, Mls, MlsError, Pin, Secret, Shared, stored};
+use crate::error::Error;
+
+const VERSION: u16 = 1;
+/// Limit of the encoded pins: about 750. The rest of a vault has less than 300 bytes.
+const PIN_BYTES: usize = rove_protocol::limits::VAULT - 500;
+
+/// The name, the key and the length of an archive.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct ArchiveKey {
+    pub id: u64,
+    pub key: [u8; 32],
+    /// The length of the ciphertext.
+    pub length: u64,
+    pub summary: HistorySummary,
+}
+stored!(ArchiveKey { id, key, length, summary });
+
+impl fmt::Debug for ArchiveKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ArchiveKey").field("id", &self.id).field("length", &self.length).finish_non_exhaustive()
+    }
+}
+
+/// The plaintext of a vault. It has no secret of MLS.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Contents {
+    pub shared: Shared,
+    /// The key of the account's lasting vault, so that the new device renews its archive too.
+    pub recovery: Option<VaultKey>,
+    /// `None` until the other device has written the archive.
+    pub archive: Option<ArchiveKey>,
+}
+
+struct Pinned {
+    account: AccountId,
+    pin: Pin,
+}
+stored!(Pinned { account, pin });
+
+fn label(account: AccountId) -> Vec<u8> {
+    [&b"rove/1 vault"[..], &account.0.to_be_bytes()].concat()
+}
+
+impl Contents {
+    /// If not all pins fit, those of verified accounts go first.
+    pub fn encode(&self) -> Vec<u8> {
+        let (mut pins, mut bytes) = (Vec::new(), 0);
+        for is_verified in [true, false] {
+            for (account, pin) in self.shared.pins.iter().filter(|(_, pin)| pin.verified.is_some() == is_verified) {
+                let pinned = Pinned { account: *account, pin: *pin };
+                bytes += pinned.to_bytes().len();
+                pins.extend((bytes <= PIN_BYTES).then_some(pinned));
+            }
+        }
+        let mut out = Vec::new();
+        VERSION.put(&mut out);
+        self.shared.identity.0.put(&mut out);
+        Many(pins).put(&mut out);
+        self.recovery.put(&mut out);
+        self.archive.put(&mut out);
+        out
+    }
+
+    /// Ignores bytes at the end, so that a later version can add fields.
+    pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
+        let reader = &mut Reader::new(bytes);
+        if u16::take(reader)? != VERSION {
+            return Err(DecodeError::OutOfRange);
+        }
+        let (identity, Many(pins)) = (Secret(Wire::take(reader)?), Wire::take(reader)?);
+        let pins = pins.into_iter().map(|Pinned { account, pin }| (account, pin)).collect();
+        Ok(Self { shared: Shared { identity, pins }, recovery: Wire::take(reader)?, archive: Wire::take(reader)? })
+    }
+
+    /// Returns the random nonce, followed by the ciphertext.
+    pub fn seal(&self, mls: &dyn Mls, key: &VaultKey, account: AccountId, nonce: [u8; 12]) -> Result<Bytes, MlsError> {
+        let sealed = mls.encrypt(&Secret(key.key), &nonce, &label(account), &self.encode())?;
+        Ok([&nonce[..], &sealed].concat().into())
+    }
+
+    pub fn open(mls: &dyn Mls, key: &VaultKey, account: AccountId, sealed: &[u8]) -> Result<Self, Error> {
+        let open = |(nonce, sealed)| mls.decrypt(&Secret(key.key), nonce, &label(account), sealed).ok();
+        let plaintext = sealed.split_first_chunk::<12>().and_then(open);
+        plaintext.and_then(|plaintext| Self::decode(plaintext.into()).ok()).ok_or_else(|| damaged("vault"))
+    }
+}

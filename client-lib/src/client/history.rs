@@ -1,0 +1,103 @@
+//! Linking a device, and the recovery code: how the keys and the history of encrypted conversations
+//! reach a new device.
+
+use rove_client_core::api::Api;
+use rove_client_core::encryption::IS_BUILT;
+
+use super::Client;
+use crate::inner::Native;
+use crate::{Error, HistoryProgress, HistorySummary, RecoveryStatus};
+
+impl Client {
+    /// Returns a code with which a new device of this account gets the keys. It works once, within
+    /// 10 minutes, and replaces an earlier one. Show it to the user, and call
+    /// [`Client::send_history`].
+    ///
+    /// ```no_run
+    /// # async fn run(old: rove_client::Client, new: rove_client::Client) -> Result<(), rove_client::Error> {
+    /// let code = old.create_link_code().await?;
+    /// let (sent, received) = tokio::join!(old.send_history(&code), new.use_code(&code));
+    /// println!("{} messages", sent.and(received)?.messages);
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// [`Error::Server`] with `NoKeys` if this device has no keys.
+    pub async fn create_link_code(&self) -> Result<String, Error> {
+        self.api().create_link_code().await
+    }
+
+    /// Waits until a new device has used the code, and then uploads the messages of the encrypted
+    /// conversations for it. Disappearing messages are left out.
+    ///
+    /// # Errors
+    /// [`Error::Server`] with `NotFound` if the code has expired, or was cancelled or replaced.
+    pub async fn send_history(&self, code: &str) -> Result<HistorySummary, Error> {
+        self.api().send_history(code).await
+    }
+
+    /// Makes a code of [`Client::create_link_code`] invalid, unless its history was sent already.
+    pub async fn cancel_link_code(&self, code: &str) -> Result<(), Error> {
+        self.api().cancel_link_code(code).await
+    }
+
+    /// Gives this device the keys of the account and the history of its encrypted conversations.
+    /// The code is one of [`Client::create_link_code`] or the recovery code, in any case and with
+    /// any spaces and dashes.
+    ///
+    /// Messages that this device has opened itself stay as they are. If the call is interrupted,
+    /// the client continues in the background, also after a restart. It may also be repeated.
+    ///
+    /// # Errors
+    /// - [`Error::InvalidArgument`] if the code is mistyped.
+    /// - [`Error::Server`] with `NotFound` if it is wrong, used or expired.
+    /// - [`Error::Server`] with `NoKeys` if the account's keys were reset after the code was made.
+    ///   Once the device has the new keys, the code still brings its history.
+    pub async fn use_code(&self, code: &str) -> Result<HistorySummary, Error> {
+        self.api().use_code(code).await
+    }
+
+    /// Uploads the history, and returns a lasting code that the user writes down. It replaces the
+    /// account's earlier one. Whoever has the code and can log in, or has the server's data, reads
+    /// the history and can act as a device of the account.
+    ///
+    /// While this device runs, it renews the archive daily, or weekly above 3 MB. Offer a new code
+    /// after the user has revoked a device: that device may know the old one.
+    pub async fn create_recovery_code(&self) -> Result<String, Error> {
+        self.api().create_recovery_code().await
+    }
+
+    /// Replaces the archive of the recovery code with the present history.
+    ///
+    /// # Errors
+    /// [`Error::Server`] with `NotFound` if there is no code, and with `NoKeys` unless
+    /// [`RecoveryStatus::is_renewed_here`].
+    pub async fn renew_recovery(&self) -> Result<HistorySummary, Error> {
+        self.api().renew_recovery().await
+    }
+
+    /// Makes the recovery code invalid, and deletes its archive at the server.
+    pub async fn remove_recovery_code(&self) -> Result<(), Error> {
+        self.api().remove_recovery_code().await
+    }
+
+    /// Asks the server for the state of the recovery code. Returns `None` if there is none.
+    pub async fn recovery_status(&self) -> Result<Option<RecoveryStatus>, Error> {
+        self.api().recovery_status().await
+    }
+
+    /// Returns how far the transfer of the history has come, while one of these calls or the
+    /// background work runs. It is `None` while [`Client::send_history`] waits for the new device.
+    pub fn history_progress(&self) -> Option<HistoryProgress> {
+        self.api().history_progress()
+    }
+
+    /// Starts the background work, which ends with the client.
+    pub(super) fn keep_history(&self) {
+        if IS_BUILT {
+            let (api, stop) = (Api(Native(self.inner.clone())), self.inner.stop.clone());
+            self.inner.spawn(async move { _ = stop.run_until_cancelled(api.keep_history()).await });
+        }
+    }
+}
