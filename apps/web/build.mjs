@@ -72,7 +72,9 @@ async function addScripts() {
 }
 
 const { resolve } = createRequire(import.meta.url);
-for (const name of ["worker.js", "rove.wasm"]) addAsset(name, readFileSync(resolve(`rove-client/${name}`)));
+for (const name of ["worker.js", "rove.wasm", "rove-encryption.wasm"]) {
+  addAsset(name, readFileSync(resolve(`rove-client/${name}`)));
+}
 addAsset("emoji.json", emojiData());
 addAsset("icon.svg", icon.svg);
 for (const size of [192, 512]) addAsset(`icon-${size}.png`, icon.png(size));

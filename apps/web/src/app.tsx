@@ -4,6 +4,7 @@ import { Entry } from "./entry/entry.tsx";
 import { Later, loadExtras, showNewChat, withExtras } from "./later.tsx";
 import { Sidebar } from "./list/sidebar.tsx";
 import { followConversations } from "./state/conversations.ts";
+import { followEncryption } from "./state/encryption.ts";
 import { describe, ignore } from "./state/errors.ts";
 import { pendingLink, route } from "./state/route.ts";
 import { connection, failure, phase } from "./state/session.ts";
@@ -47,6 +48,7 @@ function Workspace() {
   const { conversation, isSettings } = route.value;
   const link = pendingLink.value;
   useLayoutEffect(followConversations, []);
+  useLayoutEffect(followEncryption, []);
   useEffect(() => void loadExtras().then((it) => (it.followAlerts(), it.renewPush()), ignore), []);
   useEffect(() => void (link && withExtras((it) => it.showJoin(link))), [link]);
 

@@ -11,6 +11,7 @@ import { resumeSession } from "./state/session.ts";
 configure({
   worker: () => new Worker(scriptUrl(ASSETS["worker.js"]), { type: "module" }),
   wasm: ASSETS["rove.wasm"],
+  encryptionWasm: ASSETS["rove-encryption.wasm"],
 });
 
 // Keys that compose Chinese, Japanese or Korean belong to the input method, and reach no handler.

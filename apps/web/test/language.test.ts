@@ -179,6 +179,31 @@ async function walkList(walk: Walk, link: string): Promise<void> {
   await tab.fill({ [mirror("Search")]: "" });
 }
 
+/** `peer` has keys, and a direct chat with the user that is not encrypted yet. */
+async function walkEncryption(walk: Walk, peer: Client): Promise<void> {
+  const { tab } = walk;
+  await walk.click("Settings", "Turn on encryption");
+  await walk.look("turn-on", "form");
+  await tab.submit(mirror("Turn on"));
+  await walk.dialog(".secret", "Link a new device");
+  for (const name of ["Get older messages with a code", "Reset keys"]) await walk.dialog("form", name);
+  await walk.click("Create a recovery code");
+  await walk.dialog(".secret", "Create code");
+  await walk.look("encryption", "button", mirror("Remove the recovery code"));
+
+  await tab.enter("вера");
+  await walk.click("Conversation options", "Encrypt this conversation");
+  await walk.look("encrypt", "form");
+  await tab.submit(mirror("Encrypt"));
+  await tab.element(".identity > .icon");
+  await walk.click("Conversation options", "Safety number", "Mark as verified");
+  await walk.look("safety-number", "button", mirror("Remove verification"));
+  await walk.close();
+  await peer.resetEncryption();
+  await tab.send("Это вы?", mirror("Message"));
+  await walk.look("changed-number", ".banner.changed");
+}
+
 async function walkAccount(walk: Walk): Promise<void> {
   await walk.click("Settings");
   await walk.look("settings", ".tag", mirror("This device"));
@@ -254,6 +279,12 @@ test("chromium: the page follows the operator's languages", { skip: !BROWSERS.in
     await walkConversation(walk);
     await walkPanels(walk);
     await walkList(walk, (await group.link())!);
+    await vera.enableEncryption();
+    await walk.click("Requests");
+    await tab.enter("вера");
+    await walk.click("Accept");
+    await tab.misses("", ".standing");
+    await walkEncryption(walk, vera);
     await walkAccount(walk);
     assert.deepEqual([walk.faults, tab.problems], [[], []]);
   });

@@ -1,5 +1,6 @@
 // The menu of the open conversation.
 
+import { encryptionAction } from "../encryption/conversation.tsx";
 import { conversationActions } from "../list/menus.tsx";
 import { searchIn } from "../list/search.tsx";
 import { touch } from "../platform/files.ts";
@@ -18,6 +19,7 @@ export function showHeaderMenu(event: Event, chat: Chat): void {
     { icon: "picture", label: t("Pictures and files"), run: () => chat.go({ panel: "files" }) },
     { icon: "search", label: t("Search in this chat"), run: () => searchIn(summary.id, titleOf(summary)) },
     { icon: "clock", label: t("Go to date"), run: () => show(<DateDialog chat={chat} />) },
+    encryptionAction(chat),
     !touch.matches && { icon: "device", label: t("Keyboard shortcuts"), run: showKeys },
     ...conversationActions(summary),
   ]);

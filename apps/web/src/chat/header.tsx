@@ -37,6 +37,7 @@ export function Header() {
             <bdi>{title}</bdi>
             <small>{facts.filter(Boolean).map((fact, index) => [index > 0 && " · ", <bdi>{fact}</bdi>])}</small>
           </span>
+          {summary.isEncrypted && <Icon name="lock" label={t("End-to-end encrypted")} />}
           {!!settings.keepSeconds && (
             <Icon
               name="clock"

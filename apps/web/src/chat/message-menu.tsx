@@ -17,6 +17,7 @@ import { client } from "../state/session.ts";
 import { ConversationAvatar, IconButton, LineButton, Person } from "../ui/basics.tsx";
 import { Dialog, confirm, dismiss, show } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
+import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
 import { showMenu } from "../ui/menu.tsx";
 import { containing } from "../ui/spelling.ts";
@@ -46,7 +47,7 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
   }
 
   const canPost = chat.canPost.value;
-  const { can, settings, isNotes } = summary.value;
+  const { can, settings, isNotes, isEncrypted } = summary.value;
   const isPinned = settings.pins.includes(position);
   const address = `${location.origin}/${addressOf(conversation.id, { at: position, thread })}`;
   const remove = () =>
@@ -71,7 +72,11 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
           label: files.length > 0 ? t("Edit caption") : t("Edit"),
           run: () => (pane.subject.value = { item, isEdit: true }),
         },
-      { icon: "forward", label: t("Forward"), run: () => show(<ForwardDialog item={item} />) },
+      {
+        icon: "forward",
+        label: t("Forward"),
+        run: () => show(<ForwardDialog item={item} isEncrypted={isEncrypted} />),
+      },
       files.length > 0 && {
         icon: "download",
         label: files.length > 1 ? t("Save all") : t("file|Save"),
@@ -114,7 +119,7 @@ function QuickReactions({ chat, item }: { chat: Chat; item: TimelineItem }) {
   );
 }
 
-function ForwardDialog({ item }: { item: TimelineItem }) {
+function ForwardDialog({ item, isEncrypted }: { item: TimelineItem; isEncrypted: boolean }) {
   const [text, setText] = useState("");
   const targets = conversations.value.filter(
     (summary) => summary.can.post && !summary.isNotes && containing(text)(titleOf(summary)),
@@ -126,6 +131,7 @@ function ForwardDialog({ item }: { item: TimelineItem }) {
   }
   return (
     <Dialog title={t("Forward to")}>
+      {isEncrypted && <p>{t("In a chat without a lock, the server can read the copy.")}</p>}
       <Field label={t("Find a chat")} value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
       <div class="choices">
         <LineButton icon="notes" label={t("Save in Notes")} onClick={() => forward(client.notes(), t("Notes"))} />
@@ -133,6 +139,7 @@ function ForwardDialog({ item }: { item: TimelineItem }) {
           <button key={summary.id} class="line" onClick={() => forward(client.conversation(summary.id), summary.title)}>
             <ConversationAvatar summary={summary} />
             <bdi class="grow">{titleOf(summary)}</bdi>
+            {summary.isEncrypted && <Icon name="lock" label={t("End-to-end encrypted")} />}
           </button>
         ))}
       </div>

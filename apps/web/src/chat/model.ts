@@ -4,6 +4,7 @@ import { type Signal, computed, signal } from "@preact/signals";
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { Conversation, ConversationSummary, Member, Person, TimelineItem } from "rove-client";
+import { hasKeys } from "../state/encryption.ts";
 import { ignore } from "../state/errors.ts";
 import { follow } from "../state/hooks.ts";
 import { type Place, addressOf, go } from "../state/route.ts";
@@ -19,7 +20,8 @@ export class Chat {
   readonly isGroup: boolean;
 
   readonly canPost = computed(() => {
-    const { can, standing, peer } = this.summary.value;
+    const { can, standing, peer, isEncrypted } = this.summary.value;
+    if (isEncrypted && !hasKeys.value) return false;
     return can.post && !peer?.isDeleted && (standing === "normal" || (standing === "request" && !this.isGroup));
   });
   readonly isAdmin = computed(() => this.isGroup && ["admin", "owner"].includes(this.summary.value.role));

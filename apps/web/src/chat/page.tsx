@@ -1,6 +1,7 @@
 // An open conversation: header, timeline, composer, and a side panel.
 
 import { useLayoutEffect, useMemo } from "preact/hooks";
+import { Later } from "../later.tsx";
 import { ConnectionBanner } from "../list/connection.tsx";
 import { Panel } from "../panel/panel.tsx";
 import { titleOf } from "../state/conversations.ts";
@@ -64,6 +65,7 @@ function Conversation() {
     <main class="chat" aria-label={titleOf(summary)}>
       <Header />
       <ConnectionBanner />
+      {summary.isEncrypted && <Later isOptional show={({ ChangedIdentities }) => <ChangedIdentities />} />}
       {asking.length > 0 && route.value.panel !== "details" && (
         <p class="banner">
           <span class="grow">

@@ -1,6 +1,6 @@
 // The notice above the composer, or in its place, if the user cannot post as usual.
 
-import { withExtras } from "../later.tsx";
+import { Later, withExtras } from "../later.tsx";
 import { attempt } from "../state/errors.ts";
 import { HOME, goUp } from "../state/route.ts";
 import { client } from "../state/session.ts";
@@ -10,7 +10,7 @@ import { useChat } from "./model.ts";
 
 export function Standing() {
   const { summary, conversation, canPost, isGroup } = useChat();
-  const { id, standing, role, peer, askedBy = peer } = summary.value;
+  const { id, standing, role, can, isEncrypted, peer, askedBy = peer } = summary.value;
   const button = (label: string, onClick: () => unknown, kind = "") => (
     <button class={`button ${kind}`} onClick={onClick}>
       {label}
@@ -42,6 +42,7 @@ export function Standing() {
   if (standing === "asked") return <Notice text={t("You have asked to join. An admin must approve it.")} />;
   if (canPost.value) return null;
   if (peer?.isDeleted) return <Notice text={t("This account was deleted.")} />;
+  if (isEncrypted && can.post) return <Later isOptional show={({ MissingKeys }) => <MissingKeys />} />;
   return <Notice text={role === "none" ? t("You are no longer a member.") : t("You can read here, but not write.")} />;
 }
 

@@ -1,6 +1,7 @@
 // An item as plain text, for previews and for the lines about events.
 
 import type { FileInfo, Role, TimelineItem } from "rove-client";
+import { extras } from "../later.tsx";
 import { nameOf } from "../state/accounts.ts";
 import { formatDuration, listOf } from "../ui/format.ts";
 import { isEnglish, plural, t } from "../ui/language.ts";
@@ -11,6 +12,7 @@ function authorOf({ isMine, authorName }: TimelineItem): string {
 }
 
 export function summarize(item: TimelineItem): string {
+  if (item.notice) return extras.value?.describeNotice(item.notice, item) ?? "…";
   const author = authorOf(item);
   const title = item.text;
   switch (item.kind) {
@@ -82,6 +84,7 @@ function describeSetting(author: string, change: string): string | undefined {
     "pinned a message": t("{author} pinned a message", values),
     "unpinned a message": t("{author} unpinned a message", values),
     "turned off disappearing messages": t("{author} turned off disappearing messages", values),
+    "turned on end-to-end encryption": t("{author} turned on end-to-end encryption", values),
     "created a join link": t("{author} created a join link", values),
     "revoked the join link": t("{author} revoked the join link", values),
     "changed what new members see of the history": t("{author} changed what new members see of the history", values),

@@ -3,6 +3,7 @@
 import type { Account, Conversation, ConversationSummary, Flag, NotifyLevel, Report } from "rove-client";
 import { isMuted, titleOf } from "../state/conversations.ts";
 import { attempt } from "../state/errors.ts";
+import { useLoad } from "../state/hooks.ts";
 import { HOME, goUp, route } from "../state/route.ts";
 import { client } from "../state/session.ts";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
@@ -94,6 +95,13 @@ const REASONS: Choices<Report["reason"]> = [
 /** The server accepts 20 messages in a report. */
 const EVIDENCE = 20;
 
+/** Says that a report discloses encrypted texts. */
+function Disclosure({ conversation }: { conversation: Conversation }) {
+  const { value: summary } = useLoad(() => conversation.summary(), []);
+  if (!summary?.isEncrypted) return null;
+  return <p>{t("This conversation is encrypted. Your device sends the reported texts to them in readable form.")}</p>;
+}
+
 /** Reports one message, or without a position the account's newest messages. */
 export function report(conversation: Conversation, account: Account, position?: number): void {
   async function send({ reason = "", comment = "", blocks = "" }) {
@@ -117,6 +125,7 @@ export function report(conversation: Conversation, account: Account, position?: 
           ? t("The operators of this server get a copy of this message.")
           : t("The operators of this server get a copy of their latest messages here.")}
       </p>
+      <Disclosure conversation={conversation} />
       <Select label={t("Reason")} name="reason" choices={REASONS} />
       <Field label={t("Comment (optional)")} name="comment" maxLength={500} />
       <Switch label={t("Also block this account")} name="blocks" />

@@ -1,10 +1,13 @@
+import { useState } from "preact/hooks";
 import type { History } from "rove-client";
+import { namingKeyless } from "../encryption/conversation.tsx";
 import { HISTORIES } from "../panel/history.ts";
+import { hasKeys } from "../state/encryption.ts";
 import { attempt } from "../state/errors.ts";
 import { client } from "../state/session.ts";
 import { LineButton } from "../ui/basics.tsx";
 import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
-import { Field, Select } from "../ui/form.tsx";
+import { Field, Select, Switch } from "../ui/form.tsx";
 import { t } from "../ui/language.ts";
 import { enter } from "./actions.tsx";
 import { EnterLinkDialog } from "./join.tsx";
@@ -25,12 +28,26 @@ function NewChat() {
 }
 
 function NewGroup() {
-  const create = ({ title = "", accounts = "", history = "" }) =>
-    enter(client.createGroupWith(title, idsOf(accounts), history as History));
+  const [isEncrypted, setEncrypted] = useState(false);
+  function create({ title = "", accounts = "", history = "" }) {
+    const members = idsOf(accounts);
+    return isEncrypted
+      ? namingKeyless(enter(client.createEncryptedGroup(title, members)), members)
+      : enter(client.createGroupWith(title, members, history as History));
+  }
   return (
     <FormDialog title={t("New group")} submit={t("Create group")} action={create}>
       <Field label={t("Group name")} name="title" required />
-      <Select label={t("New members see")} name="history" choices={HISTORIES} />
+      {hasKeys.value && (
+        <Switch label={t("End-to-end encrypted")} checked={isEncrypted} save={async (isOn) => setEncrypted(isOn)} />
+      )}
+      {isEncrypted ? (
+        <small>
+          {t("This cannot be changed later. New members see no earlier messages. The name is not encrypted.")}
+        </small>
+      ) : (
+        <Select label={t("New members see")} name="history" choices={HISTORIES} />
+      )}
       <PeoplePicker />
     </FormDialog>
   );

@@ -32,6 +32,7 @@ export function Row({ summary, isOnline, opensMention }: RowProps) {
         <span class="grow">
           <span class="row-line">
             <bdi class="row-title">{title}</bdi>
+            {summary.isEncrypted && <Icon name="lock" label={t("End-to-end encrypted")} />}
             {summary.isFavourite && <Icon name="star" label={t("Favourite")} />}
             {isMuted(summary) && <Icon name="muted" label={t("Muted")} />}
             {last && <time>{formatMoment(last.timeMs)}</time>}
@@ -71,7 +72,8 @@ function preview({ standing, kind, askedBy, last, isNotes }: ConversationSummary
   if (standing === "asked") return t("Waiting for approval");
   if (askedBy && kind !== "direct") return t("Invitation from @{username}", { username: askedBy.handle });
   if (!last) return "";
-  const hasAuthor = last.kind === "message" && !isNotes && (last.isMine || (kind !== "direct" && last.authorName));
+  const isMessage = last.kind === "message" || last.notice?.kind === "notOpened";
+  const hasAuthor = isMessage && !isNotes && (last.isMine || (kind !== "direct" && last.authorName));
   const text = summarize(last);
   return hasAuthor ? t("{author}: {text}", { author: last.isMine ? t("You") : last.authorName, text }) : text;
 }

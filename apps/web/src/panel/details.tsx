@@ -2,6 +2,7 @@
 
 import type { Account, NotifyLevel, Right, Role } from "rove-client";
 import { type Chat, useChat } from "../chat/model.ts";
+import { EncryptionDetails } from "../encryption/conversation.tsx";
 import { PictureButton } from "../files/picture-button.tsx";
 import { block, report } from "../list/menus.tsx";
 import { titleOf } from "../state/conversations.ts";
@@ -71,10 +72,11 @@ export function Details() {
       <div class="section">
         <LineButton icon="picture" label={t("Pictures and files")} onClick={() => chat.go({ panel: "files" })} />
       </div>
+      <EncryptionDetails />
       <Preferences />
       {isMember && <Members />}
       {isMember && can.add && <JoinLink />}
-      {isMember && (
+      {isMember && !summary.isEncrypted && (
         <Section title={t("History")}>
           <Select
             label={t("New members see")}

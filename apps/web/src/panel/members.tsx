@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import type { Member, Role } from "rove-client";
 import { type Chat, useChat } from "../chat/model.ts";
+import { namingKeyless, safetyAction } from "../encryption/conversation.tsx";
 import { enter } from "../list/actions.tsx";
 import { block, report } from "../list/menus.tsx";
 import { PeoplePicker, bare, idsOf } from "../list/people.tsx";
@@ -122,6 +123,7 @@ function actions(chat: Chat, member: Member): Actions {
   return [
     { icon: "info", label: t("Show the profile"), run: () => showProfile(account.id) },
     { icon: "chat", label: t("Send a message"), run: () => attempt(enter(client.createDirect(account.handle))) },
+    chat.summary.value.isEncrypted && safetyAction(account.id),
     ...managed.map(
       (role) =>
         mayManage &&
@@ -154,7 +156,8 @@ function AddDialog({ chat }: { chat: Chat }) {
       if (!(await isUnlistedMember(chat, account))) changes.push({ account, role: "member" });
     }
     if (changes.length === 0) throw new Error(t("These people are members already."));
-    await chat.conversation.changeMembers(changes);
+    const added = changes.map(({ account }) => account);
+    await namingKeyless(chat.conversation.changeMembers(changes), added);
     toast(t("Added. People who do not know you yet get an invitation."));
     chat.reloadMembers();
   }

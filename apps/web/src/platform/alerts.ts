@@ -42,6 +42,8 @@ export function followAlerts(): void {
       const before = decided.get(id) ?? 0;
       // Of a request, only the first message notifies.
       if (!candidate || candidate.position <= before || (before > 0 && summary.standing === "request")) continue;
+      // The inbox names a mention before the device has opened its message.
+      if (summary.last?.notice?.kind === "notOpened") continue;
       // The name of a new author follows its message, and changes the item again.
       if (summary.last?.position === candidate.position && !summary.last.authorName) continue;
       decided.set(id, candidate.position);

@@ -51,7 +51,7 @@ interface Push {
 interface Details {
   kind: string;
   title: string;
-  messages: { from: string; text: string }[];
+  messages: { from: string; text?: string }[];
 }
 
 /** 5 s: a notification without a text is better than a late one. */
@@ -60,17 +60,25 @@ const DETAILS_MS = 5_000;
 /** The page names all other files by their hashes, so its own hash identifies the version. */
 const CACHE = `shell-${SHELL["/"]}`;
 
-/** The only file that is kept at its first use, and not at the installation. */
-const EMOJI = ASSETS["emoji.json"];
+/** The files that are kept at their first use, and not at the installation. */
+const ON_DEMAND = [ASSETS["emoji.json"], ASSETS["rove-encryption.wasm"]];
 
 /** Fails if the server has another version of the file, as during an upgrade of a cluster. */
 async function download(path: string, cache: RequestCache): Promise<void> {
   await (await caches.open(CACHE)).add(new Request(path, { integrity: SHELL[path], cache }));
 }
 
+/** Returns whether a version of the page has kept this file, with any hash in its name. */
+async function wasNeeded(path: string): Promise<boolean> {
+  const unhashed = (address: string) => address.replace(/-\w+(\.\w+)$/, "$1");
+  const kept = await Promise.all((await caches.keys()).map(async (name) => (await caches.open(name)).keys()));
+  return kept.flat().some(({ url }) => unhashed(url).endsWith(unhashed(path)));
+}
+
 self.addEventListener("install", (event) => {
-  // A version gets the emoji at once only if an earlier one has needed them.
-  const install = async (path: string) => (path !== EMOJI || (await caches.match(path))) && download(path, "default");
+  // A store with keys cannot open without its wasm, so an update must bring that for offline use.
+  const install = async (path: string) =>
+    (!ON_DEMAND.includes(path) || (await wasNeeded(path))) && download(path, "default");
   event.waitUntil(Promise.all(Object.keys(SHELL).map(install)));
 });
 
@@ -90,7 +98,7 @@ self.addEventListener("fetch", (event) => {
   if (origin !== location.origin || event.request.method !== "GET" || !SHELL[path]) return;
   const match = () => caches.match(path, { cacheName: CACHE, ignoreVary: true });
   const keep = () => download(path, "default").then(match, () => undefined);
-  const cached = path === EMOJI ? match().then((response) => response ?? keep()) : match();
+  const cached = ON_DEMAND.includes(path) ? match().then((response) => response ?? keep()) : match();
   event.respondWith(cached.then((response) => response ?? fetch(event.request)));
   // The security policy in the headers of these two names the nodes of the cluster, which change.
   if (path === "/" || path === ASSETS["worker.js"]) {
@@ -107,9 +115,11 @@ async function notify(push: Push): Promise<void> {
   const sound = push.sound && hasSound;
   const details = hasPreview ? await loadDetails(push).catch(() => undefined) : undefined;
   const isDirect = details?.kind === "Direct";
-  const lines = details?.messages.map(({ from, text }) =>
-    isDirect ? text : t("{author}: {text}", { author: from, text }),
-  );
+  const lines = details?.messages.map((message) => {
+    // The server has no text of an encrypted message, and this worker has no keys.
+    const text = message.text || t("New message");
+    return isDirect ? text : t("{author}: {text}", { author: message.from, text });
+  });
   const title = (isDirect ? details.messages[0]?.from : details?.title) || (hasPreview && push.title) || "Rove";
   if (push.badge !== undefined) navigator.setAppBadge?.(push.badge).catch(() => {});
   const tag = push.content.conversation;

@@ -1,9 +1,11 @@
 // Devices, password, recovery codes, and the end of a session or of the account.
 
 import type { Device } from "rove-client";
+import { LossWarning, offerNewRecovery } from "../encryption/recovery.tsx";
 import { lacksCodes } from "../entry/recovery.tsx";
 import { copy, download } from "../platform/files.ts";
 import { conversations } from "../state/conversations.ts";
+import { encryption, hasKeys } from "../state/encryption.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { client, deleteAccount, logOut } from "../state/session.ts";
@@ -21,9 +23,15 @@ export function AccountSections() {
   const revoke = ({ id, name }: Device) =>
     confirm({
       title: name ? t("Log out {device}?", { device: name }) : t("Log out this device?"),
-      text: t("It loses access to your account at once."),
+      text: hasKeys.value
+        ? t("It loses access to your account at once, and may delete encrypted messages that only it has.")
+        : t("It loses access to your account at once."),
       submit: t("Log out device"),
-      action: () => client.revokeDevice(id).then(reload),
+      action: () =>
+        client
+          .revokeDevice(id)
+          .then(reload)
+          .then(() => offerNewRecovery("revocation")),
     });
   return (
     <>
@@ -67,6 +75,7 @@ function PasswordDialog({ onDone }: { onDone(): void }) {
     await client.changePassword(password, next, { logOutOthers: !!others });
     toast(t("The password is changed. Your old recovery codes no longer work."));
     onDone();
+    if (others) await offerNewRecovery("revocation");
   }
   return (
     <FormDialog title={t("Change password")} submit={t("Change password")} action={change} errors={WRONG_PASSWORD}>
@@ -129,14 +138,17 @@ async function exportAccount(): Promise<void> {
 function askToLogOut(): void {
   const unsent = conversations.value.reduce((sum, { queued }) => sum + queued, 0);
   const loss = plural(unsent, "{count} unsent message will be lost.", "{count} unsent messages will be lost.");
-  confirm({
-    title: t("Log out?"),
-    text: [t("Your messages are removed from this browser, and stay in your account."), unsent && loss]
-      .filter(Boolean)
-      .join(" "),
-    submit: t("Log out"),
-    action: logOut,
-  });
+  // A device that has lost its keys still has the messages that it has read.
+  const hasOnlyCopy = (encryption.value?.status ?? "off") !== "off";
+  const text = hasOnlyCopy
+    ? t("Your messages are removed from this browser. Those that are not encrypted stay in your account.")
+    : t("Your messages are removed from this browser, and stay in your account.");
+  show(
+    <FormDialog title={t("Log out?")} submit={t("Log out")} action={logOut} isDangerous>
+      <p>{unsent ? `${text} ${loss}` : text}</p>
+      {hasOnlyCopy && <LossWarning />}
+    </FormDialog>,
+  );
 }
 
 function DeleteDialog() {

@@ -2,6 +2,7 @@
 
 import type { Privacy } from "rove-client";
 import { showKeys } from "../chat/keys.tsx";
+import { EncryptionSection } from "../encryption/settings.tsx";
 import { PictureButton } from "../files/picture-button.tsx";
 import { DURATIONS } from "../list/menus.tsx";
 import { theme } from "../platform/theme.ts";
@@ -44,6 +45,7 @@ export function Settings() {
         <NotificationSection />
         <Browser />
         <PrivacySection />
+        <EncryptionSection />
         <AccountSections />
       </div>
     </main>

@@ -12,6 +12,7 @@ const GENERAL: Explanations = {
   bodyTooLarge: t("The message is too long."),
   fileMissing: t("The file is no longer available."),
   logReplaced: t("It was lost when the server was restored from a backup."),
+  noKeys: t("Everybody in an encrypted chat must first turn on encryption in the settings."),
   storeFailed: t("The browser's storage is full or not available."),
 };
 

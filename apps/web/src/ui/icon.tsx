@@ -41,6 +41,7 @@ const PATHS = {
   leave: "M10 4H5v16h5M10 12h11M17 8l4 4-4 4",
   left: "M15 6l-6 6 6 6",
   link: "M9 15l6-6M11 6l1.5-1.5a4.9 4.9 0 0 1 7 7L18 13M13 18l-1.5 1.5a4.9 4.9 0 0 1-7-7L6 11",
+  lock: "M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4",
   microphone: "M9 6a3 3 0 0 1 6 0v5a3 3 0 0 1-6 0zM5.5 11a6.5 6.5 0 0 0 13 0M12 18v3",
   more: circle(5, 12, 0.8) + circle(12, 12, 0.8) + circle(19, 12, 0.8),
   muted: `${BELL}M4 3l16 18`,

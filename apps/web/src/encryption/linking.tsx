@@ -1,0 +1,112 @@
+// Brings the keys and the encrypted messages from one device to another, with a code.
+
+import { useLayoutEffect, useState } from "preact/hooks";
+import { copy } from "../platform/files.ts";
+import { type Explanations, describe, ignore } from "../state/errors.ts";
+import { client } from "../state/session.ts";
+import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
+import { Field } from "../ui/form.tsx";
+import { t } from "../ui/language.ts";
+import { toast } from "../ui/notices.tsx";
+import { Code, Progress, describeTransfer, useLateError, withProgress } from "./transfer.tsx";
+
+export const showLinkCode = () => show(<LinkDialog />);
+export const askForCode = () => show(<CodeDialog />);
+
+const SEND_ERRORS: Explanations = { notFound: t("The code has expired, or another code has replaced it.") };
+const CODE_ERRORS: Explanations = {
+  invalidInput: t("The code is mistyped. It has 7 groups of 4 characters."),
+  notFound: t("The code is wrong, was used or replaced, or has expired."),
+};
+
+/** Shows a one-time code, and sends the history to the device that uses it. */
+function LinkDialog() {
+  const [{ code, done, error }, setState] = useState<{ code?: string; done?: string; error?: string }>({});
+  useLayoutEffect(() => {
+    let isOpen = true;
+    let isCancelled = false;
+    let waiting: string | undefined;
+    /** A code that nobody sees must not stay valid. A transfer that has begun goes on. */
+    async function cancel() {
+      if (!waiting || (await client.historyProgress())) return;
+      isCancelled = true;
+      await client.cancelLinkCode(waiting);
+    }
+    async function run() {
+      const code = (waiting = await withProgress(t("Creating a code…"), client.createLinkCode()));
+      if (!isOpen) return cancel();
+      setState({ code });
+      const sending = withProgress(t("Waiting for the other device…"), client.sendHistory(code));
+      const summary = await sending.finally(() => (waiting = undefined));
+      const done = `${t("The new device is linked.")} ${describeTransfer(summary)}`;
+      return isOpen ? setState({ done }) : toast(done);
+    }
+    run().catch((cause) => {
+      const error = describe(cause, SEND_ERRORS);
+      if (isOpen) setState({ error });
+      else if (!isCancelled) toast(error);
+    });
+    return () => {
+      isOpen = false;
+      cancel().catch(ignore);
+    };
+  }, []);
+
+  return (
+    <Dialog title={t("Link a new device")}>
+      {code && (
+        <>
+          <p>{t("Log in on the new device, choose “Enter a code” in its settings, and type this code.")}</p>
+          <Code code={code} />
+          <p>{t("It works once, within 10 minutes. Give it to nobody else, and keep this dialog open.")}</p>
+        </>
+      )}
+      {error ? (
+        <p class="error" role="alert">
+          {error}
+        </p>
+      ) : done ? (
+        <p role="alert">{done}</p>
+      ) : (
+        <Progress />
+      )}
+      <div class="buttons">
+        {code && (
+          <button class="button" onClick={() => copy(code)}>
+            {t("Copy")}
+          </button>
+        )}
+        {error && (
+          <button class="button primary" onClick={showLinkCode}>
+            {t("Try again")}
+          </button>
+        )}
+        {done && (
+          <button class="button primary" onClick={dismiss}>
+            {t("Done")}
+          </button>
+        )}
+      </div>
+    </Dialog>
+  );
+}
+
+/** Takes the one-time code of another device, or the recovery code. */
+function CodeDialog() {
+  const lateError = useLateError(CODE_ERRORS);
+  async function use({ code = "" }) {
+    const summary = await withProgress(t("Checking the code…"), client.useCode(code)).catch(lateError);
+    toast(`${t("This device is linked.")} ${describeTransfer(summary)}`);
+  }
+  return (
+    <FormDialog title={t("Enter a code")} submit={t("Link this device")} action={use} errors={CODE_ERRORS}>
+      <p>
+        {t(
+          "On a device that has your keys, choose “Link a new device” in the settings. Your recovery code for encryption works too.",
+        )}
+      </p>
+      <Field label={t("secret|Code")} name="code" dir="ltr" autocapitalize="characters" spellcheck={false} required />
+      <Progress />
+    </FormDialog>
+  );
+}

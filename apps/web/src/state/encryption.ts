@@ -1,0 +1,19 @@
+// The keys of this device. Reading them does not load the wasm with encryption.
+
+import { computed, signal } from "@preact/signals";
+import type { EncryptionState } from "rove-client";
+import { follow } from "./hooks.ts";
+import { client } from "./session.ts";
+
+/** What the device knows without the server. `off` can also mean that it needs a link. */
+export const encryption = signal<EncryptionState>();
+
+/** True if this device can post in encrypted conversations. */
+export const hasKeys = computed(() => ["on", "registering"].includes(encryption.value?.status ?? ""));
+
+/** Keeps `encryption` up to date. Returns a function that stops. */
+export function followEncryption(): () => void {
+  const feed = client.encryption();
+  follow(feed, ([state]) => (encryption.value = state));
+  return () => feed.close();
+}
