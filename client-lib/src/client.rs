@@ -6,8 +6,10 @@
 mod account;
 mod consent;
 mod conversation;
+mod encryption;
 mod feed;
 mod group;
+mod history;
 mod preferences;
 mod profile;
 mod push;
@@ -117,11 +119,13 @@ impl Client {
     /// - [`Error::NotLoggedIn`] if no account is logged in with this store.
     /// - [`Error::StoreLocked`] if another client has the store open.
     /// - [`Error::StoreVersion`] if a newer version of the library has written the store.
-    /// - [`Error::Store`] if the disk or the database fails.
+    /// - [`Error::Store`] if the disk or the database fails, or if the store has encryption keys
+    ///   and the crate was built without the feature `encryption`.
     pub async fn open(options: Options) -> Result<Self, Error> {
         let client = Self::open_without_session(options).await?;
         remove_orphans(&client.inner).await;
         client.inner.submit(Command::Start);
+        client.keep_history();
         Ok(client)
     }
 
@@ -132,7 +136,7 @@ impl Client {
         let server: ServerAddress = account.server.parse()?;
         let handle = account.handle.clone();
         let network = Network::new(&server.trust, options.endpoint.as_ref())?;
-        Ok(Self::new(store, loaded, handle, server, network, options))
+        Self::new(store, loaded, handle, server, network, options)
     }
 
     pub(crate) fn new(
@@ -142,10 +146,10 @@ impl Client {
         server: ServerAddress,
         network: Network,
         options: Options,
-    ) -> Self {
-        let inner = Inner::new(store, loaded, server, network, options);
+    ) -> Result<Self, Error> {
+        let inner = Inner::new(store, loaded, server, network, options)?;
         let guard = Guard { api: Api(Native(inner.clone())), handle };
-        Self { inner, guard: Arc::new(guard) }
+        Ok(Self { inner, guard: Arc::new(guard) })
     }
 
     pub(crate) fn api(&self) -> &Api<Native> {
@@ -378,7 +382,8 @@ impl Client {
         self.inner.stats()
     }
 
-    /// Logs this device out: revokes it, empties the store and closes the client.
+    /// Logs this device out: revokes it, empties the store and closes the client. Encrypted
+    /// messages are then lost, unless another device or an archive has them.
     ///
     /// Returns whether the server has revoked the device. Without a connection, the call returns
     /// `false` after 5 s. The device then stays in the account's list of devices, but its secret no

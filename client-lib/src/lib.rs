@@ -13,6 +13,8 @@
 //! - [`Notifications`] reports changed conversations without an online session, and
 //!   [`read_notification`] turns a push into the messages to show.
 //!
+//! The feature `encryption` adds end-to-end encryption: see [`Client::enable_encryption`].
+//!
 //! ```no_run
 //! use rove_client::{Client, Options, StoreLocation};
 //!
@@ -63,9 +65,11 @@ pub use notices::{ConversationNotice, Notice, Notifications};
 pub use notification::{Notification, NotificationAccess, NotificationSource, NotifiedMessage, read_notification};
 pub use options::{Options, SharedEndpoint};
 pub use phone::{Phone, PhoneSystem};
+pub use rove_client_core::archive::{HistoryProgress, HistoryStep, HistorySummary, RecoveryStatus};
 pub use rove_client_core::client::{Filter, PasswordChange, Proof, TRACE_ENTRIES, TraceEntry, TraceEvent};
 pub use rove_client_core::compose::PostOptions;
 pub use rove_client_core::consent::{Report, Standing};
+pub use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus, SafetyNumber};
 pub use rove_client_core::error::{Error, ErrorKind, Obstacle, describe, describe_wait};
 pub use rove_client_core::feed::Change;
 pub use rove_client_core::files::{AvatarId, Format, Progress, clean_name};

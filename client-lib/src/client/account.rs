@@ -88,13 +88,13 @@ impl Client {
         if loaded.account.as_ref().is_some_and(|account| !account.is_revoked()) {
             return Err(Error::AlreadyLoggedIn);
         }
-        if loaded.account.is_some() || !loaded.conversations.is_empty() {
+        if loaded.account.is_some() || !loaded.conversations.is_empty() || !loaded.keys.is_empty() {
             // The conversations belong to a device that was logged out, or whose secrets are lost.
             store.wipe().await?;
             (store, loaded) = open_store(&options).await?;
         }
         let network = Network::new(&server.trust, options.endpoint.as_ref())?;
-        let mut client = Self::new(store, loaded, String::new(), server.clone(), network, options);
+        let mut client = Self::new(store, loaded, String::new(), server.clone(), network, options)?;
         if let Err(error) = enter(client.api()).await {
             // Release the store for the next attempt, and delete the data of this one.
             client.inner.end().await;
@@ -106,6 +106,7 @@ impl Client {
             guard.handle.clone_from(&client.inner.client().account().handle);
         }
         client.inner.submit(Command::Start);
+        client.keep_history();
         Ok(client)
     }
 
@@ -120,7 +121,7 @@ impl Client {
         let options = Options::new(StoreLocation::Memory);
         let (store, loaded) = open_store(&options).await?;
         let network = Network::new(&server.trust, None)?;
-        let client = Self::new(store, loaded, String::new(), server.clone(), network, options);
+        let client = Self::new(store, loaded, String::new(), server.clone(), network, options)?;
         let handle = client.api().reset_password(code, new_password).await;
         client.inner.end().await;
         handle
@@ -145,7 +146,8 @@ impl Client {
 
     /// Returns a part of everything that the server has about the account: its devices, its
     /// conversations, and all events that it may see. Begin with `None`, and continue with
-    /// [`ExportPage::next`] of the previous page.
+    /// [`ExportPage::next`] of the previous page. The device adds the texts of the encrypted
+    /// messages that it has opened.
     pub async fn export(&self, after: Option<&str>) -> Result<ExportPage, Error> {
         self.api().export(after).await
     }

@@ -13,6 +13,7 @@ mod files;
 mod roaming;
 mod shell;
 mod upload;
+mod writing;
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -71,6 +72,8 @@ pub(crate) struct Inner {
     pub(crate) on_screen: watch::Sender<bool>,
     /// Whether the app has passed a socket of its own for the current network.
     has_chosen_socket: AtomicBool,
+    /// Whether a task will empty the store's WAL.
+    is_scrub_planned: AtomicBool,
     /// Held while the client moves to another network, so that two reports cause one move.
     moving: ReentrantMutex<()>,
     /// Held by the thread that notifies the app of changes.
@@ -116,6 +119,20 @@ enum News {
     Ended(OutcomeSender, Result<Outcome, Error>),
 }
 
+#[cfg(feature = "encryption")]
+fn new_core(options: CoreOptions, loaded: Loaded) -> Result<Core, Error> {
+    let rules = rove_client_core::encryption::Rules::default();
+    Core::with_encryption(options, loaded, Box::new(rove_mls::OpenMls::new()), rules)
+}
+
+#[cfg(not(feature = "encryption"))]
+fn new_core(options: CoreOptions, loaded: Loaded) -> Result<Core, Error> {
+    if !loaded.keys.is_empty() {
+        return Err(rove_client_core::encryption::unsupported_store());
+    }
+    Ok(Core::new(options, loaded))
+}
+
 impl Inner {
     pub(crate) fn new(
         store: Store,
@@ -123,7 +140,7 @@ impl Inner {
         server: ServerAddress,
         network: Network,
         options: Options,
-    ) -> Arc<Self> {
+    ) -> Result<Arc<Self>, Error> {
         let core = CoreOptions {
             name: options.name,
             nodes: server.nodes(),
@@ -135,7 +152,7 @@ impl Inner {
             quic_retry_ms: u64::try_from(options.quic_retry.as_millis()).unwrap_or(u64::MAX),
         };
         let state = State {
-            core: Core::new(core, loaded),
+            core: new_core(core, loaded)?,
             last_call: 0,
             calls: HashMap::new(),
             outcomes: HashMap::new(),
@@ -161,6 +178,7 @@ impl Inner {
             composing: watch::Sender::new(0),
             on_screen: watch::Sender::new(options.foreground),
             has_chosen_socket: AtomicBool::new(false),
+            is_scrub_planned: AtomicBool::new(false),
             moving: ReentrantMutex::new(()),
             notifying: Mutex::new(()),
             earlier: Notify::new(),
@@ -174,7 +192,7 @@ impl Inner {
         inner.name_network();
         inner.spawn(keep_time(inner.clone()));
         inner.watch_network();
-        inner
+        Ok(inner)
     }
 
     pub(crate) fn client(&self) -> MappedMutexGuard<'_, Core> {
@@ -440,9 +458,7 @@ impl Inner {
                     connection.send_datagram(bytes);
                 }
             }
-            Action::Write(changes) => {
-                return self.on_disk(move |store| Event::Stored(store.write(&changes)));
-            }
+            Action::Write(changes) => return self.write(changes),
             Action::Read { call, conversation, query } => {
                 return self.on_disk(move |store| Event::Read { call, rows: store.read(conversation, query) });
             }

@@ -59,12 +59,19 @@ impl MemoryStore {
                 Change::Forget(conversation) => {
                     logs.remove(conversation);
                 }
+                Change::Remove { conversation, from, to } => {
+                    let (log, stays) = (logs.entry(*conversation).or_default(), |seq: &Seq| seq < from || seq > to);
+                    log.events.retain(|seq, _| stays(seq));
+                    log.references.retain(|(_, seq)| stays(seq));
+                    log.unavailable.retain(|first, _| stays(first));
+                }
                 // These are read only when a store is opened, which a store in memory never is.
                 Change::Account(_)
                 | Change::Writer(_)
                 | Change::Conversation(_)
                 | Change::Expires { .. }
                 | Change::Expired { .. }
+                | Change::Keys { .. }
                 | Change::Outbox { .. }
                 | Change::Inbox(..)
                 | Change::Name(_)

@@ -23,6 +23,7 @@ pub use secrets::SecretStore;
 use secrets::Secrets;
 pub(crate) use secrets::failed as secrets_failed;
 pub(crate) use sidecar::open_private;
+pub(crate) use sqlite::Peek;
 
 /// The place of a client's store.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -85,6 +86,14 @@ impl Store {
         }
     }
 
+    /// Returns the absolute path of the database, if it is on disk.
+    pub(crate) fn path(&self) -> Option<&Path> {
+        match self {
+            Self::Sqlite(store) => Some(store.path()),
+            Self::Memory(_) => None,
+        }
+    }
+
     fn named(&self, error: Error) -> Error {
         match self {
             Self::Sqlite(store) => in_file(store.path(), error),
@@ -123,6 +132,14 @@ impl Store {
             (Self::Memory(store), Query::Referring(from, to)) => Rows::Events(store.referring(id, from, to)),
             (Self::Memory(store), Query::Unavailable(from, to)) => Rows::Unavailable(store.unavailable(id, from, to)),
         })
+    }
+
+    /// Removes old values from the files. Returns false if the call has to be repeated.
+    pub(crate) fn scrub(&self) -> Result<bool, Error> {
+        match self {
+            Self::Sqlite(store) => store.scrub().map_err(|error| self.named(error)),
+            Self::Memory(_) => Ok(true),
+        }
     }
 
     /// Closes the store's files until [`Store::resume`]. No other call may be in progress.

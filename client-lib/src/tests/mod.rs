@@ -3,6 +3,7 @@
 
 mod cancel;
 mod early;
+mod erased;
 mod failover;
 mod fake;
 mod feeds;
@@ -57,7 +58,7 @@ fn logged_in(server: &ServerAddress, options: Options) -> Client {
     store.write(&[Change::Account(Box::new(account.clone()))]).unwrap();
     loaded.account = Some(account);
     let network = Network::new(&server.trust, options.endpoint.as_ref()).unwrap();
-    let client = Client::new(store, loaded, "alice".to_owned(), server.clone(), network, options);
+    let client = Client::new(store, loaded, "alice".to_owned(), server.clone(), network, options).unwrap();
     client.inner.submit(Command::Start);
     client
 }

@@ -5,7 +5,7 @@ use rove_protocol::wire::Wire as _;
 use rusqlite::{OptionalExtension, Rows, Transaction, params};
 
 use super::values::{blob, int, numbers_blob, uint};
-use super::{outbox, search};
+use super::{keys, outbox, search};
 use rove_client_core::store::{Change, ConversationRow};
 
 pub(super) fn change_conversation(change: &Change) -> Option<ConversationId> {
@@ -18,9 +18,11 @@ pub(super) fn change_conversation(change: &Change) -> Option<ConversationId> {
         | Change::Expires { conversation, .. }
         | Change::Expired { conversation, .. }
         | Change::Forget(conversation)
+        | Change::Remove { conversation, .. }
         | Change::Outbox { conversation, .. } => Some(*conversation),
         Change::Account(_)
         | Change::Writer(_)
+        | Change::Keys { .. }
         | Change::Inbox(..)
         | Change::Name(_)
         | Change::ForgetNames
@@ -114,6 +116,8 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
             transaction.prepare_cached("DELETE FROM unavailable WHERE conversation = ?1")?.execute([key])?;
             search::forget(transaction, key)?;
         }
+        Change::Remove { from, to, .. } => remove(transaction, key, *from, *to)?,
+        Change::Keys { rows, .. } => keys::apply(transaction, rows)?,
         Change::Outbox { change, .. } => outbox::apply(transaction, key, change)?,
         Change::Inbox(partition, message_id) => {
             transaction
@@ -133,6 +137,22 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
         }
     }
     Ok(())
+}
+
+/// Deletes the events in a range of seqs, with their expiries and the ranges that begin there.
+fn remove(transaction: &Transaction<'_>, key: i64, from: Seq, to: Seq) -> rusqlite::Result<()> {
+    let [first, last] = [from, to].map(|seq| i64::try_from(seq.0).unwrap_or(i64::MAX));
+    let referred = "SELECT DISTINCT refers_to FROM events
+                    WHERE conversation = ?1 AND seq BETWEEN ?2 AND ?3 AND refers_to BETWEEN 1 AND ?2 - 1";
+    let changed: Vec<u64> =
+        transaction.prepare(referred)?.query_map([key, first, last], |row| uint(row, 0))?.collect::<Result<_, _>>()?;
+    for (table, seq) in [("events", "seq"), ("expiring", "seq"), ("unavailable", "first")] {
+        let delete = format!("DELETE FROM {table} WHERE conversation = ?1 AND {seq} BETWEEN ?2 AND ?3");
+        transaction.execute(&delete, [key, first, last])?;
+    }
+    search::remove_range(transaction, key, from, to)?;
+    // An earlier message may have lost its last edit.
+    changed.into_iter().try_for_each(|seq| search::index_again(transaction, key, Seq(seq)))
 }
 
 /// Removes the texts that `change` erases among these events, also from the index.

@@ -11,8 +11,8 @@ use rove_protocol::registry::{self, ConversationKind, Role};
 use rove_protocol::wire::Wire;
 use rusqlite::{Connection, OptionalExtension, Row};
 
-use super::outbox;
 use super::values::{blob, numbers, sixteen, small, uint};
+use super::{keys, outbox};
 use rove_client_core::store::{AccountRow, ConversationRow, Loaded};
 use rove_client_core::types::AccountInfo;
 
@@ -77,6 +77,7 @@ pub(super) fn load(connection: &Connection) -> rusqlite::Result<Loaded> {
         names: all(connection, "SELECT account, handle, name, avatar FROM names", load_name)?,
         last_local: last_local.unwrap_or(0),
         expiring: expiring.into_iter().collect(),
+        keys: keys::load(connection)?,
     })
 }
 

@@ -1,8 +1,10 @@
 //! The store on disk: an SQLite database in WAL mode.
 
 mod changes;
+mod keys;
 mod load;
 mod outbox;
+mod peek;
 mod schema;
 mod search;
 mod timeline;
@@ -21,6 +23,7 @@ use super::sidecar::{Sidecar, StoreLock, open_private};
 use crate::Error;
 use crate::system::disk_error;
 use changes::{apply, change_conversation, conversation_key};
+pub(crate) use peek::Peek;
 use rove_client_core::store::{Change, Loaded};
 use values::{failed, int, sixteen, uint};
 
@@ -61,7 +64,7 @@ fn connect(path: &Path) -> Result<(StoreLock, Connection), Error> {
     // SQLite's other files inherit the permissions.
     drop(open_private(path)?);
     let mut connection = Connection::open(path).map_err(failed)?;
-    connection.set_prepared_statement_cache_capacity(32);
+    connection.set_prepared_statement_cache_capacity(40);
     connection.pragma_update(None, "journal_mode", "WAL").map_err(failed)?;
     // On Apple's systems, `fsync()` leaves data in the disk's cache, which a power failure erases.
     // No effect on other systems.
@@ -112,6 +115,10 @@ impl SqliteStore {
         let inner = Inner { connection, sidecar, commits, writer, synchronous: None, _lock: lock };
         let store = Self { path: path.to_owned(), secrets, state: Mutex::new(State::Open(inner)) };
         store.load_secrets(&mut loaded)?;
+        if !loaded.keys.is_empty() {
+            // A crash leaves the WAL behind. A full disk must not keep the store from opening.
+            _ = store.scrub();
+        }
         Ok((store, loaded))
     }
 
@@ -188,6 +195,14 @@ impl SqliteStore {
             secrets.forget(row)?;
         }
         written
+    }
+
+    /// Empties the WAL, which has old versions of the pages. Returns false if another process
+    /// still reads them.
+    pub(in crate::store) fn scrub(&self) -> Result<bool, Error> {
+        let Ok(inner) = self.inner() else { return Ok(true) };
+        let is_busy = inner.connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get::<_, bool>(0));
+        is_busy.map(|is_busy| !is_busy).map_err(failed)
     }
 
     /// Deletes all data and leaves the store closed, so that remaining handles of the client cannot
@@ -272,7 +287,7 @@ impl Inner {
                     }
                 },
             };
-            if matches!(change, Change::Erase { .. } | Change::EraseAuthor { .. }) {
+            if matches!(change, Change::Erase { .. } | Change::EraseAuthor { .. } | Change::Remove { .. }) {
                 // Otherwise the end of the transaction would add erased texts to the index.
                 std::mem::take(&mut texts).index(&transaction)?;
             }

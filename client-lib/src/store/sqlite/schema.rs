@@ -4,6 +4,7 @@ use rove_client_core::timeline::thread_of;
 use rove_protocol::message::{Body as _, Event};
 use rusqlite::Connection;
 
+use super::keys::KEYS;
 use super::search::TEXTS;
 use super::values::{blob, failed, int};
 use crate::Error;
@@ -148,7 +149,7 @@ const MIGRATIONS: &[&[&str]] = &[
     &[THREADS],
     &[NETWORKS],
     &[AVATARS],
-    &[TOKENS, TEXTS],
+    &[TOKENS, TEXTS, KEYS],
 ];
 
 /// Removes the words of a deleted entry at once. Otherwise they stay in the file until the index is
@@ -169,13 +170,15 @@ const TABLES: &[&str] = &[
     "expiring",
     "networks_without_udp",
     "unindexed",
+    "keys",
+    "key_secrets",
 ];
 
 /// Creates the tables, or migrates them to the current version.
 pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     let found: i64 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(failed)?;
     let steps = match found {
-        0 => vec![SCHEMA, THREADS, NETWORKS, AVATARS, TOKENS, TEXTS],
+        0 => vec![SCHEMA, THREADS, NETWORKS, AVATARS, TOKENS, TEXTS, KEYS],
         1..SCHEMA_VERSION => (1..)
             .zip(MIGRATIONS)
             .filter(|(from, _)| *from >= found)

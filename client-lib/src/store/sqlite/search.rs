@@ -127,6 +127,17 @@ pub(super) fn remove(transaction: &Transaction<'_>, key: i64, seq: Seq) -> rusql
     transaction.prepare_cached("DELETE FROM texts WHERE rowid = ?1")?.execute([row(key, seq)]).map(|_| ())
 }
 
+pub(super) fn remove_range(transaction: &Transaction<'_>, key: i64, from: Seq, to: Seq) -> rusqlite::Result<()> {
+    let rows = [row(key, from), row(key, to.min(Seq((1 << SEQ_BITS) - 1)))];
+    transaction.execute("DELETE FROM texts WHERE rowid BETWEEN ?1 AND ?2", rows).map(|_| ())
+}
+
+/// Writes the entry of a stored message from the events that the store has now.
+pub(super) fn index_again(transaction: &Transaction<'_>, key: i64, seq: Seq) -> rusqlite::Result<()> {
+    let Some((row, message)) = row(key, seq).zip(message(transaction, key, seq)?) else { return Ok(()) };
+    index(transaction, row, &message, &references(transaction, key, seq)?)
+}
+
 pub(super) fn forget(transaction: &Transaction<'_>, key: i64) -> rusqlite::Result<()> {
     let (from, to) = (key << SEQ_BITS, (key + 1) << SEQ_BITS);
     transaction.execute("DELETE FROM texts WHERE rowid >= ?1 AND rowid < ?2", [from, to]).map(|_| ())

@@ -95,6 +95,24 @@ fn messages_are_found_by_their_newest_text() {
     assert_eq!((find(&store, &Wanted::new("old")), find(&store, &Wanted::new("new"))), (vec![], vec![(2, 6)]));
 }
 
+#[test]
+fn removed_events_leave_the_index_with_their_edits_and_expiries() {
+    let (folder, store) = store();
+    let expires = |seq| Change::Expires { conversation: id(1), seq: Seq(seq), at_ms: seq };
+    let kept = [event(1, 1, EventKind::Message, 0, "first"), event(2, 3, EventKind::Message, 0, "lost"), expires(1)];
+    store.write(&kept).unwrap();
+    store.write(&[event(1, 2, EventKind::Edit, 1, "lost"), event(1, 3, EventKind::Message, 0, "lost")]).unwrap();
+    let remove = Change::Remove { conversation: id(1), from: Seq(2), to: Seq(u64::MAX) };
+    let (same_batch, next) = (event(1, 4, EventKind::Message, 0, "lost"), event(1, 2, EventKind::Void, 0, ""));
+    store.write(&[same_batch, expires(4), remove, next]).unwrap();
+    assert_eq!(find(&store, &Wanted::new("lost")), [(2, 3)]);
+    assert_eq!(find(&store, &Wanted::new("first")), [(1, 1)]);
+    assert_eq!(bodies(&store, 1), ["first", ""]);
+    drop(store);
+    let (_, loaded) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
+    assert_eq!(loaded.expiring, [(1, id(1), Seq(1))].into());
+}
+
 fn bodies(store: &SqliteStore, room: u8) -> Vec<Bytes> {
     let events = store.events_after(id(room), Seq(0), 10).unwrap();
     events.into_iter().map(|(_, event)| Event::decode_body(event).unwrap().body).collect()
