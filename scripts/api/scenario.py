@@ -38,10 +38,13 @@ class Scenario:
         variables = {"ROVE_PROFILE": user, "ROVE_SERVER": self.node.address, "ROVE_PASSWORD": PASSWORD}
         return self.programs.run("rove", *shlex.split(line), check=True, **variables).stdout
 
-    def rove(self, user: str, line: str, shows: str = "") -> Any:
-        """Runs a command with `--json` until it prints `shows`. Returns the last line."""
+    def rove(self, user: str, line: str, shows: str = "", words: int = 1) -> Any:
+        """Runs a command with `--json` until it prints `shows`. Returns the last line.
+
+        The name of the command is the first `words` words of the line.
+        """
         text = until(f"{shows} from {line}", lambda: it if shows in (it := self.do(user, f"{line} --json")) else "")
-        return self.keep(f"rove {line.split()[0]}", text)
+        return self.keep(" ".join(["rove", *line.split()[:words]]), text)
 
     def operate(self, command: str, arguments: str = "", check: bool = True) -> str:
         words = ["rove-server", *shlex.split(f"{command} {arguments}"), "--config", self.node.config]
@@ -107,6 +110,30 @@ class Scenario:
         with self.programs.background("notices", "rove", "--profile", "bob", "notifications", "--json"):
             until("notifications", lambda: any('"synced"' in line for line in self.programs.lines("notices")))
             self.keep("rove notifications", "\n".join(self.programs.lines("notices")))
+
+    def encryption(self) -> None:
+        for user in ("erin", "frank"):
+            self.do(user, f"sign-up {user}")
+            self.rove(user, "encryption on", words=2)
+        self.rove("erin", "encrypt frank")
+        self.rove("erin", "send frank Secret")
+        self.history()
+        digits = self.rove("frank", "safety-number erin")["digits"]
+        self.do("erin", f"safety-number frank --verify {digits}")
+        self.rove("frank", "encryption reset --yes", words=2)
+        self.rove("frank", "send erin Changed")
+        self.rove("erin", "history frank", shows="Changed")
+        self.rove("erin", "encryption status", shows="frank", words=2)
+
+    def history(self) -> None:
+        self.do("erin2", "log-in erin")
+        with self.programs.background("link", "rove", "--profile", "erin", "encryption", "link", "--json") as link:
+            code = json.loads(until("the code", lambda: self.programs.lines("link"))[0])["code"]
+            self.rove("erin2", f"encryption use-code {code}", words=2)
+            link.wait()
+            self.keep("rove encryption link", "\n".join(self.programs.lines("link")))
+        for action in ("new", "renew", "status", "remove --yes"):
+            self.rove("erin", f"encryption recovery {action}", words=3)
 
     def operation(self) -> None:
         webhook = f"https://{HOST}:{self.webhook_port}/"
@@ -243,6 +270,8 @@ def play(programs: Programs, root: Path) -> Scenario:
             nodes.enter_context(node.running())
         for node in (scenario.node, scenario.second):
             node.wait_until_ready()
-        for part in (scenario.chat, scenario.operation, scenario.routes, scenario.cluster, scenario.departure):
+        scenario.chat()
+        scenario.encryption()
+        for part in (scenario.operation, scenario.routes, scenario.cluster, scenario.departure):
             part()
     return scenario

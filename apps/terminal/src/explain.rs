@@ -28,6 +28,7 @@ pub fn error(error: &Error) -> String {
         Error::Server { code: ErrorCode::NameTaken, .. } => {
             "choose another handle, or use `rove log-in` if the account is yours"
         }
+        Error::Server { code: ErrorCode::NoKeys, message, .. } => return crate::encryption::explain_no_keys(message),
         Error::Server { code: ErrorCode::RateLimited, message, retry_after_ms: wait_ms @ 1_000.. } => {
             return format!("{message}: try again in {}", rove_client::describe_wait(*wait_ms));
         }

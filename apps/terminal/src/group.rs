@@ -9,6 +9,7 @@ use rove_client::{AccountInfo, Client, Error, GroupPreview, History};
 use rove_protocol::limits;
 
 use crate::consent;
+use crate::encryption::name_keyless;
 
 /// A group's rule for the history of new members, as the user types it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -45,19 +46,27 @@ pub fn describe(preview: &GroupPreview) -> String {
     format!("{size}\n{history}{}", if preview.approval { "\nAn admin must approve you." } else { "" })
 }
 
+/// Who can read the messages of a new group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NewGroup {
+    Plain(History),
+    Encrypted,
+}
+
 /// Creates a group with the accounts that have these handles.
 ///
 /// # Errors
 /// [`Error::NotFound`] with all unknown handles. No group is created then.
-pub async fn create(
-    client: &Client,
-    title: &str,
-    handles: &[String],
-    history: History,
-) -> Result<ConversationId, Error> {
+pub async fn create(client: &Client, title: &str, handles: &[String], kind: NewGroup) -> Result<ConversationId, Error> {
     let mut members: Vec<AccountId> = find(client, handles).await?.into_values().collect();
     members.retain(|account| *account != client.account());
-    Ok(create_with(client, title, &members, history).await?.0)
+    match kind {
+        NewGroup::Plain(history) => Ok(create_with(client, title, &members, history).await?.0),
+        NewGroup::Encrypted => match client.create_encrypted_group(title, &members).await {
+            Ok(id) => Ok(id),
+            Err(error) => Err(name_keyless(client, &members, error).await),
+        },
+    }
 }
 
 /// Returns the accounts by the keys of their handles, or an error with all unknown handles.
@@ -218,8 +227,11 @@ async fn add(client: &Client, id: ConversationId, handles: &[String]) -> Result<
     // An admin who is added again would lose the role.
     let new = accounts.values().filter(|account| !before.contains(account));
     let changes: Vec<_> = new.map(|account| (*account, Role::Member)).collect();
-    if !changes.is_empty() {
-        client.change_members(id, &changes).await?;
+    if !changes.is_empty()
+        && let Err(error) = client.change_members(id, &changes).await
+    {
+        let new: Vec<AccountId> = changes.iter().map(|(account, _)| *account).collect();
+        return Err(name_keyless(client, &new, error).await);
     }
     let after = member_ids(client, id).await?;
     let results = accounts.iter().map(|(handle, account)| match (before.contains(account), after.contains(account)) {

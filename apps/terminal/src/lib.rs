@@ -12,6 +12,7 @@ pub mod cli;
 pub mod consent;
 pub mod date;
 pub mod demo;
+pub mod encryption;
 pub mod explain;
 pub mod files;
 pub mod group;

@@ -10,12 +10,13 @@ use rove_client::{Client, Error, Options, PasswordChange, Proof};
 use super::args::{
     DeleteAccountArgs, DeviceArgs, LogInArgs, PasswordArgs, RecoveryCodesArgs, ResetPasswordArgs, SignUpArgs,
 };
+use super::encryption::confirm_deletion;
 use super::error::Failure;
-use super::{output, password, profile};
+use super::{output, password, profile, target};
 
 /// Creates an account and logs in.
 pub async fn sign_up(at: Option<&Path>, args: SignUpArgs) -> Result<(), Failure> {
-    let options = Options { invitation: args.invitation, ..new_profile(at, &args.device)? };
+    let options = Options { invitation: args.invitation, ..new_profile(at, &args.device).await? };
     let password = password::get(args.device.password_stdin, true)?;
     let client = Client::sign_up(&args.device.server, &args.handle, &password, options).await?;
     entered("signed up", client).await;
@@ -24,7 +25,7 @@ pub async fn sign_up(at: Option<&Path>, args: SignUpArgs) -> Result<(), Failure>
 
 /// Logs in as a new device.
 pub async fn log_in(at: Option<&Path>, args: LogInArgs) -> Result<(), Failure> {
-    let (server, options) = (&args.device.server, new_profile(at, &args.device)?);
+    let (server, options) = (&args.device.server, new_profile(at, &args.device).await?);
     let client = if let Some(path) = &args.id_token_file {
         let id_token = password::id_token(path)?;
         match Client::log_in_with_id_token(server, &id_token, args.handle.as_deref(), options).await {
@@ -41,9 +42,15 @@ pub async fn log_in(at: Option<&Path>, args: LogInArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn new_profile(at: Option<&Path>, args: &DeviceArgs) -> Result<Options, Failure> {
+async fn new_profile(at: Option<&Path>, args: &DeviceArgs) -> Result<Options, Failure> {
     let dir = profile::dir(at)?;
     profile::prepare(&dir)?;
+    // A log-in empties the store of a device that was logged out. It reports all other cases.
+    if let Ok(old) = profile::open(at).await {
+        let agreed = if target::is_closed(&old) { confirm_deletion(&old, "Go on?", args.yes) } else { Ok(()) };
+        old.close().await;
+        agreed?;
+    }
     Ok(Options { device_name: args.device_name.clone(), ..profile::options(&dir) })
 }
 
@@ -112,8 +119,12 @@ pub async fn export(at: Option<&Path>) -> Result<(), Failure> {
 }
 
 /// Logs this device out and deletes its data from the profile.
-pub async fn log_out(at: Option<&Path>) -> Result<(), Failure> {
+pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
     let client = profile::open(at).await?;
+    if let Err(failure) = confirm_deletion(&client, "Log out?", yes) {
+        client.close().await;
+        return Err(failure);
+    }
     let handle = client.handle().to_owned();
     let is_revoked = client.log_out().await?;
     profile::remove_files(at)?;

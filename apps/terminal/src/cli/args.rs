@@ -59,11 +59,15 @@ All devices of the account are logged out. Log in again with the new password.")
   rove export >my-data.jsonl
 
 Each line is a JSON object: your account, your devices, your conversations, and the messages in
-them.")]
+them. Encrypted messages have their text if this device can read them.")]
     Export,
 
     /// Log out, and delete the account's messages from this device
-    LogOut,
+    LogOut {
+        /// Do not ask before encrypted messages are deleted
+        #[arg(long)]
+        yes: bool,
+    },
 
     /// Delete your account and all your messages
     #[command(after_help = "Examples:
@@ -98,7 +102,8 @@ For a link that you type, rove loads the page to preview it; /previews off ends 
     /// Create a group
     #[command(after_help = "Examples:
   rove new-group Lunch bob carla
-  rove new-group Team --history all      later members see the earlier messages")]
+  rove new-group Team --history all      later members see the earlier messages
+  rove new-group Family bob --encrypted  all members need `rove encryption on`")]
     NewGroup(NewGroupArgs),
 
     /// List, add or remove the members of a group, or change their roles
@@ -118,6 +123,9 @@ For a link that you type, rove loads the page to preview it; /previews off ends 
 
     #[command(flatten)]
     Consent(super::consent::Command),
+
+    #[command(flatten)]
+    Encryption(super::encryption::Command),
 
     /// Mute a conversation on all your devices
     #[command(after_help = "Examples:
@@ -310,6 +318,10 @@ pub struct DeviceArgs {
     /// The name of this device in the account's list of devices
     #[arg(long, value_name = "NAME")]
     pub device_name: Option<String>,
+
+    /// Do not ask before the encrypted messages of a device that was logged out are deleted
+    #[arg(long)]
+    pub yes: bool,
 }
 
 #[derive(Debug, Args)]
@@ -349,6 +361,10 @@ pub struct NewGroupArgs {
     /// The history that new members see
     #[arg(long, value_name = "RULE", default_value = "joined")]
     pub history: crate::group::NewMembersSee,
+
+    /// Encrypt the group end to end; new members never see earlier messages
+    #[arg(long)]
+    pub encrypted: bool,
 
     /// Print JSON
     #[arg(long)]

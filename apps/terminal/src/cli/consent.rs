@@ -156,7 +156,10 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
 async fn synchronize(client: &Client) -> Result<(), Failure> {
     match target::synced(client, target::PATIENCE).await {
         Err(failure) if !target::is_closed(client) => eprintln!("rove: {failure}; using the data on this device"),
-        synced => synced?,
+        synced => {
+            synced?;
+            target::decrypted(client).await;
+        }
     }
     Ok(())
 }

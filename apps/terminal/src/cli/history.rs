@@ -9,7 +9,7 @@ use rove_client::{Client, Conversation, Delivery, StoredEvent, TimelineItem};
 
 use super::args::HistoryArgs;
 use super::error::Failure;
-use super::output::{author, event_json, print_json, print_line, shown_text};
+use super::output::print_event;
 use super::{profile, target};
 use crate::wrap::clean_line;
 
@@ -30,12 +30,7 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
         (None, None) => last_before(&conversation, args.before.map(Seq), args.limit).await?,
     };
     for event in &events {
-        let author = author(&client, event.event.author).await;
-        if args.json {
-            print_json(&event_json(id, client.account(), &author, event))?;
-        } else {
-            print_line(&shown_text(&conversation, &author, event, &zone))?;
-        }
+        print_event(&conversation, event, args.json, &zone).await?;
     }
     let explained = explain_missing(&client, &conversation).await;
     client.close().await;
@@ -45,6 +40,11 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
 /// Prints the own messages that are not in the log. Fails if the conversation does not exist.
 async fn explain_missing(client: &Client, conversation: &Conversation) -> Result<(), Failure> {
     let id = conversation.id();
+    if conversation.summary().is_some_and(|summary| summary.is_encrypted()) && client.device_keys().obstacle().is_some()
+    {
+        let status = client.encryption_status().await.unwrap_or(client.device_keys());
+        eprintln!("rove: the conversation is encrypted, and {}", crate::encryption::describe(status));
+    }
     if client.refused_messages(id) > 0 {
         for item in conversation.items(1).await? {
             if let (Delivery::Refused(code), Some(text)) = (item.delivery, item.summary()) {
@@ -56,11 +56,11 @@ async fn explain_missing(client: &Client, conversation: &Conversation) -> Result
     if target::is_absent(client, id) { Err(Failure::refused(ErrorCode::NotFound)) } else { Ok(()) }
 }
 
-/// Waits until the conversation is synchronized up to its head. Prints a note if that takes longer
-/// than [`target::PATIENCE`].
+/// Waits until the conversation is synchronized up to its head. Prints a note if nothing arrives for
+/// [`target::PATIENCE`]. An encrypted conversation may take longer: it is read without a gap.
 pub async fn synchronize(client: &Client, conversation: &Conversation) {
     let mut updates = conversation.updates();
-    let arrived = async {
+    let mut arrived = std::pin::pin!(async {
         client.synced().await?;
         while conversation.cursor() < conversation.head() {
             if updates.changed().await.is_err() {
@@ -68,10 +68,16 @@ pub async fn synchronize(client: &Client, conversation: &Conversation) {
             }
         }
         Ok::<(), rove_client::Error>(())
-    };
-    match tokio::time::timeout(target::PATIENCE, arrived).await {
-        Ok(Ok(())) => {}
-        _ => eprintln!("rove: {}; using the data on this device", target::connection_problem(client)),
+    });
+    loop {
+        let before = conversation.cursor();
+        match tokio::time::timeout(target::PATIENCE, &mut arrived).await {
+            Ok(Ok(())) => return,
+            Err(_) if conversation.cursor() > before => {
+                eprintln!("rove: read {} of {} events", conversation.cursor(), conversation.head());
+            }
+            _ => return eprintln!("rove: {}; using the data on this device", target::connection_problem(client)),
+        }
     }
 }
 

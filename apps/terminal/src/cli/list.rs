@@ -12,6 +12,7 @@ use super::args::{ListArgs, NewGroupArgs};
 use super::error::Failure;
 use super::output::{file_json, local, print_json, print_line};
 use super::{profile, settings, target};
+use crate::group::{NewGroup, NewMembersSee};
 use crate::wrap::{clean_line, cut, pad};
 
 /// Time limit to load the name of one account. After it, the number of the account is shown.
@@ -29,6 +30,9 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
         && !closed
     {
         eprintln!("rove: {failure}; using the data on this device");
+    }
+    if synced.is_ok() {
+        target::decrypted(&client).await;
     }
     let mut all_refused = 0;
     for mut summary in client.conversation_list_of(if args.archived { Filter::Archived } else { Filter::All }) {
@@ -92,6 +96,7 @@ pub fn to_json(summary: &ConversationSummary, refused: usize) -> serde_json::Val
         "archived": summary.archived,
         "favourite": summary.favourite,
         "marked_unread": summary.marked_unread,
+        "encrypted": summary.is_encrypted(),
         "notes": summary.is_notes,
         "asked_to_join": summary.standing == Standing::Asked,
         "asking": summary.asking.iter().map(account_json).collect::<Vec<_>>(),
@@ -119,6 +124,7 @@ fn labels(summary: &ConversationSummary, refused: usize) -> String {
     let not_sent = format!("{refused} not sent");
     let asking = format!("{} asking", summary.asking.len());
     let labels = [
+        summary.is_encrypted().then_some("encrypted"),
         summary.favourite.then_some("favourite"),
         (refused > 0).then_some(&not_sent),
         (!summary.draft.is_empty()).then_some("draft"),
@@ -165,10 +171,17 @@ fn to_text(summary: &ConversationSummary, refused: usize, zone: &TimeZone) -> St
 }
 
 pub async fn new_group(at: Option<&Path>, args: &NewGroupArgs) -> Result<(), Failure> {
+    let kind = match (args.encrypted, args.history) {
+        (false, rule) => NewGroup::Plain(rule.into()),
+        (true, NewMembersSee::Joined) => NewGroup::Encrypted,
+        (true, NewMembersSee::All) => {
+            return Err(Failure::usage("new members of an encrypted group never see earlier messages: omit --history"));
+        }
+    };
     let client = profile::open(at).await?;
-    let id = crate::group::create(&client, &args.title, &args.handles, args.history.into()).await?;
+    let id = crate::group::create(&client, &args.title, &args.handles, kind).await?;
     if args.json {
-        print_json(&json!({ "conversation": id.to_string() }))?;
+        print_json(&json!({ "conversation": id.to_string(), "encrypted": args.encrypted }))?;
     } else {
         print_line(&id.to_string())?;
     }

@@ -5,6 +5,7 @@ pub mod account;
 pub mod args;
 pub mod chat;
 pub mod consent;
+pub mod encryption;
 pub mod error;
 pub mod files;
 pub mod history;
@@ -45,7 +46,7 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::RecoveryCodes(args) => account::recovery_codes(at, &args).await,
         Command::ResetPassword(args) => account::reset_password(&args).await,
         Command::Export => account::export(at).await,
-        Command::LogOut => account::log_out(at).await,
+        Command::LogOut { yes } => account::log_out(at, yes).await,
         Command::DeleteAccount(args) => account::delete(at, &args).await,
         Command::List(args) => list::run(at, &args).await,
         Command::Open(args) => chat::run(at, args).await,
@@ -55,6 +56,7 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::Leave(args) => leave::run(at, &args).await,
         Command::Organize(command) => Box::pin(organize::run(at, command)).await,
         Command::Consent(command) => Box::pin(consent::run(at, command)).await,
+        Command::Encryption(command) => Box::pin(encryption::run(at, command)).await,
         Command::Profile(args) => about::run(at, args).await,
         Command::Mute(args) => mute::mute(at, &args).await,
         Command::Read(args) => mute::read(at, &args).await,

@@ -1,12 +1,13 @@
 //! Prints events as text and as JSON.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
 use jiff::tz::TimeZone;
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ContentType, EventKind, PostExtension};
-use rove_client::{Client, Conversation, FileInfo, FileKind, SettingChange, StoredEvent};
+use rove_client::{Client, Content, Conversation, EncryptionNotice, FileInfo, FileKind, SettingChange, StoredEvent};
 use rove_protocol::file::Attachments;
 use rove_protocol::message::Body as _;
 use serde_json::{Value, json};
@@ -40,6 +41,56 @@ fn json_line(value: &Value) -> String {
     out
 }
 
+/// Prints an event. Returns false if it has no line: as text, an event that only fills its seq.
+pub async fn print_event(
+    conversation: &Conversation,
+    stored: &StoredEvent,
+    json: bool,
+    zone: &TimeZone,
+) -> Result<bool, Failure> {
+    let (client, event) = (conversation.client(), &stored.event);
+    if event.kind == EventKind::Void && !json {
+        return Ok(false);
+    }
+    let (name, notice) = (author(client, event.author).await, notice(client, stored).await);
+    if json {
+        let mut value = event_json(conversation.id(), client.account(), &name, stored);
+        if let Some((notice, text)) = notice {
+            value["notice"] = notice_json(&notice, &text);
+        }
+        print_json(&value)?;
+    } else if let Some((_, text)) = notice {
+        let by = if event.kind == EventKind::Message { format!("{}: ", clean_line(&name)) } else { String::new() };
+        print_line(&format!("{} * {by}{}", local(event.time_ms, zone), clean_line(&text)))?;
+    } else {
+        print_line(&shown_text(conversation, &name, stored, zone))?;
+    }
+    Ok(true)
+}
+
+/// Returns the notice about encryption that an event stands for, and its text.
+async fn notice(client: &Client, stored: &StoredEvent) -> Option<(EncryptionNotice, String)> {
+    let (kind, content_type, body) = (stored.event.kind, stored.event.content_type, stored.event.body.clone());
+    let (notice, mut names) = (EncryptionNotice::of(&Content::Other { kind, content_type, body })?, BTreeMap::new());
+    for account in notice.accounts() {
+        names.insert(account, author(client, account).await);
+    }
+    let text = notice.describe(&|account| names.get(&account).cloned().unwrap_or_default());
+    Some((notice, text))
+}
+
+fn notice_json(notice: &EncryptionNotice, text: &str) -> Value {
+    let numbers = |accounts: &[AccountId]| accounts.iter().map(|account| account.0).collect::<Vec<_>>();
+    match notice {
+        EncryptionNotice::Keys { entered, changed } => {
+            json!({ "kind": "keys", "text": text, "entered": numbers(entered), "changed": numbers(changed) })
+        }
+        EncryptionNotice::BeforeDevice => json!({ "kind": "before_device", "text": text }),
+        EncryptionNotice::Unreadable { .. } => json!({ "kind": "unreadable", "text": text }),
+        _ => json!({ "kind": "not_opened", "text": text }),
+    }
+}
+
 /// An event as JSON. The message id has 64 bits and is a string, because JSON numbers are exact
 /// only up to 53 bits.
 pub fn event_json(conversation: ConversationId, me: AccountId, author: &str, stored: &StoredEvent) -> Value {
@@ -68,6 +119,7 @@ pub fn event_json(conversation: ConversationId, me: AccountId, author: &str, sto
         "formatted": event.extensions.is_formatted(),
         "automatic": event.extensions.has(PostExtension::Automatic),
         "expires_s": event.extensions.expires_s(),
+        "encrypted": event.crypto_epoch != 0,
         "content_type": event.content_type.to_string(),
     });
     match (event.content_type, message(stored)) {
@@ -76,8 +128,8 @@ pub fn event_json(conversation: ConversationId, me: AccountId, author: &str, sto
             value["text"] = json!(caption);
             value["files"] = files.iter().map(file_json).collect();
         }
-        // The body has the keys of the files.
-        (ContentType::None | ContentType::Files, _) => {}
+        // The body has the keys of the files, or a format of the client library.
+        (ContentType::None | ContentType::Files | ContentType::Notice, _) => {}
         _ => value["body_hex"] = json!(hex(&event.body)),
     }
     value
@@ -120,7 +172,7 @@ pub fn unavailable_json(conversation: ConversationId, from: Seq, to: Seq) -> Val
 }
 
 /// An event as text, without what a blocked account has written. JSON always has the whole log.
-pub fn shown_text(conversation: &Conversation, author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
+fn shown_text(conversation: &Conversation, author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
     if matches!(stored.event.content_type, ContentType::Text | ContentType::Files)
         && conversation.hides(stored.event.author)
     {

@@ -36,6 +36,9 @@ async fn query(client: &Client, args: &SearchArgs) -> Result<SearchQuery, Failur
         return Err(Failure::usage("--since must be earlier than --before"));
     }
     query.local = args.local || !is_online(client).await;
+    if !query.local {
+        target::decrypted(client).await;
+    }
     if let Some(name) = &args.target {
         query.conversation = Some(target::find_existing(client, name).await?);
     }

@@ -212,7 +212,8 @@ async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str
             let chosen = |path: &PathBuf| Chosen { path: path.clone(), as_file: options.as_file };
             let files: Vec<_> = options.files.iter().map(chosen).collect();
             let (message, patience) = ((&*files, text, options.to_options()), Duration::from_secs(args.timeout));
-            let outcome = upload::send(profile, &conversation, message, patience).await?;
+            let outcome =
+                unless_held_back(&conversation, upload::send(profile, &conversation, message, patience)).await?;
             return report(&command, args, &conversation, "message", outcome);
         }
         Command::Send { options, .. } => (
@@ -234,7 +235,29 @@ async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str
             ("reaction", conversation.react(Seq(message.seq), reaction.as_deref().unwrap_or_default()).await?)
         }
     };
-    report(&command, args, &conversation, what, outcome(client, post, what, args.timeout).await?)
+    let answered = outcome(client, post, what, args.timeout);
+    let outcome = match command {
+        Command::Delete(_) => answered.await?,
+        _ => unless_held_back(&conversation, answered).await?,
+    };
+    report(&command, args, &conversation, what, outcome)
+}
+
+/// Waits for the outcome of a post. Fails as soon as the post waits for a changed identity.
+async fn unless_held_back(
+    conversation: &Conversation,
+    outcome: impl Future<Output = Result<Outcome, Failure>>,
+) -> Result<Outcome, Failure> {
+    tokio::select! {
+        outcome = outcome => outcome,
+        member = crate::encryption::held_back(conversation) => {
+            let name = crate::consent::name(&member);
+            Err(Failure::failed(format!(
+                "the safety number of {name} has changed since you verified it, so your post is queued: \
+                 `rove safety-number {name}` shows the new one, and its --verify or --accept sends the post"
+            )))
+        }
+    }
 }
 
 /// Prints the seq of a post, or fails with the reason for its refusal.
@@ -280,6 +303,7 @@ fn explain_refusal(command: &Command, conversation: &Conversation, code: ErrorCo
         (Command::Edit { .. } | Command::Delete(_) | Command::React { .. }, ErrorCode::InvalidArgument) => {
             NO_MESSAGE.to_owned()
         }
+        (_, ErrorCode::NoKeys) => "the conversation is encrypted: see `rove encryption status`".to_owned(),
         _ => conversation.explain_refusal(code),
     }
 }

@@ -134,6 +134,7 @@ pub fn to_json(summary: &ConversationSummary) -> Value {
     let pins: Vec<u64> = settings.pins().iter().map(|seq| seq.0).collect();
     let mut value =
         json!({ "title": summary.title, "topic": settings.topic(), "keep_s": settings.keep_s(), "pins": pins });
+    value["encrypted"] = json!(summary.is_encrypted());
     for (name, text) in of_group(summary) {
         value[name.replace('-', "_")] = json!(text);
     }
@@ -145,6 +146,7 @@ fn to_text(summary: &ConversationSummary) -> String {
     let keep = settings.keep_s().map_or("forever".to_owned(), describe_seconds);
     let pins = settings.pins().iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
     let mut lines = vec![("title", &*summary.title), ("topic", settings.topic()), ("keep", &keep), ("pins", &pins)];
+    lines.extend(summary.is_encrypted().then_some(("encrypted", "end to end")));
     lines.extend(of_group(summary).collect::<Vec<_>>());
     lines.retain(|(_, value)| !value.is_empty());
     lines.iter().map(|(name, value)| format!("{name:15}  {}", clean_line(value))).collect::<Vec<_>>().join("\n")

@@ -8,7 +8,7 @@ use rove_client::ids::{MessageId, Seq};
 
 use super::args::TailArgs;
 use super::error::Failure;
-use super::output::{author, event_json, print_json, print_line, shown_text, unavailable_json};
+use super::output::{print_event, print_json, print_line, unavailable_json};
 use super::{history, profile, target};
 
 /// Events per read from the store.
@@ -81,14 +81,8 @@ async fn follow(client: &rove_client::Client, conversation: &Conversation, args:
             }
             old_until = None;
             pass_over(args, id, &mut cursor, Seq(event.seq.0 - 1))?;
-            let author = author(client, event.event.author).await;
-            if args.json {
-                print_json(&event_json(id, client.account(), &author, &event))?;
-            } else {
-                print_line(&shown_text(conversation, &author, &event, &zone))?;
-            }
             cursor = event.seq;
-            left -= 1;
+            left -= u64::from(print_event(conversation, &event, args.json, &zone).await?);
             if left == 0 {
                 return Ok(());
             }

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use rove_client::ids::{ConversationId, Seq};
 use rove_client::registry::{ConversationKind, ErrorCode, Role};
-use rove_client::{Client, ConnectionState, Conversation, ConversationSummary, Error, Filter, Standing, Version};
+use rove_client::{
+    Client, ConnectionState, Conversation, ConversationSummary, EncryptionStatus, Error, Filter, Standing, Version,
+};
 use rove_text::{bare_handle, handle_key, name_key, trim};
 use tokio::sync::watch;
 
@@ -222,6 +224,16 @@ pub async fn synced(client: &Client, patience: Duration) -> Result<(), Failure> 
     match tokio::time::timeout(patience, client.synced()).await {
         Ok(outcome) => Ok(outcome?),
         Err(_) => Err(Failure::unreachable(connection_problem(client))),
+    }
+}
+
+/// Waits until a device with keys has opened its new messages. Prints a note if that takes longer
+/// than [`PATIENCE`].
+pub async fn decrypted(client: &Client) {
+    if client.device_keys() != EncryptionStatus::Off
+        && tokio::time::timeout(PATIENCE, client.decrypted()).await.is_err()
+    {
+        eprintln!("rove: some encrypted messages are not opened yet; the next command continues with them");
     }
 }
 

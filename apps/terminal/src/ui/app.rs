@@ -1,6 +1,7 @@
 //! Runs the chat: connects the screen with the terminal and the client.
 
 mod actions;
+mod encryption;
 mod files;
 mod groups;
 mod list;
@@ -305,6 +306,7 @@ impl App {
             Action::NewGroup(title, handles) => self.offer_group(&title, &handles),
             Action::OpenNotes => self.make(|client| async move { client.notes().await }),
             Action::Join(link) => self.preview_link(link),
+            Action::Encryption(action) => self.act_on_encryption(action),
             Action::Group(action) => self.act_on_group(action),
             Action::Send { text, reply_to, formatted } => self.send(&text, reply_to, formatted).await?,
             Action::Thread(root) => self.open_thread(root, None, None),

@@ -5,7 +5,7 @@ use jiff::tz::TimeZone;
 use rove_client::{Flag, SettingChange};
 
 use super::paths;
-use super::state::{Action, Completion, FileAction, GroupAction, Page, Use};
+use super::state::{Action, Completion, EncryptionAction, FileAction, GroupAction, Page, Use};
 use crate::about::About;
 use crate::consent::{Decision, Reason};
 use crate::files::Chosen;
@@ -80,6 +80,14 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
             ("remove", "@HANDLE...", "remove members", "kick"),
             ("role", "@HANDLE ROLE", "owner, admin, member or read-only", ""),
             ("leave", "[@NEW-OWNER]", "leave the group", ""),
+        ],
+    ),
+    (
+        "Encryption",
+        &[
+            ("encrypt", "", "encrypt this chat end to end", "e2e secret private"),
+            ("encryption", "[on|reset]", "the keys of your account", "e2e"),
+            ("verify", "[@HANDLE]", "compare a safety number", "identity fingerprint"),
         ],
     ),
     (
@@ -214,6 +222,11 @@ pub fn parse(line: &str, zone: &TimeZone, now_ms: u64) -> Result<Command, String
         ("block", _) => Action::Decide(Decision::Block(accounts().next())),
         ("unblock", _) => Action::Decide(Decision::Unblock(accounts().next())),
         ("report", _) => Action::Decide(report(rest.iter().copied())?),
+        ("encrypt", []) => Action::Encryption(EncryptionAction::AskToEncrypt),
+        ("encryption", [] | ["status"]) => Action::Encryption(EncryptionAction::ShowStatus),
+        ("encryption", ["on"]) => Action::Encryption(EncryptionAction::Enable),
+        ("encryption", ["reset"]) => Action::Encryption(EncryptionAction::AskToReset),
+        ("verify" | "safety-number", [] | [_]) => Action::Encryption(EncryptionAction::ShowNumber(accounts().next())),
         ("name" | "status", _) => Action::About(About::parse(name, rest)?),
         _ => {
             let unknown = || format!("unknown command: /{name}; see /help, or begin with // to send it as text");

@@ -5,6 +5,7 @@
 
 mod actions;
 mod composer;
+mod encryption;
 mod files;
 mod pages;
 mod people;
@@ -91,6 +92,7 @@ fn row(number: u8, title: &str, group: bool, unread: u64) -> Row {
         unread,
         mentions: 0,
         first_mention: None,
+        encrypted: false,
         favourite: false,
         marked_unread: false,
         has_draft: false,

@@ -25,7 +25,6 @@ const MESSAGES: &str = "
 Up         select a message, then:  r reply  t thread  + react  f forward
            e edit  d delete  p pin  s save  i seen by  q go to quote  ! report
            o open its file  w download its file
-
 Format     *bold*  _italic_  ~struck~  `code`  ```block```  > quote  - item
 
 Type / for a menu that explains and searches these commands:";

@@ -144,6 +144,7 @@ fn list_line(state: &State, row: &Row, columns: usize) -> String {
     };
     let mut right = String::new();
     for (applies, unicode, plain) in [
+        (row.encrypted, "🔒", "E"),
         (row.favourite, "★", "*"),
         (row.has_draft && state.pane.as_ref().is_none_or(|pane| pane.id != row.id), "✎", "~"),
         (row.queued > 0, "↑", "^"),
@@ -225,6 +226,7 @@ fn title_line(state: &State, pane: &Pane, columns: usize) -> Line<'static> {
             format!("  {} offline, last seen {}", presence_sign(state, presence), when(state, last_seen_ms))
         }
     };
+    let about = if pane.settings.is_encrypted() { format!("  encrypted{about}") } else { about };
     let title = cut(
         &format!(" {place}{sign}{}", clean_line(&pane.title)),
         columns.saturating_sub(width(&about)),

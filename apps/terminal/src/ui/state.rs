@@ -1,6 +1,7 @@
 //! The contents of the screen, and the effect of each key. This module uses no terminal, client or
 //! clock: the caller passes in all data.
 
+mod encryption;
 mod files;
 mod keys;
 mod menu;
@@ -15,6 +16,7 @@ use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ConversationKind, Role};
 use rove_client::{AttachedFile, Flag, LocalId, Replies, Right, SettingChange, Settings, Span, UnreadMention};
 
+pub use self::encryption::EncryptionAction;
 pub use self::files::{FileAction, Files, Outgoing, Use};
 pub use self::menu::Completion;
 pub use self::pages::{GroupAction, Page, Picker};
@@ -88,6 +90,7 @@ pub struct Row {
     /// Unread messages that mention the user, and unread threads that the user follows.
     pub mentions: u64,
     pub first_mention: Option<UnreadMention>,
+    pub encrypted: bool,
     pub favourite: bool,
     pub marked_unread: bool,
     pub has_draft: bool,
@@ -328,6 +331,7 @@ pub enum Action {
     Mute(Mute),
     About(About),
     Decide(Decision),
+    Encryption(EncryptionAction),
     File(FileAction),
 }
 

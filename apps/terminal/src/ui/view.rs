@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use rove_client::ids::{AccountId, Seq};
-use rove_client::registry::{ConversationKind, ErrorCode, NotifyLevel, PresenceStatus, Role, UnavailableReason};
+use rove_client::registry::{
+    ConversationKind, ErrorCode, EventKind, NotifyLevel, PresenceStatus, Role, UnavailableReason,
+};
 use rove_client::{
     AccountInfo, ConnectionState, Content, ConversationSummary, Delivery, Person, PresenceInfo, PresenceMap,
     SettingChange, Standing, TimelineItem,
@@ -114,6 +116,7 @@ pub fn row(summary: &ConversationSummary, has_refused: bool, names: &mut Names, 
         unread: summary.unread,
         mentions: summary.mentions,
         first_mention: summary.unread_mentions.first().cloned(),
+        encrypted: summary.is_encrypted(),
         favourite: summary.favourite,
         marked_unread: summary.marked_unread,
         has_draft: !summary.draft.is_empty(),
@@ -262,6 +265,13 @@ fn reactions(item: &TimelineItem) -> Vec<(String, usize)> {
 
 fn body(item: &TimelineItem, names: &mut Names) -> Body {
     let author = if item.author == AccountId(0) { String::new() } else { names.get(item.author) };
+    if let Some(notice) = item.encryption_notice() {
+        let named: BTreeMap<_, _> =
+            notice.accounts().into_iter().map(|account| (account, names.get(account))).collect();
+        let text = notice.describe(&|account| named.get(&account).cloned().unwrap_or_default());
+        let is_message = matches!(item.content, Content::Other { kind: EventKind::Message, .. });
+        return Body::Notice(if is_message { format!("{author}: {text}") } else { text });
+    }
     Body::Notice(match &item.content {
         Content::Text(text) => return Body::Text(text.clone()),
         Content::Deleted => format!("a message of {author} was deleted"),

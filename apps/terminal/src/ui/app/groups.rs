@@ -15,7 +15,7 @@ const THREADS: usize = 50;
 
 /// The server's answer for a page.
 pub(super) enum Offer {
-    Link(Picker),
+    Page(Picker),
     /// The user is a member of the link's group.
     Member(ConversationId),
     Threads(Vec<FollowedThread>),
@@ -33,8 +33,8 @@ impl App {
 
     pub(super) fn act_on_group(&mut self, action: GroupAction) {
         match action {
-            GroupAction::Create(title, handles, history) => {
-                self.make(|client| async move { crate::group::create(&client, &title, &handles, history).await });
+            GroupAction::Create(title, handles, kind) => {
+                self.make(|client| async move { crate::group::create(&client, &title, &handles, kind).await });
             }
             GroupAction::Join(link) => {
                 self.make(|client| async move { Ok(client.join(&link.parse()?).await?.conversation) });
@@ -53,7 +53,7 @@ impl App {
         }
     }
 
-    fn await_offer(&mut self, offer: impl Future<Output = Result<Offer, Error>> + Send + 'static) {
+    pub(super) fn await_offer(&mut self, offer: impl Future<Output = Result<Offer, Error>> + Send + 'static) {
         self.state.notice = Some("waiting for the server".to_owned());
         self.jobs.spawn(async { Done::Offered(offer.await) });
     }
@@ -61,7 +61,7 @@ impl App {
     pub(super) async fn offer(&mut self, offer: Result<Offer, Error>) -> Result<(), UiError> {
         self.state.notice = offer.as_ref().err().map(explain::error);
         match offer {
-            Ok(Offer::Link(page)) => self.state.overlay = Some(Overlay::Picker(page)),
+            Ok(Offer::Page(page)) => self.state.overlay = Some(Overlay::Picker(page)),
             Ok(Offer::Member(id)) => self.open(id).await?,
             Ok(Offer::Threads(threads)) => self.state.overlay = Some(Overlay::Picker(self.threads(&threads))),
             Err(_) => {}
@@ -94,7 +94,7 @@ impl App {
 
 async fn preview(client: &Client, link: String, draws_pictures: bool) -> Result<Offer, Error> {
     let group = match client.preview_link(&link.parse()?).await {
-        Err(Error::Server { code: ErrorCode::Unsupported, .. }) => return Ok(Offer::Link(Picker::join(link, None))),
+        Err(Error::Server { code: ErrorCode::Unsupported, .. }) => return Ok(Offer::Page(Picker::join(link, None))),
         Ok(group) if group.is_member => return Ok(Offer::Member(group.conversation)),
         result => result?,
     };
@@ -102,5 +102,5 @@ async fn preview(client: &Client, link: String, draws_pictures: bool) -> Result<
     if let Some(picture) = group.picture.filter(|_| draws_pictures).and_then(Preview::checked) {
         page.picture = Picture::decode(picture).await;
     }
-    Ok(Offer::Link(page))
+    Ok(Offer::Page(page))
 }

@@ -107,7 +107,8 @@ impl App {
         pane.group = view::is_group(&summary);
         pane.hint = match conversation.post_limit() {
             Some(rove_client::Error::Server { message, .. }) => Some(message),
-            _ => view::hint(summary.standing, pane.group, &mut self.names),
+            _ => view::hint(summary.standing, pane.group, &mut self.names)
+                .or_else(|| super::encryption::hint(&self.client, &summary, &mut self.names)),
         };
         pane.presence = view::peer_presence(&summary, &online);
         let status = summary.peer.as_ref().and_then(|peer| online.get(&peer.account)?.profile_status.as_ref());

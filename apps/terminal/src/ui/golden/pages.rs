@@ -29,7 +29,7 @@ fn an_admin_chooses_what_new_members_see() {
     state.overlay = Some(Overlay::Picker(Picker::new_group("tea", &[])));
     assert_eq!(
         keys(&mut state, "↓\n"),
-        Some(Action::Group(GroupAction::Create("tea".into(), vec![], History::Joined)))
+        Some(Action::Group(GroupAction::Create("tea".into(), vec![], crate::group::NewGroup::Plain(History::Joined))))
     );
     assert_eq!(keys(&mut state, "/threads\n"), Some(Action::Group(GroupAction::ShowThreads)));
 }

@@ -5,8 +5,8 @@ use rove_client::ids::Seq;
 use rove_client::registry::Role;
 use rove_client::{Flag, GroupPreview, History, Right, SettingChange, describe_seconds};
 
-use super::{Action, NOT_OPEN, Overlay, Pane, Row, State};
-use crate::group::{MemberAction, role_name};
+use super::{Action, EncryptionAction, NOT_OPEN, Overlay, Pane, Row, State};
+use crate::group::{MemberAction, NewGroup, role_name};
 use crate::ui::command::{Command, NewLink};
 use crate::ui::layout;
 use crate::ui::picture::Picture;
@@ -28,7 +28,7 @@ pub enum Page {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum GroupAction {
     /// Create a group with this title and these handles, and open it.
-    Create(String, Vec<String>, History),
+    Create(String, Vec<String>, NewGroup),
     /// Use this join link.
     Join(String),
     SetHistory(History),
@@ -76,11 +76,10 @@ impl Picker {
             format!("New group: {title}"),
             "What do people see who join later? /settings can change it for later messages.",
         );
-        for history in HISTORIES {
-            page.add(
-                history_name(history),
-                Action::Group(GroupAction::Create(title.to_owned(), handles.to_vec(), history)),
-            );
+        let plain = HISTORIES.map(|history| (history_name(history), NewGroup::Plain(history)));
+        let encrypted = ("Only messages from their join on, always; encrypt the group end to end", NewGroup::Encrypted);
+        for (label, kind) in plain.into_iter().chain([encrypted]) {
+            page.add(label, Action::Group(GroupAction::Create(title.to_owned(), handles.to_vec(), kind)));
         }
         page
     }
@@ -199,6 +198,8 @@ fn settings(pane: &Pane) -> Picker {
     }
     add("Pinned messages", &pane.settings.pins().len().to_string(), Command::Do(Action::ShowPins));
     add("Disappearing messages", &keep_name(pane.settings.keep_s()), Command::Page(Page::Disappear));
+    let encryption = if pane.settings.is_encrypted() { "on" } else { "off" };
+    add("End-to-end encryption", encryption, Command::Do(Action::Encryption(EncryptionAction::AskToEncrypt)));
     page
 }
 

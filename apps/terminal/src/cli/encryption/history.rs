@@ -1,0 +1,190 @@
+//! The commands `rove encryption link`, `use-code` and `recovery`.
+
+use std::io::{IsTerminal as _, stdin};
+use std::time::Duration;
+
+use clap::Subcommand;
+use jiff::tz::TimeZone;
+use rove_client::{Client, Error, HistoryStep, HistorySummary};
+use serde_json::json;
+
+use super::confirm;
+use crate::cli::error::Failure;
+use crate::cli::meter::Meter;
+use crate::cli::output::{local, print_json, print_line};
+
+const DRAW_EVERY: Duration = Duration::from_millis(200);
+const REPLACE_WARNING: &str = "Your present recovery code stops working. The new one opens only the messages that \
+    this device has.";
+const REMOVE_WARNING: &str = "Without a recovery code, you lose your encrypted messages if you lose all your devices.";
+
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Give your keys and encrypted messages to a new device
+    #[command(after_help = "Example:
+  rove encryption link                   here: shows a code, and waits
+  rove encryption use-code CODE          on the new device, after `rove login`
+
+The code works once, within 10 minutes. Disappearing messages are not sent.")]
+    Link {
+        /// Print JSON: one line with the code, and one when the history is sent
+        #[arg(long)]
+        json: bool,
+    },
+
+    /// Get your keys and encrypted messages, with the code of another device or your recovery code
+    UseCode {
+        /// The code; without it, rove reads it from standard input, and your shell does not keep it
+        code: Vec<String>,
+
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+
+    /// Manage the code that restores your encrypted messages if you lose all devices
+    #[command(after_help = "The server keeps an encrypted copy of your messages, which only this code opens.
+A running rove renews the copy daily, or weekly above 3 MB.")]
+    Recovery {
+        #[command(subcommand)]
+        command: Option<Recovery>,
+
+        /// Print JSON
+        #[arg(long, global = true)]
+        json: bool,
+    },
+}
+
+#[derive(Debug, Clone, Copy, Subcommand)]
+pub enum Recovery {
+    /// Show whether there is a code, and how old its copy is
+    Status,
+    /// Create a code, in place of the present one
+    New {
+        /// Do not ask before an existing code is replaced
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Add the newest messages to the copy now
+    Renew,
+    /// Remove the code and the copy
+    Remove {
+        /// Do not ask for a confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+pub(super) async fn run(client: &Client, command: Command) -> Result<(), Failure> {
+    match command {
+        Command::Link { json } => link(client, json).await,
+        Command::UseCode { code, json } => {
+            let code = if code.is_empty() { read_code()? } else { code.join(" ") };
+            print_summary("this device has your keys, and", with_meter(client, client.use_code(&code)).await?, json)
+        }
+        Command::Recovery { command, json } => recovery(client, command.unwrap_or(Recovery::Status), json).await,
+    }
+}
+
+async fn link(client: &Client, json: bool) -> Result<(), Failure> {
+    client.encryption_status().await?.check()?;
+    let code = client.create_link_code().await?;
+    if json {
+        print_json(&json!({ "code": code }))?;
+    } else {
+        print_line(&code)?;
+        eprintln!("within 10 minutes, log in on the new device and run there: rove encryption use-code {code}");
+        eprintln!("waiting for the new device; Ctrl-C cancels the code");
+    }
+    tokio::select! {
+        sent = with_meter(client, client.send_history(&code)) => return print_summary("sent", sent?, json),
+        Ok(()) = tokio::signal::ctrl_c() => {}
+    }
+    client.cancel_link_code(&code).await?;
+    Err(Failure::failed("the code was cancelled"))
+}
+
+fn read_code() -> Result<String, Failure> {
+    if stdin().is_terminal() {
+        eprint!("Code: ");
+    }
+    let mut code = String::new();
+    stdin().read_line(&mut code).map_err(|error| Failure::failed(format!("could not read the code: {error}")))?;
+    Ok(code)
+}
+
+async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), Failure> {
+    match command {
+        Recovery::Status => {}
+        Recovery::New { yes } => {
+            client.encryption_status().await?.check()?;
+            if client.recovery_status().await?.is_some() {
+                confirm(REPLACE_WARNING, "Replace the recovery code?", yes)?;
+            }
+            let code = with_meter(client, client.create_recovery_code()).await?;
+            if json {
+                return print_json(&json!({ "code": code }));
+            }
+            print_line(&code)?;
+            eprintln!("write this code down, and keep it secret: it opens your messages, and is not shown again");
+            eprintln!("on a new device, log in and run `rove encryption use-code`");
+            return Ok(());
+        }
+        Recovery::Renew => return print_summary("saved", with_meter(client, client.renew_recovery()).await?, json),
+        Recovery::Remove { yes } => {
+            if client.recovery_status().await?.is_some() {
+                confirm(REMOVE_WARNING, "Remove the recovery code?", yes)?;
+                client.remove_recovery_code().await?;
+            }
+        }
+    }
+    let status = client.recovery_status().await?;
+    if json {
+        return print_json(&json!({
+            "exists": status.is_some(),
+            "renewed_ms": status.map(|status| status.renewed_ms),
+            "renewed_here": status.is_some_and(|status| status.is_renewed_here),
+        }));
+    }
+    let Some(status) = status else {
+        return print_line("there is no recovery code: `rove encryption recovery new` creates one");
+    };
+    let time = local(status.renewed_ms, &TimeZone::system());
+    let renews = if status.is_renewed_here { "this device renews it" } else { "this device cannot renew it" };
+    print_line(&format!("the recovery code opens a copy of your messages from {time}; {renews}"))
+}
+
+fn print_summary(done: &str, summary: HistorySummary, json: bool) -> Result<(), Failure> {
+    let HistorySummary { conversations, messages, is_complete, .. } = summary;
+    if json {
+        return print_json(&json!({ "conversations": conversations, "messages": messages, "complete": is_complete }));
+    }
+    let count = |number: u64, what: &str| format!("{number} {what}{}", if number == 1 { "" } else { "s" });
+    let (messages, conversations) = (count(messages, "message"), count(conversations.into(), "encrypted conversation"));
+    let rest = if is_complete { "" } else { "; the oldest messages did not fit" };
+    print_line(&format!("{done} {messages} of {conversations}{rest}"))
+}
+
+/// Shows the progress of a transfer until it ends.
+async fn with_meter<T>(client: &Client, transfer: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    let (mut transfer, mut shown) = (std::pin::pin!(transfer), None);
+    loop {
+        if let Ok(result) = tokio::time::timeout(DRAW_EVERY, &mut transfer).await {
+            return result;
+        }
+        let Some(progress) = client.history_progress() else { continue };
+        shown.take_if(|(step, _)| *step != progress.step);
+        let (_, meter) = shown.get_or_insert_with(|| (progress.step, Meter::new(activity(progress.step))));
+        meter.show_percent(u32::try_from(progress.done * 100 / progress.total.max(1)).unwrap_or(100));
+    }
+}
+
+fn activity(step: HistoryStep) -> &'static str {
+    match step {
+        HistoryStep::Registering => "registering the keys",
+        HistoryStep::Waiting => "waiting for the other device",
+        HistoryStep::Reading => "reading new messages",
+        HistoryStep::Sending => "sending the history",
+        _ => "receiving the history",
+    }
+}

@@ -1,0 +1,178 @@
+//! The commands `rove encryption`, `rove encrypt` and `rove safety-number`.
+
+mod args;
+mod history;
+
+use std::io::{IsTerminal as _, stderr, stdin};
+use std::path::Path;
+
+use rove_client::{Client, ConversationSummary, EncryptionStatus, Filter};
+use serde_json::json;
+
+pub use self::args::Command;
+use self::args::{EncryptionCommand, SafetyNumberArgs};
+use super::error::Failure;
+use super::output::{print_json, print_line};
+use super::{list, profile, target};
+use crate::{consent, encryption};
+
+pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
+    let client = profile::open(at).await?;
+    let result = match command {
+        Command::Encryption { command } => {
+            keys(&client, command.unwrap_or(EncryptionCommand::Status { json: false })).await
+        }
+        Command::Encrypt { target, json } => encrypt(&client, &target, json).await,
+        Command::SafetyNumber(args) => safety_number(&client, &args).await,
+    };
+    client.close().await;
+    result
+}
+
+async fn keys(client: &Client, command: EncryptionCommand) -> Result<(), Failure> {
+    match command {
+        EncryptionCommand::On { json } => {
+            client.enable_encryption().await?;
+            status(client, json).await?;
+            if !json {
+                eprintln!("`rove encrypt HANDLE` and `rove new-group --encrypted` begin encrypted conversations");
+            }
+            Ok(())
+        }
+        EncryptionCommand::Status { json } => {
+            confirm_keys(client).await?;
+            status(client, json).await
+        }
+        EncryptionCommand::History(command) => history::run(client, command).await,
+        EncryptionCommand::Reset { yes, json } => {
+            confirm(encryption::RESET_WARNING, "Reset the keys?", yes)?;
+            client.reset_encryption().await?;
+            status(client, json).await
+        }
+    }
+}
+
+/// Waits until the device has compared its keys with those at the server: another device may have
+/// reset them.
+async fn confirm_keys(client: &Client) -> Result<(), Failure> {
+    if let Err(failure) = target::synced(client, target::PATIENCE).await {
+        return Err(failure.prefixed("the keys cannot be checked"));
+    }
+    if client.device_keys().obstacle().is_none() {
+        // With keys, this call only checks them. The status shows its result.
+        _ = client.enable_encryption().await;
+    }
+    Ok(())
+}
+
+async fn status(client: &Client, json: bool) -> Result<(), Failure> {
+    let (status, mut changed) = (client.encryption_status().await?, Vec::new());
+    for account in client.changed_identities() {
+        changed.push(client.account_info(account).await?);
+    }
+    if json {
+        let changed: Vec<_> = changed.iter().map(list::account_json).collect();
+        return print_json(&json!({ "status": encryption::status_name(status), "changed": changed }));
+    }
+    print_line(encryption::describe(status))?;
+    changed.iter().map(consent::name).try_for_each(|name| {
+        print_line(&format!("the safety number of {name} has changed: see `rove safety-number {name}`"))
+    })
+}
+
+async fn encrypt(client: &Client, name: &str, json: bool) -> Result<(), Failure> {
+    // Without keys, the command must not leave a request to a stranger behind.
+    client.encryption_status().await?.check()?;
+    let conversation = client.open_conversation(target::find(client, name).await?).await?;
+    encryption::encrypt(&conversation).await?;
+    // The next command may run offline, and must not take the conversation for a plain one.
+    let mut updates = conversation.updates();
+    let arrives = async {
+        while !conversation.summary().is_some_and(|summary| summary.is_encrypted()) {
+            target::changed(client, &mut updates).await?;
+        }
+        Ok::<_, Failure>(())
+    };
+    _ = tokio::time::timeout(target::PATIENCE, arrives).await;
+    if json {
+        print_json(&json!({ "conversation": conversation.id().to_string(), "encrypted": true }))
+    } else {
+        print_line("new messages in this conversation are encrypted end to end")
+    }
+}
+
+async fn safety_number(client: &Client, args: &SafetyNumberArgs) -> Result<(), Failure> {
+    let other = consent::account(client, &args.handle).await?;
+    let mut number = encryption::safety_number(client, other.account).await?;
+    let decides = args.accept || !args.verify.is_empty();
+    if args.accept && number.has_changed {
+        client.accept_identity(other.account).await?;
+    } else if !args.verify.is_empty() {
+        client.verify_identity(other.account, &args.verify.join(" ")).await?;
+    }
+    if decides {
+        number = encryption::safety_number(client, other.account).await?;
+        send_waiting(client).await;
+    }
+    if args.json {
+        return print_json(&json!({
+            "account": other.account.0,
+            "handle": other.handle,
+            "digits": number.digits,
+            "verified": number.is_verified,
+            "changed": number.has_changed,
+        }));
+    }
+    let name = consent::name(&other);
+    print_line(&format!("{}\n{name}: {}", encryption::digit_rows(&number), encryption::verification(&number)))?;
+    if !number.is_verified && !decides {
+        let accept = if number.has_changed { "; or send without comparing: --accept" } else { "" };
+        eprintln!("ask {name} for the digits, and run `rove safety-number {name} --verify DIGITS`{accept}");
+    }
+    Ok(())
+}
+
+/// Gives the posts that have waited for a changed identity the time to be sent.
+async fn send_waiting(client: &Client) {
+    let mut list = client.conversations(Filter::AnyStanding);
+    let waits = |summary: &ConversationSummary| summary.is_encrypted() && summary.queued > 0;
+    let is_sending = || client.conversation_list_of(Filter::AnyStanding).iter().any(waits);
+    let sent = async { while is_sending() && list.next().await.is_ok() {} };
+    if client.changed_identities().is_empty() {
+        _ = tokio::time::timeout(target::PATIENCE, sent).await;
+    }
+    if is_sending() {
+        eprintln!("rove: some messages are still queued; see `rove encryption status`");
+    }
+}
+
+/// Asks before the profile loses messages that the server cannot send again.
+pub fn confirm_deletion(client: &Client, question: &str, yes: bool) -> Result<(), Failure> {
+    let count = client.conversation_list_of(Filter::AnyStanding).iter().filter(|it| it.is_encrypted()).count();
+    if count == 0 || yes || client.device_keys() == EncryptionStatus::Off {
+        return Ok(());
+    }
+    let conversations =
+        if count == 1 { "1 encrypted conversation".to_owned() } else { format!("{count} encrypted conversations") };
+    let warning = format!(
+        "This deletes the messages of {conversations} from this device. The server cannot restore them: they are \
+         lost unless another device or a recovery code has them. `rove export` saves their texts."
+    );
+    confirm(&warning, question, false)
+}
+
+/// Shows a warning, and fails unless the user agrees.
+fn confirm(warning: &str, question: &str, yes: bool) -> Result<(), Failure> {
+    if yes {
+        return Ok(());
+    }
+    eprintln!("{}", crate::wrap::wrap(warning, 80).join("\n"));
+    if !stdin().is_terminal() || !stderr().is_terminal() {
+        return Err(Failure::usage("there is no terminal to ask for a confirmation: add --yes"));
+    }
+    eprint!("{question} [y/N] ");
+    let mut answer = String::new();
+    stdin().read_line(&mut answer).map_err(|error| Failure::failed(format!("could not read the answer: {error}")))?;
+    let agrees = ["y", "yes"].contains(&answer.trim().to_lowercase().as_str());
+    if agrees { Ok(()) } else { Err(Failure::failed("nothing was changed")) }
+}
