@@ -24,6 +24,28 @@ fn text(path: &Path) -> &str {
     path.to_str().expect("the path is UTF-8")
 }
 
+/// Writes a backup of the server into `dir`.
+pub(crate) fn back_up(server: &Server, dir: &Path) {
+    let (config, backups) = (server.dir().join("rove.toml"), dir.join("backups"));
+    block_in_place(|| {
+        run(&["backup", "init", text(&backups), "--config", text(&config)]);
+        run(&["backup", "run", "--config", text(&config)]);
+    });
+}
+
+/// Destroys the node, and restores the backup in `dir` at the same address.
+pub(crate) fn restore(server: &mut Server, dir: &Path) {
+    let (home, backups, key) = (server.dir().to_owned(), dir.join("backups"), dir.join("backup.key"));
+    block_in_place(|| {
+        server.kill();
+        std::fs::rename(home.join("backup.key"), &key).unwrap();
+        std::fs::remove_dir_all(&home).unwrap();
+        let place = ["--dir", text(&home), "--host", "127.0.0.1", "--listen", "127.0.0.1:0"];
+        run(&[&["restore", text(&backups), "--key", text(&key)][..], &place].concat());
+        server.restart();
+    });
+}
+
 /// A server that has a place for backups.
 struct Site {
     dir: tempfile::TempDir,
@@ -39,25 +61,11 @@ impl Site {
     }
 
     fn back_up(&self) {
-        let (config, backups) = (self.server.dir().join("rove.toml"), self.dir.path().join("backups"));
-        block_in_place(|| {
-            run(&["backup", "init", text(&backups), "--config", text(&config)]);
-            run(&["backup", "run", "--config", text(&config)]);
-        });
+        back_up(&self.server, self.dir.path());
     }
 
-    /// Destroys the node, and restores the backup at the same address.
     fn restore(&mut self) {
-        let (home, backups) = (self.server.dir().to_owned(), self.dir.path().join("backups"));
-        let key = self.dir.path().join("backup.key");
-        block_in_place(|| {
-            self.server.kill();
-            std::fs::rename(home.join("backup.key"), &key).unwrap();
-            std::fs::remove_dir_all(&home).unwrap();
-            let place = ["--dir", text(&home), "--host", "127.0.0.1", "--listen", "127.0.0.1:0"];
-            run(&[&["restore", text(&backups), "--key", text(&key)][..], &place].concat());
-            self.server.restart();
-        });
+        restore(&mut self.server, self.dir.path());
     }
 
     async fn profile(&self, handle: &str) -> Profile {

@@ -22,6 +22,7 @@ mod deprecated;
 mod doctor;
 mod drain;
 mod durability;
+mod encryption;
 mod erasure;
 mod files;
 mod fixtures;

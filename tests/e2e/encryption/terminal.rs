@@ -1,0 +1,113 @@
+//! The commands of `rove`. Each is a process of its own, so all state passes through the store.
+
+use serde_json::Value;
+
+use super::*;
+use crate::actions::Rove;
+
+fn json(rove: &Rove, line: &str) -> Vec<Value> {
+    rove.prints(&format!("{line} --json")).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+/// Signs up Alice and Bob, with an encrypted conversation.
+fn alice_and_bob(world: &World) -> [Rove; 2] {
+    let both = ["alice", "bob"].map(|handle| Rove::sign_up(&world.server, world.dir.path(), handle));
+    for rove in &both {
+        assert_eq!(json(rove, "encryption on")[0]["status"], "on");
+    }
+    assert_eq!(json(&both[0], "encrypt bob")[0]["encrypted"], true);
+    both
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scripts_send_read_and_search_encrypted_messages() {
+    let world = World::start();
+    let [alice, bob] = alice_and_bob(&world);
+    let seq = alice.posts("send bob zebra crossing");
+    alice.posts(&format!("edit bob {seq} zebra herd"));
+    assert_eq!(json(&bob, "search herd")[0]["seq"], seq.0);
+    alice.posts("send bob second");
+    let row = json(&bob, "list").remove(0);
+    assert!(row["encrypted"] == true && row["last"]["text"] == "second" && row["unread"] == 2, "{row}");
+    assert!(bob.prints("list").contains("[encrypted] second"));
+    bob.prints("read alice");
+    let last = bob.posts(&format!("react alice {seq} +"));
+
+    for (rove, other) in [(&alice, "bob"), (&bob, "alice")] {
+        let history = rove.prints(&format!("history {other}"));
+        let expected = [&format!("* {other} can read new messages"), "alice: zebra crossing", "alice: second"];
+        assert!(expected.iter().all(|line| history.contains(line)) && !history.contains("newer version"), "{history}");
+        let events = json(rove, &format!("tail {other} --after 0 --count {last}"));
+        let texts = events.iter().filter(|event| event["encrypted"] == true).filter_map(|event| event["text"].as_str());
+        assert_eq!(texts.collect::<Vec<_>>(), ["zebra crossing", "zebra herd", "second", "+"]);
+        assert!(events.iter().any(|event| event["notice"]["kind"] == "keys"), "{events:?}");
+    }
+
+    alice.prints("new-group Family bob --encrypted");
+    bob.posts("send #Family hello");
+    assert!(alice.prints("history #Family").ends_with("bob: hello\n"));
+    assert_eq!(json(&alice, "settings #Family")[0]["encrypted"], true);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn errors_name_the_missing_keys_and_the_next_step() {
+    let world = World::start();
+    let [alice, eve] = ["alice", "eve"].map(|handle| Rove::sign_up(&world.server, world.dir.path(), handle));
+    assert_eq!(json(&alice, "encryption status")[0]["status"], "off");
+    alice.fails("encrypt eve", 5, "this device has no keys: `rove encryption on`");
+    alice.prints("encryption on");
+    alice.prints("new-group Secret --encrypted");
+    alice.prints("new-group Open");
+    for line in ["encrypt eve", "new-group Club eve --encrypted", "members #Secret add eve", "safety-number eve"] {
+        alice.fails(line, 5, "eve has no keys");
+    }
+    alice.fails("encrypt #Open", 2, "new-group --encrypted");
+    alice.fails("new-group Club --encrypted --history all", 2, "omit --history");
+    eve.prints("log-out");
+
+    alice.posts("send #Secret note");
+    let second = Rove::log_in(&world.server, &world.dir.path().join("second"), "alice");
+    assert_eq!(json(&second, "encryption status")[0]["status"], "needs_link");
+    second.fails("encryption on", 5, "rove encryption reset");
+    second.fails("send #Secret hello", 5, "rove encryption link");
+    assert!(second.prints("history #Secret").contains("before this device had keys"));
+    second.fails("encryption reset", 2, "--yes");
+    second.prints("encryption reset --yes");
+    assert_eq!(json(&alice, "encryption status")[0]["status"], "needs_link");
+    alice.fails("log-out", 2, "1 encrypted conversation");
+    assert!(alice.prints("history #Secret").contains("alice: note"));
+    alice.prints("log-out --yes");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_post_to_a_changed_identity_waits_for_the_user() {
+    let world = World::start();
+    let [alice, bob] = alice_and_bob(&world);
+    alice.posts("send bob one");
+    let digits = json(&bob, "safety-number alice")[0]["digits"].as_str().unwrap().to_owned();
+    alice.fails("safety-number bob --verify 12345", 2, "not the 60 digits");
+    assert!(alice.prints(&format!("safety-number bob --verify {digits}")).ends_with("bob: verified\n"));
+
+    bob.prints("encryption reset --yes");
+    alice.fails("send bob two", 1, "rove safety-number bob");
+    assert_eq!(json(&alice, "encryption status")[0]["changed"][0]["handle"], "bob");
+    assert!(!bob.prints("history alice").contains("alice: two"));
+    let number = json(&alice, "safety-number bob --accept").remove(0);
+    assert!(number["verified"] == false && number["changed"] == false && number["digits"] != *digits, "{number}");
+    assert!(bob.prints("history alice").ends_with("alice: two\n"));
+    assert!(alice.prints("history bob").contains("The safety number of bob changed"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_log_in_asks_before_it_empties_a_revoked_profile() {
+    let world = World::start();
+    let [alice, _] = alice_and_bob(&world);
+    alice.posts("send bob one");
+    let other = world.log_in("alice", "other").await;
+    let first = other.devices().await.unwrap().into_iter().find(|info| info.device != other.device()).unwrap();
+    other.revoke_device(first.device).await.unwrap();
+    alice.fails("list", 3, "logged out");
+    let log_in = format!("log-in alice --server {}", world.server.address());
+    alice.fails(&log_in, 2, "1 encrypted conversation");
+    alice.prints(&format!("{log_in} --yes"));
+}
