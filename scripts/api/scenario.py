@@ -134,6 +134,7 @@ class Scenario:
             self.keep("rove encryption link", "\n".join(self.programs.lines("link")))
         for action in ("new", "renew", "status", "remove --yes"):
             self.rove("erin", f"encryption recovery {action}", words=3)
+        self.rove("erin", "encryption recovery", words=2)
 
     def operation(self) -> None:
         webhook = f"https://{HOST}:{self.webhook_port}/"

@@ -83,6 +83,12 @@ impl Client {
         Self::enter(server, Box::new(|api| api.log_in_with_id_token(log_in)), options).await
     }
 
+    /// Returns whether the server has rejected this device, now or in an earlier run. A log-in with
+    /// its store then empties the store, also of encrypted messages.
+    pub fn was_logged_out(&self) -> bool {
+        self.inner.client().account().is_revoked()
+    }
+
     async fn enter(server: &ServerAddress, enter: Enter, options: Options) -> Result<Self, Error> {
         let (mut store, mut loaded) = open_store(&options).await?;
         if loaded.account.as_ref().is_some_and(|account| !account.is_revoked()) {

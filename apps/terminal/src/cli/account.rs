@@ -12,7 +12,7 @@ use super::args::{
 };
 use super::encryption::confirm_deletion;
 use super::error::Failure;
-use super::{output, password, profile, target};
+use super::{output, password, profile};
 
 /// Creates an account and logs in.
 pub async fn sign_up(at: Option<&Path>, args: SignUpArgs) -> Result<(), Failure> {
@@ -47,7 +47,7 @@ async fn new_profile(at: Option<&Path>, args: &DeviceArgs) -> Result<Options, Fa
     profile::prepare(&dir)?;
     // A log-in empties the store of a device that was logged out. It reports all other cases.
     if let Ok(old) = profile::open(at).await {
-        let agreed = if target::is_closed(&old) { confirm_deletion(&old, "Go on?", args.yes) } else { Ok(()) };
+        let agreed = if old.was_logged_out() { confirm_deletion(&old, "Go on?", args.yes) } else { Ok(()) };
         old.close().await;
         agreed?;
     }

@@ -207,6 +207,11 @@ async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str
         _ = tokio::time::timeout(target::PATIENCE.min(Duration::from_secs(args.timeout)), client.connected()).await;
     }
     let mut conversation = client.open_conversation(id).await?;
+    let needs_keys = !matches!(command, Command::Delete(_) | Command::Forward { .. });
+    if needs_keys && conversation.summary().is_some_and(|summary| summary.is_encrypted()) {
+        // Only the server knows whether a device without keys has to create them, or to be linked.
+        client.encryption_status().await?.check()?;
+    }
     let (what, post) = match &command {
         Command::Send { options, .. } if !options.files.is_empty() => {
             let chosen = |path: &PathBuf| Chosen { path: path.clone(), as_file: options.as_file };
