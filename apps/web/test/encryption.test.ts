@@ -29,7 +29,7 @@ interface World {
   /** The second device of Alice. */
   phone: Tab;
   /** Waits until Alice has saved this file, and it contains the text. */
-  saved(name: string, text: string): Promise<unknown>;
+  saved: (name: string, text: string) => Promise<unknown>;
 }
 
 /** Runs in the page. Returns whether it has fetched the wasm with encryption, and has cached it. */
@@ -204,6 +204,7 @@ async function verify({ step, alice, bob }: World): Promise<void> {
     await bob.click("I understand");
     await bob.click("Reset keys");
     await bob.sees("Your recovery code was made for your old keys", "p");
+    await bob.click("Cancel");
     await alice.send("is it still you?");
     await alice.sees("Your safety number with bob has changed", ".banner");
     await alice.sees("is it still you?", "[data-delivery]:not([data-delivery=posted])");

@@ -21,7 +21,7 @@ const STEPS: Partial<Record<HistoryProgress["step"], string>> = {
 
 const progress = signal<{ label: string; done?: number; total?: number }>();
 
-/** Waits for a long call. Meanwhile, `Progress` shows `label`, and then the steps of the history. */
+/** Waits for a long call. `Progress` shows `label` meanwhile, and then the steps of the history. */
 export async function withProgress<T>(label: string, call: Promise<T>): Promise<T> {
   let isRunning = true;
   async function poll() {
