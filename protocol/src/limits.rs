@@ -77,6 +77,8 @@ pub const REQUEST_EVENTS: u64 = 10;
 pub const REPORTED_EVENTS: usize = 20;
 /// Length of the comment of a report.
 pub const REPORT_COMMENT: usize = 1_000;
+/// The reporter's copies of encrypted events in one report. With the comment, they fit a frame.
+pub const REPORTED_COPIES: usize = 30_000;
 /// Profiles that one request looks up. With the longest texts, they still fit into a frame.
 pub const PROFILES_PER_REQUEST: usize = 50;
 /// Settings of a conversation that differ from the default, and changes in one request.
@@ -143,3 +145,13 @@ pub const COMMIT_PART: usize = 30_000;
 pub const CLAIM_MS: u64 = 3_600_000;
 /// Time without new key packages after which a device loses its leaf: 90 days.
 pub const LEAF_MS: u64 = 90 * 86_400_000;
+/// Length of a sealed vault.
+pub const VAULT: usize = 30_000;
+/// Time in which a new device must take a one-time vault: 10 minutes.
+pub const LINK_MS: u64 = 600_000;
+/// Time for which a taken one-time vault and an unfinished upload stay: a day.
+pub const TRANSFER_MS: u64 = 86_400_000;
+/// Bytes of an archive in one request or response.
+pub const ARCHIVE_PART: usize = 30_000;
+/// Parts of one archive: 60 MB.
+pub const ARCHIVE_PARTS: u32 = 2_000;

@@ -220,6 +220,35 @@ registry! {
         FetchCommit = 0x25,
         /// Finds the first commit that welcomes the device.
         FindWelcome = 0x26,
+        /// Stores a vault of the account, in place of the one of its kind.
+        PutVault = 0x27,
+        /// Returns a vault of the account.
+        GetVault = 0x28,
+        /// Moves a vault to a later stage, or ends it.
+        MarkVault = 0x29,
+        /// Stores the next part of an archive.
+        PutArchive = 0x2a,
+        /// Returns a part of an archive of the account.
+        GetArchive = 0x2b,
+        /// Like `Report`, with the reporter's copies of encrypted events.
+        ReportWith = 0x2c,
+    }
+}
+
+registry! {
+    /// How far a vault has come. A client treats an unknown stage as [`VaultStage::Ended`], and a
+    /// server rejects it.
+    VaultStage(u16) {
+        /// No device has taken the vault. A lasting vault stays in this stage.
+        Open = 0x00,
+        /// A new device has taken the one-time vault.
+        Taken = 0x01,
+        /// That device has registered its leaf, and waits for the archive.
+        Registered = 0x02,
+        /// The vault was used or removed.
+        Ended = 0x03,
+        /// The time of the one-time vault is over.
+        Expired = 0x04,
     }
 }
 

@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rove_protocol::file::Attachments;
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::ContentType;
+use rove_protocol::registry::{ContentType, EventKind};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -25,6 +25,11 @@ pub struct DescribedFile {
     pub sealed_size: u64,
     /// The key, in base64url.
     pub key: String,
+}
+
+/// Returns whether an event has a ciphertext or a commit of MLS. Neither is ever shown as content.
+pub(crate) fn is_sealed(event: &Event) -> bool {
+    event.content_type == ContentType::Mls || event.kind == EventKind::Commit
 }
 
 /// Returns the text of a message, or the caption of its files. `None` if it has another type or is
@@ -65,7 +70,6 @@ mod tests {
     use rove_protocol::extension::Extensions;
     use rove_protocol::file::{FileHash, FileInfo, FileKey, FileKind, FileRef};
     use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq, WriterId};
-    use rove_protocol::registry::EventKind;
     use rove_protocol::wire::List;
 
     use super::*;

@@ -4,6 +4,7 @@ use rove_protocol::ids::ConversationId;
 use rove_protocol::limits;
 use rove_protocol::message::{self, AvatarId, FindPeople};
 use rove_protocol::registry::Role;
+use rove_text::Query;
 
 use crate::types::AccountInfo;
 
@@ -66,6 +67,25 @@ pub struct FoundPeople {
 }
 
 impl FoundPeople {
+    /// Selects the matches among all members of a conversation, as a server does.
+    pub(crate) fn among(members: Vec<FoundPerson>, text: &str, options: PeopleOptions) -> Self {
+        let text = rove_text::trim(text);
+        let (query, handle) = (Query::new(text), rove_text::handle_key(rove_text::bare_handle(text)));
+        let mut people = Vec::new();
+        for member in members {
+            let key = rove_text::handle_key(&member.info.handle);
+            let names = [member.info.name.as_str(), " ", member.info.handle.as_str()].concat();
+            if key == handle {
+                people.insert(0, member);
+            } else if key.starts_with(&handle) || (!query.is_empty() && query.matches(&names)) {
+                people.push(member);
+            }
+        }
+        let total = u32::try_from(people.len()).unwrap_or(u32::MAX);
+        let limit = options.limit.clamp(1, limits::FOUND_PEOPLE as usize);
+        Self { people: people.into_iter().skip(options.skip).take(limit).collect(), total, is_complete: true }
+    }
+
     pub(crate) fn of(message::FoundPeople { people, total, complete, .. }: message::FoundPeople) -> Self {
         let person = |message::FoundPerson { account, handle, name, avatar, role, .. }| {
             let names = message::AccountInfo { account, handle, name };

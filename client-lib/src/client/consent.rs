@@ -47,6 +47,9 @@ impl Client {
 
     /// Reports an account to the operators of the server. The account is neither told nor blocked.
     ///
+    /// In an encrypted conversation, the operators get this device's copy of the named messages,
+    /// with the keys of their files. Tell the user so.
+    ///
     /// # Errors
     /// - [`Error::InvalidArgument`] and [`Error::TooLong`] beyond the limits of [`Report`].
     /// - [`Error::Server`] with `RateLimited` after too many reports.

@@ -25,7 +25,11 @@ impl Client {
     /// - [`Error::InvalidArgument`] if the quiet hours are not minutes of a day.
     pub async fn register_push(&self, registration: PushRegistration) -> Result<NotificationAccess, Error> {
         let reader = self.api().register_push(registration).await?;
-        Ok(NotificationAccess::new(self.cluster(), reader))
+        let access = NotificationAccess::new(self.cluster(), reader);
+        Ok(match self.inner.store.path().filter(|_| cfg!(feature = "encryption")) {
+            Some(path) => access.with_store(path),
+            None => access,
+        })
     }
 
     /// Ends the push notifications of this device. The value that [`Client::register_push`]

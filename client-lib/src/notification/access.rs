@@ -1,6 +1,7 @@
 //! The access value with which another process reads notifications.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::str::FromStr;
 
 use base64::Engine as _;
@@ -14,7 +15,8 @@ const VERSION: &str = "1.";
 const READER: usize = 1_024;
 
 /// The access that another process needs to read notifications: the server's addresses and
-/// certificates, and a token that can only read notifications.
+/// certificates, and a token that can only read notifications. With the feature `encryption` it
+/// also has the path of the store, whose keys open encrypted messages.
 ///
 /// [`Client::register_push`](crate::Client::register_push) returns it. Store it as text, with
 /// [`ToString`] and [`FromStr`]. The text is a secret, and its format may change.
@@ -31,13 +33,21 @@ const READER: usize = 1_024;
 pub struct NotificationAccess {
     pub(super) server: ServerAddress,
     pub(super) reader: String,
+    pub(super) store: Option<PathBuf>,
 }
 
 impl NotificationAccess {
     /// Creates the value from its parts, for tests and for apps that register a device in another
     /// way.
     pub fn new(server: ServerAddress, reader: String) -> Self {
-        Self { server, reader }
+        Self { server, reader, store: None }
+    }
+
+    /// Names the database of the device, for a process that sees it under another path than the
+    /// app. Without it, a notification has only the authors of encrypted messages.
+    #[must_use]
+    pub fn with_store(self, path: impl Into<PathBuf>) -> Self {
+        Self { store: Some(path.into()), ..self }
     }
 }
 
@@ -50,8 +60,9 @@ impl fmt::Debug for NotificationAccess {
 
 impl fmt::Display for NotificationAccess {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // A line break separates the parts, because an address has none.
-        let text = format!("{}\n{}", self.server, self.reader);
+        // A line break separates the parts, because an address and a token have none.
+        let store = self.store.as_ref().map(|path| format!("\n{}", path.display())).unwrap_or_default();
+        let text = format!("{}\n{}{store}", self.server, self.reader);
         write!(f, "{VERSION}{}", URL_SAFE_NO_PAD.encode(text))
     }
 }
@@ -65,10 +76,11 @@ impl FromStr for NotificationAccess {
         let decoded = URL_SAFE_NO_PAD.decode(encoded).ok().and_then(|bytes| String::from_utf8(bytes).ok());
         let decoded = decoded.ok_or_else(wrong)?;
         let (server, reader) = decoded.split_once('\n').ok_or_else(wrong)?;
+        let (reader, store) = reader.split_once('\n').map_or((reader, None), |(reader, path)| (reader, Some(path)));
         if reader.len() > READER {
             return Err(wrong());
         }
-        Ok(Self { server: server.parse()?, reader: reader.to_owned() })
+        Ok(Self { server: server.parse()?, reader: reader.to_owned(), store: store.map(PathBuf::from) })
     }
 }
 
@@ -84,6 +96,8 @@ mod tests {
         };
         let access = NotificationAccess::new(server, "secret".to_owned());
         assert_eq!(access.to_string().parse::<NotificationAccess>().unwrap(), access);
+        let with_store = access.clone().with_store("/data/my\napp/rove.db");
+        assert_eq!(with_store.to_string().parse::<NotificationAccess>().unwrap(), with_store);
         assert!(!format!("{access:?}").contains("secret"));
         for wrong in ["", "1.", "1.!", "2.AAAA", &access.to_string()[2..]] {
             let error = wrong.parse::<NotificationAccess>().unwrap_err();

@@ -1,24 +1,30 @@
 //! Reads push notifications in a separate process.
 //!
 //! A phone starts an extension of the app for each push, with little memory and for about 30
-//! seconds. The extension cannot open the app's store, which is locked, and must not open a
+//! seconds. The extension cannot write to the app's store, which is locked, and must not open a
 //! session, which would replace the app's. Instead, [`read_notification`]
 //!
 //! 1. reads the ids of the conversation and the message from the push,
 //! 2. asks the server for the unread messages, in one HTTP request with a token that permits
 //!    nothing else,
-//! 3. removes the messages that were shown before.
+//! 3. opens encrypted messages with a copy of the keys in the store,
+//! 4. removes the messages that were shown before.
 
 mod access;
+mod encrypted;
 mod push;
 mod shown;
 
 use std::path::Path;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::ConversationKind;
 use serde::Deserialize;
+use tokio::time::{Instant, timeout_at};
 
 use crate::Error;
 use rove_client_core::http::{HttpRequest, parse};
@@ -32,6 +38,8 @@ use shown::Shown;
 /// The fraction of the deadline (1/10) that is reserved for the steps after the server's answer.
 /// Writing the files takes milliseconds.
 const REST: u32 = 10;
+/// Limit of a deadline, so that `Duration::MAX` does not overflow the clock.
+const LONGEST: Duration = Duration::from_secs(86_400);
 
 /// The contents of a notification.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,6 +97,10 @@ pub struct NotifiedMessage {
 /// - `deadline` is the approximate limit for the whole call. If the server does not answer in time,
 ///   the result contains only the data of the push.
 ///
+/// In an encrypted conversation, the texts come from the store that `access` names, which is only
+/// read. A text is empty if the device is more than 200 events behind, or has to fetch keys first,
+/// as for the first message of a conversation.
+///
 /// To save memory, run this function on a runtime with one thread.
 ///
 /// # Errors
@@ -103,14 +115,23 @@ pub async fn read_notification(
     let push = Push::try_from(payload)
         .map_err(|error| Error::InvalidArgument(format!("the payload is not a push of Rove: {error}")))?;
     let rest = deadline / REST;
-    let answer = tokio::time::timeout(deadline.saturating_sub(rest), ask(access, &push)).await;
+    let (id, end) = (push.conversation, Instant::now() + deadline.saturating_sub(rest).min(LONGEST));
+    let peek = encrypted::peek(access.store.as_deref(), id, end).await;
+    let answer = timeout_at(end, ask(access, &push, peek.as_ref().map(|peek| peek.cursor))).await;
+    let mut ahead = Vec::new();
     let mut notification = match answer.unwrap_or(Err(Error::Timeout("a notification"))) {
-        Ok(answer) => answer.into_notification(&push),
+        Ok(answer) => {
+            ahead = answer.events();
+            answer.into_notification(&push)
+        }
         Err(error) => {
             tracing::debug!(%error, "the notification contains only the data of the push");
             push.into_notification()
         }
     };
+    if let Some(peek) = peek {
+        encrypted::open(peek, id, ahead, &mut notification.messages, end + rest.min(LONGEST)).await;
+    }
     match Shown::open(dir, rest).await {
         Ok(mut shown) => shown.take_new(notification.conversation, &mut notification.messages),
         // Showing a message twice is better than not showing it.
@@ -131,6 +152,9 @@ struct Answer {
     muted: bool,
     #[serde(default)]
     messages: Vec<AnsweredMessage>,
+    /// Encrypted events, in base64url.
+    #[serde(default)]
+    events: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -146,16 +170,22 @@ struct AnsweredMessage {
     time_ms: u64,
 }
 
-async fn ask(access: &NotificationAccess, push: &Push) -> Result<Answer, Error> {
+/// With `cursor`, also asks for the encrypted events after it.
+async fn ask(access: &NotificationAccess, push: &Push, cursor: Option<Seq>) -> Result<Answer, Error> {
     let network = Network::small(&access.server.trust)?;
-    let path =
-        format!("/v1/notification?conversation={}&seq={}&push={}", push.conversation, push.seq, push.encoded_id());
+    let (id, after) = (push.conversation, cursor.map(|cursor| format!("&after={cursor}")).unwrap_or_default());
+    let path = format!("/v1/notification?conversation={id}&seq={}&push={}{after}", push.seq, push.encoded_id());
     let bearer = Some(access.reader.clone());
     let request = HttpRequest { method: "GET", path, bearer, key: String::new(), body: None };
     parse(&http_api::call(&network, &access.server, &request).await?)
 }
 
 impl Answer {
+    fn events(&self) -> Vec<Event> {
+        let decode = |event| Event::decode_body(URL_SAFE_NO_PAD.decode(event).ok()?.into()).ok();
+        self.events.iter().map_while(decode).collect()
+    }
+
     fn into_notification(self, push: &Push) -> Notification {
         let message = |message: AnsweredMessage| NotifiedMessage {
             seq: Seq(message.seq),

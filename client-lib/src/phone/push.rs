@@ -82,8 +82,9 @@ impl Phone {
         self.shared.push.lock().failure.clone()
     }
 
-    /// Returns the messages to show for a push, like [`read_notification`]. It does not open the
-    /// store, so an extension of the app may call it. It writes to the folder `FILE.pushes`.
+    /// Returns the messages to show for a push, like [`read_notification`]. It does not lock or
+    /// change the store, so an extension of the app may call it. It writes to the folder
+    /// `FILE.pushes`.
     ///
     /// # Errors
     /// Those of [`read_notification`] and of the secret store, and [`Error::NotLoggedIn`] if this
@@ -91,6 +92,8 @@ impl Phone {
     pub async fn read_push(&self, payload: &[u8], timeout: Duration) -> Result<Notification, Error> {
         let StoreLocation::File(store) = &self.shared.options.store else { return Err(needs("a store on disk")) };
         let access = self.shared.with_secrets(|secrets| secrets.get(ACCESS)).await?.ok_or(Error::NotLoggedIn)?;
-        read_notification(&String::from_utf8_lossy(&access).parse()?, payload, &pushes_of(store), timeout).await
+        // An update of the app may have moved its files since the registration.
+        let access = String::from_utf8_lossy(&access).parse::<crate::NotificationAccess>()?.with_store(store);
+        read_notification(&access, payload, &pushes_of(store), timeout).await
     }
 }

@@ -22,6 +22,7 @@ mod restore;
 mod search;
 mod settings;
 mod thread;
+mod vault;
 
 use bytes::Bytes;
 
@@ -48,7 +49,7 @@ pub use inbox::{
 pub use keys::{
     AccountKeys, ClaimKeys, ClaimedKey, ClaimedKeys, DeviceRef, GetKeys, KeyPackage, LeafInfo, PublicKey, PutKeys,
 };
-pub use people::{AnswerRequest, Block, EventRef, GetPrivacy, LineStanding, Report, SetPrivacy};
+pub use people::{AnswerRequest, Block, EventCopy, EventRef, GetPrivacy, LineStanding, Report, ReportWith, SetPrivacy};
 pub use post::{Post, Posted, Refused};
 pub use profile::{AvatarId, GetProfiles, Profile, ProfileExtras, Profiles, ProfilesChanged, SetProfile, Status};
 pub use push::{PushRegistered, QuietHours, RegisterPush};
@@ -61,6 +62,7 @@ pub use restore::{NewTokens, Restore, Tokens};
 pub use search::{Search, SearchHit, SearchPage};
 pub use settings::{Asking, ChangeSettings, Join, JoinLink, Joined, LinkPreview, PreviewLink, Right, Settings};
 pub use thread::{GetThreads, MarkThread, ThreadInfo, ThreadState, Threads};
+pub use vault::{ArchivePart, GetArchive, GetVault, MarkVault, PutArchive, PutVault, Vault, VaultId};
 
 /// Calls a macro with the names of all messages and their parts, for tests, fuzzing and benchmarks.
 /// Add new messages here; a test compares the list with the specification.
@@ -86,14 +88,15 @@ macro_rules! for_each_message {
                 CreateGroupWith PreviewLink LinkPreview GetThreads Threads
                 FindPeople FoundPeople MarkDelivered
                 PostFiles Attachments GroupPicture Restore NewTokens Tokens
-                Search SearchPage
+                Search SearchPage ReportWith
                 PutKeys GetKeys AccountKeys ClaimKeys ClaimedKeys GetRoster Roster Commit CommitInfo
                 CommitRecord CommitPart FetchCommit FoundCommit FindWelcome FoundWelcome Plaintext
+                PutVault GetVault Vault MarkVault PutArchive GetArchive ArchivePart
             }
             // Items of lists.
             items {
                 Alternative PartitionCursor MemberChange MemberInfo AccountRef HandleRef
-                FoundPerson Delivered
+                FoundPerson Delivered EventCopy
                 AccountInfo PresenceItem UnreadMention Field EventRef Profile FileRef FileInfo ThreadInfo
                 SearchHit KeyPackage LeafInfo DeviceRef ClaimedKey
             }

@@ -1,10 +1,12 @@
 //! Consent: requests, invitations, blocks, reports, and what an account shows of itself.
 
+use bytes::Bytes;
+
 use super::body;
 use crate::ids::{AccountId, ConversationId, Seq};
 use crate::limits;
-use crate::registry::{Audience, ReportReason, RequestAnswer, Standing};
-use crate::wire::{List, wire_struct};
+use crate::registry::{Audience, ContentType, ReportReason, RequestAnswer, Standing};
+use crate::wire::{List, sealed_wire_struct, wire_struct};
 
 wire_struct! {
     /// The body of [`Method::AnswerRequest`](crate::registry::Method::AnswerRequest). The response
@@ -50,6 +52,38 @@ wire_struct! {
 }
 body!(Report, |report| {
     report.events.len() <= limits::REPORTED_EVENTS && report.comment.len() <= limits::REPORT_COMMENT
+});
+
+sealed_wire_struct! {
+    /// The reporter's copy of an encrypted event. Nothing proves that the author has written it.
+    pub struct EventCopy {
+        pub seq: Seq,
+        /// The type and the body of the post inside the MLS message.
+        pub content_type: ContentType,
+        pub body: Bytes,
+    }
+}
+body!(EventCopy);
+
+sealed_wire_struct! {
+    /// The body of [`Method::ReportWith`](crate::registry::Method::ReportWith). It begins with the
+    /// fields of [`Report`]. The response has no body.
+    pub struct ReportWith {
+        pub conversation: ConversationId,
+        pub account: AccountId,
+        pub events: List<EventRef>,
+        pub reason: ReportReason,
+        pub comment: String,
+        /// Copies of some of `events`. Their bodies have at most [`limits::REPORTED_COPIES`] bytes
+        /// in all.
+        pub copies: List<EventCopy>,
+    }
+}
+body!(ReportWith, |report| {
+    report.events.len() <= limits::REPORTED_EVENTS
+        && report.comment.len() <= limits::REPORT_COMMENT
+        && report.copies.len() <= report.events.len()
+        && report.copies.iter().map(|copy| copy.body.len()).sum::<usize>() <= limits::REPORTED_COPIES
 });
 
 wire_struct! {

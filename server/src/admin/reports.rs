@@ -52,6 +52,13 @@ pub struct Message {
     pub text: String,
     /// The voters keep these files while the report is open.
     pub files: Vec<DescribedFile>,
+    /// The message is end-to-end encrypted. Without `unproven`, the report has no text of it.
+    #[serde(default)]
+    pub encrypted: bool,
+    /// The text and the descriptions of the files are the reporter's copy. The server knows only
+    /// that the author has sent a message at this time.
+    #[serde(default)]
+    pub unproven: bool,
 }
 
 /// The answer to `GET /v1/reports`.
@@ -82,7 +89,13 @@ impl fmt::Display for Reports {
                 write!(f, "\n  {comment:?}")?;
             }
             for message in messages {
-                write!(f, "\n  {}  {}: {:?}", time(message.time_ms), message.from, message.text)?;
+                // The mark precedes the text, so a long text cannot push it out of sight.
+                let mark = match message {
+                    Message { unproven: true, .. } => " (unproven: the reporter's copy of an encrypted message)",
+                    Message { encrypted: true, .. } => " (encrypted, and the reporter has sent no copy)",
+                    _ => "",
+                };
+                write!(f, "\n  {}  {}{mark}: {:?}", time(message.time_ms), message.from, message.text)?;
                 for DescribedFile { name, size, sha256, .. } in &message.files {
                     write!(f, "\n    file {sha256}  {size} bytes  {name:?}")?;
                 }
@@ -125,8 +138,12 @@ async fn list(
         from: name(event.author),
         time_ms: event.time_ms,
         // The reporter has seen the body, whatever its type claims.
-        text: readable::text(event).or_else(|| String::from_utf8(event.body.to_vec()).ok()).unwrap_or_default(),
+        text: readable::text(event)
+            .or_else(|| String::from_utf8(event.body.to_vec()).ok().filter(|_| !readable::is_sealed(event)))
+            .unwrap_or_default(),
         files: readable::files(event),
+        encrypted: readable::is_sealed(event) || ReportRow::is_unproven(event),
+        unproven: ReportRow::is_unproven(event),
     };
     let report = |(number, events, row): (MessageId, Vec<Event>, ReportRow)| Report {
         report: number.0,

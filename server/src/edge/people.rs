@@ -4,7 +4,7 @@ use rove_core::apply_version::WITH_CONSENT;
 use rove_core::command::{ConversationCommand, privacy_home};
 use rove_core::conversation::{ReadError, Standing, read};
 use rove_protocol::ids::{AccountId, ConversationId};
-use rove_protocol::message::{AnswerRequest, Block, Body as _, Report, SetPrivacy};
+use rove_protocol::message::{AnswerRequest, Block, Body as _, Report, ReportWith, SetPrivacy};
 use rove_protocol::registry::{Audience, ErrorCode, RequestAnswer};
 
 use super::control::{self, Refusal, Reply};
@@ -111,6 +111,24 @@ pub(super) async fn report(session: &Session, report: Report) -> Reply {
         reason: report.reason,
         comment: report.comment,
     };
+    control::propose(session, report.conversation, &command).await
+}
+
+pub(super) async fn report_with(session: &Session, report: ReportWith) -> Reply {
+    let command = ConversationCommand::ReportWith {
+        actor: session.actor(),
+        conversation: report.conversation,
+        account: report.account,
+        seqs: report.events.iter().map(|event| event.seq).collect(),
+        reason: report.reason,
+        comment: report.comment,
+        copies: report.copies.iter().map(|copy| (copy.seq, copy.content_type, copy.body.clone())).collect(),
+    };
+    if session.node.apply_version() < command.first_version() {
+        return Err(ErrorCode::Unsupported.into());
+    }
+    control::must_exist(session, vec![report.account]).await?;
+    session.edge.hub.limits().report(session.account(), session.node.now_ms())?;
     control::propose(session, report.conversation, &command).await
 }
 

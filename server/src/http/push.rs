@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::{HeaderMap, StatusCode};
 use rove_core::directory::{PushOptions, QuietHours};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
@@ -73,6 +75,8 @@ pub(super) struct NotificationQuery {
     conversation: String,
     /// The `push` value of the notification, which then counts as arrived.
     push: Option<String>,
+    /// The cursor of the device in an encrypted conversation.
+    after: Option<u64>,
 }
 
 /// The current content of a notification.
@@ -96,6 +100,10 @@ pub(super) struct Notification {
     /// The newest unread messages, at most 5, oldest first. Empty if they have been read since the
     /// notification was sent.
     messages: Vec<NotifiedMessage>,
+    /// Only with `after`: the commits and the encrypted events among the next 200, each the body of
+    /// an `Event` frame in base64url.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    events: Vec<String>,
 }
 
 /// A message in a notification.
@@ -187,7 +195,9 @@ pub(super) async fn unregister(State(api): State<Api>, Bearer(actor): Bearer) ->
     params(("conversation" = String, Query,
             description = "The conversation of the notification: 32 hexadecimal digits"),
         ("push" = Option<String>, Query,
-            description = "The `push` value of the notification, which then counts as arrived")),
+            description = "The `push` value of the notification, which then counts as arrived"),
+        ("after" = Option<u64>, Query,
+            description = "The last seq that the device has stored of an encrypted conversation")),
     responses((status = 200, body = Notification), (status = 400, body = ErrorBody),
         (status = 401, description = "The token is invalid, or belongs to an earlier registration", body = ErrorBody),
         (status = 404, body = ErrorBody), (status = 503, body = ErrorBody)))]
@@ -205,8 +215,8 @@ pub(super) async fn notification(
             "a reader token is required; the app gets one when it registers for push notifications",
         )
     })?;
-    let notified =
-        push.notified(&api.node_for(reader.account), reader.account, conversation, query.push.as_deref()).await;
+    let (node, after) = (api.node_for(reader.account), query.after.map(Seq));
+    let notified = push.notified(&node, reader.account, conversation, query.push.as_deref(), after).await;
     let notified = notified.map_err(|code| match code {
         ErrorCode::NotFound => ApiError::new(code, "the account is not in this conversation"),
         code => ApiError::new(code, "this server cannot read the conversation now; try again"),
@@ -223,5 +233,6 @@ pub(super) async fn notification(
         badge: notified.badge,
         muted: notified.muted,
         messages: notified.messages.into_iter().map(message).collect(),
+        events: notified.sealed.iter().map(|event| URL_SAFE_NO_PAD.encode(event)).collect(),
     }))
 }

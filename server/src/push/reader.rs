@@ -8,6 +8,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use bytes::Bytes;
 use rove_core::conversation::{ConversationRow, MemberRow, ReadError, read};
 use rove_core::directory::{AccountState, DirectoryRead, PushTargetRow};
 use rove_core::push::look::{People, may_notify};
@@ -28,6 +29,10 @@ const MESSAGES: usize = 5;
 const EVENTS: u64 = 32;
 /// Limit of characters that are shown of a text.
 const TEXT: usize = 200;
+/// Limit of events that a device may be behind, for its encrypted messages to be shown.
+const AHEAD: u64 = 200;
+/// Limit of their bytes. In base64 they stay below the 256 KiB that a client reads of an answer.
+const AHEAD_BYTES: usize = 128 * 1024;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reader {
@@ -59,6 +64,8 @@ pub struct Notified {
     pub muted: bool,
     /// The newest unread messages, the oldest of them first.
     pub messages: Vec<UnreadMessage>,
+    /// The encoded commits and encrypted events after the device's cursor, if it has named one.
+    pub sealed: Vec<Bytes>,
 }
 
 struct Found {
@@ -90,7 +97,7 @@ impl Push {
     }
 
     /// Returns the current contents of a notification. `stamp` is from the push, and counts it as
-    /// arrived.
+    /// arrived. `after` is the cursor of a device that opens encrypted messages.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`] if the account is not in the conversation. Other codes if the state
@@ -101,19 +108,25 @@ impl Push {
         account: AccountId,
         conversation: ConversationId,
         stamp: Option<&str>,
+        after: Option<Seq>,
     ) -> Result<Notified, ErrorCode> {
         if let Some(stamp) = stamp {
             self.stats.arrived(stamp, self.node.now_ms());
         }
         let (partition, partitions) = (self.node.partition_of(conversation), self.node.partitions());
         let (now_ms, people) = (self.node.now_ms(), self.people.clone());
-        let read =
-            node.read(move |state| find(state, (partition, partitions), account, conversation, now_ms, &*people)).await;
+        let read = node.read(move |state| {
+            let found = find(state, (partition, partitions), account, conversation, now_ms, &*people)?;
+            let ahead =
+                found.as_ref().zip(after).map(|(found, after)| sealed(state, (partition, conversation), found, after));
+            Ok::<_, ReadError>(found.zip(Some(ahead.transpose()?.unwrap_or_default())))
+        });
+        let read = read.await;
         let found = read.map_err(CallError::code)?.map_err(|error| {
             tracing::error!(%error, "the contents of a notification cannot be read");
             ErrorCode::Internal
         })?;
-        let Found { row, member, unread, badge, mut events } = found.ok_or(ErrorCode::NotFound)?;
+        let (Found { row, member, unread, badge, mut events }, sealed) = found.ok_or(ErrorCode::NotFound)?;
         events.retain(|event| !self.people.has_blocked(account, event.author));
         events.drain(..events.len().saturating_sub(MESSAGES));
         let authors: Vec<AccountId> = events.iter().map(|event| event.author).collect();
@@ -131,6 +144,7 @@ impl Push {
             badge,
             muted: level(&member.preferences, self.node.now_ms()) == NotifyLevel::Muted,
             messages: messages.collect(),
+            sealed,
             row,
         })
     }
@@ -140,6 +154,26 @@ fn active_target(directory: &dyn DirectoryRead, device: DeviceId) -> Option<Push
     let row = directory.push_target(device).ok()??;
     let account = directory.account(row.account).ok()??;
     (account.state == AccountState::Active).then_some(row)
+}
+
+/// Returns the next events that need keys. Plain ones are left out, because the token must not read
+/// the history.
+fn sealed(
+    state: &impl StateRead,
+    (partition, id): (PartitionId, ConversationId),
+    found: &Found,
+    after: Seq,
+) -> Result<Vec<Bytes>, ReadError> {
+    let mut sealed = Vec::new();
+    if after < found.row.head {
+        let last = found.row.head.min(Seq(after.0 + AHEAD));
+        for stored in read::events(state, partition, id, after.next(), last, AHEAD_BYTES)? {
+            if found.member.may_see(stored.seq) && crate::readable::is_sealed(&stored.decode()?) {
+                sealed.push(stored.body);
+            }
+        }
+    }
+    Ok(sealed)
 }
 
 fn find(

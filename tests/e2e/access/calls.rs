@@ -233,7 +233,7 @@ impl Cast {
                 let conversations = vec![Delivered::new(conversation, Seq(1))].into();
                 MarkDelivered::new(conversations).encode_body()
             }
-            // The calls come in the order of their numbers, so each finds what the one before has stored.
+            // The calls come in this order, so each finds what the one before has stored.
             Method::PutVault => PutVault::new([1; 16], true, false, 0, 0, "vault".into()).encode_body(),
             Method::GetVault => GetVault::new(Some([1; 16])).encode_body(),
             Method::MarkVault => MarkVault::new(Some([2; 16]), VaultStage::Ended).encode_body(),

@@ -1,4 +1,4 @@
-//! The own account: log-in, devices, passwords, export and push notifications.
+//! The own account: log-in, devices, passwords and push notifications.
 
 use rove_protocol::ids::DeviceId;
 use rove_protocol::message::PushRegistered;
@@ -8,7 +8,7 @@ use super::reply::{only, response};
 use super::{Api, Reply, Shell, request};
 use crate::client::{Answer, Command, Credentials, IdTokenLogIn, PasswordChange, Proof};
 use crate::push::{PushRegistration, no_push};
-use crate::types::{DeviceInfo, ExportPage};
+use crate::types::DeviceInfo;
 
 /// How long queued posts may take before the client closes. They need one round trip.
 const SETTLE_MS: u64 = 1_000;
@@ -44,11 +44,6 @@ impl<S: Shell> Api<S> {
     /// Replaces the recovery codes, and returns the new ones.
     pub fn recovery_codes(&self, password: &str) -> Reply<S::Pending, Vec<String>> {
         self.ask(Ok(Command::RecoveryCodes(password.to_owned())), only!(Answer::Codes(codes) => codes))
-    }
-
-    /// Returns a page of everything that the server has about the account.
-    pub fn export(&self, after: Option<&str>) -> Reply<S::Pending, ExportPage> {
-        self.ask(Ok(Command::Export(after.map(str::to_owned))), only!(Answer::Exported(page) => page))
     }
 
     /// Returns when the server erases the account, in milliseconds of the Unix epoch. The shell

@@ -11,10 +11,13 @@
 //!
 //! | module | calls |
 //! |---|---|
-//! | `account` | log-in, devices, passwords, export, push |
-//! | `people` | accounts, profiles, blocks, reports, privacy |
+//! | `account` | log-in, devices, passwords, push |
+//! | `export` | the export of the account |
+//! | `people` | accounts, profiles, blocks, privacy |
+//! | `reports` | reports to the operators |
 //! | `conversations` | creating and joining, members, settings, preferences |
 //! | `encryption` | keys, encrypted conversations, safety numbers |
+//! | `history` | linking a device, the recovery code |
 //! | `messages` | reading, feeds, threads, read positions |
 //! | `posts` | composing and cancelling posts |
 //! | `search` | the search in the whole history |
@@ -24,11 +27,15 @@
 mod account;
 mod conversations;
 mod encryption;
+mod export;
+mod history;
 mod messages;
+mod opened;
 mod people;
 mod posts;
 mod preview;
 mod reply;
+mod reports;
 mod search;
 mod threads;
 

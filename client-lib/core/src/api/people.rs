@@ -1,18 +1,17 @@
-//! Accounts and their profiles, blocks, reports and privacy.
+//! Accounts and their profiles, blocks and privacy.
 
 use bytes::Bytes;
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
 use rove_protocol::message::{
-    self, AccountRef, Accounts, Block, Body as _, FindAccounts, GetAccounts, GetPrivacy, GetProfiles, HandleRef,
-    SetPrivacy, SetProfile, Status,
+    AccountRef, Accounts, Block, Body as _, FindAccounts, GetAccounts, GetPrivacy, GetProfiles, HandleRef, SetPrivacy,
+    SetProfile, Status,
 };
 use rove_protocol::registry::Method;
 
 use super::reply::response;
 use super::{Api, Reply, Shell, request};
 use crate::client::{Answer, Command};
-use crate::consent::Report;
 use crate::error::Error;
 use crate::people::{FoundPeople, PeopleOptions};
 use crate::types::{AccountInfo, Profile};
@@ -55,7 +54,23 @@ impl<S: Shell> Api<S> {
     }
 
     /// Finds members of the account's conversations by name or handle. The client keeps the names.
-    pub fn find_people(&self, text: &str, options: PeopleOptions) -> Reply<S::Pending, FoundPeople> {
+    pub async fn find_people(&self, text: &str, options: PeopleOptions) -> Result<FoundPeople, Error> {
+        if text.is_empty() || !options.conversation.is_some_and(|id| self.is_encrypted(id)) {
+            return self.ask_for_people(text, options).await;
+        }
+        // Apps complete mentions with this call, so the text may be a part of an encrypted message.
+        let (mut members, page) = (Vec::new(), limits::FOUND_PEOPLE as usize);
+        for skip in (0..limits::ENCRYPTED_MEMBERS as usize).step_by(page) {
+            let mut found = self.ask_for_people("", PeopleOptions::new(options.conversation, skip, page)).await?;
+            members.append(&mut found.people);
+            if found.total as usize <= skip + page {
+                break;
+            }
+        }
+        Ok(FoundPeople::among(members, text, options))
+    }
+
+    fn ask_for_people(&self, text: &str, options: PeopleOptions) -> Reply<S::Pending, FoundPeople> {
         let find = request(Method::FindPeople, &options.request(text));
         self.ask(Ok(find), |answer| response(answer).map(FoundPeople::of))
     }
@@ -127,11 +142,6 @@ impl<S: Shell> Api<S> {
 
     pub fn unblock(&self, account: AccountId) -> Reply<S::Pending, ()> {
         self.change(Ok(request(Method::Block, &Block { account, blocked: false })))
-    }
-
-    /// Reports an account to the operators of the server.
-    pub fn report(&self, report: Report) -> Reply<S::Pending, ()> {
-        self.change(message::Report::try_from(report).map(|report| request(Method::Report, &report)))
     }
 
     pub fn privacy(&self) -> Reply<S::Pending, SetPrivacy> {

@@ -63,7 +63,10 @@ impl<S: Shell> Api<S> {
     /// message that it answers, for at most 1 s each. Without those, the first poll completes it.
     pub async fn compose(&self, id: ConversationId, message: Message) -> Command {
         let unknown = self.0.look(|core| unknown_handles(core, &message));
-        if !unknown.is_empty() {
+        if !unknown.is_empty() && self.is_encrypted(id) {
+            // The words after an `@` are a part of the text, which the server must not see.
+            self.within(LOOK_UP_MS, self.members(id)).await;
+        } else if !unknown.is_empty() {
             let unknown: Vec<&str> = unknown.iter().map(String::as_str).collect();
             // The client keeps the names of the response.
             self.within(LOOK_UP_MS, self.find_accounts(&unknown)).await;

@@ -3,7 +3,10 @@
 //! 1. The first step reads only the store, and returns its matches as a preview.
 //! 2. Each later step makes one request. The server's hits replace the preview up to the position
 //!    that the server has reached, so a message that was edited or deleted meanwhile disappears.
+//!    The device adds its matches in encrypted conversations up to the same position.
 //! 3. If the server cannot search, the store answers the remaining steps.
+
+mod encrypted;
 
 use std::cmp::Reverse;
 
@@ -14,8 +17,10 @@ use rove_protocol::registry::{ErrorCode, Method};
 
 use super::reply::response;
 use super::{Api, Shell, request};
+use crate::client::Client;
+use crate::encryption::IS_BUILT;
 use crate::error::Error;
-use crate::search::history::{Cursor, Source, found, position};
+use crate::search::history::{Cursor, Position, Source, found, position};
 use crate::search::{Filters, Found, Partial, Query, SearchQuery, SearchResults, Wanted};
 
 /// How long a step waits for a connection: an app that has just started, or has lost its node, has
@@ -24,13 +29,21 @@ const CONNECT_MS: u64 = 3_000;
 /// How often a step looks at the connection.
 const POLL_MS: u64 = 50;
 
+/// All matches of one source between the position of a step and `end`.
+#[derive(Default)]
+struct Part {
+    found: Vec<Found>,
+    /// `None` if no older message matches.
+    end: Option<Position>,
+}
+
 impl<S: Shell> Api<S> {
     /// Takes one step of a search. `stored` returns the matches in the store that the app may see
     /// and that pass the filters, by descending id.
     pub async fn search_history<F: Future<Output = Result<Vec<Found>, Error>>>(
         &self,
         query: &SearchQuery,
-        stored: impl FnOnce(Wanted, Filters) -> F,
+        stored: impl Fn(Wanted, Filters) -> F,
     ) -> Result<SearchResults, Error> {
         let start = (query.until_ms.unwrap_or(u64::MAX), MessageId(0));
         let mut cursor = match &query.after {
@@ -44,23 +57,28 @@ impl<S: Shell> Api<S> {
         let (mut results, newest) = (SearchResults::default(), wanted.before);
         match cursor.source {
             Source::Server { .. } if query.local => cursor.source = Source::Device(Partial::Offline, newest),
-            Source::Server { .. } if query.after.is_some() => match self.search_server(&search).await? {
-                Err(partial) => cursor.source = Source::Device(partial, newest),
-                Ok(page) => {
-                    results.messages = self.hits(&page, &wanted).await;
-                    if page.done {
-                        return Ok(SearchResults { percent: 100, ..results });
+            Source::Server { .. } if query.after.is_some() => {
+                match self.search_step(&search, cursor.before == start).await? {
+                    Err(partial) => cursor.source = Source::Device(partial, newest),
+                    Ok(page) => {
+                        let end = (!page.done).then_some((page.before_ms, page.before_id));
+                        if end >= Some(cursor.before) {
+                            let message = "the server does not advance the search".to_owned();
+                            return Err(Error::Server { code: ErrorCode::Internal, message, retry_after_ms: 0 });
+                        }
+                        let mut part = Part { found: self.hits(&page, &wanted).await, end };
+                        if IS_BUILT {
+                            part = part.merge(self.search_encrypted(&search, &wanted, end, &stored).await?, limit);
+                        }
+                        results.messages = part.found;
+                        let Some(end) = part.end else { return Ok(SearchResults { percent: 100, ..results }) };
+                        let percent = page.searched.saturating_mul(100) / page.total.max(1);
+                        cursor.percent = cursor.percent.max(u32::try_from(percent.min(99)).unwrap_or(99));
+                        cursor.before = end;
+                        (search.before_ms, search.before_id) = cursor.before;
                     }
-                    if (page.before_ms, page.before_id) >= cursor.before {
-                        let message = "the server does not advance the search".to_owned();
-                        return Err(Error::Server { code: ErrorCode::Internal, message, retry_after_ms: 0 });
-                    }
-                    let percent = page.searched.saturating_mul(100) / page.total.max(1);
-                    cursor.percent = cursor.percent.max(u32::try_from(percent.min(99)).unwrap_or(99));
-                    cursor.before = (page.before_ms, page.before_id);
-                    (search.before_ms, search.before_id) = cursor.before;
                 }
-            },
+            }
             _ => {}
         }
         if let Source::Device(_, below) = cursor.source {
@@ -79,6 +97,24 @@ impl<S: Shell> Api<S> {
         };
         let next = source.map(|source| Cursor { source, ..cursor }.to_string());
         Ok(SearchResults { percent: cursor.percent, next, ..results })
+    }
+
+    /// Returns the server's share of a step. It gets no words that are meant for an encrypted
+    /// conversation.
+    async fn search_step(&self, search: &Search, is_first: bool) -> Result<Result<SearchPage, Partial>, Error> {
+        if search.text.is_empty() || !search.conversation.is_some_and(|id| self.is_encrypted(id)) {
+            let page = self.search_server(search).await?;
+            if IS_BUILT && is_first && page.is_ok() {
+                self.catch_up(search).await;
+            }
+            return Ok(page);
+        }
+        if is_first {
+            self.catch_up(search).await;
+        }
+        let mut page = SearchPage::default();
+        page.done = true;
+        Ok(self.0.look(Client::session_id).map(|_| page).ok_or(Partial::Offline))
     }
 
     /// Returns the response, or why the server cannot search.
@@ -112,9 +148,10 @@ impl<S: Shell> Api<S> {
     /// Prepares the hits for the app, with the names of their authors and of mentioned accounts.
     async fn hits(&self, page: &SearchPage, wanted: &Wanted) -> Vec<Found> {
         let (me, query) = (self.0.look(|core| core.account().account), Query::new(&wanted.text));
-        let all: Vec<Found> = page.hits.iter().filter_map(|hit| found(hit, me, &query)).collect();
+        let mut all: Vec<Found> = page.hits.iter().filter_map(|hit| found(hit, me, &query)).collect();
         let mut unknown = Vec::new();
         self.0.look(|core| {
+            all.retain(|hit| !hit.item.seq.is_some_and(|seq| core.forbids_plain(hit.conversation, seq)));
             let authors = all.iter().map(|found| &found.item.author);
             for account in authors.chain(all.iter().flat_map(|found| &found.item.mentions)) {
                 if !core.names().contains_key(account) && !core.is_left_out(*account) && !unknown.contains(account) {

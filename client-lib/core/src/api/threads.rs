@@ -24,6 +24,9 @@ impl<S: Shell> Api<S> {
             for &ThreadInfo { conversation, root, last, .. } in some {
                 // The inbox may not have arrived yet.
                 self.find_conversation(conversation).await?;
+                if self.is_encrypted(conversation) {
+                    self.read_up_to(conversation, last).await;
+                }
                 loading
                     .push((self.message(conversation, root), (last != root).then(|| self.message(conversation, last))));
             }

@@ -8,6 +8,7 @@ use rove_protocol::message::Status;
 use rove_protocol::registry::ErrorCode;
 
 use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry};
+use crate::archive::{HistoryProgress, KnownVaults};
 use crate::encryption::{EncryptionStatus, Keyring, Mls, PublicKey, SafetyNumber, Shared, safety_number};
 use crate::error::Error;
 use crate::feed::Change;
@@ -190,6 +191,11 @@ impl Client {
         self.conversations.encryption_status()
     }
 
+    /// Returns whether a plain text at this seq would be forged.
+    pub(crate) fn forbids_plain(&self, id: ConversationId, seq: Seq) -> bool {
+        self.conversations.keyring().is_some_and(|keyring| keyring.forbids_plain(id, seq))
+    }
+
     /// Returns the verified accounts that have another identity now. Posts to them wait.
     pub fn changed_identities(&self) -> Vec<AccountId> {
         self.conversations.keyring().map(Keyring::changed_identities).unwrap_or_default()
@@ -203,6 +209,24 @@ impl Client {
     /// Returns the cryptography of the shell, if the client has encryption.
     pub fn mls(&self) -> Option<&dyn Mls> {
         self.conversations.keyring().map(Keyring::mls)
+    }
+
+    pub(crate) fn history_progress(&self) -> Option<HistoryProgress> {
+        self.conversations.history_progress()
+    }
+
+    pub(crate) fn known_vaults(&self) -> KnownVaults {
+        self.conversations.keyring().map(Keyring::vaults).unwrap_or_default()
+    }
+
+    /// Returns the open timelines and threads of a conversation.
+    pub(crate) fn timelines(&self, id: ConversationId) -> Vec<FeedId> {
+        self.conversations.timelines(id)
+    }
+
+    /// Returns the server's time at the last event, in milliseconds of the Unix epoch.
+    pub(crate) fn server_time_ms(&self) -> u64 {
+        self.conversations.server_time_ms(&self.io)
     }
 
     pub(crate) fn safety_number(&self, account: AccountId, identity: PublicKey) -> Option<SafetyNumber> {

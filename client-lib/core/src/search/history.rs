@@ -21,8 +21,10 @@ const BEGINNING: usize = 160;
 #[non_exhaustive]
 pub struct SearchQuery {
     /// The words to find, as in [`Wanted::text`](super::Wanted::text). The names of files count as
-    /// text. If it is empty, the filters alone decide, and only the server finds messages.
+    /// text. If it is empty, the filters alone decide, which needs a connection.
     pub text: String,
+    /// If this conversation is encrypted, only the device searches, and the server does not get
+    /// the words.
     pub conversation: Option<ConversationId>,
     pub author: Option<AccountId>,
     /// Only messages at or after this time, in milliseconds of the Unix epoch.
@@ -99,9 +101,11 @@ impl SearchQuery {
 }
 
 /// The part of a request that a shell applies to the matches in its store.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Filters {
+    /// Ascending. `None` stands for all.
+    conversations: Option<Vec<ConversationId>>,
     author: Option<AccountId>,
     files: bool,
     from_ms: u64,
@@ -110,17 +114,23 @@ pub struct Filters {
 
 impl Filters {
     /// Filters that every message passes.
-    pub const NONE: Self = Self { author: None, files: false, from_ms: 0, before: (u64::MAX, MessageId(u64::MAX)) };
+    pub const NONE: Self =
+        Self { conversations: None, author: None, files: false, from_ms: 0, before: (u64::MAX, MessageId(u64::MAX)) };
 
     pub(crate) fn of(request: &Search) -> Self {
         let before = (request.before_ms, request.before_id);
-        Self { author: request.author, files: request.files, from_ms: request.from_ms, before }
+        Self { conversations: None, author: request.author, files: request.files, from_ms: request.from_ms, before }
+    }
+
+    pub(crate) fn within(self, conversations: Vec<ConversationId>) -> Self {
+        Self { conversations: Some(conversations), ..self }
     }
 
     pub fn pass(&self, found: &Found) -> bool {
         let item = &found.item;
         self.author.is_none_or(|author| author == item.author)
             && (!self.files || item.files.iter().any(|file| file.info.kind != FileKind::Link))
+            && self.conversations.as_ref().is_none_or(|ids| ids.binary_search(&found.conversation).is_ok())
             && item.time_ms >= self.from_ms
             && position(found) < self.before
     }
@@ -129,6 +139,11 @@ impl Filters {
 /// Returns a hit of the server as a match. `None` if this version cannot show the message.
 pub(crate) fn found(hit: &SearchHit, me: AccountId, query: &Query) -> Option<Found> {
     let item = TimelineItem { edited: hit.edited, ..line(&Event::decode_body(hit.event.clone()).ok()?, me) };
+    matched(hit.conversation, item, query)
+}
+
+/// Returns a message with its excerpt. `None` if it has no text.
+pub(crate) fn matched(conversation: ConversationId, item: TimelineItem, query: &Query) -> Option<Found> {
     let text = item.searchable()?;
     // A search without words has no match, and a server may have another version of Unicode.
     let excerpt = excerpt(&text, query).unwrap_or_else(|| {
@@ -137,7 +152,7 @@ pub(crate) fn found(hit: &SearchHit, me: AccountId, query: &Query) -> Option<Fou
             text: [beginning, if beginning.len() < text.len() { "…" } else { "" }].concat(), is_match: false
         }]
     });
-    Some(Found { conversation: hit.conversation, item, excerpt })
+    Some(Found { conversation, item, excerpt })
 }
 
 /// Where a search continues.

@@ -5,8 +5,9 @@ use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{Audience, ErrorCode, ReportReason};
+use rove_protocol::registry::{Audience, ContentType, ErrorCode, ReportReason};
 
+use super::erase::decoded;
 use super::files::{files_of, total_size};
 use super::machine::{Applier, failed};
 use super::rows::{PrivacyRow, ReportRow, Row};
@@ -17,7 +18,16 @@ use crate::store::StateRead;
 /// Limit of the events in a report, in bytes.
 const REPORTED_BYTES: usize = 64 * 1024;
 
+/// The seq, the type and the body of an encrypted event, as its reporter claims them.
+type Copied = (Seq, ContentType, Bytes);
+
 impl ReportRow {
+    /// Returns whether an event of a report has the reporter's copy of its content. Such an event
+    /// has no message id. No author can post one, so none can pass a real text off as unproven.
+    pub fn is_unproven(event: &Event) -> bool {
+        event.message_id == MessageId(0)
+    }
+
     /// Returns the files that the report holds, once for each event that names them.
     pub fn files(&self) -> Vec<FileRef> {
         self.decoded_events().flat_map(|event| files_of(&event)).collect()
@@ -42,7 +52,7 @@ impl<S: StateRead> Applier<'_, S> {
         actor: Actor,
         id: ConversationId,
         account: AccountId,
-        seqs: &[Seq],
+        (seqs, copies): (&[Seq], &[Copied]),
         (reason, comment): (ReportReason, String),
     ) -> Result<ConversationOutcome, ReadError> {
         if self.is_actor_blocked(actor)? {
@@ -58,7 +68,7 @@ impl<S: StateRead> Applier<'_, S> {
         if seqs.len() > limits::REPORTED_EVENTS || comment.len() > limits::REPORT_COMMENT || !seqs.iter().all(exists) {
             return Ok(failed(ErrorCode::InvalidArgument));
         }
-        let events = seqs.iter().map(|seq| Ok(self.event(id, *seq)?.body().to_vec()));
+        let events = seqs.iter().map(|seq| self.evidence(id, *seq, copies));
         let events = events.collect::<Result<Vec<_>, ReadError>>()?;
         if events.iter().map(Vec::len).sum::<usize>() > REPORTED_BYTES {
             return Ok(failed(ErrorCode::LimitExceeded));
@@ -78,6 +88,19 @@ impl<S: StateRead> Applier<'_, S> {
         let number = self.change(id);
         self.append_row(keys::report(partition, number), report.encode(self.row.apply_version));
         Ok(ConversationOutcome::Done)
+    }
+
+    /// Returns an event for a report. A copy replaces only content that the server cannot read.
+    fn evidence(&self, id: ConversationId, seq: Seq, copies: &[Copied]) -> Result<Vec<u8>, ReadError> {
+        let row = self.event(id, seq)?;
+        if let Some((_, content_type, body)) = copies.iter().find(|copy| copy.0 == seq).cloned() {
+            let event = decoded(&row)?;
+            if event.content_type == ContentType::Mls {
+                let copy = Event { message_id: MessageId(0), content_type, crypto_epoch: 0, body, ..event };
+                return Ok(copy.encode_body());
+            }
+        }
+        Ok(row.body().to_vec())
     }
 
     /// Removes the evidence of a report.

@@ -134,7 +134,9 @@ impl News {
     /// answered, only the first message notifies it.
     fn is_wanted_by(&self, account: AccountId) -> bool {
         let asked = self.row.asker().is_some_and(|asker| asker != account);
-        let is_first = self.messages.first().is_some_and(|(seq, ..)| *seq == FIRST_MESSAGE);
+        // In an encrypted conversation, a setting and a commit precede the first message.
+        let new = self.messages.iter().filter(|(.., thread)| thread.is_none()).count() as u64;
+        let is_first = self.messages.first().is_some_and(|(seq, ..)| *seq == FIRST_MESSAGE || new == self.row.messages);
         !asked || (is_first && !self.row.is_declined_by(account))
     }
 

@@ -121,12 +121,15 @@ pub(super) fn activity(method: Method) -> &'static str {
         Method::RegisterPush => "changing the push registration",
         Method::AnswerRequest => "answering the request",
         Method::Block => "changing the block",
-        Method::Report => "reporting the account",
+        Method::Report | Method::ReportWith => "reporting the account",
         Method::SetPrivacy => "changing the privacy settings",
         Method::GetPrivacy => "loading the privacy settings",
         Method::SetProfile => "changing the profile",
         Method::GetProfiles => "loading the profile",
         Method::GetKeys => "loading the keys",
+        Method::PutVault | Method::PutArchive => "sending the keys and the history",
+        Method::GetVault | Method::MarkVault => "checking the code",
+        Method::GetArchive => "receiving the history",
         Method::Search => "the search",
         Method::NewTokens => "renewing the access to the server",
         _ => "a request",
@@ -139,6 +142,7 @@ fn reason(method: Method, code: ErrorCode) -> String {
     let method = match method {
         Method::CreateGroupWith => Method::CreateGroup,
         Method::PreviewLink => Method::Join,
+        Method::ReportWith => Method::Report,
         _ => method,
     };
     let reason = match (method, code) {
@@ -146,7 +150,13 @@ fn reason(method: Method, code: ErrorCode) -> String {
             "this server cannot encrypt, or show the history to new members, until all its nodes are upgraded"
         }
         (_, ErrorCode::NoKeys) => "every member of an encrypted conversation must turn on encryption first",
-        (Method::GetKeys, ErrorCode::Unsupported) => "this server has no end-to-end encryption",
+        (Method::GetKeys | Method::GetVault | Method::PutVault | Method::MarkVault, ErrorCode::Unsupported) => {
+            "this server has no end-to-end encryption"
+        }
+        (Method::PutVault | Method::PutArchive, ErrorCode::Gap) => "another device does the same, or the code has ended",
+        (Method::PutVault | Method::MarkVault | Method::GetArchive, ErrorCode::NotFound) => {
+            "the code has ended, or was replaced"
+        }
         (Method::Join | Method::GetThreads, ErrorCode::Unsupported) => "the server is too old for this",
         (Method::CreateDirect, ErrorCode::InvalidArgument) => {
             "an account cannot chat with itself; use a group for notes"
@@ -190,6 +200,9 @@ fn reason(method: Method, code: ErrorCode) -> String {
             "there is no request or invitation for this conversation"
         }
         (Method::Block, ErrorCode::InvalidArgument) => "an account cannot block itself",
+        (Method::Report, ErrorCode::Unsupported) => {
+            "this server is too old for copies of encrypted messages; report without them, and quote them in the comment"
+        }
         (Method::Report, ErrorCode::InvalidArgument) => "a message does not exist, or is not visible",
         (Method::Report, ErrorCode::LimitExceeded) => "the messages are too large; report fewer",
         (Method::SetProfile, ErrorCode::InvalidArgument) => "line breaks and control characters are not allowed",

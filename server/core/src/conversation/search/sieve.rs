@@ -141,6 +141,10 @@ impl Version {
         } else {
             (file::text_of(message.content_type, &message.body)?, Vec::new())
         };
+        // A direct conversation was encrypted since. The old text would be a wrong match.
+        if edit.as_ref().is_some_and(|edit| edit.content_type == ContentType::Mls) {
+            return None;
+        }
         let mut version = Self { message, text, files, edited: false };
         if let Some(edit) = edit.filter(|edit| edit.content_type != ContentType::Erased) {
             version.edit(edit);

@@ -1,0 +1,76 @@
+//! Reports to the operators. For an encrypted message they get the reporter's copy.
+
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{self, EventCopy, EventRef, ReportWith};
+use rove_protocol::registry::Method;
+use rove_protocol::wire::List;
+
+use super::opened::is_opened;
+use super::{Api, Shell, request};
+use crate::consent::Report;
+use crate::error::Error;
+
+/// Limit of all copies of one call, as for the events of a plain report.
+const COPIED_BYTES: usize = 64 * 1024;
+
+/// Returns the requests for a report. It needs several if its copies do not fit into one frame.
+fn requests(report: &message::Report, copies: Vec<EventCopy>) -> Vec<ReportWith> {
+    let is_copied = |event: &&EventRef| copies.iter().any(|copy| copy.seq == event.seq);
+    let mut others: Vec<EventRef> = report.events.iter().filter(|event| !is_copied(event)).cloned().collect();
+    let (mut parts, mut room) = (Vec::<Vec<EventCopy>>::new(), 0);
+    for copy in copies {
+        let bytes = copy.body.len();
+        match parts.last_mut().filter(|_| bytes <= room) {
+            Some(part) => part.push(copy),
+            None => {
+                parts.push(vec![copy]);
+                room = limits::REPORTED_COPIES;
+            }
+        }
+        room = room.saturating_sub(bytes);
+    }
+    let with = |copies: Vec<EventCopy>| {
+        let mut events = std::mem::take(&mut others);
+        for copy in &copies {
+            events.insert(events.partition_point(|event| event.seq < copy.seq), EventRef { seq: copy.seq });
+        }
+        let message::Report { conversation, account, reason, .. } = *report;
+        ReportWith::new(conversation, account, events.into(), reason, report.comment.clone(), copies.into())
+    };
+    parts.into_iter().map(with).collect()
+}
+
+impl<S: Shell> Api<S> {
+    /// Reports an account to the operators of the server. They get the texts and the files of the
+    /// named messages, also of encrypted ones.
+    pub async fn report(&self, report: Report) -> Result<(), Error> {
+        let report = message::Report::try_from(report)?;
+        if self.is_encrypted(report.conversation) {
+            let copies = self.copies(report.conversation, &report.events).await?;
+            if !copies.is_empty() {
+                for with in requests(&report, copies) {
+                    self.change(Ok(request(Method::ReportWith, &with))).await?;
+                }
+                return Ok(());
+            }
+        }
+        self.change(Ok(request(Method::Report, &report))).await
+    }
+
+    /// Returns the copies of those events that this device has opened.
+    async fn copies(&self, id: ConversationId, events: &List<EventRef>) -> Result<Vec<EventCopy>, Error> {
+        let head = self.0.look(|core| core.conversation(id).map_or(Seq(0), |conv| conv.row.held.head));
+        self.read_up_to(id, events.iter().map(|event| event.seq).max().unwrap_or_default().min(head)).await;
+        let mut copies = Vec::new();
+        for seq in events.iter().map(|event| event.seq) {
+            let stored = self.events_after(id, Seq(seq.0.saturating_sub(1)), 1).await?.pop();
+            let event = stored.map(|stored| stored.event).filter(|event| event.seq == seq && is_opened(event));
+            copies.extend(event.map(|event| EventCopy::new(seq, event.content_type, event.body)));
+        }
+        if copies.iter().map(|copy| copy.body.len()).sum::<usize>() > COPIED_BYTES {
+            return Err(Error::TooLong { what: "the reported messages", limit: COPIED_BYTES });
+        }
+        Ok(copies)
+    }
+}

@@ -1,0 +1,68 @@
+//! The texts of encrypted messages in a notification.
+//!
+//! A key of MLS opens one message once, and the app needs it later. So this process opens the new
+//! events on a copy of the keys, and drops the copy. It never writes to the store.
+
+use std::path::Path;
+
+use rove_client_core::encryption::{Mls, open_ahead};
+use rove_client_core::search::shown;
+use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::message::Event;
+use tokio::time::{Instant, timeout_at};
+
+use super::NotifiedMessage;
+use crate::Error;
+use crate::files::blocking;
+use crate::store::Peek;
+
+/// Limit of characters that are shown of a text, as at the server.
+const TEXT: usize = 200;
+
+#[cfg(feature = "encryption")]
+#[allow(clippy::unnecessary_wraps, reason = "the same signature as without the feature")]
+fn mls() -> Option<Box<dyn Mls>> {
+    Some(Box::new(rove_mls::OpenMls::new()))
+}
+
+#[cfg(not(feature = "encryption"))]
+fn mls() -> Option<Box<dyn Mls>> {
+    None
+}
+
+/// Returns `None` if the work fails or is late. The notification then shows only the authors.
+async fn in_time<T: Send + 'static>(
+    end: Instant,
+    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
+) -> Option<T> {
+    let done = timeout_at(end, blocking(work)).await.unwrap_or(Err(Error::Timeout("opening messages")));
+    done.inspect_err(|error| tracing::debug!(%error, "the notification has no encrypted texts")).ok()
+}
+
+/// Reads the store. Returns `None` unless the conversation is encrypted.
+pub(super) async fn peek(store: Option<&Path>, id: ConversationId, end: Instant) -> Option<Peek> {
+    let store = store.filter(|_| cfg!(feature = "encryption"))?.to_owned();
+    in_time(end, move || Peek::read(&store, id)).await?
+}
+
+/// Replaces the texts of `messages` with those that the device can read. `ahead` are the server's
+/// events after the cursor.
+pub(super) async fn open(
+    peek: Peek,
+    id: ConversationId,
+    ahead: Vec<Event>,
+    messages: &mut [NotifiedMessage],
+    end: Instant,
+) {
+    let Peek { me, cursor, mut events, keys } = peek;
+    let is_next = ahead.first().is_some_and(|first| first.seq > cursor) && ahead.is_sorted_by(|a, b| a.seq < b.seq);
+    if let Some(mls) = mls().filter(|_| is_next) {
+        events.extend(in_time(end, move || open_ahead(mls, keys, me, id, ahead)).await.unwrap_or_default());
+    }
+    for message in messages {
+        // A text from the server would be forged, and so would be another author.
+        let is_it = |event: &&Event| event.seq == message.seq && [event.author, AccountId(0)].contains(&message.author);
+        let text = events.iter().find(is_it).and_then(|event| shown(me.0, event, &events)?.summary());
+        rove_text::cut_chars(&text.unwrap_or_default(), TEXT).clone_into(&mut message.text);
+    }
+}
