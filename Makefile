@@ -2,7 +2,7 @@
 # scripts/bootstrap.sh. CARGO_TARGET_DIR and all other variables of cargo work as usual.
 
 .DEFAULT_GOAL := help
-.PHONY: help bootstrap bootstrap-quick tools build package release test-package web sdk run cluster test test-all test-rest test-install test-webkit verify fix bench bench-quick bench-real bench-instructions bench-micro bench-load bench-peers bench-roaming fuzz sim faults abuse test-arm64 trial-links bench-start bench-import
+.PHONY: help bootstrap bootstrap-quick tools build package release test-package web sdk sdk-encryption run cluster test test-all test-rest test-install test-webkit verify fix bench bench-quick bench-real bench-instructions bench-micro bench-load bench-peers bench-roaming fuzz sim faults abuse test-arm64 trial-links bench-start bench-import
 MAKEFLAGS += --no-print-directory
 
 help: ## Show this list
@@ -33,6 +33,9 @@ web: ## Build the npm package, and the web chat that the next build of the serve
 
 sdk: ## Build the packages for Python, Kotlin and Swift in target/sdk
 	@scripts/sdk.sh
+
+sdk-encryption: ## Build the same packages with end-to-end encryption
+	@scripts/sdk.sh encryption
 
 run: bootstrap-quick ## Demo: start a server and chat (without a terminal, the conversation is scripted)
 	@scripts/run.sh

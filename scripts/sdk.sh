@@ -2,6 +2,8 @@
 # Builds the packages for app developers in target/sdk: the client library with its Python, Kotlin
 # and Swift code. Each package contains a note about which of its parts were tested.
 #
+# `scripts/sdk.sh encryption` builds the same packages with end-to-end encryption.
+#
 # `scripts/sdk.sh debug` packs the library of the tests into target/sdk-debug. It builds fast, but
 # the library is large and slow.
 set -euo pipefail
@@ -9,12 +11,18 @@ cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
 profile=${1:-release}
+# The features of the library. swift/xcframework.sh reads them too.
+export ROVE_SDK_FEATURES=
 case $profile in
-    release) build=(--package rove-ffi --profile small) built=small to=sdk ;;
+    release) build=(--package rove-ffi --profile small) built=small to=sdk budget=8200000 ;;
+    encryption)
+        ROVE_SDK_FEATURES=encryption
+        build=(--package rove-ffi --profile small --features encryption) built=small to=sdk budget=10200000
+        ;;
     # The whole workspace, like the tests, so that all dependencies are compiled already. It has
-    # previews, because the terminal chat enables them.
+    # previews and encryption, because the terminal chat enables them.
     debug) build=(--workspace --lib) built=debug to=sdk-debug ;;
-    *) printf 'usage: scripts/sdk.sh [release | debug]\n' >&2 && exit 2 ;;
+    *) printf 'usage: scripts/sdk.sh [release | encryption | debug]\n' >&2 && exit 2 ;;
 esac
 target=$(target_dir)
 out=$target/$to
@@ -38,13 +46,10 @@ stripped() {
 }
 
 # Limits the size of the library without the decoders for previews, because it makes every app for
-# phones larger. If it has to grow, raise the limit here and in docs/sdk/platforms.md.
+# phones larger. If it has to grow, raise the limit above and in docs/sdk/platforms.md.
 within_budget() {
-    local budget size
-    case $(uname -sm) in
-        "Linux x86_64") budget=8200000 ;;
-        *) return 0 ;;
-    esac
+    local size
+    [ "$(uname -sm)" = "Linux x86_64" ] || return 0
     size=$(wc -c <"$out/$library")
     [ "$size" -le "$budget" ] && return
     printf '%s has %d bytes; the limit is %d. Find the reason with "cargo bloat" or "nm --size-sort".\n' "$library" "$size" "$budget" >&2
@@ -57,7 +62,7 @@ step "library" cargo build --locked --quiet "${build[@]}"
 step "generator" cargo build --locked --quiet --workspace --bin rove-bindgen
 step "bindings" generate
 step "symbols" stripped
-if [ "$profile" = release ]; then
+if [ "$profile" != debug ]; then
     step "size for phones" within_budget
     step "library for desktops" cargo build --locked --quiet "${build[@]}" --features previews
     step "symbols" stripped

@@ -14,6 +14,9 @@ permissions:
 
 jobs:
   aar:
+    strategy:
+      matrix:
+        features: ["", encryption]
     # Its image has Android's SDK and NDK, and JDK 17.
     runs-on: ubuntu-24.04
     timeout-minutes: 150
@@ -35,7 +38,7 @@ jobs:
           cargo install --locked cargo-ndk
           cargo ndk --target arm64-v8a --target armeabi-v7a --target x86_64 --platform 28 \
               --output-dir target/sdk-debug/android/src/main/jniLibs \
-              build --locked --profile small --package rove-ffi
+              build --locked --profile small --package rove-ffi --features "${{ matrix.features }}"
       - name: AAR
         working-directory: target/sdk-debug/android
         run: |
@@ -58,6 +61,6 @@ jobs:
           script: apps/android/smoke.sh target/debug/rove-server
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
-          name: rove-android-maven
+          name: rove-android-maven${{ matrix.features && '-encryption' }}
           path: target/sdk-debug/android/build/maven
           if-no-files-found: error

@@ -44,7 +44,7 @@ struct ChatView: View {
 
     private func row(_ item: TimelineItem) -> some View {
         VStack(alignment: item.isMine ? .trailing : .leading) {
-            if !item.isMine { Text(item.authorName).font(.caption) }
+            if !item.isMine && item.notice == nil { Text(item.authorName).font(.caption) }
             Text(text(of: item))
             if !item.reactions.isEmpty { Text(item.reactions.map(\.text).joined(separator: " ")) }
             switch item.delivery {
@@ -65,7 +65,8 @@ struct ChatView: View {
     }
 
     private func text(of item: TimelineItem) -> String {
-        switch item.kind {
+        if let notice = item.notice { return notice.text }
+        return switch item.kind {
         case .message: item.files.isEmpty ? item.text : item.summary
         case .deleted: "Message deleted"
         case .blocked: "Message of a blocked account"

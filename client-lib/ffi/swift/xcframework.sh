@@ -21,7 +21,8 @@ library() {
     shift
     rustup target add "$@"
     for each; do
-        cargo rustc --locked --package rove-ffi --lib --crate-type staticlib --profile small --target "$each"
+        cargo rustc --locked --package rove-ffi --lib --crate-type staticlib --profile small --target "$each" \
+            --features "${ROVE_SDK_FEATURES:-}"
         files+=("$target/$each/small/librove_ffi.a")
     done
     mkdir -p "$target/xcframework/$name"

@@ -180,6 +180,11 @@ fn kotlin_gets_typed_errors_for_bad_input() {
 }
 
 #[test]
+fn kotlin_reads_an_encrypted_group_only_with_keys() {
+    run("kotlin_reads_an_encrypted_group_only_with_keys", "encryption.EncryptionKt", &[]);
+}
+
+#[test]
 fn calls_that_kotlin_cancels_lose_and_duplicate_nothing() {
     run("calls_that_kotlin_cancels_lose_and_duplicate_nothing", "cancel.CancelKt", &["1", "500"]);
 }

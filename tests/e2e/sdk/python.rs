@@ -142,6 +142,11 @@ fn python_sets_up_groups_and_joins_them() {
 }
 
 #[test]
+fn python_encrypts_a_conversation_and_links_a_device() {
+    run("python_encrypts_a_conversation_and_links_a_device", "encryption.py", &[]);
+}
+
+#[test]
 fn python_may_cancel_calls_and_make_several_at_once() {
     run("python_may_cancel_calls_and_make_several_at_once", "cancelled.py", &[]);
 }

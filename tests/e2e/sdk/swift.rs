@@ -73,6 +73,11 @@ fn swift_gets_typed_errors_for_bad_input() {
 }
 
 #[test]
+fn swift_reads_an_encrypted_group_only_with_keys() {
+    run("swift_reads_an_encrypted_group_only_with_keys", "encryption");
+}
+
+#[test]
 fn the_swift_screen_models_follow_a_chat() {
     run("the_swift_screen_models_follow_a_chat", "models");
 }

@@ -94,6 +94,9 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
         feed = opened
         opened.items { mutableHasNewer.value = !it.isNewest }.collect {
             mutableTitle.value = conversation.summary()?.title.orEmpty()
+            // `Client.useCode` replaces notices with the history, and the list begins anew.
+            val first = items.value.firstOrNull()?.id
+            if (items.value.any { old -> old.notice != null } && it.none { new -> new.id == first }) isAtStart = false
             updateHasOlder(it)
             mutableItems.value = it
         }

@@ -57,6 +57,7 @@ suspend fun show(chat: Conversation) {
     chat.timeline().items.collect { items ->
         for (item in items.filter { shown.add(it.id) }) {
             if (item.kind == ItemKind.MESSAGE && !item.isMine) println("${item.authorName}: ${item.text}")
+            item.notice?.let { println("(${it.text})") }
         }
     }
     println("This device was logged out. Press Ctrl-D, and start again to log in.")

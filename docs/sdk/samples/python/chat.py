@@ -45,6 +45,8 @@ async def show(chat: rove.Conversation) -> None:
         for item in items:
             if item.kind == rove.ItemKind.MESSAGE and item.id not in shown and not item.is_mine:
                 print(f"{item.author_name}: {item.text}")
+            if item.notice and item.id not in shown:
+                print(f"({item.notice.text})")
             shown.add(item.id)
     print("This device was logged out. Press Ctrl-D, and start again to log in.")
 

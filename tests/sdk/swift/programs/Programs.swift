@@ -14,6 +14,7 @@ enum Programs {
         case "guide": try await firstProgram()
         case "talk": try await talk(server: server, arguments)
         case "errors": try await errors(server: server)
+        case "encryption": try await encryption(server: server)
         case "models": try await models(server: server)
         case "leave": try await leave(server: server, pid: Int32(arguments[0])!)
         case "job": try await job(server: server)

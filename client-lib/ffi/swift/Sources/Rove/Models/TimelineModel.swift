@@ -99,6 +99,9 @@ public final class TimelineModel: ScreenModel {
         var list: [TimelineItem] = []
         while let next = try await feed.next(received: received) {
             next.apply(to: &list)
+            // `Client.useCode` replaces notices with the history, and the list begins anew.
+            let first = items.first?.id
+            if items.contains(where: { $0.notice != nil }), !list.contains(where: { $0.id == first }) { hasOlder = true }
             (items, hasNewer, received) = (list, !next.isNewest, next.number)
             showTitle(of: chat)
         }

@@ -35,6 +35,7 @@ fun Views.chat(client: Client, id: String): View {
 }
 
 private fun describe(item: TimelineItem): String {
+    item.notice?.let { return it.text }
     val delivery = when (item.delivery) {
         Delivery.QUEUED, Delivery.SENT -> "(sending)"
         Delivery.REFUSED -> "(not sent)"

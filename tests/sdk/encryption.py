@@ -1,0 +1,77 @@
+"""Checks encrypted conversations, safety numbers and the linking of a device.
+
+Usage: `encryption.py SERVER DIRECTORY`
+"""
+
+import asyncio
+import sys
+from collections.abc import Awaitable
+
+import rove
+
+PASSWORD = "correct horse"
+
+
+async def lacks_keys(call: Awaitable[object]) -> None:
+    try:
+        await call
+    except rove.RoveError.Refused as error:
+        assert error.code == rove.ErrorCode.NO_KEYS, error
+    else:
+        raise AssertionError("the call was not refused")
+
+
+async def texts_until(chat: rove.Conversation, last: str) -> list[str]:
+    async for items in await chat.timeline():
+        texts = [item.text for item in items if item.kind == rove.ItemKind.MESSAGE]
+        if last in texts:
+            return texts
+    raise AssertionError("the timeline has ended")
+
+
+async def notices_reset(alice: rove.Client, bob: rove.Client, chat: rove.Conversation) -> None:
+    number = await alice.safety_number(bob.account())
+    assert number.digits == (await bob.safety_number(alice.account())).digits
+    await alice.verify_identity(bob.account(), number.digits)
+    await bob.reset_encryption()
+    await (await (await bob.conversation(chat.id())).send("new keys")).posted()
+    await texts_until(chat, "new keys")
+    changes = [item for item in await chat.items() if item.notice and item.notice.changed == [bob.account()]]
+    assert [item.summary for item in changes] == ["The safety number of 1 account changed"], changes
+    assert alice.changed_identities() == [bob.account()]
+    await alice.accept_identity(bob.account())
+    assert alice.changed_identities() == []
+
+
+async def main(server: str, directory: str) -> None:
+    def store(name: str) -> rove.Options:
+        return rove.Options(store=f"{directory}/{name}.db")
+
+    alice = await rove.Client.sign_up(server, "alice", PASSWORD, store("alice"))
+    bob = await rove.Client.sign_up(server, "bob", PASSWORD, store("bob"))
+    tablet = await rove.Client.log_in(server, "alice", PASSWORD, store("tablet"))
+    async with alice, bob, tablet:
+        assert await alice.encryption_status() == rove.EncryptionStatus.OFF
+        await alice.enable_encryption()
+        await lacks_keys(alice.create_encrypted_group("Plans", [bob.account()]))
+        await bob.enable_encryption()
+
+        chat = await alice.create_direct("bob")
+        await chat.encrypt()
+        summary = chat.summary()
+        assert summary and summary.is_encrypted
+        await (await chat.send("secret")).posted()
+        assert await texts_until(await bob.conversation(chat.id()), "secret") == ["secret"]
+
+        assert await tablet.encryption_status() == rove.EncryptionStatus.NEEDS_LINK
+        await lacks_keys(tablet.enable_encryption())
+        code = await alice.create_link_code()
+        _, received = await asyncio.gather(alice.send_history(code), tablet.use_code(code))
+        assert received.is_complete and received.conversations == 1, received
+        await tablet.decrypted()
+        assert await texts_until(await tablet.conversation(chat.id()), "secret") == ["secret"]
+
+        await notices_reset(alice, bob, chat)
+
+
+asyncio.run(asyncio.wait_for(main(*sys.argv[1:]), 60))
