@@ -167,7 +167,7 @@ fn event(kind: EventKind, content_type: ContentType, body: Bytes) -> Event {
     }
 }
 
-/// Returns the core's row of a group in epoch 2, whose tree has this device. The other fields are 0.
+/// Returns the core's row of a group in epoch 2, with this device. The other fields are 0.
 fn group_row() -> Vec<u8> {
     [&[2, 2, 2, 1][..], &fixture(1).0.key(), &[0; 32]].concat()
 }

@@ -63,8 +63,8 @@ impl OpenMls {
 
     /// Runs `operation`, and keeps its writes only if it succeeds.
     ///
-    /// A panic is a failure too. In a debug build, the codec of OpenMLS panics on some invalid input,
-    /// and such an event would crash every member at each start.
+    /// A panic is a failure too. In a debug build, the codec of OpenMLS panics on some invalid
+    /// input, and such an event would crash every member at each start.
     fn transact<T>(
         &mut self,
         slot: Slot,

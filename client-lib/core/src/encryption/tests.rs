@@ -1,5 +1,7 @@
 //! Keyrings with real MLS, and a server that lies. The simulator covers honest servers.
 
+mod commits;
+
 use bytes::Bytes;
 use rove_mls::OpenMls;
 use rove_protocol::extension::Extensions;
@@ -242,6 +244,16 @@ fn the_directory_tells_a_copy_a_clone_and_a_reset_apart() {
         assert_eq!(keyring.check(&AccountKeys::new(Some(identity), Some([8; 32]), 5, 50), NOW_MS), Ok(Check::Done));
         assert_eq!(keyring.status(), status);
     }
+}
+
+#[test]
+fn a_leaf_that_the_directory_may_have_dropped_is_not_used_again() {
+    let Device { keyring, put } = Device::new(1, 1, 1);
+    let late_ms = NOW_MS + rove_protocol::limits::LEAF_MS;
+    assert!(!keyring.has_lapsed(&directory(&put), late_ms - 1) && keyring.has_lapsed(&directory(&put), late_ms));
+    assert!(keyring.has_lapsed(&AccountKeys::new(Some(put.identity), None, 0, 0), NOW_MS));
+    assert!(!keyring.has_lapsed(&AccountKeys::new(Some([9; 32]), None, 0, 0), late_ms), "it needs a link");
+    assert!(!keyring.has_lapsed(&AccountKeys::new(Some(put.identity), Some([8; 32]), 5, 50), late_ms), "a clone");
 }
 
 #[test]

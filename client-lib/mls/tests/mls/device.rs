@@ -79,7 +79,7 @@ impl Device {
         result
     }
 
-    /// Asserts that an operation fails for `reason`, and changes no row. The device keeps its memory.
+    /// Asserts that an operation fails for `reason`, and changes no row. It does not reload.
     #[track_caller]
     pub(crate) fn refuses<T>(
         &mut self,
