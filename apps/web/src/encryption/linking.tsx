@@ -72,7 +72,7 @@ function LinkDialog() {
       )}
       <div class="buttons">
         {code && (
-          <button class="button" onClick={() => copy(code)}>
+          <button class="button" onClick={() => void copy(code)}>
             {t("Copy")}
           </button>
         )}

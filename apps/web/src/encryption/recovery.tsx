@@ -103,7 +103,7 @@ function CodeDialog({ code }: { code: string }) {
       <p>{t("Keep it in a safe place, outside of this device. It is not shown again, and nobody can look it up.")}</p>
       <Code code={code} />
       <div class="buttons">
-        <button class="button" onClick={() => copy(code)}>
+        <button class="button" onClick={() => void copy(code)}>
           {t("Copy")}
         </button>
         <button class="button primary" onClick={() => download("rove-encryption-code.txt", [`${code}\n`])}>

@@ -49,12 +49,12 @@ function SafetyDialog({ account }: { account: string }) {
             )}
           </p>
           <div class="buttons">
-            <button class="button" onClick={() => copy(number.digits)}>
+            <button class="button" onClick={() => void copy(number.digits)}>
               {t("Copy")}
             </button>
             <button
               class={number.isVerified ? "button" : "button primary"}
-              onClick={number.isVerified ? forget : verify}
+              onClick={() => void (number.isVerified ? forget() : verify())}
             >
               {number.isVerified ? t("Remove verification") : t("Mark as verified")}
             </button>
