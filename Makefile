@@ -2,7 +2,7 @@
 # scripts/bootstrap.sh. CARGO_TARGET_DIR and all other variables of cargo work as usual.
 
 .DEFAULT_GOAL := help
-.PHONY: help bootstrap bootstrap-quick tools build package release test-package web sdk sdk-encryption run cluster test test-all test-rest test-install test-webkit verify fix bench bench-quick bench-real bench-instructions bench-micro bench-load bench-peers bench-roaming fuzz sim faults abuse test-arm64 trial-links bench-start bench-import
+.PHONY: help bootstrap bootstrap-quick tools build package release test-package web sdk sdk-encryption run cluster test test-all test-rest test-install test-webkit verify fix bench bench-quick bench-real bench-instructions bench-micro bench-load bench-peers bench-roaming fuzz sim sim-encrypted faults abuse test-arm64 trial-links bench-start bench-import
 MAKEFLAGS += --no-print-directory
 
 help: ## Show this list
@@ -114,6 +114,9 @@ fuzz: ## Fuzz each target for FUZZ_SECONDS=60 (needs nightly Rust and cargo-fuzz
 
 sim: ## Simulate a cluster under faults: RUNS=300 STEPS=12000 FAULTS=all; SEED=7 for one run
 	@scripts/sim.sh SEED="$(SEED)" RUNS="$(RUNS)" STEPS="$(STEPS)" FAULTS="$(FAULTS)" BUG="$(BUG)" HISTORY="$(HISTORY)"
+
+sim-encrypted: ## Simulate encrypted conversations under faults: RUNS=2000 STEPS=60; SEED=7 for one run
+	@scripts/sim.sh --encrypted SEED="$(SEED)" RUNS="$(or $(RUNS),$(if $(SEED),1,2000))" STEPS="$(STEPS)" FAULTS="$(FAULTS)" BUG="$(BUG)" HISTORY="$(HISTORY)"
 
 faults: bootstrap-quick ## Inject faults into three real nodes: FAULTS_SECONDS=600 FAULTS=F1,F22 SEED=1
 	@FAULTS_SECONDS="$(FAULTS_SECONDS)" FAULTS="$(FAULTS)" SEED="$(SEED)" scripts/faults.sh

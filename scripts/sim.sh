@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
 # Simulates a cluster under faults. Needs neither libclang nor RocksDB.
 #
-#   scripts/sim.sh [SEED=n] [RUNS=n] [STEPS=n] [FAULTS=all|none|name,…|-name,…] [BUG=name]
-#                  [HISTORY=file]
+#   scripts/sim.sh [--encrypted] [SEED=n] [RUNS=n] [STEPS=n] [FAULTS=all|none|name,…|-name,…]
+#                  [BUG=name] [HISTORY=file]
 #
 # With a seed it is one run, without one a batch. If a run fails, the output contains the command
-# that repeats it.
+# that repeats it. `--encrypted` simulates end-to-end encryption, in an optimised build.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-exec cargo run --quiet --locked --package rove-sim -- "$@"
+profile=dev
+if [[ ${1:-} == --encrypted ]]; then profile=release; fi
+exec cargo run --quiet --locked --profile "$profile" --package rove-sim -- "$@"

@@ -1,7 +1,9 @@
 //! Runs one seed or many, and shrinks a run that fails.
 
+use crate::checker::Violation;
 use crate::faults::{Fault, Faults, Fired};
-use crate::options::Options;
+use crate::kinds::Kind as _;
+use crate::options::{Options, OptionsOf, Simulation};
 use crate::world::{Report, World};
 
 pub fn run(options: Options) -> Report {
@@ -45,34 +47,39 @@ impl Batch {
 }
 
 pub fn describe(report: &Report) -> String {
-    let mut lines = vec![format!("seed {} failed; repeat it with: {}", report.options.seed, report.options.command())];
-    lines.extend(report.violations.iter().map(|violation| format!("  {violation}")));
-    lines.extend(report.end.lines().map(|line| format!("    {line}")));
+    describe_failure(&report.options, &report.violations, &report.end)
+}
+
+/// Describes a failed run of any world. `end` is its final state.
+pub fn describe_failure<S: Simulation>(options: &OptionsOf<S>, violations: &[Violation], end: &str) -> String {
+    let mut lines = vec![format!("seed {} failed; repeat it with: {}", options.seed, options.command())];
+    lines.extend(violations.iter().map(|violation| format!("  {violation}")));
+    lines.extend(end.lines().map(|line| format!("    {line}")));
     lines.join("\n")
 }
 
-/// Searches for a smaller run that violates the same invariant: halves the steps, then switches off
-/// one kind of fault after the other.
+/// Searches for a smaller run that violates the same invariant.
 pub fn shrink(failed: &Report) -> Report {
-    let wanted = failed.violations.first().map(|violation| violation.invariant);
-    let mut smallest = failed.clone();
-    let try_out = |options: Options, smallest: &mut Report| {
-        let report = run(options);
-        let same = report.violations.first().map(|violation| violation.invariant) == wanted;
-        if same {
-            *smallest = report;
-        }
-        same
-    };
-    while smallest.options.steps > 500 {
-        let options = Options { steps: smallest.options.steps / 2, ..smallest.options };
-        if !try_out(options, &mut smallest) {
-            break;
+    run(smallest(failed.options, &failed.violations, |options| run(options).violations))
+}
+
+/// Returns the smallest options that still cause the first of these violations: halves the steps,
+/// then switches off one kind of fault after the other.
+pub fn smallest<S: Simulation>(
+    mut options: OptionsOf<S>,
+    violations: &[Violation],
+    run: impl Fn(OptionsOf<S>) -> Vec<Violation>,
+) -> OptionsOf<S> {
+    let first = |violations: &[Violation]| violations.first().map(|violation| violation.invariant);
+    let fails = |options| first(&run(options)) == first(violations);
+    while options.steps > S::FEW_STEPS && fails(OptionsOf { steps: options.steps / 2, ..options }) {
+        options.steps /= 2;
+    }
+    for fault in S::Fault::ALL {
+        let faults = options.faults.without(*fault);
+        if faults != options.faults && fails(OptionsOf { faults, ..options }) {
+            options.faults = faults;
         }
     }
-    for fault in Fault::ALL {
-        let options = Options { faults: smallest.options.faults.without(*fault), ..smallest.options };
-        try_out(options, &mut smallest);
-    }
-    smallest
+    options
 }

@@ -1,23 +1,10 @@
 //! Bugs that are planted to test the checker: it must find all of them.
 
-macro_rules! bugs {
-    ($($(#[$meta:meta])* $variant:ident = $name:literal),* $(,)?) => {
-        /// A bug. It is planted where the simulation calls the core; the core itself is unchanged.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        pub enum Bug { $($(#[$meta])* $variant),* }
+use crate::kinds::kinds;
 
-        impl Bug {
-            pub const ALL: &'static [Bug] = &[$(Bug::$variant),*];
-
-            /// Returns the name on the command line.
-            pub const fn name(self) -> &'static str {
-                match self { $(Bug::$variant => $name),* }
-            }
-        }
-    };
-}
-
-bugs! {
+kinds! {
+    /// A bug. It is planted where the simulation calls the core; the core itself is unchanged.
+    Bug, "bug";
     /// The log reports a write as synced before it is synced.
     AckBeforeSync = "ack-before-sync",
     /// A repeated post is appended again, as the writer's next post.
@@ -75,17 +62,4 @@ bugs! {
     ResetUnnoticed = "reset-unnoticed",
     /// `InboxSynced` follows each read of entries, also if older changes are still to be sent.
     SyncedTooEarly = "synced-too-early",
-}
-
-impl Bug {
-    /// Returns the bug with this name.
-    ///
-    /// # Errors
-    /// If there is none. The message lists all names.
-    pub fn parse(name: &str) -> Result<Self, String> {
-        Self::ALL.iter().copied().find(|bug| bug.name() == name).ok_or_else(|| {
-            let names: Vec<&str> = Self::ALL.iter().map(|bug| bug.name()).collect();
-            format!("unknown bug {name}; the bugs are {}", names.join(", "))
-        })
-    }
 }

@@ -23,6 +23,7 @@ use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};
 use app::App;
 use device::Device;
+pub(crate) use device::answer_heartbeats;
 
 /// Limit of queued posts. It is higher than the limit of unanswered posts, so that runs reach that
 /// one too.

@@ -1,25 +1,14 @@
 //! The kinds of faults, and how often each took effect.
 
-use std::collections::BTreeMap;
+use crate::kinds::{Counts, Set, kinds};
 
-macro_rules! kinds {
-    ($($(#[$meta:meta])* $variant:ident = $name:literal),* $(,)?) => {
-        /// A kind of fault. Each can be switched off.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum Fault { $($(#[$meta])* $variant),* }
-
-        impl Fault {
-            pub const ALL: &'static [Fault] = &[$(Fault::$variant),*];
-
-            /// Returns the name on the command line.
-            pub const fn name(self) -> &'static str {
-                match self { $(Fault::$variant => $name),* }
-            }
-        }
-    };
-}
+pub type Faults = Set<Fault>;
+/// How often each fault took effect.
+pub type Fired = Counts<Fault>;
 
 kinds! {
+    /// A kind of fault. Each can be switched off.
+    Fault, "fault";
     /// Raft messages are lost.
     Loss = "loss",
     /// Messages take up to half a second longer.
@@ -111,110 +100,6 @@ kinds! {
     /// Other programs create and change further groups of the accounts, of which the devices learn
     /// only from their inboxes.
     SideGroups = "side-groups",
-}
-
-impl Fault {
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|fault| fault.name() == name)
-    }
-}
-
-/// A set of faults.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Faults(u64);
-
-impl Faults {
-    pub const NONE: Self = Self(0);
-
-    pub const fn all() -> Self {
-        Self((1 << Fault::ALL.len()) - 1)
-    }
-
-    pub const fn has(self, fault: Fault) -> bool {
-        self.0 & (1 << fault as u32) != 0
-    }
-
-    #[must_use]
-    pub const fn without(self, fault: Fault) -> Self {
-        Self(self.0 & !(1 << fault as u32))
-    }
-
-    #[must_use]
-    pub const fn with(self, fault: Fault) -> Self {
-        Self(self.0 | (1 << fault as u32))
-    }
-
-    /// Returns the faults that are in both sets.
-    #[must_use]
-    pub const fn and(self, other: Self) -> Self {
-        Self(self.0 & other.0)
-    }
-
-    pub fn iter(self) -> impl Iterator<Item = Fault> {
-        Fault::ALL.iter().copied().filter(move |fault| self.has(*fault))
-    }
-
-    /// Parses `all`, `none`, or a list of names such as `loss,kill`. `-loss,-kill` means all faults
-    /// except these two.
-    ///
-    /// # Errors
-    /// If a name is unknown. The message lists all names.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let mut faults = if text.starts_with('-') { Self::all() } else { Self::NONE };
-        for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
-            let (minus, name) = part.strip_prefix('-').map_or((false, part), |name| (true, name));
-            faults = match name {
-                "all" => Self::all(),
-                "none" => Self::NONE,
-                name => {
-                    let fault = Fault::named(name).ok_or_else(|| {
-                        let names: Vec<&str> = Fault::ALL.iter().map(|fault| fault.name()).collect();
-                        format!("unknown fault {name}; use all, none or names of {}", names.join(", "))
-                    })?;
-                    if minus { faults.without(fault) } else { faults.with(fault) }
-                }
-            };
-        }
-        Ok(faults)
-    }
-}
-
-impl std::fmt::Display for Faults {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        if *self == Self::all() {
-            return f.write_str("all");
-        }
-        if *self == Self::NONE {
-            return f.write_str("none");
-        }
-        let names: Vec<&str> = self.iter().map(Fault::name).collect();
-        f.write_str(&names.join(","))
-    }
-}
-
-/// How often each fault took effect.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Fired(BTreeMap<Fault, u64>);
-
-impl Fired {
-    pub fn count(&mut self, fault: Fault) {
-        *self.0.entry(fault).or_default() += 1;
-    }
-
-    pub fn of(&self, fault: Fault) -> u64 {
-        self.0.get(&fault).copied().unwrap_or_default()
-    }
-
-    pub fn add(&mut self, other: &Self) {
-        for (fault, times) in &other.0 {
-            *self.0.entry(*fault).or_default() += times;
-        }
-    }
-
-    /// Returns those of `faults` that never took effect.
-    pub fn missing(&self, faults: Faults) -> Vec<Fault> {
-        faults.iter().filter(|fault| self.of(*fault) == 0).collect()
-    }
 }
 
 #[cfg(test)]

@@ -12,15 +12,18 @@
 //!   do not depend on the simulation: the tests with real nodes use them too.
 //! - [`bugs`] are planted to test the checker.
 //! - [`batch`] runs many seeds and shrinks a run that fails.
+//! - [`encrypted`] is a second, smaller world for end-to-end encryption.
 
 pub mod batch;
 pub mod bugs;
 pub mod checker;
 pub mod client;
 pub mod disk;
+pub mod encrypted;
 pub mod faults;
 pub mod history;
 pub mod invariants;
+pub mod kinds;
 pub mod nemesis;
 pub mod network;
 pub mod node;

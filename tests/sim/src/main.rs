@@ -1,35 +1,41 @@
-//! Runs the simulation and prints the result: `rove-sim SEED=1 RUNS=100 STEPS=12000 FAULTS=all
-//! BUG=…`.
+//! Runs a simulation and prints the result: `rove-sim [--encrypted] SEED=1 RUNS=100 STEPS=12000
+//! FAULTS=all BUG=…`.
 
-use std::io::Write as _;
+use std::io::{self, Write};
 use std::process::ExitCode;
 use std::time::Instant;
 
 use rove_sim::batch::{Batch, describe, run, shrink};
-use rove_sim::faults::Fault;
-use rove_sim::options::Options;
+use rove_sim::encrypted::{self, Encrypted};
+use rove_sim::kinds::Kind as _;
+use rove_sim::options::{OptionsOf, Replicated, Simulation};
 use rove_sim::world::World;
 
 /// The number of runs if neither `RUNS` nor `SEED` is given. They take about a minute.
 const DEFAULT_RUNS: u64 = 300;
 
-struct Arguments {
-    options: Options,
+struct Arguments<S: Simulation> {
+    options: OptionsOf<S>,
     runs: u64,
     history: Option<String>,
 }
 
 fn main() -> ExitCode {
-    match parse(std::env::args().skip(1)) {
-        Ok(arguments) => match simulate(&arguments) {
-            Ok(true) => ExitCode::SUCCESS,
-            // An error means that the reader of the output has closed it.
-            Ok(false) | Err(_) => ExitCode::FAILURE,
-        },
+    let mut arguments = std::env::args().skip(1).peekable();
+    let out = &mut io::stdout().lock();
+    let result = if arguments.next_if_eq("--encrypted").is_some() {
+        parse(arguments).map(|arguments| simulate_encrypted(&arguments, out))
+    } else {
+        parse(arguments).map(|arguments| simulate(&arguments, out))
+    };
+    match result {
+        Ok(Ok(true)) => ExitCode::SUCCESS,
+        // An error means that the reader of the output has closed it.
+        Ok(Ok(false) | Err(_)) => ExitCode::FAILURE,
         Err(problem) => {
             let _ = writeln!(
-                std::io::stderr(),
-                "{problem}\nusage: rove-sim [SEED=number] [RUNS=number] [STEPS=number] \
+                io::stderr(),
+                "{problem}\nusage: rove-sim [--encrypted] [SEED=number] [RUNS=number] [STEPS=number] \
                  [FAULTS=all|none|name,…|-name,…] [BUG=name] [HISTORY=file]"
             );
             ExitCode::from(2)
@@ -37,8 +43,8 @@ fn main() -> ExitCode {
     }
 }
 
-fn parse(arguments: impl Iterator<Item = String>) -> Result<Arguments, String> {
-    let mut parsed = Arguments { options: Options::new(1), runs: DEFAULT_RUNS, history: None };
+fn parse<S: Simulation>(arguments: impl Iterator<Item = String>) -> Result<Arguments<S>, String> {
+    let mut parsed = Arguments { options: OptionsOf::new(1), runs: DEFAULT_RUNS, history: None };
     let mut seeded = false;
     let mut counted = false;
     for argument in arguments {
@@ -63,64 +69,91 @@ fn parse(arguments: impl Iterator<Item = String>) -> Result<Arguments, String> {
     Ok(parsed)
 }
 
-fn simulate(arguments: &Arguments) -> std::io::Result<bool> {
-    let mut out = std::io::stdout().lock();
-    let first = arguments.options;
-    writeln!(
-        out,
-        "rove-sim: seeds {} to {}, {} steps, faults {}{}",
-        first.seed,
-        first.seed + arguments.runs.saturating_sub(1),
-        first.steps,
-        first.faults,
-        first.bug.map_or_else(String::new, |bug| format!(", planted bug {}", bug.name())),
-    )?;
-    let begun = Instant::now();
-    let mut last_printed = Instant::now();
-    let mut batch = Batch::default();
-    for seed in (first.seed..).take(usize::try_from(arguments.runs).unwrap_or(usize::MAX)) {
-        batch.add(run(Options { seed, ..first }));
-        if !batch.failed.is_empty() {
-            break;
+impl<S: Simulation> Arguments<S> {
+    /// Runs the seeds until `holds` returns false, and shows the progress. Returns the seconds.
+    fn run_seeds(&self, out: &mut impl Write, mut holds: impl FnMut(OptionsOf<S>) -> bool) -> io::Result<f64> {
+        let first = self.options;
+        writeln!(
+            out,
+            "rove-sim: seeds {} to {}, {} steps, faults {}{}",
+            first.seed,
+            first.seed + self.runs.saturating_sub(1),
+            first.steps,
+            first.faults,
+            first.bug.map_or_else(String::new, |bug| format!(", planted bug {}", bug.name())),
+        )?;
+        let (begun, mut last_printed) = (Instant::now(), Instant::now());
+        for done in 0..self.runs {
+            if !holds(OptionsOf { seed: first.seed + done, ..first }) {
+                break;
+            }
+            if last_printed.elapsed().as_secs() >= 5 {
+                last_printed = Instant::now();
+                writeln!(out, "  {} of {} runs", done + 1, self.runs)?;
+            }
         }
-        if last_printed.elapsed().as_secs() >= 5 {
-            last_printed = Instant::now();
-            writeln!(out, "  {} of {} runs, {} posts acknowledged", batch.runs, arguments.runs, batch.acknowledged)?;
-        }
+        Ok(begun.elapsed().as_secs_f64())
     }
+
+    fn write_history(&self, out: &mut impl Write, lines: impl FnOnce() -> Vec<String>) -> io::Result<()> {
+        let Some(path) = &self.history else { return Ok(()) };
+        std::fs::write(path, lines().join("\n") + "\n")?;
+        writeln!(out, "the history of this run is in {path}")
+    }
+
+    /// Prints what a batch has never reached. A smaller batch may not contain all kinds of faults.
+    fn is_complete(&self, out: &mut impl Write, problems: &[String]) -> io::Result<bool> {
+        if self.runs < DEFAULT_RUNS {
+            return Ok(true);
+        }
+        problems.iter().try_for_each(|problem| writeln!(out, "{problem}"))?;
+        Ok(problems.is_empty())
+    }
+}
+
+fn simulate(arguments: &Arguments<Replicated>, out: &mut impl Write) -> io::Result<bool> {
+    let mut batch = Batch::default();
+    let seconds = arguments.run_seeds(out, |options| {
+        batch.add(run(options));
+        batch.failed.is_empty()
+    })?;
     writeln!(
         out,
-        "{} runs in {:.1} s: {} events, {} s of virtual time, {} posts acknowledged, {} elections",
+        "{} runs in {seconds:.1} s: {} events, {} s of virtual time, {} posts acknowledged, {} elections",
         batch.runs,
-        begun.elapsed().as_secs_f64(),
         batch.events,
         batch.virtual_us / 1_000_000,
         batch.acknowledged,
         batch.elections,
     )?;
-    let counts: Vec<String> =
-        Fault::ALL.iter().map(|fault| format!("{} {}", fault.name(), batch.fired.of(*fault))).collect();
-    writeln!(out, "faults: {}", counts.join(", "))?;
-    if let Some(failed) = batch.failed.first() {
-        writeln!(out, "{}", describe(failed))?;
-        let smallest = shrink(failed);
-        writeln!(out, "the smallest run that still fails:\n{}", describe(&smallest))?;
-        if let Some(path) = &arguments.history {
-            let (_, history) = World::new(smallest.options).keeping_history().run();
-            let mut file = std::io::BufWriter::new(std::fs::File::create(path)?);
-            for stamped in history.unwrap_or_default().records {
-                writeln!(file, "{:>12} {:?}", stamped.at_us, stamped.record)?;
-            }
-            file.flush()?;
-            writeln!(out, "the history of this run is in {path}")?;
-        }
-        return Ok(false);
-    }
-    // A smaller batch may not contain all kinds of faults.
-    if arguments.runs >= DEFAULT_RUNS {
-        let problems = batch.problems(first.faults);
-        problems.iter().try_for_each(|problem| writeln!(out, "{problem}"))?;
-        return Ok(problems.is_empty());
-    }
-    Ok(true)
+    writeln!(out, "faults: {}", batch.fired)?;
+    let Some(failed) = batch.failed.first() else {
+        return arguments.is_complete(out, &batch.problems(arguments.options.faults));
+    };
+    writeln!(out, "{}", describe(failed))?;
+    let smallest = shrink(failed);
+    writeln!(out, "the smallest run that still fails:\n{}", describe(&smallest))?;
+    arguments.write_history(out, || {
+        let (_, history) = World::new(smallest.options).keeping_history().run();
+        let records = history.unwrap_or_default().records;
+        records.iter().map(|stamped| format!("{:>12} {:?}", stamped.at_us, stamped.record)).collect()
+    })?;
+    Ok(false)
+}
+
+fn simulate_encrypted(arguments: &Arguments<Encrypted>, out: &mut impl Write) -> io::Result<bool> {
+    let mut batch = encrypted::Batch::default();
+    let seconds = arguments.run_seeds(out, |options| {
+        batch.add(encrypted::run(options));
+        batch.failed.is_empty()
+    })?;
+    writeln!(out, "{} runs in {seconds:.1} s\nfaults: {}\ncases: {}", batch.runs, batch.fired, batch.cases)?;
+    let Some(failed) = batch.failed.first() else {
+        return arguments.is_complete(out, &batch.problems(arguments.options.faults));
+    };
+    writeln!(out, "{}", failed.describe())?;
+    let smallest = failed.shrink();
+    writeln!(out, "the smallest run that still fails:\n{}", smallest.describe())?;
+    arguments.write_history(out, || smallest.history)?;
+    Ok(false)
 }

@@ -4,6 +4,7 @@ use rove_protocol::ids::PartitionId;
 
 use crate::bugs::Bug;
 use crate::faults::{Fault, Faults};
+use crate::kinds::{Kind, Set};
 use crate::rng::Rng;
 
 /// About ten seconds of virtual time, a few hundred posts and dozens of faults.
@@ -21,21 +22,46 @@ const WITH_SNAPSHOTS: [Fault; 7] = [
     Fault::LostState,
 ];
 
-/// The options of a run. The same options give the same run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Options {
-    /// Decides everything that the other options leave open.
-    pub seed: u64,
-    /// The number of events before the faults heal.
-    pub steps: u64,
-    pub faults: Faults,
-    /// A bug to plant, as a test of the checker.
-    pub bug: Option<Bug>,
+/// One of the simulated worlds.
+pub trait Simulation: Copy + Eq + std::fmt::Debug {
+    type Fault: Kind;
+    type Bug: Kind;
+    /// The command that runs it.
+    const COMMAND: &'static str;
+    const DEFAULT_STEPS: u64;
+    /// A run that fails is shrunk until it has at most these steps.
+    const FEW_STEPS: u64;
 }
 
-impl Options {
+/// The [world](crate::world) of nodes with Raft, disks and a network.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Replicated;
+
+impl Simulation for Replicated {
+    type Fault = Fault;
+    type Bug = Bug;
+    const COMMAND: &'static str = "make sim";
+    const DEFAULT_STEPS: u64 = DEFAULT_STEPS;
+    const FEW_STEPS: u64 = 500;
+}
+
+pub type Options = OptionsOf<Replicated>;
+
+/// The options of a run. The same options give the same run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OptionsOf<S: Simulation> {
+    /// Decides everything that the other options leave open.
+    pub seed: u64,
+    /// The number of steps before the faults heal.
+    pub steps: u64,
+    pub faults: Set<S::Fault>,
+    /// A bug to plant, as a test of the checker.
+    pub bug: Option<S::Bug>,
+}
+
+impl<S: Simulation> OptionsOf<S> {
     pub fn new(seed: u64) -> Self {
-        Self { seed, steps: DEFAULT_STEPS, faults: Faults::all(), bug: None }
+        Self { seed, steps: S::DEFAULT_STEPS, faults: Set::all(), bug: None }
     }
 
     /// Sets an option by its name on the command line. Returns whether there is such an option. An
@@ -49,8 +75,8 @@ impl Options {
             _ if value.is_empty() => {}
             "SEED" => self.seed = number()?,
             "STEPS" => self.steps = number()?,
-            "FAULTS" => self.faults = Faults::parse(value)?,
-            "BUG" => self.bug = Some(Bug::parse(value)?),
+            "FAULTS" => self.faults = Set::parse(value)?,
+            "BUG" => self.bug = Some(Kind::parse(value)?),
             _ => return Ok(false),
         }
         Ok(true)
@@ -59,7 +85,7 @@ impl Options {
     /// Returns the command that repeats this run.
     pub fn command(&self) -> String {
         let bug = self.bug.map_or_else(String::new, |bug| format!(" BUG={}", bug.name()));
-        format!("make sim SEED={} STEPS={} FAULTS={}{bug}", self.seed, self.steps, self.faults)
+        format!("{} SEED={} STEPS={} FAULTS={}{bug}", S::COMMAND, self.seed, self.steps, self.faults)
     }
 }
 

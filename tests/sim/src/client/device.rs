@@ -29,7 +29,7 @@ use crate::history::{ClientId, PostEnd, Record};
 use crate::node::FOUNDERS;
 use crate::wire::{SessionId, ToNode};
 use calls::Call;
-use streams::answer_heartbeats;
+pub(crate) use streams::answer_heartbeats;
 
 const MAX_BACKOFF_MS: u64 = 150;
 

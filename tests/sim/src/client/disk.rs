@@ -64,6 +64,8 @@ impl Rows {
             | Change::Expires { .. }
             | Change::Expired { .. }
             | Change::Forget(_)
+            | Change::Remove { .. }
+            | Change::Keys { .. }
             | Change::Name(_)
             | Change::ForgetNames
             | Change::Nodes(_)

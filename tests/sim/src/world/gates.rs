@@ -93,7 +93,7 @@ impl World {
                     self.gates.raised = Some(*number);
                     continue;
                 }
-                Gate::DeviceRevoked(_) => continue,
+                Gate::DeviceRevoked(_) | Gate::Leaves { .. } => continue,
             };
             if suspended {
                 self.gates.suspended.insert(account);

@@ -266,7 +266,7 @@ fn alternatives(node: NodeId, context: &mut ClientContext<'_>) -> rove_protocol:
     others.into_iter().map(|other| Alternative { address: place(other), region: String::new() }).collect()
 }
 
-pub(super) fn answer_heartbeats(connection: ConnectionId, bytes: Bytes, events: &mut VecDeque<Event>) {
+pub(crate) fn answer_heartbeats(connection: ConnectionId, bytes: Bytes, events: &mut VecDeque<Event>) {
     for frame in datagram_frames(bytes).unwrap_or_default() {
         if let Ok(Some(DatagramUp::Heartbeat(beat))) = DatagramUp::decode(frame) {
             let ack = HeartbeatAck { number: beat.number, inbox_version: 0, presence_version: 0 };

@@ -1,0 +1,203 @@
+//! The store of a device, with all its conversations and its keys.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use rove_client_core::client::{Query, Rows as Read};
+use rove_client_core::outbox;
+use rove_client_core::store::{AccountRow, Change, ConversationRow, Expiring, Loaded, OutboxRow};
+use rove_client_core::timeline::{LocalId, UnavailableRange};
+use rove_client_core::unread::Unread;
+use rove_protocol::ids::{ConversationId, MessageId, PartitionId, PostNo, Seq, WriterId};
+use rove_protocol::message::{Body as _, Event};
+
+use super::Bug;
+
+const END: Seq = Seq(u64::MAX);
+
+/// The content of a store.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Rows {
+    pub(super) account: AccountRow,
+    pub(super) writer: WriterId,
+    last_local: u64,
+    pub(super) conversations: BTreeMap<ConversationId, ConversationRow>,
+    /// Each event with the seq that it refers to.
+    events: BTreeMap<(ConversationId, Seq), (Seq, Bytes)>,
+    unavailable: BTreeMap<(ConversationId, Seq), UnavailableRange>,
+    expiring: Expiring,
+    pub(super) outbox: BTreeMap<LocalId, OutboxRow>,
+    numbers: BTreeMap<(ConversationId, WriterId), PostNo>,
+    pub(super) inbox: BTreeMap<PartitionId, MessageId>,
+    pub(super) keys: BTreeMap<Bytes, Bytes>,
+}
+
+impl Rows {
+    fn apply(&mut self, change: &Change, bug: Option<Bug>) {
+        match *change {
+            Change::Account(ref row) => self.account = (**row).clone(),
+            Change::Writer(writer) => self.writer = writer,
+            Change::Conversation(ref row) => _ = self.conversations.insert(row.id, (**row).clone()),
+            Change::Event { conversation, seq, refers_to, ref encoded } => {
+                self.events.insert((conversation, seq), (refers_to, encoded.clone()));
+            }
+            Change::Unavailable { conversation, range } => {
+                self.unavailable.insert((conversation, range.from), range);
+            }
+            Change::Erase { conversation, .. } | Change::EraseAuthor { conversation, .. } => {
+                for (_, (_, event)) in self.events.range_mut((conversation, Seq(0))..=(conversation, END)) {
+                    if let Some(erased) = change.erased(event) {
+                        *event = erased;
+                    }
+                }
+            }
+            Change::Expires { conversation, seq, at_ms } => _ = self.expiring.insert((at_ms, conversation, seq)),
+            Change::Expired { conversation, seq } => {
+                self.expiring.retain(|(_, of, at)| (*of, *at) != (conversation, seq))
+            }
+            Change::Forget(id) => self.remove(id, Seq(0), END),
+            Change::Remove { conversation, .. } if bug == Some(Bug::TextsForgotten) => {
+                self.remove(conversation, Seq(0), END);
+            }
+            Change::Remove { conversation, from, to } => self.remove(conversation, from, to),
+            Change::Keys { ref rows, .. } => {
+                for (key, value) in rows {
+                    match value {
+                        Some(value) => _ = self.keys.insert(key.clone(), value.clone()),
+                        None if bug == Some(Bug::KeysKept) => {}
+                        None => _ = self.keys.remove(key),
+                    }
+                }
+            }
+            Change::Outbox { conversation, ref change } => self.change_outbox(conversation, change),
+            Change::Inbox(partition, id) => _ = self.inbox.insert(partition, id),
+            Change::Name(_) | Change::ForgetNames | Change::Nodes(_) | Change::NetworksWithoutUdp(_) => {}
+        }
+    }
+
+    fn remove(&mut self, id: ConversationId, from: Seq, to: Seq) {
+        let stays = |of: ConversationId, seq: Seq| of != id || seq < from || seq > to;
+        self.events.retain(|(of, seq), _| stays(*of, *seq));
+        self.unavailable.retain(|(of, seq), _| stays(*of, *seq));
+        self.expiring.retain(|(_, of, seq)| stays(*of, *seq));
+    }
+
+    fn change_outbox(&mut self, conversation: ConversationId, change: &outbox::Change) {
+        match change {
+            outbox::Change::Put(item) => {
+                self.last_local = self.last_local.max(item.local.0);
+                if let Some(number) = item.number {
+                    let last = self.numbers.entry((conversation, item.writer)).or_default();
+                    *last = number.max(*last);
+                }
+                self.outbox.insert(item.local, OutboxRow { conversation, item: item.clone(), refused: None });
+            }
+            outbox::Change::Refused(local, code) => {
+                if let Some(row) = self.outbox.get_mut(local) {
+                    row.refused = Some(*code);
+                }
+            }
+            outbox::Change::Cancel(local) | outbox::Change::Remove(local) => _ = self.outbox.remove(local),
+        }
+    }
+
+    pub(super) fn event(&self, id: ConversationId, seq: Seq) -> Option<Event> {
+        Event::decode_body(self.events.get(&(id, seq))?.1.clone()).ok()
+    }
+
+    pub(super) fn cursor(&self, id: ConversationId) -> Seq {
+        self.conversations.get(&id).map_or(Seq(0), |row| row.held.cursor)
+    }
+
+    pub(super) fn read(&self, id: ConversationId, query: Query) -> Read {
+        let all = self.events.range((id, Seq(0))..=(id, END)).map(|((_, seq), (to, event))| (*seq, *to, event));
+        let row = |(seq, _, event): (Seq, Seq, &Bytes)| (seq, event.clone());
+        Read::Events(match query {
+            Query::After(after, limit) => all.filter(|(seq, ..)| *seq > after).take(limit).map(row).collect(),
+            Query::Before(before, limit) => {
+                let mut rows: Vec<_> = all.rev().filter(|(seq, ..)| *seq < before).take(limit).map(row).collect();
+                rows.reverse();
+                rows
+            }
+            Query::Referring(first, last) => {
+                all.filter(|(_, to, _)| *to > Seq(0) && (first..=last).contains(to)).map(row).collect()
+            }
+            Query::Unavailable(first, last) => {
+                let ranges = self.unavailable.range((id, first)..=(id, END)).map(|(_, range)| *range);
+                return Read::Unavailable(ranges.filter(|range| range.from <= last).collect());
+            }
+        })
+    }
+
+    pub(super) fn key_rows(&self) -> Vec<(Bytes, Bytes)> {
+        self.keys.iter().map(|(key, value)| (key.clone(), value.clone())).collect()
+    }
+
+    pub(super) fn load(&self) -> Loaded {
+        let unread = |row: &ConversationRow| {
+            let mut unread = Unread::default();
+            for event in (row.read.0 + 1..=row.held.cursor.0).filter_map(|seq| self.event(row.id, Seq(seq))) {
+                unread.newer(&event, self.account.account);
+            }
+            (row.id, unread)
+        };
+        Loaded {
+            account: Some(self.account.clone()),
+            writer: self.writer,
+            conversations: self.conversations.values().cloned().collect(),
+            unread: self.conversations.values().map(unread).collect(),
+            outbox: self.outbox.values().cloned().collect(),
+            numbers: self.numbers.iter().map(|((id, writer), last)| (*id, *writer, *last)).collect(),
+            inbox: self.inbox.iter().map(|(partition, id)| (*partition, *id)).collect(),
+            last_local: self.last_local,
+            expiring: self.expiring.clone(),
+            keys: self.key_rows(),
+            ..Loaded::default()
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Disk {
+    pub(super) written: Rows,
+    /// The content that remains after a power failure.
+    synced: Rows,
+    /// The changes that `synced` lacks.
+    unsynced: Vec<Change>,
+    bug: Option<Bug>,
+}
+
+impl Disk {
+    pub(super) fn new(account: AccountRow, writer: WriterId, bug: Option<Bug>) -> Self {
+        let rows = Rows { account, writer, ..Rows::default() };
+        Self { written: rows.clone(), synced: rows, unsynced: Vec::new(), bug }
+    }
+
+    /// Writes a transaction, and syncs if one of its changes must be durable.
+    pub(super) fn write(&mut self, changes: &[Change]) {
+        for change in changes {
+            self.written.apply(change, self.bug);
+        }
+        self.unsynced.extend_from_slice(changes);
+        if changes.iter().any(Change::is_durable) {
+            self.sync();
+        }
+    }
+
+    /// Makes all writes durable, as the operating system does after some seconds.
+    pub(super) fn sync(&mut self) {
+        for change in self.unsynced.drain(..) {
+            self.synced.apply(&change, self.bug);
+        }
+    }
+
+    /// Loses the writes that are not durable.
+    pub(super) fn power_failure(&mut self) {
+        self.written = self.synced.clone();
+        self.unsynced.clear();
+    }
+
+    pub(super) fn replace(&mut self, rows: Rows) {
+        (self.written, self.synced, self.unsynced) = (rows.clone(), rows, Vec::new());
+    }
+}

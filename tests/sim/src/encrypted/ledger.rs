@@ -1,0 +1,372 @@
+//! The truth about a run: all posts and logs, and who must and who must not read each post.
+//!
+//! It is taken from the users and from the state of the cluster, never from a client's decisions.
+//! Devices are named by their indexes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use rove_core::command::ConversationCommand;
+use rove_core::conversation::read;
+use rove_core::directory::DirectoryRead as _;
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostTag, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{Body as _, ClaimedKeys, Commit, CommitRecord, Event};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
+
+use super::cluster::partition_of;
+use super::device::Device;
+use super::disk::Rows;
+use super::world::{HONEST, HOSTILE, World};
+use super::{Case, Checked};
+
+/// The round of a permission that has not ended yet.
+const OPEN: u64 = u64::MAX;
+
+/// A post that a user has made.
+#[derive(Debug)]
+pub(super) struct Post {
+    pub(super) device: usize,
+    pub(super) conversation: ConversationId,
+    pub(super) text: String,
+    /// Its name in the history.
+    pub(super) number: usize,
+    /// Rises with each post that a store gets; 0 before. An edit waits until its message is loaded.
+    pub(super) order: u64,
+    /// The calms before it.
+    pub(super) round: u64,
+    /// True if a store has it, and it is neither in a log nor refused.
+    pub(super) is_waiting: bool,
+    /// True if an old copy of the store has it. The copy may send it after newer posts.
+    pub(super) is_in_copy: bool,
+    /// True for a deletion in a conversation that its device takes for plain. If that is switched
+    /// at this moment, earlier texts are sealed and sent again.
+    pub(super) may_overtake: bool,
+    /// True if it has been in a log.
+    pub(super) was_logged: bool,
+}
+
+/// An event as it entered a log.
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) event: Event,
+    /// The devices that must open it.
+    pub(super) readers: BTreeSet<usize>,
+    /// The members for which an exception of the promise applies.
+    pub(super) excused: BTreeSet<usize>,
+    /// The devices that must not be able to open it.
+    pub(super) outsiders: BTreeSet<usize>,
+    /// True if its text was erased before the cluster was restored.
+    pub(super) was_erased: bool,
+    pub(super) record: Option<CommitRecord>,
+    /// The devices that its Welcome reaches through their last-resort packages.
+    pub(super) last_resorts: BTreeSet<DeviceId>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Ledger {
+    pub(super) posts: BTreeMap<PostTag, Post>,
+    pub(super) logs: BTreeMap<ConversationId, Vec<Entry>>,
+    /// The conversations, in the order of their creation.
+    pub(super) conversations: Vec<ConversationId>,
+    /// Counts the events of all logs.
+    pub(super) appended: u64,
+    /// Counts the posts that the stores have got.
+    pub(super) queued: u64,
+    /// Counts the calms.
+    pub(super) round: u64,
+    /// The devices whose `PutKeys` was answered, and that still have a leaf.
+    members: BTreeSet<usize>,
+    /// When each device last registered a batch.
+    registered_ms: BTreeMap<usize, u64>,
+    /// The devices of which all partitions know that they have no leaf.
+    leafless: BTreeSet<usize>,
+    /// The devices that may miss new messages, in one conversation or in all.
+    excuses: BTreeSet<(usize, Option<ConversationId>)>,
+    /// The last round in which a device may refuse posts with a code.
+    refusals: BTreeMap<(usize, ErrorCode), u64>,
+    /// The last round in which an account was not allowed to post in a conversation.
+    barred: BTreeMap<(AccountId, ConversationId), u64>,
+    /// The outsiders of posts that are newer than their last check.
+    pub(super) suspects: BTreeSet<usize>,
+    pub(super) last_resorts: BTreeSet<Bytes>,
+    /// The claims that got a last-resort package, with their times.
+    claims: BTreeSet<(ConversationId, u64, DeviceId)>,
+}
+
+impl Ledger {
+    pub(super) fn name(&self, id: ConversationId) -> String {
+        self.conversations.iter().position(|known| *known == id).map_or_else(|| "c?".to_owned(), |at| format!("c{at}"))
+    }
+
+    pub(super) fn log(&self, id: ConversationId) -> &[Entry] {
+        self.logs.get(&id).map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn post_of(&self, event: &Event) -> Option<&Post> {
+        self.posts.get(&event.extensions.tag()?)
+    }
+
+    pub(super) fn claimed(&mut self, id: ConversationId, claimed: &ClaimedKeys) {
+        let keys = claimed.keys.iter().filter(|key| self.last_resorts.contains(&key.package));
+        self.claims.extend(keys.map(|key| (id, claimed.claimed_ms, key.device)));
+    }
+
+    /// Returns whether there is a reason to refuse a post with this code.
+    pub(super) fn may_refuse(&self, post: &Post, account: AccountId, code: ErrorCode) -> bool {
+        let is_access = [ErrorCode::Forbidden, ErrorCode::NotFound].contains(&code);
+        let barred = self.barred.get(&(account, post.conversation)).filter(|_| is_access);
+        barred.max(self.refusals.get(&(post.device, code))).is_some_and(|round| *round >= post.round)
+    }
+
+    /// Releases a device from the posts so far that these rows lack.
+    fn release(&mut self, device: usize, rows: &Rows) {
+        for (id, log) in &mut self.logs {
+            for entry in log.iter_mut().filter(|entry| entry.readers.contains(&device)) {
+                if rows.event(*id, entry.event.seq).is_none_or(|stored| stored.message_id != entry.event.message_id) {
+                    entry.readers.remove(&device);
+                    entry.excused.insert(device);
+                }
+            }
+        }
+    }
+
+    /// Notes that the store of a device has gone back to a copy with these rows.
+    pub(super) fn store_restored(&mut self, device: usize, rows: &Rows) {
+        self.release(device, rows);
+        self.excuses.insert((device, None));
+        // The copy may have an old identity, or may not know of a restore of the cluster.
+        for code in [ErrorCode::NoKeys, ErrorCode::LogReplaced, ErrorCode::NotFound] {
+            if let Some(round) = self.refusals.get_mut(&(device, code)) {
+                *round = OPEN;
+            }
+        }
+        for (tag, post) in self.posts.iter_mut().filter(|(_, post)| post.device == device) {
+            let row = rows.outbox.values().find(|row| row.item.tag == Some(*tag));
+            post.is_in_copy |= row.is_some();
+            post.is_waiting &= row.is_some();
+        }
+    }
+}
+
+impl World {
+    pub(super) fn appended(&mut self, id: ConversationId, body: Bytes, command: &ConversationCommand) -> Checked {
+        let event = Event::decode_body(body)?;
+        self.ledger.appended += 1;
+        if !self.ledger.conversations.contains(&id) {
+            self.ledger.conversations.push(id);
+        }
+        let by = self.devices.iter().position(|device| device.actor.device == event.device);
+        let by = by.map_or_else(|| format!("account {}", event.author.0), |at| format!("d{at}"));
+        let text = self.ledger.post_of(&event).map(|post| post.text.clone()).unwrap_or_default();
+        self.note(format_args!("{} gets {}: {:?} by {by} {text}", self.ledger.name(id), event.seq, event.kind));
+        self.check_order(id, &event)?;
+        let mut entry = Entry {
+            event,
+            readers: BTreeSet::new(),
+            excused: BTreeSet::new(),
+            outsiders: BTreeSet::new(),
+            was_erased: false,
+            record: None,
+            last_resorts: BTreeSet::new(),
+        };
+        match command {
+            ConversationCommand::Commit { commit, .. } => {
+                self.committed(&mut entry, Commit::decode_body(commit.clone())?)?;
+            }
+            _ if entry.event.content_type == ContentType::Mls => self.sealed(id, &mut entry)?,
+            _ => self.count_change(id, &entry.event)?,
+        }
+        if let Some(post) = entry.event.extensions.tag().and_then(|tag| self.ledger.posts.get_mut(&tag)) {
+            (post.is_waiting, post.was_logged) = (false, true);
+        }
+        self.ledger.logs.entry(id).or_default().push(entry);
+        Ok(())
+    }
+
+    fn count_change(&self, id: ConversationId, event: &Event) -> Checked {
+        let switches = event.extensions.changed_settings().is_some_and(|changed| changed.is_encrypted());
+        if switches && self.ledger.log(id).iter().any(|entry| entry.event.kind == EventKind::Message) {
+            self.count(Case::Switch);
+        }
+        for account in HONEST {
+            let member = self.cluster.view(id, account)?.map(|view| view.member);
+            if member.is_some_and(|member| member.joined == event.seq && !member.earlier.is_empty()) {
+                self.count(Case::Return);
+            }
+        }
+        Ok(())
+    }
+
+    fn committed(&mut self, entry: &mut Entry, commit: Commit) -> Checked {
+        let (id, record) = (commit.conversation, commit.record);
+        self.count(Case::Commit);
+        if record.info.restarts && record.info.previous > 0 {
+            self.count(Case::Restart);
+        }
+        if self.cluster.view(id, entry.event.author)?.is_some_and(|view| view.row.asker().is_some()) {
+            self.count(Case::CommitInRequest);
+        }
+        let is_welcomed = |id: DeviceId| record.info.welcomed.iter().any(|one| one.device == id);
+        let welcomed = self.devices_that(|device| is_welcomed(device.actor.device));
+        self.note(format_args!("it restarts: {}, and welcomes {welcomed:?}", record.info.restarts));
+        for device in record.info.welcomed.iter().map(|one| one.device) {
+            if self.ledger.claims.contains(&(id, commit.claimed_ms, device)) {
+                self.count(Case::LastResort);
+                entry.last_resorts.insert(device);
+            }
+        }
+        let bytes = if record.info.commit.is_empty() { &record.welcome } else { &record.info.commit };
+        let made = self.shared.get().made(bytes).map(|made| (made.sabotage, made.victim));
+        if let Some((Some(sabotage), victim)) = made {
+            self.fire(sabotage);
+            for at in self.devices_that(|device| Some(device.actor.device) == victim) {
+                self.note(format_args!("its victim is d{at}"));
+                self.ledger.excuses.insert((at, Some(id)));
+            }
+        }
+        entry.record = Some(record);
+        Ok(())
+    }
+
+    /// Decides who must and who must not read a new post. A hostile author is promised nothing.
+    fn sealed(&mut self, id: ConversationId, entry: &mut Entry) -> Checked {
+        self.count(Case::Sealed);
+        if entry.event.author == HOSTILE {
+            return Ok(());
+        }
+        // Readers have deleted the key of a post that a restored cluster has lost and gets again.
+        let is_repeat = self.ledger.post_of(&entry.event).is_some_and(|post| post.was_logged);
+        for (at, device) in self.devices.iter().enumerate() {
+            let member = self.cluster.view(id, device.actor.account)?.map(|view| view.member);
+            let Some(member) = member.filter(|member| member.is_member() && !self.ledger.leafless.contains(&at)) else {
+                entry.outsiders.insert(at);
+                self.ledger.suspects.insert(at);
+                continue;
+            };
+            if device.is_honest() && self.ledger.members.contains(&at) && member.may_see(entry.event.seq) {
+                let is_excused =
+                    is_repeat || [None, Some(id)].iter().any(|of| self.ledger.excuses.contains(&(at, *of)));
+                if is_excused { &mut entry.excused } else { &mut entry.readers }.insert(at);
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes that the `PutKeys` of a device is answered.
+    pub(super) fn registered(&mut self, at: usize) -> Checked {
+        if let Some(leaf) = self.cluster.directory.leaf(self.devices[at].actor.device)? {
+            self.note(format_args!("d{at} has registered batch {}", leaf.batch));
+            self.ledger.members.insert(at);
+            self.ledger.registered_ms.insert(at, leaf.put_ms);
+        }
+        Ok(())
+    }
+
+    /// Notes which devices have no leaf.
+    pub(super) fn note_leaves(&mut self) -> Checked {
+        let is_delivered = self.cluster.pending_gate()?.is_none();
+        for at in 0..self.devices.len() {
+            if self.cluster.directory.leaf(self.devices[at].actor.device)?.is_some() {
+                self.ledger.leafless.remove(&at);
+                continue;
+            }
+            if is_delivered {
+                self.ledger.leafless.insert(at);
+            }
+            self.ledger.refusals.insert((at, ErrorCode::NoKeys), OPEN);
+            if self.ledger.members.remove(&at) {
+                self.note(format_args!("d{at} loses its leaf"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Excuses the devices that were away for 90 days, or whose block has hidden a commit for so
+    /// long. The records of commits expire then.
+    pub(super) fn note_absences(&mut self) -> Checked {
+        let since_ms = self.now_ms() - limits::LEAF_MS;
+        for (at, device) in self.devices.iter().enumerate() {
+            if self.ledger.registered_ms.get(&at).is_some_and(|time_ms| *time_ms <= since_ms) {
+                self.ledger.release(at, &device.disk.written);
+            }
+            for (id, log) in &self.ledger.logs {
+                let Some(view) = self.cluster.view(*id, device.actor.account)? else { continue };
+                let mut old = log.iter().filter(|entry| entry.record.is_some() && entry.event.time_ms <= since_ms);
+                let is_hidden = |seq| view.member.was_present(seq) && !view.member.may_see(seq);
+                if old.any(|entry| entry.event.seq > device.disk.written.cursor(*id) && is_hidden(entry.event.seq)) {
+                    self.ledger.excuses.insert((at, Some(*id)));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes which accounts may not post in a conversation now.
+    pub(super) fn note_barred(&mut self, id: ConversationId) -> Checked {
+        let events = self.ledger.log(id).iter().filter(|entry| entry.event.kind != EventKind::Commit).count();
+        for account in HONEST {
+            let may_post = self.cluster.view(id, account)?.is_some_and(|view| {
+                let is_full = view.row.asker() == Some(account) && events as u64 > limits::REQUEST_EVENTS;
+                view.member.is_member() && !view.row.is_blocked_by(account) && !is_full
+            });
+            if !may_post {
+                self.ledger.barred.insert((account, id), self.ledger.round);
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes the texts that are erased, before a restore brings them back.
+    pub(super) fn note_erased(&mut self) -> Checked {
+        for (id, log) in &mut self.ledger.logs {
+            for entry in log {
+                let stored = read::event(&self.cluster.store, partition_of(*id), *id, entry.event.seq)?;
+                let event = stored.map(|stored| stored.decode()).transpose()?;
+                entry.was_erased |= event.is_some_and(|event| event.content_type == ContentType::Erased);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn cluster_restored(&mut self) -> Checked {
+        for id in self.ledger.conversations.clone() {
+            let head = read::conversation(&self.cluster.store, partition_of(id), id)?.map_or(Seq(0), |row| row.head);
+            self.ledger.logs.entry(id).or_default().retain(|entry| entry.event.seq <= head);
+            self.note(format_args!("{} goes back to {head}", self.ledger.name(id)));
+            self.note_barred(id)?;
+        }
+        self.ledger.leafless.clear();
+        for at in 0..self.devices.len() {
+            self.ledger.excuses.insert((at, None));
+            for code in [ErrorCode::NoKeys, ErrorCode::LogReplaced, ErrorCode::NotFound] {
+                self.ledger.refusals.insert((at, code), OPEN);
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends a calm. A device that has been online with keys has had its chance to recover, except
+    /// in the conversations in which it must not commit.
+    pub(super) fn end_excuses(&mut self) -> Checked {
+        let mut recovered = self.devices_that(Device::has_keys);
+        // An idle device may not have noticed a reset yet.
+        recovered.retain(|at| self.ledger.members.contains(at));
+        for at in recovered {
+            let (account, had_all) = (self.devices[at].actor.account, self.ledger.excuses.remove(&(at, None)));
+            for id in self.ledger.conversations.clone() {
+                let Some(view) = self.cluster.view(id, account)? else { continue };
+                if view.member.is_member() && view.standing(account, |_| false).is_none() {
+                    self.ledger.excuses.remove(&(at, Some(id)));
+                } else if had_all {
+                    self.ledger.excuses.insert((at, Some(id)));
+                }
+            }
+            for (_, round) in self.ledger.refusals.iter_mut().filter(|((device, _), _)| *device == at) {
+                *round = self.ledger.round.min(*round);
+            }
+        }
+        self.ledger.round += 1;
+        self.ledger.conversations.clone().into_iter().try_for_each(|id| self.note_barred(id))
+    }
+}

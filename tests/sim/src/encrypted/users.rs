@@ -1,0 +1,292 @@
+//! What the users do with their devices.
+
+use rove_client_core::client::{Command, Conversation, ItemChange};
+use rove_client_core::consent::Standing;
+use rove_client_core::encryption::{EncryptionStatus, KeysCommand};
+use rove_client_core::outbox::Draft;
+use rove_core::directory::DirectoryRead as _;
+use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{
+    AnswerRequest, Block, Body, ChangeMembers, ChangeSettings, CreateDirect, CreateGroupWith, MemberChange,
+};
+use rove_protocol::registry::{ContentType, ConversationKind, EventKind, Method, RequestAnswer, Role, Setting};
+
+use super::closed::SECRET;
+use super::device::Device;
+use super::ledger::Post;
+use super::world::{HONEST, HOSTILE, World};
+use super::{Checked, Fault};
+
+/// Limit of the conversations of a run. With few, the steps meet in them.
+const CONVERSATIONS: usize = 4;
+
+impl World {
+    fn accounts(&self) -> Vec<AccountId> {
+        let has_hostile = Fault::SABOTAGE.iter().any(|fault| self.faults.has(*fault));
+        HONEST.into_iter().chain(has_hostile.then_some(HOSTILE)).collect()
+    }
+
+    /// Gives each account one or two devices with keys, and creates a group.
+    pub(super) fn populate(&mut self) -> Checked {
+        for account in self.accounts() {
+            let at = self.log_in(account)?;
+            self.link(at)?;
+        }
+        self.run_for(2_000)?;
+        for account in HONEST {
+            if self.rng.chance(400) {
+                let at = self.log_in(account)?;
+                self.link(at)?;
+            }
+        }
+        self.create_group(0, 900)?;
+        self.run_for(2_000)?;
+        self.end_excuses()
+    }
+
+    /// Gives a device keys: new ones, those of another device, or else by a reset.
+    pub(super) fn link(&mut self, at: usize) -> Checked {
+        let account = self.devices[at].actor.account;
+        let identity = self.cluster.directory.identity_key(account)?.map(|row| row.key);
+        let cores = self.devices.iter().filter(|one| one.is_running() && one.actor.account == account);
+        let shared = cores.filter_map(Device::core).find_map(|core| {
+            core.shared_keys().filter(|shared| core.mls().map(|mls| mls.public_key(&shared.identity)) == identity)
+        });
+        let (command, how) = match shared {
+            Some(shared) => (KeysCommand::Adopt(shared), "adopts"),
+            None if identity.is_none() => (KeysCommand::Enable, "creates"),
+            None => (KeysCommand::Reset, "resets"),
+        };
+        self.note(format_args!("d{at} {how} the identity"));
+        self.command(at, Command::Keys(command))
+    }
+
+    /// Links a device that lacks keys, or accepts changed identities. Returns false if no device
+    /// waits for its user.
+    pub(super) fn tend(&mut self) -> Checked<bool> {
+        for at in self.devices_that(Device::is_running) {
+            let Some(core) = self.devices[at].core() else { continue };
+            let (status, changed) = (core.encryption_status(), core.changed_identities());
+            if ![EncryptionStatus::On, EncryptionStatus::Registering].contains(&status) {
+                self.link(at)?;
+                return Ok(true);
+            }
+            if let Some(account) = changed.first() {
+                self.note(format_args!("d{at} accepts the identity of account {}", account.0));
+                self.command(at, Command::Keys(KeysCommand::Verify(*account, None)))?;
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn ask(&mut self, at: usize, method: Method, body: &impl Body) -> Checked {
+        self.command(at, Command::Request(method, body.encode_body().into()))
+    }
+
+    /// Returns a random conversation in the list of a device.
+    pub(super) fn any_conversation(
+        &mut self,
+        at: usize,
+        is_wanted: impl Fn(&Conversation) -> bool,
+    ) -> Option<ConversationId> {
+        let all = self.devices[at].core()?.conversations();
+        let ids: Vec<_> =
+            all.filter(|conv| conv.row.role != Role::None && is_wanted(conv)).map(|conv| conv.row.id).collect();
+        self.rng.pick(&ids)
+    }
+
+    /// Lets a random user do something.
+    pub(super) fn act(&mut self) -> Checked {
+        let Some(at) = self.any_device(Device::is_running) else { return Ok(()) };
+        let has_room = self.ledger.conversations.len() < CONVERSATIONS;
+        match (self.rng.below(100), self.any_conversation(at, |_| true)) {
+            (0..12, _) if has_room => self.create_direct(at),
+            (12..14, _) if has_room => self.create_group(at, 600),
+            (14..20, _) => self.answer_requests(at),
+            (20..24, Some(id)) => self.command(at, Command::Open(id)),
+            (24..28, _) => self.encrypt(at),
+            (28..42, Some(id)) => self.change_message(at, id),
+            // Several members post at the same moment.
+            (42..56, Some(id)) => {
+                let knows = |device: &Device| device.core().is_some_and(|core| core.conversation(id).is_some());
+                for at in self.devices_that(|device| device.is_running() && knows(device)) {
+                    if self.rng.chance(500) {
+                        self.say(at, id, None)?;
+                    }
+                }
+                Ok(())
+            }
+            (_, Some(id)) => (0..self.rng.between(1, 2)).try_for_each(|_| self.say(at, id, None)),
+            (_, None) => Ok(()),
+        }
+    }
+
+    /// Creates an encrypted group that has each other account in `permille` of 1,000 cases.
+    fn create_group(&mut self, at: usize, permille: u64) -> Checked {
+        let (me, mut accounts) = (self.devices[at].actor.account, self.accounts());
+        accounts.retain(|account| *account != me && self.rng.chance(permille));
+        let members = accounts.into_iter().map(|account| MemberChange { account, role: Role::Owner }).collect();
+        let create = CreateGroupWith::new(self.random(), "group".to_owned(), members, false, true);
+        self.ask(at, Method::CreateGroupWith, &create)
+    }
+
+    /// Begins a direct conversation, often with a plain message, and mostly encrypts it.
+    fn create_direct(&mut self, at: usize) -> Checked {
+        let (me, mut accounts) = (self.devices[at].actor.account, self.accounts());
+        accounts.retain(|account| *account != me);
+        let Some(peer) = self.rng.pick(&accounts) else { return Ok(()) };
+        let id = ConversationId::direct(me, peer);
+        self.ask(at, Method::CreateDirect, &CreateDirect { peer })?;
+        self.run_for(200)?;
+        if self.devices[at].core().is_some_and(|core| core.conversation(id).is_some()) && self.rng.chance(600) {
+            self.say(at, id, None)?;
+            self.run_for_up_to(400)?;
+        }
+        if self.rng.chance(800) {
+            self.encrypt(at)?;
+            self.run_for_up_to(400)?;
+        }
+        // Nearly as many as a request may have.
+        let posts = if self.rng.chance(200) { limits::REQUEST_EVENTS - 2 } else { 1 };
+        (0..posts).try_for_each(|_| self.say(at, id, None))
+    }
+
+    fn encrypt(&mut self, at: usize) -> Checked {
+        let Some(conversation) = self.any_conversation(at, |conv| !conv.is_encrypted()) else { return Ok(()) };
+        let changes = vec![Setting::Encrypted.to(&true)].into();
+        self.ask(at, Method::ChangeSettings, &ChangeSettings { conversation, changes })
+    }
+
+    /// Accepts requests and invitations, and ends blocks.
+    pub(super) fn answer_requests(&mut self, at: usize) -> Checked {
+        let all = self.devices[at].core().into_iter().flat_map(|core| core.conversations());
+        for (conversation, standing) in all.map(|conv| (conv.row.id, conv.row.standing)).collect::<Vec<_>>() {
+            match standing {
+                Standing::Request(_) => {
+                    self.ask(
+                        at,
+                        Method::AnswerRequest,
+                        &AnswerRequest { conversation, answer: RequestAnswer::Accept },
+                    )?;
+                }
+                Standing::Blocked(account) => self.ask(at, Method::Block, &Block { account, blocked: false })?,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Blocks the other account of a direct conversation, which then posts.
+    pub(super) fn block(&mut self, at: usize) -> Checked {
+        let Some(id) = self.any_conversation(at, |conv| conv.row.kind == ConversationKind::Direct) else {
+            return Ok(());
+        };
+        let Some(account) = self.devices[at].core().and_then(|core| core.conversation(id)).map(|conv| conv.row.peer)
+        else {
+            return Ok(());
+        };
+        self.fire(Fault::Block);
+        self.ask(at, Method::Block, &Block { account, blocked: true })?;
+        self.run_for_up_to(300)?;
+        if let Some(peer) = self.any_device(|device| device.is_running() && device.actor.account == account) {
+            (0..self.rng.between(1, 6)).try_for_each(|_| self.say(peer, id, None))?;
+        }
+        self.run_for_up_to(2_000)?;
+        if self.rng.chance(500) { self.answer_requests(at) } else { Ok(()) }
+    }
+
+    /// Adds an account to a group or removes one, which may be the own one.
+    pub(super) fn change_members(&mut self, at: usize) -> Checked {
+        let Some(conversation) = self.any_conversation(at, |conv| conv.row.kind == ConversationKind::Group) else {
+            return Ok(());
+        };
+        let (accounts, mut outside) = (self.accounts(), Vec::new());
+        for account in &accounts {
+            if self.cluster.view(conversation, *account)?.is_none_or(|view| !view.member.is_member()) {
+                outside.push(*account);
+            }
+        }
+        let (from, role) =
+            if !outside.is_empty() && self.rng.chance(700) { (outside, Role::Owner) } else { (accounts, Role::None) };
+        let Some(account) = self.rng.pick(&from) else { return Ok(()) };
+        self.fire(Fault::Members);
+        self.note(format_args!("account {} becomes {role:?}", account.0));
+        self.ask(
+            at,
+            Method::ChangeMembers,
+            &ChangeMembers { conversation, changes: vec![MemberChange { account, role }].into() },
+        )
+    }
+
+    /// Notes a new post in the ledger. Returns its tag, and its text if it `has_text`.
+    fn compose(&mut self, at: usize, id: ConversationId, has_text: bool) -> (PostTag, String) {
+        let (tag, number) = (PostTag(self.random()), self.ledger.posts.len());
+        let conv = self.devices[at].core().and_then(|core| core.conversation(id));
+        let is_encrypted = conv.is_some_and(Conversation::is_encrypted);
+        let text = match (has_text, is_encrypted) {
+            (false, _) => String::new(),
+            (true, true) => format!("{SECRET}{number}"),
+            (true, false) => format!("plain-{number}"),
+        };
+        self.note(format_args!("d{at} queues post {number} in {}", self.ledger.name(id)));
+        let post = Post {
+            device: at,
+            conversation: id,
+            text: text.clone(),
+            number,
+            order: 0,
+            round: self.ledger.round,
+            is_waiting: false,
+            is_in_copy: false,
+            may_overtake: !has_text && !is_encrypted,
+            was_logged: false,
+        };
+        self.ledger.posts.insert(tag, post);
+        (tag, text)
+    }
+
+    /// Posts a message, which may disappear after some seconds.
+    pub(super) fn say(&mut self, at: usize, id: ConversationId, expires_s: Option<u64>) -> Checked {
+        if self.devices[at].core().is_none_or(|core| core.conversation(id).is_none()) {
+            return Ok(());
+        }
+        let (tag, text) = self.compose(at, id, true);
+        let mut draft = Draft::text(EventKind::Message, Seq(0), &text);
+        draft.extensions = draft.extensions.with_expiry(expires_s);
+        self.command(at, Command::Tagged(tag, Box::new(Command::Post(id, draft))))
+    }
+
+    /// Reacts to a message on the device, or edits or deletes an own one.
+    fn change_message(&mut self, at: usize, id: ConversationId) -> Checked {
+        let Device { actor, disk, .. } = &self.devices[at];
+        let events = (1..=disk.written.cursor(id).0).filter_map(|seq| disk.written.event(id, Seq(seq)));
+        let messages: Vec<_> = events
+            .filter(|event| event.kind == EventKind::Message && event.content_type == ContentType::Text)
+            .map(|event| (event.seq, event.author == actor.account))
+            .collect();
+        let Some((seq, is_own)) = self.rng.pick(&messages) else { return Ok(()) };
+        let choice = if is_own { self.rng.below(3) } else { 0 };
+        let (tag, text) = self.compose(at, id, choice < 2);
+        let command = match choice {
+            0 => Command::Post(id, Draft::text(EventKind::Reaction, seq, &text)),
+            1 => Command::Change(id, seq.into(), ItemChange::Edit(Draft::text(EventKind::Edit, seq, &text))),
+            _ => Command::Change(id, seq.into(), ItemChange::Delete),
+        };
+        self.command(at, Command::Tagged(tag, Box::new(command)))
+    }
+
+    /// Posts in each conversation. No excuse of a member that takes part is left by now.
+    pub(super) fn post_everywhere(&mut self) -> Checked {
+        for id in self.ledger.conversations.clone() {
+            let is_in = |conv: &Conversation| conv.row.role != Role::None && conv.row.standing == Standing::Normal;
+            let takes_part = |device: &Device| device.core().and_then(|core| core.conversation(id)).is_some_and(is_in);
+            if let Some(at) = self.any_device(|device| device.is_running() && device.is_honest() && takes_part(device))
+            {
+                self.say(at, id, None)?;
+            }
+        }
+        Ok(())
+    }
+}
