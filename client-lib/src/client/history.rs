@@ -14,7 +14,8 @@ impl Client {
     /// [`Client::send_history`].
     ///
     /// ```no_run
-    /// # async fn run(old: rove_client::Client, new: rove_client::Client) -> Result<(), rove_client::Error> {
+    /// # use rove_client::{Client, Error};
+    /// # async fn run(old: Client, new: Client) -> Result<(), Error> {
     /// let code = old.create_link_code().await?;
     /// let (sent, received) = tokio::join!(old.send_history(&code), new.use_code(&code));
     /// println!("{} messages", sent.and(received)?.messages);

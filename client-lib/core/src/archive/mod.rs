@@ -101,6 +101,8 @@ pub enum HistoryCommand {
     Progress(Option<HistoryProgress>),
     /// Store these keys durably.
     Keep(Box<KnownVaults>),
+    /// Read this conversation to its end, because an archive says that it is encrypted.
+    Follow(ConversationId),
     /// Read the stored unavailable ranges that begin in this range.
     Ranges(ConversationId, Seq, Seq),
     /// Fetch the page of the server's log that ends at this seq, with up to this number of seqs.

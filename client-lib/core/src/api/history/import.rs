@@ -61,6 +61,7 @@ impl<S: Shell> Api<S> {
             self.with_mls(|mls| opener.add(mls, &part))?;
             (index, done) = (index + 1, done + part.len() as u64);
             while let Some(mut chunk) = opener.chunk()? {
+                self.follow_left(turn, chunk.conversation).await?;
                 // The server no longer has the conversation, or has lost these events.
                 let Some(held) = self.held(chunk.conversation).filter(|held| chunk.from <= held.cursor) else {
                     continue;
@@ -77,6 +78,17 @@ impl<S: Shell> Api<S> {
             }
         }
         Ok(())
+    }
+
+    /// Reads a conversation that the account has left. Its inbox entry has no settings, so only the
+    /// archive tells that it is encrypted.
+    async fn follow_left(&self, turn: &Turn<'_, S>, id: ConversationId) -> Result<(), Error> {
+        let head = self.0.look(|core| core.conversation(id).filter(|it| !it.is_encrypted()).map(|it| it.row.held.head));
+        let Some(head) = head else { return Ok(()) };
+        self.run(Command::History(HistoryCommand::Follow(id))).await?;
+        let mut heads = BTreeMap::new();
+        heads.insert(id, head);
+        self.read_to(turn, &heads).await
     }
 
     /// Stores the events after the archive that the device has skipped. It cannot open their

@@ -25,7 +25,7 @@ const ASK_EVERY_MS: u64 = 500;
 const LOOK_EVERY_MS: u64 = 50;
 /// How often a request of a transfer is tried. Each try waits up to 20 s for a connection.
 const TRIES: u32 = 3;
-/// The wait of the background work after the start, and between its rounds.
+/// The wait of the background work after the start or without a session, and between its rounds.
 const FIRST_ROUND_MS: u64 = 5_000;
 const ROUND_MS: u64 = 900_000;
 /// How long the background work waits for the archive of an interrupted link.
@@ -186,14 +186,18 @@ impl<S: Shell> Api<S> {
         let mut wait_ms = FIRST_ROUND_MS;
         while IS_BUILT && !self.0.look(Client::is_closed) {
             self.0.sleep(std::mem::replace(&mut wait_ms, ROUND_MS)).await;
-            // The next round repeats what has failed.
-            _ = self.tend_history().await;
+            let look = |core: &Client| (core.known_vaults() != KnownVaults::default(), core.is_up_to_date());
+            match self.0.look(look) {
+                // The next round repeats what has failed.
+                (true, true) => _ = self.tend_history().await,
+                (true, false) => wait_ms = FIRST_ROUND_MS,
+                (false, _) => {}
+            }
         }
     }
 
     /// Does one round of [`Api::keep_history`].
-    pub async fn tend_history(&self) -> Result<(), Error> {
-        built()?;
+    async fn tend_history(&self) -> Result<(), Error> {
         let (known, is_on) =
             self.0.look(|core| (core.known_vaults(), core.encryption_status() == EncryptionStatus::On));
         if !is_on || self.history_progress().is_some() {
@@ -202,7 +206,8 @@ impl<S: Shell> Api<S> {
         if let Some(key) = known.importing {
             return self.receive(&self.turn(HistoryStep::Receiving).await?, &key, RESUME_MS).await.map(drop);
         }
-        if known.recovery.is_none() || known.renewed_at == self.cursors() {
+        let has_news = |core: &Client| core.conversations().any(|it| it.is_encrypted() && !it.row.held.is_up_to_date());
+        if known.recovery.is_none() || (known.renewed_at == self.cursors() && !self.0.look(has_news)) {
             return Ok(());
         }
         if let Some((vault, Some(key))) = self.recovery().await? {

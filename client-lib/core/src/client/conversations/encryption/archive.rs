@@ -33,8 +33,10 @@ impl Conversations {
         self.keyring().and(self.encryption.transfer.progress)
     }
 
+    /// Returns the time by which the server dates a vault. The clock of `Welcome` may be behind it.
     pub(crate) fn server_time_ms(&self, io: &Io) -> u64 {
-        self.expiry_time_ms(io)
+        let times = self.all.values().filter_map(|conv| conv.last.as_ref()).map(|last| last.time_ms);
+        times.fold(self.expiry_time_ms(io), u64::max)
     }
 
     pub(crate) fn timelines(&self, id: ConversationId) -> Vec<FeedId> {
@@ -66,6 +68,14 @@ impl Conversations {
             HistoryCommand::Progress(progress) => {
                 self.encryption.transfer.progress = progress;
                 self.encryption.transfer.erased_at.retain(|_, _| progress.is_some());
+                io.done(call, Ok(Answer::Done));
+            }
+            HistoryCommand::Follow(id) => {
+                if self.set_encrypted(id, true) {
+                    self.reopen(io, id);
+                }
+                self.row_changed(io, id);
+                self.wake(io, id);
                 io.done(call, Ok(Answer::Done));
             }
             HistoryCommand::Ranges(id, from, to) => self.read_rows(io, call, id, Query::Unavailable(from, to)),

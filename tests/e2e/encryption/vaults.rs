@@ -1,0 +1,118 @@
+//! The formats of codes, vaults and archives, with the vectors of `spec/history.md`.
+
+use std::fmt::Write as _;
+
+use bytes::Bytes;
+use rove_client::ids::AccountId;
+use rove_client_core::archive::{ArchiveKey, Chunk, Code, Contents, HistorySummary, Opener, Sealer};
+use rove_client_core::encryption::{Pin, Secret, Shared};
+use rove_client_core::timeline::UnavailableRange;
+use rove_mls::OpenMls;
+use rove_protocol::limits;
+use rove_protocol::registry::UnavailableReason;
+
+use super::*;
+
+const SPECIFICATION: &str = include_str!("../../../spec/history.md");
+const CODE: Code = Code([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15]);
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().fold(String::new(), |mut hex, byte| {
+        write!(hex, "{byte:02x}").unwrap();
+        hex
+    })
+}
+
+fn contents(pins: Vec<(AccountId, Pin)>) -> Contents {
+    Contents { shared: Shared { identity: Secret([0x11; 32]), pins }, recovery: None, archive: None }
+}
+
+#[test]
+fn rove_13_1_1_a_code_may_be_typed_in_many_ways() {
+    for code in [CODE, Code([0; 16]), Code([0xff; 16])] {
+        assert!(SPECIFICATION.contains(&format!("`{code}`")), "{code}");
+        assert_eq!(Code::parse(&code.to_string()).unwrap(), code);
+    }
+    for typed in [
+        "\u{feff}ooog 40r4 Om3o e2o9 l85g r38e Ix6w\r\n",
+        "000G40R40M30E209185GR38E1X6W",
+        "\"000G\u{2013}40R4\u{2014}0\u{43c}30\u{a0}\u{415}209.\u{ff11}85\u{ff47}_R38E\t1\u{3a7}6W\"",
+    ] {
+        assert_eq!(Code::parse(typed).unwrap(), CODE, "{typed}");
+    }
+    assert!(Code::parse("000G-40R4-0M30-E209-185G-R38E-1X6?").unwrap_err().to_string().contains("'?'"));
+}
+
+#[test]
+fn every_wrong_digit_and_every_swap_in_a_code_is_noticed() {
+    let digits: Vec<char> = CODE.to_string().replace('-', "").chars().collect();
+    let is_refused = |typed: &[char]| typed == digits || Code::parse(&String::from_iter(typed)).is_err();
+    for at in 0..digits.len() {
+        let mut typed = digits.clone();
+        typed.swap(at, at.saturating_sub(1));
+        assert!(is_refused(&typed));
+        for wrong in "0123456789ABCDEFGHJKMNPQRSTVWXYZ".chars() {
+            assert!(is_refused(&[&digits[..at], &[wrong], &digits[at + 1..]].concat()));
+        }
+    }
+}
+
+#[test]
+fn rove_13_2_1_a_vault_opens_only_with_its_code_and_account() {
+    let (mls, account) = (OpenMls::new(), AccountId(7));
+    let (key, nonce) = (CODE.key(&mls).unwrap(), *b"\xa0\xa1\xa2\xa3\xa4\xa5\xa6\xa7\xa8\xa9\xaa\xab");
+    let sealed = contents(Vec::new()).seal(&mls, &key, account, nonce).unwrap();
+    for bytes in [&key.id[..], &sealed[..12], &sealed[12..48], &sealed[48..]] {
+        assert!(SPECIFICATION.contains(&format!("`{}`", hex(bytes))), "{}", hex(bytes));
+    }
+    assert_eq!(Contents::open(&mls, &key, account, &sealed).unwrap(), contents(Vec::new()));
+    assert!(Contents::open(&mls, &key, AccountId(8), &sealed).is_err());
+    assert!(Contents::open(&mls, &Code([0; 16]).key(&mls).unwrap(), account, &sealed).is_err());
+    assert!((0..sealed.len()).all(|end| Contents::open(&mls, &key, account, &sealed[..end]).is_err()));
+}
+
+#[test]
+fn a_full_vault_keeps_the_verified_identities() {
+    let pin = |at: u64| (AccountId(at << 32), Pin { identity: [1; 32], verified: (at > 1_900).then_some([1; 32]) });
+    let encoded = contents((1..=2_000).map(pin).collect()).encode();
+    assert!(encoded.len() < limits::VAULT - 300);
+    let pins = Contents::decode(encoded.into()).unwrap().shared.pins;
+    assert!(pins.len() > 600 && pins.iter().filter(|(_, pin)| pin.verified.is_some()).count() == 100);
+}
+
+/// Returns a chunk of about 7 kB.
+fn chunk() -> Chunk {
+    let range = |at: u64| UnavailableRange { from: Seq(at), to: Seq(at), reason: UnavailableReason::Retention };
+    let unavailable = (20_000..21_000).map(range).collect();
+    Chunk { conversation: ConversationId([1; 16]), from: Seq(1), to: Seq(30_000), events: Vec::new(), unavailable }
+}
+
+fn chunks_of(archive: &ArchiveKey, parts: &[Bytes]) -> Result<Vec<Chunk>, rove_client::Error> {
+    let (mls, mut opener, mut chunks) = (OpenMls::new(), Opener::new(archive), Vec::new());
+    for part in parts {
+        opener.add(&mls, part)?;
+        while let Some(chunk) = opener.chunk()? {
+            chunks.push(chunk);
+        }
+    }
+    assert!(!opener.needs_parts());
+    Ok(chunks)
+}
+
+#[test]
+fn rove_13_5_2_a_full_archive_opens_and_a_changed_one_does_not() {
+    let (mls, mut sealer) = (OpenMls::new(), Sealer::new(Secret([3; 32]), 7));
+    let added = (0..99).take_while(|_| sealer.add(&mls, &chunk()).unwrap()).count();
+    let length = sealer.end(&mls).unwrap();
+    let parts: Vec<Bytes> = std::iter::from_fn(|| sealer.part()).collect();
+    let archive = ArchiveKey { id: 1, key: [3; 32], length, summary: HistorySummary::default() };
+    assert_eq!((added, parts.len()), (29, 7));
+    assert_eq!(chunks_of(&archive, &parts).unwrap(), vec![chunk(); added]);
+
+    let mut swapped = parts.clone();
+    swapped.swap(3, 4);
+    assert!(chunks_of(&archive, &swapped).is_err());
+    let first_segment = Bytes::from(parts.concat()).slice(..65_552);
+    assert!(chunks_of(&ArchiveKey { length: 65_552, ..archive }, &[first_segment]).is_err());
+    assert!(Chunk::decode(Chunk { to: Seq(20_500), ..chunk() }.encode().into()).is_err());
+}
