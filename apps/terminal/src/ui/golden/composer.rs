@@ -29,7 +29,7 @@ fn every_command_of_the_menu_fits_and_is_understood() {
         keys(&mut state, &entry.word);
         assert!(highlighted(&state).ends_with(&entry.about), "{}", text(&state));
         let parses = |rest: &str| command::parse(&format!("{} {rest}", &entry.word[1..]), &TimeZone::UTC, 0).is_ok();
-        let examples = if entry.arguments.is_empty() { &[""][..] } else { &["3d", "spam", "bo admin", "off"] };
+        let examples = if entry.arguments.is_empty() { &[""][..] } else { &["3d", "spam", "bo admin", "off", "on"] };
         assert!(examples.iter().copied().any(parses), "{}", entry.word);
     }
 }
