@@ -219,7 +219,7 @@ pub(super) struct Applier<'a, S> {
     pub(super) row: &'a mut PartitionRow,
     pub(super) hash: &'a mut ChangeHash,
     pub(super) effects: &'a mut Vec<Effect>,
-    /// The time of the entry. Unlike that of the partition, it recovers from a clock that was ahead.
+    /// The time of the entry. Unlike the partition's time, it recovers from a clock that was ahead.
     pub(super) entry_ms: u64,
     /// The limit of the present command for the life of its messages.
     pub(super) keep_s: Option<u64>,

@@ -106,8 +106,8 @@ pub fn account_keys(
     })
 }
 
-/// Completes the answer to `GetRoster` with the leaves of the `members` after `after`. `numbers` and
-/// `members`, which are ascending, must have been read before the directory.
+/// Completes the answer to `GetRoster` with the leaves of the `members` after `after`. `numbers`
+/// and `members`, which are ascending, must have been read before the directory.
 pub fn roster_page(
     rows: &dyn DirectoryRead,
     mut numbers: Roster,

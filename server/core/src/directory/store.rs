@@ -108,7 +108,7 @@ pub trait DirectoryTx: DirectoryRead {
     fn purge_usage(&mut self, day: u64, limit: usize) -> Result<(), DirectoryError>;
     fn put_link(&mut self, row: &LinkRow) -> Result<(), DirectoryError>;
     fn set_erasure(&mut self, account: AccountId, at_ms: Option<u64>) -> Result<(), DirectoryError>;
-    /// Removes the codes, links, status, usage and identity key of an account, and its devices' names.
+    /// Removes an account's codes, links, status, usage and identity key, and its devices' names.
     fn forget(&mut self, account: AccountId) -> Result<(), DirectoryError>;
     fn put_members(&mut self, map: &MemberMap) -> Result<(), DirectoryError>;
     fn put_invitations(&mut self, invitations: &Invitations) -> Result<(), DirectoryError>;

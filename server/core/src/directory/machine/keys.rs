@@ -1,6 +1,6 @@
 //! Applies the commands for the keys of end-to-end encryption.
 //!
-//! Each change of an account's leaves ends with a [`Gate::Leaves`]. New key packages alone need none.
+//! Each change of an account's leaves ends with a [`Gate::Leaves`]. A new batch alone needs none.
 
 use std::collections::BTreeSet;
 
