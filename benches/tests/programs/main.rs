@@ -2,6 +2,7 @@
 //! linked separately.
 
 mod backup;
+mod encryption;
 mod path;
 mod real_use;
 mod recovery;

@@ -20,6 +20,7 @@ mod catch_up;
 mod compare;
 mod connect;
 mod crowd;
+mod encryption;
 mod fan_out;
 mod floor;
 mod group;
@@ -125,6 +126,8 @@ enum Mode {
     CatchUp(catch_up::Args),
     /// Time of searches in the whole history of an account, from a new device
     Search(search::Args),
+    /// What encryption adds to a post, a catch-up and a change of members; MLS with 800 leaves
+    Encryption(encryption::Args),
     /// Cold starts, and the effects of a killed node: silent conversations, and the time until it
     /// is ready again
     Recovery(recovery::Args),
@@ -232,6 +235,7 @@ async fn measure(place: &Place, mode: &Mode) -> Result<Report, LoadError> {
         Mode::Storm(args) => storm::run(place, args).await,
         Mode::CatchUp(args) => catch_up::run(place, args).await,
         Mode::Search(args) => search::run(place, args).await,
+        Mode::Encryption(args) => encryption::run(place, args).await,
         Mode::Recovery(args) => recovery::run(place, args).await,
         Mode::Backup(args) => backup::run(place, args).await,
         Mode::Rest(args) => rest::run(place, args).await,

@@ -39,7 +39,7 @@ impl Secrets {
 
     /// Returns the names of the secrets that are in `bytes`.
     pub(super) fn found_in(&self, bytes: &[u8]) -> BTreeSet<&'static str> {
-        // One pass with a table of beginnings: logs have many megabytes, and tests are not optimised.
+        // One pass, because logs have megabytes and tests are not optimised.
         let pair = |bytes: &[u8], at: usize| usize::from(bytes[at]) << 8 | usize::from(bytes[at + 1]);
         let mut beginning = vec![Vec::new(); 1 << 16];
         for secret in &self.0 {
