@@ -91,10 +91,11 @@ impl Keyring {
         self.groups.get(&id).map_or(Seq(0), |group| group.followed)
     }
 
-    /// Notes that the server has no further commit for this account up to `seq`.
+    /// Notes that the server has no further commit for this account up to `seq`. A record may
+    /// have expired, so the device compares its epoch with the server's.
     pub(crate) fn pass(&mut self, id: ConversationId, seq: Seq) {
         let group = self.group(id);
-        group.followed = group.followed.max(seq);
+        (group.followed, group.is_suspect) = (group.followed.max(seq), true);
     }
 
     /// Notes that the device skips the seqs from the first commit to `last`, behind one marker.

@@ -47,6 +47,8 @@ pub(super) struct Own {
     /// When the server confirmed the batch; 0 if it has not, or may hand out used packages.
     batch_ms: u64,
     retired: Many<Retired>,
+    /// When the newest batch of this leaf was made; 0 if it has none.
+    made_ms: u64,
 
     /// The unconfirmed `PutKeys` of the batch, and the number of the change that stores it.
     upload: Option<(Bytes, u64)>,
@@ -65,6 +67,7 @@ stored!(
         batch,
         batch_ms,
         retired,
+        made_ms,
     }..Self::default()
 );
 
@@ -135,8 +138,17 @@ impl Keyring {
         }
         own.former.0.push(std::mem::replace(&mut own.leaf_key, leaf_key));
         (own.leaf, own.writer, own.batch_ms, own.upload) = (leaf.0, writer, 0, None);
-        (own.is_registered, own.is_replaced) = (false, false);
+        (own.is_registered, own.is_replaced, own.made_ms) = (false, false, 0);
         self.changed.insert(Row::Own);
+    }
+
+    /// Returns whether the directory may have dropped the leaf, which then needs a new key. A tree
+    /// that still has the old one would never welcome the device again, and the records of the
+    /// commits that it has missed may have expired.
+    pub(crate) fn has_lapsed(&self, keys: &AccountKeys, now_ms: u64) -> bool {
+        let Some(own) = self.own.as_ref().filter(|_| keys.identity == self.identity()) else { return false };
+        let is_old = own.made_ms > 0 && own.made_ms.saturating_add(limits::LEAF_MS) <= now_ms;
+        keys.leaf.map_or(own.is_registered || is_old, |leaf| leaf == own.leaf_key && is_old)
     }
 
     /// Notes that a restored directory may hand out packages that were used already.
@@ -198,12 +210,12 @@ impl Keyring {
         let may_repeat = keys.batch < own.batch || is_listed;
         let (request, change) = match own.upload.clone().filter(|_| may_repeat) {
             Some(upload) => upload,
-            None => self.new_batch(identity, keys.batch)?,
+            None => self.new_batch(identity, keys.batch, now_ms)?,
         };
         Ok(Check::Put(request, change))
     }
 
-    fn new_batch(&mut self, identity: PublicKey, newest: u64) -> Result<(Bytes, u64), MlsError> {
+    fn new_batch(&mut self, identity: PublicKey, newest: u64, now_ms: u64) -> Result<(Bytes, u64), MlsError> {
         let (signer, change) = (self.signer(), self.sync());
         let (Some(signer), Some(own)) = (signer, &mut self.own) else {
             return Err(MlsError("the device has no keys".to_owned()));
@@ -219,7 +231,7 @@ impl Keyring {
         let packages = made.one_time.into_iter().map(KeyPackage::new).collect();
         let put = PutKeys::new(identity, own.replaces, own.leaf_key, batch, packages, made.last_resort);
         let upload = (Bytes::from(put.encode_body()), change);
-        (own.batch, own.batch_ms, own.upload) = (batch, 0, Some(upload.clone()));
+        (own.batch, own.batch_ms, own.made_ms, own.upload) = (batch, 0, now_ms, Some(upload.clone()));
         self.changed.insert(Row::Own);
         Ok(upload)
     }

@@ -32,6 +32,13 @@ impl Outbox {
         self.privacy == Privacy::Encrypted && needs_seal(item.draft.kind) && item.draft.sealed().is_none()
     }
 
+    /// Returns whether a post stays plain, like a deletion, and follows an unanswered text. The
+    /// server would accept it after it has given `WrongEpoch` to the text.
+    pub(super) fn could_overtake(&self, index: usize) -> bool {
+        let is_text = |entry: &Entry| needs_seal(entry.item.draft.kind);
+        self.privacy == Privacy::Encrypted && !is_text(&self.entries[index]) && self.entries.range(..index).any(is_text)
+    }
+
     fn index_to_seal(&self) -> Option<usize> {
         self.next_to_number().filter(|index| self.lacks_seal(&self.entries[*index].item))
     }
@@ -98,5 +105,32 @@ impl Outbox {
                 index += 1;
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rove_protocol::ids::{MessageId, PostTag, Seq, WriterId};
+    use rove_protocol::message::Posted;
+    use rove_protocol::registry::EventKind;
+
+    use super::*;
+    use crate::outbox::{Draft, LocalId};
+
+    #[test]
+    fn a_deletion_gets_its_number_when_earlier_texts_are_answered() {
+        let (mut outbox, effects) = (Outbox::new(WriterId([1; 16]), 10), &mut Effects::default());
+        outbox.set_privacy(Privacy::Encrypted);
+        outbox.stream_opening(10);
+        outbox.confirmed(PostNo(0), Seq(1), effects);
+        for (id, kind, text) in [(1u8, EventKind::Edit, "new"), (2, EventKind::Deletion, "")] {
+            let ids = (LocalId(id.into()), PostTag([id; 16]));
+            outbox.enqueue(ids, Draft::text(kind, Seq(1), text), 0, effects).unwrap();
+        }
+        outbox.seal(7, &Bytes::from_static(b"sealed"), effects);
+        assert_eq!(outbox.numbered().1, PostNo(1));
+        outbox.posted(&Posted { post_no: PostNo(1), seq: Seq(2), message_id: MessageId(2), time_ms: 0 }, effects);
+        outbox.number(effects);
+        assert_eq!(outbox.numbered().1, PostNo(2));
     }
 }

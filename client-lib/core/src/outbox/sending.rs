@@ -75,7 +75,8 @@ impl Outbox {
         }
         let is_in_order = |entry: &&Entry| entry.item.writer == self.writer && !entry.disputed && !entry.is_stale;
         let mut entries = self.entries.iter().take(self.window).take_while(is_in_order);
-        entries.position(|entry| entry.item.number.is_none()).filter(|index| !self.entries[*index].unchecked)
+        let index = entries.position(|entry| entry.item.number.is_none())?;
+        (!self.entries[index].unchecked && !self.could_overtake(index)).then_some(index)
     }
 
     /// Returns the last assigned number, for [`Outbox::stored`]. The caller reads it before it

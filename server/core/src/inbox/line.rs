@@ -3,9 +3,10 @@
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{
-    AccountRef, Asking, Body as _, Field, InboxLine, LastMessage, LineDetails, Preferences, Unread, UnreadMention,
+    AccountRef, Asking, Body as _, Field, InboxLine, LastMessage, LineDetails, Preferences, Settings, Unread,
+    UnreadMention,
 };
-use rove_protocol::registry::{ConversationKind, LineExtension, Role};
+use rove_protocol::registry::{ConversationKind, LineExtension, Role, Setting};
 use rove_protocol::wire::Wire as _;
 
 use crate::conversation::read::StoredEvent;
@@ -39,7 +40,11 @@ pub(super) fn line(
     } else if view.member.has_left() {
         // Clients take the preferences only from an entry with `Unread`.
         let unread = Some(Unread { messages: 0, mentions: Vec::new().into() });
-        LineDetails { changed, standing, unread, preferences: preferences(&view.member), ..LineDetails::default() }
+        // A device that was offline for the whole stay must open its messages before their keys go.
+        let settings =
+            view.row.is_encrypted().then(|| Settings { fields: vec![Setting::Encrypted.to(&true)].into() });
+        let preferences = preferences(&view.member);
+        LineDetails { changed, standing, unread, preferences, settings, ..LineDetails::default() }
     } else {
         LineDetails { changed: changed.filter(|_| standing.is_some()), standing, ..LineDetails::default() }
     };

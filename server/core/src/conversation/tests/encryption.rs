@@ -287,6 +287,17 @@ fn a_plain_group_stays_plain_also_with_the_setting_of_an_earlier_version() {
 }
 
 #[test]
+fn the_entry_of_a_former_member_says_that_the_group_is_encrypted() {
+    let mut world = World::with_leaves();
+    let id = world.encrypted_group();
+    world.change(alice(), id, &[(bob(), Role::None)]);
+    let wanted = [((PARTITION, id), crate::fanout::Held::Closed)];
+    let line = crate::inbox::entries(&world.store, bob().account, &wanted, &[]).unwrap().remove(0).line;
+    let settings = rove_protocol::message::LineDetails::of(&line.extensions).settings.unwrap_or_default();
+    assert_eq!((line.role, settings.is_encrypted()), (Role::None, true));
+}
+
+#[test]
 fn the_end_of_a_block_does_not_undo_a_switch() {
     let mut world = World::with_leaves();
     let id = world.direct(alice(), bob());

@@ -219,8 +219,15 @@ impl Conversations {
             }
             is_granted
         });
+        let has_lapsed = keyring.has_lapsed(keys, now_ms);
+        if has_lapsed {
+            keyring.new_leaf(writer, secret(io));
+        }
         let check = keyring.check(keys, now_ms);
         let is_on = keyring.status() == EncryptionStatus::On;
+        if has_lapsed {
+            self.encryption.works.clear();
+        }
         self.encryption.keys.calls = calls;
         self.encryption.keys.is_checked &= is_on;
         match check {
