@@ -23,6 +23,7 @@
 //! | [`timeline`], [`unread`] | the messages that a user sees, and the number of unread ones |
 //! | [`compose`], [`push`] | the arguments of calls, as posts and requests |
 //! | [`encryption`] | the keys of a device, and what it commits, seals and opens |
+//! | [`archive`] | the codes, vaults and archives that bring the history to a new device |
 //! | [`consent`] | requests, invitations, blocks and reports |
 //! | [`settings`], [`join`] | changes of settings, and join links |
 //! | [`feed`] | lists that an app receives as changes |
@@ -37,6 +38,7 @@
 
 pub mod address;
 pub mod api;
+pub mod archive;
 pub mod carriers;
 pub mod client;
 mod comparison;

@@ -82,6 +82,19 @@ impl Unread {
         }
     }
 
+    /// Handles an event at any place, which replaces the one with its seq.
+    pub(crate) fn replace(&mut self, event: &Event, me: AccountId) {
+        self.remove(event.seq);
+        if counts(event, me) {
+            let (run, at) = (Run::of(event), self.runs.partition_point(|run| run.last < event.seq));
+            self.shown += 1;
+            match at.checked_sub(1).and_then(|before| self.runs.get_mut(before)) {
+                Some(before) if before.is_continued_by(&run) => before.last = run.last,
+                _ => self.runs.insert(at, run),
+            }
+        }
+    }
+
     /// Removes a message that was deleted or has expired.
     pub fn remove(&mut self, seq: Seq) {
         let Some(at) = self.find(seq) else { return };

@@ -11,6 +11,7 @@ use rove_protocol::registry::{ErrorCode, Method};
 use super::account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
 use super::conversations::{FeedId, ItemChange, Query, Rows, Shows};
 use super::trace::TraceEvent;
+use crate::archive::HistoryCommand;
 use crate::encryption::KeysCommand;
 use crate::error::Error;
 use crate::feed::timeline::End;
@@ -21,7 +22,7 @@ use crate::knock::KnockId;
 use crate::outbox::{Cancel, Draft, Outcome};
 use crate::preference::Flag;
 use crate::store::Change;
-use crate::timeline::{ItemId, LocalId, TimelineItem};
+use crate::timeline::{ItemId, LocalId, TimelineItem, UnavailableRange};
 use crate::types::{Carrier, ConnectionState, DeviceInfo, ExportPage, StoredEvent};
 
 /// The time of an event, and random bytes for it.
@@ -217,6 +218,8 @@ pub enum Command {
     SetNodes(Vec<String>),
     /// Change the keys of end-to-end encryption.
     Keys(KeysCommand),
+    /// A step of linking or recovery.
+    History(HistoryCommand),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -248,6 +251,8 @@ pub enum Answer {
     Timeline(Vec<TimelineItem>),
     /// In the order of the log.
     Events(Vec<StoredEvent>),
+    /// A part of a log: events and unavailable ranges, each ascending.
+    Log(Vec<rove_protocol::message::Event>, Vec<UnavailableRange>),
 }
 
 /// An action for the shell. Actions for the same connection, stream or store keep their order.

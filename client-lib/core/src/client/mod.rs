@@ -223,6 +223,7 @@ impl Client {
             Command::SetAvatar(jpeg) => return account.set_avatar(io, call, jpeg),
 
             Command::Keys(command) => return conversations.keys_command(io, call, command),
+            Command::History(command) => return conversations.history_command(io, call, command),
             Command::Settle => return conversations.settle(call),
             Command::Open(id) => conversations.open(id),
             Command::Release(id) => conversations.release(id),

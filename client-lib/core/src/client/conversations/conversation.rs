@@ -435,6 +435,7 @@ impl Conversations {
         if self.feeds.shows_authors(id) {
             self.request_names(io, &event);
         }
+        self.note_erasure(id, &event);
         let encoded = self.store_event(io, id, &event);
         if event.kind == EventKind::Deletion {
             io.write(Change::Erase { conversation: id, seq: event.refers_to });

@@ -35,6 +35,8 @@ enum Goal {
     Message(Seq),
     /// The seq of a time.
     Seq,
+    /// A page as it is, without the events that belong to its messages.
+    Page,
 }
 
 /// A command that waits for events from the server.
@@ -132,6 +134,12 @@ impl Conversations {
         self.jump(io, call, Goal::Seq, Fetch { anchor: Anchor::Time, ..self.fetch_one(id, time_ms) });
     }
 
+    /// Fetches the page that ends at `last`, and stores nothing.
+    pub(super) fn fetch_page(&mut self, io: &Io, call: CallId, id: ConversationId, last: Seq, limit: u32) {
+        let limit = limit.min(limits::PAGE_EVENTS);
+        self.jump(io, call, Goal::Page, Fetch { backward: true, limit, ..self.fetch_one(id, last.next().0) });
+    }
+
     /// Loads more items of a thread, or of a timeline that began with a jump.
     pub(super) fn load_anywhere(&mut self, io: &mut Io, call: CallId, feed: FeedId, end: End, items: usize) {
         let Some((id, timeline)) = self.feeds.timelines.get(&feed) else { return };
@@ -204,6 +212,7 @@ impl Conversations {
             (_, Goal::Seq) => {
                 self.done(io, call, Ok(Answer::Seq(if end.first == Seq(0) { end.head } else { end.first })));
             }
+            (_, Goal::Page) => self.done(io, call, Ok(Answer::Log(jump.page.events, jump.page.unavailable))),
             _ if jump.related_bytes > RELATED_BYTES => {
                 let why = "these messages have too many replies and reactions for a jump: scroll back instead";
                 self.fail_jump(io, call, &jump, refused(ErrorCode::LimitExceeded, why));

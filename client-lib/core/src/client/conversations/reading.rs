@@ -308,7 +308,7 @@ impl Conversations {
     }
 
     fn lines_read(&mut self, io: &mut Io, call: CallId, read: Read, unavailable: Vec<UnavailableRange>) {
-        let Some(lines) = read.lines else { return self.done(io, call, Ok(Answer::Done)) };
+        let Some(lines) = read.lines else { return self.done(io, call, Ok(Answer::Log(Vec::new(), unavailable))) };
         let Some(feed) = lines.feed else {
             if lines.is_single {
                 return self.message_read(io, call, read.conversation, lines.from, &lines.events, &lines.references);
