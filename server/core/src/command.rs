@@ -364,8 +364,9 @@ impl ConversationCommand {
             Self::WithFiles { command, .. } => command.first_version().max(WITH_FILES),
             Self::Limited { .. } | Self::Purge { .. } => WITH_RETENTION,
             Self::WithHistory { .. } => WITH_HISTORY,
-            Self::Encrypted { .. } | Self::Commit { .. } | Self::Vault { .. } => WITH_ENCRYPTION,
-            Self::ReportWith { .. } => crate::apply_version::WITH_HISTORY,
+            Self::Encrypted { .. } | Self::Commit { .. } | Self::Vault { .. } | Self::ReportWith { .. } => {
+                WITH_ENCRYPTION
+            }
             _ => FIRST,
         }
     }

@@ -69,7 +69,7 @@ impl<S: Shell> Api<S> {
             copies.extend(event.map(|event| EventCopy::new(seq, event.content_type, event.body)));
         }
         if copies.iter().map(|copy| copy.body.len()).sum::<usize>() > COPIED_BYTES {
-            return Err(Error::TooLong { what: "the reported messages", limit: COPIED_BYTES });
+            return Err(Error::TooLong { what: "the text of the reported messages", limit: COPIED_BYTES });
         }
         Ok(copies)
     }

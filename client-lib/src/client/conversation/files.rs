@@ -54,7 +54,7 @@ impl Conversation {
 
     /// Queues a copy of a posted message of `from`, with its files and its caption, like
     /// [`Conversation::forward`]. The server copies the files, so nothing is uploaded.
-    /// Unless this conversation is encrypted, the server gets the caption and the keys of the files.
+    /// Unless this conversation is encrypted, the server gets the caption and the files' keys.
     ///
     /// # Errors
     /// The errors of [`Conversation::post`] and [`Conversation::message`], and [`Error::NotFound`]
