@@ -56,8 +56,8 @@ async fn explain_missing(client: &Client, conversation: &Conversation) -> Result
     if target::is_absent(client, id) { Err(Failure::refused(ErrorCode::NotFound)) } else { Ok(()) }
 }
 
-/// Waits until the conversation is synchronized up to its head. Prints a note if nothing arrives for
-/// [`target::PATIENCE`]. An encrypted conversation may take longer: it is read without a gap.
+/// Waits until the conversation is synchronized up to its head. Prints a note if nothing arrives
+/// for [`target::PATIENCE`]. An encrypted conversation may take longer: it is read without a gap.
 pub async fn synchronize(client: &Client, conversation: &Conversation) {
     let mut updates = conversation.updates();
     let mut arrived = std::pin::pin!(async {
