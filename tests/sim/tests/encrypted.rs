@@ -19,7 +19,11 @@ fn batch_of(seeds: impl Iterator<Item = u64>) -> Batch {
 
 #[test]
 fn a_batch_is_readable_and_closed_under_every_fault() {
-    let batch = batch_of(1..=RUNS);
+    let mut batch = batch_of(1..=RUNS);
+    // Every change of a client changes the runs, and a rare case may then need more seeds.
+    while batch.runs < ALL_RUNS && batch.failed.is_empty() && !batch.problems(Faults::all()).is_empty() {
+        batch.add(run(Options::new(batch.runs + 1)));
+    }
     assert_eq!(batch.problems(Faults::all()), Vec::<String>::new());
     let (opened, excused) = (batch.cases.of(Case::Opened), batch.cases.of(Case::Excused));
     assert!(opened > 50 * batch.runs && excused < opened / 20, "{opened} posts opened, {excused} excused");

@@ -41,8 +41,7 @@ pub(super) fn line(
         // Clients take the preferences only from an entry with `Unread`.
         let unread = Some(Unread { messages: 0, mentions: Vec::new().into() });
         // A device that was offline for the whole stay must open its messages before their keys go.
-        let settings =
-            view.row.is_encrypted().then(|| Settings { fields: vec![Setting::Encrypted.to(&true)].into() });
+        let settings = view.row.is_encrypted().then(|| Settings { fields: vec![Setting::Encrypted.to(&true)].into() });
         let preferences = preferences(&view.member);
         LineDetails { changed, standing, unread, preferences, settings, ..LineDetails::default() }
     } else {

@@ -11,7 +11,7 @@ use rove_core::conversation::read;
 use rove_core::directory::DirectoryRead as _;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostTag, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Body as _, ClaimedKeys, Commit, CommitRecord, Event};
+use rove_protocol::message::{Body as _, ClaimedKeys, Commit, CommitRecord, Event, PublicKey};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 
 use super::cluster::partition_of;
@@ -79,6 +79,8 @@ pub(super) struct Ledger {
     members: BTreeSet<usize>,
     /// When each device last registered a batch.
     registered_ms: BTreeMap<usize, u64>,
+    /// The identities of the accounts when all partitions last had all gates.
+    identities: BTreeMap<AccountId, Option<PublicKey>>,
     /// The devices of which all partitions know that they have no leaf.
     leafless: BTreeSet<usize>,
     /// The devices that may miss new messages, in one conversation or in all.
@@ -237,6 +239,10 @@ impl World {
         }
         // Readers have deleted the key of a post that a restored cluster has lost and gets again.
         let is_repeat = self.ledger.post_of(&entry.event).is_some_and(|post| post.was_logged);
+        // A device that resets the identity is a member again when its `PutKeys` is answered. Until
+        // then the other devices of its account may post, and they trust no other identity.
+        let author = entry.event.author;
+        let is_resetting = self.ledger.identities.get(&author) != Some(&self.identity(author)?);
         for (at, device) in self.devices.iter().enumerate() {
             let member = self.cluster.view(id, device.actor.account)?.map(|view| view.member);
             let Some(member) = member.filter(|member| member.is_member() && !self.ledger.leafless.contains(&at)) else {
@@ -244,7 +250,8 @@ impl World {
                 self.ledger.suspects.insert(at);
                 continue;
             };
-            if device.is_honest() && self.ledger.members.contains(&at) && member.may_see(entry.event.seq) {
+            let is_registered = self.ledger.members.contains(&at) && !(is_resetting && device.actor.account == author);
+            if device.is_honest() && is_registered && member.may_see(entry.event.seq) {
                 let is_excused =
                     is_repeat || [None, Some(id)].iter().any(|of| self.ledger.excuses.contains(&(at, *of)));
                 if is_excused { &mut entry.excused } else { &mut entry.readers }.insert(at);
@@ -263,9 +270,16 @@ impl World {
         Ok(())
     }
 
+    pub(super) fn identity(&self, account: AccountId) -> Checked<Option<PublicKey>> {
+        Ok(self.cluster.directory.identity_key(account)?.map(|row| row.key))
+    }
+
     /// Notes which devices have no leaf.
     pub(super) fn note_leaves(&mut self) -> Checked {
         let is_delivered = self.cluster.pending_gate()?.is_none();
+        for account in HONEST.into_iter().filter(|_| is_delivered) {
+            self.ledger.identities.insert(account, self.identity(account)?);
+        }
         for at in 0..self.devices.len() {
             if self.cluster.directory.leaf(self.devices[at].actor.device)?.is_some() {
                 self.ledger.leafless.remove(&at);

@@ -72,7 +72,7 @@ impl World {
             }
             Fault::Verify => {
                 let account = self.rng.pick(&HONEST).unwrap_or_default();
-                let identity = self.cluster.directory.identity_key(account)?.map(|row| row.key);
+                let identity = self.identity(account)?;
                 self.command(at, Command::Keys(KeysCommand::Verify(account, identity)))
             }
             _ => self.crash(at, fault),

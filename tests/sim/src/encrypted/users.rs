@@ -4,7 +4,6 @@ use rove_client_core::client::{Command, Conversation, ItemChange};
 use rove_client_core::consent::Standing;
 use rove_client_core::encryption::{EncryptionStatus, KeysCommand};
 use rove_client_core::outbox::Draft;
-use rove_core::directory::DirectoryRead as _;
 use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{
@@ -48,7 +47,7 @@ impl World {
     /// Gives a device keys: new ones, those of another device, or else by a reset.
     pub(super) fn link(&mut self, at: usize) -> Checked {
         let account = self.devices[at].actor.account;
-        let identity = self.cluster.directory.identity_key(account)?.map(|row| row.key);
+        let identity = self.identity(account)?;
         let cores = self.devices.iter().filter(|one| one.is_running() && one.actor.account == account);
         let shared = cores.filter_map(Device::core).find_map(|core| {
             core.shared_keys().filter(|shared| core.mls().map(|mls| mls.public_key(&shared.identity)) == identity)
