@@ -16,7 +16,7 @@ async def lacks_keys(call: Awaitable[object]) -> None:
     try:
         await call
     except rove.RoveError.Refused as error:
-        assert error.code == rove.ErrorCode.NO_KEYS, error
+        assert (error.code, rove.obstacle_of(error)) == (rove.ErrorCode.FORBIDDEN, rove.Obstacle.NO_KEYS), error
     else:
         raise AssertionError("the call was not refused")
 

@@ -3,6 +3,7 @@
 //! Edits, deletions and reactions change the item that they refer to. Own unsent posts follow at
 //! the end.
 
+mod notices;
 mod pages;
 
 use std::collections::{BTreeMap, BTreeSet};

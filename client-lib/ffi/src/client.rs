@@ -196,7 +196,7 @@ impl Client {
         self.opened(|client| async move { client.create_group_with(&title, &members, history).await }).await
     }
 
-    /// Creates a group that is encrypted end to end. It fails with `ErrorCode::NoKeys` unless this
+    /// Creates a group that is encrypted end to end. It fails with `Obstacle::NoKeys` unless this
     /// device and all accounts have keys.
     pub async fn create_encrypted_group(
         &self,

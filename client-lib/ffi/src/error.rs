@@ -95,8 +95,8 @@ impl From<Error> for RoveError {
     }
 }
 
-/// A condition of the device that made a call fail. Nothing is lost, and the call can be repeated
-/// when the condition is gone.
+/// A condition that made a call fail, and that a user can change. Nothing is lost, and the call can
+/// be repeated when the condition is gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, uniffi::Enum)]
 pub enum Obstacle {
     /// The `SecretStore` has failed, usually because the device is locked.
@@ -104,11 +104,17 @@ pub enum Obstacle {
     DiskFull,
     /// The system denies the access to a file or to the network.
     NoPermission,
+    /// This device or another account has no keys for encrypted conversations.
+    NoKeys,
 }
 
-/// Returns the condition of the device that has caused an error, if there is one.
+/// Returns the condition that has caused an error, if there is one.
 #[uniffi::export]
 pub fn obstacle_of(error: RoveError) -> Option<Obstacle> {
+    // The text of a refusal ends with the code of the protocol.
+    if matches!(&error, RoveError::Refused { reason, .. } if reason.ends_with("(NoKeys)")) {
+        return Some(Obstacle::NoKeys);
+    }
     let (RoveError::StoreFailed { reason, .. } | RoveError::Offline { reason, .. }) = error else { return None };
     match rove_client::Obstacle::named_in(&reason)? {
         rove_client::Obstacle::SecretsLocked => Some(Obstacle::SecretsLocked),

@@ -157,7 +157,11 @@ mod tests {
 
     #[test]
     fn every_code_of_the_registry_has_its_name_and_number() {
-        for (code, name, _) in ErrorCode::ALL {
+        // A new case would break the apps that match all of them.
+        let newer = [ErrorCode::WrongEpoch, ErrorCode::NoKeys, ErrorCode::KeysChanged];
+        let shown: [app::ErrorCode; 3] = newer.map(|code| code.show());
+        assert_eq!(shown, [app::ErrorCode::Unavailable, app::ErrorCode::Forbidden, app::ErrorCode::Forbidden]);
+        for (code, name, _) in ErrorCode::ALL.iter().filter(|(code, ..)| !newer.contains(code)) {
             let shown: app::ErrorCode = code.show();
             assert_eq!((format!("{shown:?}").as_str(), shown as u32), (*name, code.0));
         }

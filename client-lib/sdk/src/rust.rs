@@ -135,12 +135,12 @@ fn enum_conversions(all: &Definition, item: &Item) -> String {
             Native => format!("app::{name}::{}", variant.name),
             Web => format!("{:?}", variant.web_name),
         };
-        for pattern in variant.body.as_ref().unwrap_or(&variant.name).split(" | ") {
+        for (index, pattern) in variant.body.as_ref().unwrap_or(&variant.name).split(" | ").enumerate() {
             if pattern == "_" {
                 others = format!("_ => {app},\n");
             } else {
                 shows.extend([format!("{source}::{pattern} => {app},\n")]);
-                takes.extend([format!("{app} => {source}::{pattern},\n")]);
+                takes.extend((index == 0).then(|| format!("{app} => {source}::{pattern},\n")));
                 // An app cannot give the fields of a variant.
                 is_argument &= pattern.chars().all(char::is_alphanumeric);
             }

@@ -197,7 +197,7 @@ export class Client {
   }
 
   /**
-   * Creates a group that is encrypted end to end. It fails with the code `noKeys` unless this
+   * Creates a group that is encrypted end to end. It fails with `lacksKeys` unless this
    * device and all accounts have keys.
    */
   createEncryptedGroup(title: string, members: readonly string[] = []): Promise<Conversation> {

@@ -36,6 +36,7 @@ export interface Failure {
   readonly message: string;
   readonly code?: ErrorCode;
   readonly retryAfterMs?: number;
+  readonly lacksKeys?: boolean;
 }
 
 /** The reason why a call failed. */
@@ -45,19 +46,24 @@ export class RoveError extends Error implements Failure {
   readonly code: ErrorCode;
   /** The wait before the next attempt, with the code `rateLimited`. Otherwise 0. */
   readonly retryAfterMs: number;
+  /** True if this device or another account has no keys for encrypted conversations. */
+  readonly lacksKeys?: boolean;
 
-  constructor({ kind, message, code = "none", retryAfterMs = 0 }: Failure) {
+  constructor({ kind, message, code = "none", retryAfterMs = 0, lacksKeys }: Failure) {
     super(message);
     this.kind = kind;
     this.code = code;
     this.retryAfterMs = retryAfterMs;
+    this.lacksKeys = lacksKeys;
   }
 }
 
 /** Converts anything that was thrown to plain data. A value without a kind is a bug. */
 export function toFailure(thrown: unknown): Failure {
-  const { kind = "internal", message = String(thrown), code, retryAfterMs } = Object(thrown) as Partial<Failure>;
-  return { kind, message, code: typeof code === "string" ? code : "none", retryAfterMs: retryAfterMs ?? 0 };
+  const failure = Object(thrown) as Partial<Failure>;
+  const { kind = "internal", message = String(thrown), code, retryAfterMs, lacksKeys } = failure;
+  const keys = lacksKeys ? { lacksKeys } : {};
+  return { kind, message, code: typeof code === "string" ? code : "none", retryAfterMs: retryAfterMs ?? 0, ...keys };
 }
 
 export function damaged(message: string): RoveError {

@@ -118,7 +118,9 @@ async fn a_linked_device_shows_the_history_everywhere() {
     assert_eq!(shown(&open(&phone, left).await).await, ["before she left"]);
     while items.iter().filter_map(TimelineItem::text).ne(["attached", "zebra herd"]) {
         let changes = within_patience("the history in the feed", feed.next()).await.unwrap();
-        changes.into_iter().for_each(|change| change.apply(&mut items));
+        for change in changes {
+            change.apply(&mut items);
+        }
     }
     assert_eq!(items.last().unwrap().reactions, [(alice.account(), "+".to_owned())]);
     assert!(items.iter().all(|item| item.encryption_notice() != Some(EncryptionNotice::BeforeDevice)));
@@ -164,6 +166,17 @@ async fn rove_13_6_2_recovery_applies_later_deletions_and_marks_the_gap() {
     link(&new, &third).await;
     assert_eq!(shown(&open(&third, at_bob.id()).await).await, all);
     assert!(third.recovery_status().await.unwrap().unwrap().is_renewed_here);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recovery_code_never_gets_the_identity_of_a_later_reset() {
+    let world = World::start();
+    let alice = world.keyed("alice").await;
+    let code = alice.create_recovery_code().await.unwrap();
+    alice.reset_encryption().await.unwrap();
+    assert_fails(alice.renew_recovery().await, ErrorKind::Refused, "does not know the recovery code");
+    alice.use_code(&code).await.unwrap();
+    assert_fails(alice.renew_recovery().await, ErrorKind::Refused, "does not know the recovery code");
 }
 
 #[tokio::test(flavor = "multi_thread")]

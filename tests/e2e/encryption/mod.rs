@@ -31,18 +31,18 @@ use rove_tests::{PATIENCE, Server, until, within_patience};
 use tokio::task::block_in_place;
 
 /// A server, and a folder for the stores of devices.
-pub struct World {
+struct World {
     pub server: Server,
     dir: tempfile::TempDir,
 }
 
 impl World {
-    pub fn start() -> Self {
+    fn start() -> Self {
         Self::start_with(&[])
     }
 
     /// Starts the server with these environment variables.
-    pub fn start_with(variables: &[(&str, &str)]) -> Self {
+    fn start_with(variables: &[(&str, &str)]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let home = dir.path().join("node");
         std::fs::create_dir(&home).unwrap();
@@ -53,42 +53,42 @@ impl World {
         Self { server, dir }
     }
 
-    pub fn path(&self, device: &str) -> PathBuf {
+    fn path(&self, device: &str) -> PathBuf {
         self.dir.path().join(device).join("store.db")
     }
 
-    pub fn store(&self, device: &str) -> StoreLocation {
+    fn store(&self, device: &str) -> StoreLocation {
         StoreLocation::File(self.path(device))
     }
 
     /// Signs up an account without keys. Its device has the name of the handle.
-    pub async fn plain(&self, handle: &str) -> Client {
+    async fn plain(&self, handle: &str) -> Client {
         sign_up_with(&self.server, handle, self.store(handle)).await
     }
 
     /// Signs up an account, and turns encryption on.
-    pub async fn keyed(&self, handle: &str) -> Client {
+    async fn keyed(&self, handle: &str) -> Client {
         let client = self.plain(handle).await;
         client.enable_encryption().await.unwrap();
         client
     }
 
     /// Logs in another device, which has no keys.
-    pub async fn log_in(&self, handle: &str, device: &str) -> Client {
+    async fn log_in(&self, handle: &str, device: &str) -> Client {
         Client::log_in(&self.server.address(), handle, PASSWORD, Options::new(self.store(device))).await.unwrap()
     }
 
-    pub async fn reopen(&self, device: &str) -> Client {
+    async fn reopen(&self, device: &str) -> Client {
         rove_tests::people::open(self.store(device)).await
     }
 }
 
-pub async fn open(client: &Client, id: ConversationId) -> Conversation {
+async fn open(client: &Client, id: ConversationId) -> Conversation {
     client.open_conversation(id).await.unwrap()
 }
 
 /// Creates the direct conversation of two accounts with keys, and encrypts it.
-pub async fn encrypted_direct(a: &Client, b: &Client) -> (Conversation, Conversation) {
+async fn encrypted_direct(a: &Client, b: &Client) -> (Conversation, Conversation) {
     let id = a.create_direct(b.handle()).await.unwrap();
     let at_a = open(a, id).await;
     at_a.encrypt().await.unwrap();
@@ -105,7 +105,7 @@ async fn posted_items(conversation: &Conversation) -> Vec<TimelineItem> {
 }
 
 /// Returns the messages of the log, with a word in angle brackets for those without a text.
-pub async fn shown(conversation: &Conversation) -> Vec<String> {
+async fn shown(conversation: &Conversation) -> Vec<String> {
     let line = |item: &TimelineItem| match (item.encryption_notice(), &item.content) {
         (Some(EncryptionNotice::BeforeDevice), _) => Some("<before>".to_owned()),
         (Some(EncryptionNotice::Unreadable { .. }), _) => Some("<unreadable>".to_owned()),
@@ -117,7 +117,7 @@ pub async fn shown(conversation: &Conversation) -> Vec<String> {
 }
 
 /// Waits until [`shown`] returns these lines.
-pub async fn shows(conversation: &Conversation, expected: &[&str]) {
+async fn shows(conversation: &Conversation, expected: &[&str]) {
     let mut updates = conversation.updates();
     let arrived = async {
         while shown(conversation).await != expected {
@@ -129,7 +129,7 @@ pub async fn shows(conversation: &Conversation, expected: &[&str]) {
     assert_eq!(shown(conversation).await, expected, "at {}", conversation.client().handle());
 }
 
-pub async fn notices(conversation: &Conversation) -> Vec<EncryptionNotice> {
+async fn notices(conversation: &Conversation) -> Vec<EncryptionNotice> {
     posted_items(conversation).await.iter().filter_map(TimelineItem::encryption_notice).collect()
 }
 

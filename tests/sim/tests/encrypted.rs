@@ -1,5 +1,6 @@
 //! Simulates encrypted conversations. *Readable* and *closed* must hold, and every planted bug must
 //! be found.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may panic")]
 
 use rove_sim::encrypted::{Batch, Bug, Case, Faults, Options, run};
 

@@ -52,7 +52,7 @@ function EncryptDialog({ chat, account }: { chat: Chat; account: string }) {
 
 /** Waits for a call that needs the keys of some accounts. Its error names those that have none. */
 export async function namingKeyless<T>(call: Promise<T>, accounts: readonly string[]): Promise<T> {
-  const lacksKeys = (error: unknown) => (error as RoveError).code === "noKeys";
+  const lacksKeys = (error: unknown) => (error as RoveError).lacksKeys === true;
   try {
     return await call;
   } catch (error) {

@@ -4,7 +4,7 @@ import { isEnglish, t } from "../ui/language.ts";
 import { toast } from "../ui/notices.tsx";
 
 /** Texts for the user, by the code or the kind of an error. */
-export type Explanations = Partial<Record<ErrorCode | ErrorKind, string>>;
+export type Explanations = Partial<Record<ErrorCode | ErrorKind | "noKeys", string>>;
 
 const GENERAL: Explanations = {
   offline: t("There is no connection. Try again when you are online."),
@@ -31,7 +31,8 @@ const KINDS: Explanations = {
 
 /** Returns a sentence about an error. `special` has the meanings of codes for one call. */
 export function describe(error: unknown, special: Explanations = {}): string {
-  const { code, kind, message, retryAfterMs } = error as RoveError;
+  const { kind, message, retryAfterMs, lacksKeys } = error as RoveError;
+  const code = lacksKeys ? "noKeys" : (error as RoveError).code;
   if (retryAfterMs) {
     return t("Too many attempts. Try again in {duration}.", {
       duration: formatDuration(Math.ceil(retryAfterMs / 1000)),

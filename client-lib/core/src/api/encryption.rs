@@ -19,14 +19,17 @@ impl<S: Shell> Api<S> {
     /// Returns whether this device takes part in encrypted conversations. A device without keys
     /// asks the server whether the account has some.
     pub async fn encryption_status(&self) -> Result<EncryptionStatus, Error> {
-        let (status, me) = self.0.look(|core| (core.encryption_status(), core.account().account));
-        if !IS_BUILT || status != EncryptionStatus::Off {
-            return Ok(status);
-        }
-        match self.identity_of(me).await {
+        let status = self.0.look(Client::encryption_status);
+        if IS_BUILT && status == EncryptionStatus::Off { self.status_without_keys().await } else { Ok(status) }
+    }
+
+    /// Asks the server whether a device without keys is `Off` or `NeedsLink`. It works without the
+    /// feature too, for a shell that loads the encryption on demand.
+    pub async fn status_without_keys(&self) -> Result<EncryptionStatus, Error> {
+        match self.identity_of(self.0.look(|core| core.account().account)).await {
             Ok(Some(_)) => Ok(EncryptionStatus::NeedsLink),
             Err(error) if error.code() != ErrorCode::Unsupported => Err(error),
-            _ => Ok(status),
+            _ => Ok(EncryptionStatus::Off),
         }
     }
 

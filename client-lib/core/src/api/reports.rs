@@ -21,12 +21,11 @@ fn requests(report: &message::Report, copies: Vec<EventCopy>) -> Vec<ReportWith>
     let (mut parts, mut room) = (Vec::<Vec<EventCopy>>::new(), 0);
     for copy in copies {
         let bytes = copy.body.len();
-        match parts.last_mut().filter(|_| bytes <= room) {
-            Some(part) => part.push(copy),
-            None => {
-                parts.push(vec![copy]);
-                room = limits::REPORTED_COPIES;
-            }
+        if let Some(part) = parts.last_mut().filter(|_| bytes <= room) {
+            part.push(copy);
+        } else {
+            parts.push(vec![copy]);
+            room = limits::REPORTED_COPIES;
         }
         room = room.saturating_sub(bytes);
     }

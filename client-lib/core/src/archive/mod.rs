@@ -28,9 +28,9 @@ pub use self::merge::Merged;
 pub(crate) use self::merge::{Later, merge};
 pub use self::stream::{Opener, Sealer};
 pub use self::vault::{ArchiveKey, Contents};
-use crate::client::FeedId;
 use crate::encryption::stored;
 use crate::error::Error;
+use crate::ids::FeedId;
 
 /// What an archive has.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -6,6 +6,7 @@ use rove_protocol::file::FileHash;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::Status;
 use rove_protocol::registry::ErrorCode;
+use rove_protocol::wire::Wire;
 
 use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry};
 use crate::archive::{HistoryProgress, KnownVaults};
@@ -216,7 +217,7 @@ impl Client {
     }
 
     pub(crate) fn known_vaults(&self) -> KnownVaults {
-        self.conversations.keyring().map(Keyring::vaults).unwrap_or_default()
+        self.conversations.keyring().and_then(|keyring| Wire::from_bytes(keyring.vaults())).unwrap_or_default()
     }
 
     /// Returns the open timelines and threads of a conversation.

@@ -14,9 +14,7 @@ use rove_protocol::wire::{Reader, Wire};
 use super::group::Group;
 use super::own::Own;
 use super::{Mls, Pin, RowChange, Rules};
-use crate::archive::KnownVaults;
 use crate::error::Error;
-use crate::store::Change;
 
 const OWN: u8 = FIRST_CORE_KEY;
 const GROUP: u8 = FIRST_CORE_KEY + 1;
@@ -72,7 +70,7 @@ pub(crate) struct Keyring {
     pub(super) own: Option<Own>,
     pub(super) groups: BTreeMap<ConversationId, Group>,
     pub(super) pins: BTreeMap<AccountId, Pin>,
-    vaults: KnownVaults,
+    vaults: Bytes,
     pub(super) changed: BTreeSet<Row>,
     /// Whether the next change must survive a power failure.
     needs_sync: bool,
@@ -91,7 +89,7 @@ impl Keyring {
             own: None,
             groups: BTreeMap::new(),
             pins: BTreeMap::new(),
-            vaults: KnownVaults::default(),
+            vaults: Bytes::new(),
             changed: BTreeSet::new(),
             needs_sync: false,
             written: 0,
@@ -130,12 +128,12 @@ impl Keyring {
         &self.rules
     }
 
-    pub(crate) fn vaults(&self) -> KnownVaults {
-        self.vaults
+    pub(crate) fn vaults(&self) -> &Bytes {
+        &self.vaults
     }
 
-    pub(crate) fn keep_vaults(&mut self, vaults: &KnownVaults) {
-        if std::mem::replace(&mut self.vaults, *vaults) != *vaults {
+    pub(crate) fn keep_vaults(&mut self, vaults: &Bytes) {
+        if std::mem::replace(&mut self.vaults, vaults.clone()) != *vaults {
             self.changed.insert(Row::Vaults);
             self.sync();
         }
@@ -161,14 +159,14 @@ impl Keyring {
         self.stored += 1;
     }
 
-    /// Returns all that has changed since the last call.
-    pub(crate) fn take_change(&mut self) -> Option<Change> {
+    /// Returns all rows that have changed since the last call, and whether they must be durable.
+    pub(crate) fn take_change(&mut self) -> Option<(Vec<RowChange>, bool)> {
         let mut rows = self.mls.take_changes();
         rows.extend(std::mem::take(&mut self.changed).into_iter().map(|row| self.encode(row)));
         let is_durable = std::mem::take(&mut self.needs_sync);
         (is_durable || !rows.is_empty()).then(|| {
             self.written += 1;
-            Change::Keys { rows, is_durable }
+            (rows, is_durable)
         })
     }
 

@@ -1,13 +1,11 @@
-//! The notes about encryption in a timeline. The store has them as events with
-//! [`ContentType::Notice`].
+//! The notes about encryption in a timeline. The store has them as events with the content
+//! type `Notice`.
 
 use bytes::Bytes;
 use rove_protocol::ids::AccountId;
-use rove_protocol::registry::{ContentType, UnavailableReason};
 use rove_protocol::wire::{Reader, Wire};
 
 use super::keyring::Many;
-use crate::timeline::{Content, TimelineItem};
 
 /// The accounts that a text names. It counts the others.
 const NAMED: usize = 5;
@@ -36,16 +34,6 @@ pub enum EncryptionNotice {
 }
 
 impl EncryptionNotice {
-    /// Returns the notice that a content stands for.
-    pub fn of(content: &Content) -> Option<Self> {
-        match content {
-            Content::Unavailable { reason: UnavailableReason::BeforeDevice, .. } => Some(Self::BeforeDevice),
-            Content::Other { content_type: ContentType::Mls, .. } => Some(Self::NotOpened),
-            Content::Other { content_type: ContentType::Notice, body, .. } => Self::decode(body),
-            _ => None,
-        }
-    }
-
     /// Returns the accounts that the notice names.
     pub fn accounts(&self) -> Vec<AccountId> {
         match self {
@@ -86,7 +74,7 @@ impl EncryptionNotice {
         [kind.to_bytes(), Many(first).to_bytes(), Many(second).to_bytes()].concat().into()
     }
 
-    pub(super) fn decode(body: &Bytes) -> Option<Self> {
+    pub(crate) fn decode(body: &Bytes) -> Option<Self> {
         let reader = &mut Reader::new(body.clone());
         let (kind, Many(first), Many(second)) =
             (u16::take(reader).ok()?, Many::take(reader).ok()?, Many::take(reader).ok()?);
@@ -97,13 +85,5 @@ impl EncryptionNotice {
             3 => Some(Self::Keys { entered: first, changed: second }),
             _ => None,
         }
-    }
-}
-
-impl TimelineItem {
-    /// Returns the meaning of an item that is about encryption. Its content is [`Content::Other`]
-    /// or [`Content::Unavailable`].
-    pub fn encryption_notice(&self) -> Option<EncryptionNotice> {
-        EncryptionNotice::of(&self.content)
     }
 }

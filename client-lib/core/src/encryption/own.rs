@@ -174,6 +174,10 @@ impl Keyring {
         if let Wish::Adopt(shared) = wish {
             self.adopt_pins(&shared.pins);
         }
+        if present.is_some_and(|(old, _)| old != identity) {
+            // A thief may have the key of the old recovery code, so it gets no new identity.
+            self.keep_vaults(&Bytes::new());
+        }
         if self.own.as_ref().is_none_or(|own| own.identity != identity.0 || own.is_replaced) {
             self.new_leaf(writer, new[1]);
             let own = self.own.get_or_insert_default();

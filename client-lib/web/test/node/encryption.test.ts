@@ -95,7 +95,7 @@ test("a new device reads nothing until a code gives it the keys and the history"
   const chat = await laptop.conversation(group.id);
   const closed = await first(chat.timeline(), (items) => items.at(-1)?.notice?.kind === "notOpened");
   assert.deepEqual([closed.at(-1)!.kind, closed.at(-1)!.summary], ["unknown", "Encrypted message"]);
-  await assert.rejects(say(chat, "without keys"), { code: "noKeys", message: /no keys/ });
+  await assert.rejects(say(chat, "without keys"), { code: "forbidden", lacksKeys: true, message: /no keys/ });
   await assert.rejects(laptop.useCode("no code"), { kind: "invalidInput" });
 
   const code = await phone.createLinkCode();

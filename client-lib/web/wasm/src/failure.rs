@@ -23,7 +23,10 @@ impl Failure {
             Some(unsupported) if message == unsupported => (ErrorCode::NoKeys, NO_KEYS.to_owned()),
             _ => (code, message),
         };
-        Self(Rc::new(record! { "kind": kind, "code": code, "message": message, "retryAfterMs": retry_after_ms }))
+        let lacks_keys = (code == ErrorCode::NoKeys).then_some(Value::Boolean(true));
+        Self(Rc::new(record! {
+            "kind": kind, "code": code, "message": message, "retryAfterMs": retry_after_ms, "lacksKeys": lacks_keys,
+        }))
     }
 
     pub(crate) fn argument(name: &str) -> Self {

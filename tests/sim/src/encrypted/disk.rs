@@ -53,7 +53,7 @@ impl Rows {
             }
             Change::Expires { conversation, seq, at_ms } => _ = self.expiring.insert((at_ms, conversation, seq)),
             Change::Expired { conversation, seq } => {
-                self.expiring.retain(|(_, of, at)| (*of, *at) != (conversation, seq))
+                self.expiring.retain(|(_, of, at)| (*of, *at) != (conversation, seq));
             }
             Change::Forget(id) => self.remove(id, Seq(0), END),
             Change::Remove { conversation, .. } if bug == Some(Bug::TextsForgotten) => {

@@ -1,6 +1,6 @@
 //! What the users do with their devices.
 
-use rove_client_core::client::{Command, Conversation, ItemChange};
+use rove_client_core::client::{Client, Command, Conversation, ItemChange};
 use rove_client_core::consent::Standing;
 use rove_client_core::encryption::{EncryptionStatus, KeysCommand};
 use rove_client_core::outbox::Draft;
@@ -160,7 +160,7 @@ impl World {
 
     /// Accepts requests and invitations, and ends blocks.
     pub(super) fn answer_requests(&mut self, at: usize) -> Checked {
-        let all = self.devices[at].core().into_iter().flat_map(|core| core.conversations());
+        let all = self.devices[at].core().into_iter().flat_map(Client::conversations);
         for (conversation, standing) in all.map(|conv| (conv.row.id, conv.row.standing)).collect::<Vec<_>>() {
             match standing {
                 Standing::Request(_) => {

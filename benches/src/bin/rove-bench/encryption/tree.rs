@@ -45,8 +45,11 @@ fn timed<T>(
 ) -> Result<(T, f64, usize), MlsError> {
     let started = Instant::now();
     let result = work(mls)?;
-    let written =
-        mls.take_changes().iter().map(|(key, value)| key.len() + value.as_ref().map_or(0, |value| value.len())).sum();
+    let written = mls
+        .take_changes()
+        .iter()
+        .map(|(key, value)| key.len() + value.as_ref().map_or(0, rove_client::Bytes::len))
+        .sum();
     Ok((result, milliseconds(started.elapsed()), written))
 }
 

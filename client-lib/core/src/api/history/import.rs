@@ -123,7 +123,9 @@ impl<S: Shell> Api<S> {
             let held = self.held(id).filter(|held| held.epoch == target.epoch).ok_or_else(changed)?;
             while target.later.checked < held.cursor {
                 let page = self.events_after(id, target.later.checked, CHUNK_EVENTS as usize).await?;
-                page.iter().for_each(|stored| target.later.event(&stored.event));
+                for stored in &page {
+                    target.later.event(&stored.event);
+                }
                 if page.is_empty() {
                     target.later.checked = held.cursor;
                 }

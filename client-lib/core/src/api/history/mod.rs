@@ -300,9 +300,11 @@ impl<S: Shell> Api<S> {
                 Err(error) if error.code() == ErrorCode::NotFound && tries < TRIES => continue,
                 imported => imported?,
             }
-            // Only a device with the whole history may replace the recovery archive.
-            self.keep(|vaults| (vaults.importing, vaults.recovery) = (None, contents.recovery.or(vaults.recovery)))
-                .await?;
+            // Only a device with the whole history may replace the recovery archive. A code from
+            // before a reset must not get the new identity.
+            let is_current = self.shared().is_ok_and(|own| own.identity == contents.shared.identity);
+            let recovery = contents.recovery.filter(|_| is_current);
+            self.keep(|vaults| (vaults.importing, vaults.recovery) = (None, recovery.or(vaults.recovery))).await?;
             if !vault.is_lasting {
                 // The vault expires by itself if this fails.
                 _ = self.mark(Some(key.id), VaultStage::Ended).await;

@@ -15,14 +15,11 @@ use crate::error::Error;
 use crate::feed::list::List;
 use crate::feed::timeline::{End, LINES, Loading, Page, Timeline};
 use crate::feed::{Change, Feed};
+pub use crate::ids::FeedId;
 use crate::preference::{Flag, Preference};
 use crate::settings::notes_id;
 use crate::timeline::{self, ItemId, TimelineItem, UnavailableRange};
 use crate::types::{ConversationSummary, NotifyPreference, Person};
-
-/// The id of a feed. The shell uses each number once.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct FeedId(pub u64);
 
 /// Selects the conversations of a list. The first four leave out requests, and declined, blocked
 /// and archived conversations.

@@ -9,6 +9,7 @@ use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, LineExte
 use rove_protocol::session::client as machines;
 
 use super::Conversations;
+use super::encryption::WITH_ENCRYPTION;
 use crate::client::io::{Io, Kind};
 use crate::client::{Action, StreamId};
 use crate::consent::Standing;
@@ -122,13 +123,13 @@ impl Conversations {
         let standing = details.standing.map_or(Standing::Normal, Standing::from_line);
         self.set_standing(io, id, standing);
         let mut settings = details.settings.clone().unwrap_or_default();
-        let has_moved = self.set_encrypted(id, settings.is_encrypted());
-        if has_moved {
+        // An older server stores any value of this setting, without an effect.
+        let is_known = self.session.as_ref().is_some_and(|session| session.minor >= WITH_ENCRYPTION);
+        if self.set_encrypted(id, is_known && settings.is_encrypted()) {
             self.reopen(io, id);
         }
-        if self.conv(id).is_encrypted() {
-            settings.set(Setting::Encrypted.to(&true));
-        }
+        let encrypted = Setting::Encrypted;
+        settings.set(if self.conv(id).is_encrypted() { encrypted.to(&true) } else { encrypted.to_default() });
         let row = &mut self.conv(id).row;
         if matches!(standing, Standing::Request(_) | Standing::Asked) && line.role == Role::None {
             // An invitation has no event that gives it a place in the list.

@@ -153,7 +153,9 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (Method::GetKeys | Method::GetVault | Method::PutVault | Method::MarkVault, ErrorCode::Unsupported) => {
             "this server has no end-to-end encryption"
         }
-        (Method::PutVault | Method::PutArchive, ErrorCode::Gap) => "another device does the same, or the code has ended",
+        (Method::PutVault | Method::PutArchive, ErrorCode::Gap) => {
+            "another device does the same, or the code has ended"
+        }
         (Method::PutVault | Method::MarkVault | Method::GetArchive, ErrorCode::NotFound) => {
             "the code has ended, or was replaced"
         }

@@ -171,9 +171,6 @@ impl Conversations {
             }
             self.send_posts(io, id);
         }
-        if self.subscriptions.reselect {
-            io.wake_at(now_ms);
-        }
     }
 
     fn reselect(&mut self, io: &mut Io) {

@@ -3,7 +3,6 @@
 use rove_protocol::limits;
 
 use super::*;
-use crate::store::Change;
 
 /// Returns a roster for which the last commit was made.
 fn roster(of: &[&Device]) -> Roster {
@@ -12,7 +11,7 @@ fn roster(of: &[&Device]) -> Roster {
 
 /// Stores the first change of a device, which has to be durable. Returns its rows.
 fn store(device: &mut Device) -> Vec<(Bytes, Bytes)> {
-    let Some(Change::Keys { rows, is_durable: true }) = device.keyring.take_change() else { panic!() };
+    let Some((rows, true)) = device.keyring.take_change() else { panic!() };
     device.keyring.change_stored();
     rows.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
 }

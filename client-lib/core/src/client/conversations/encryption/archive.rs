@@ -6,6 +6,7 @@ use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::Event;
 use rove_protocol::registry::EventKind;
+use rove_protocol::wire::Wire as _;
 
 use super::super::{Conversations, FeedId, Query};
 use crate::archive::{HistoryCommand, HistoryProgress, Merged};
@@ -56,7 +57,7 @@ impl Conversations {
         };
         match command {
             HistoryCommand::Keep(vaults) => {
-                keyring.keep_vaults(&vaults);
+                keyring.keep_vaults(&vaults.to_bytes());
                 io.done_when_stored(call, Answer::Done);
             }
             HistoryCommand::Begin(step) => {

@@ -146,7 +146,9 @@ impl Conversations {
         for (call, ..) in calls.extract_if(.., |(_, deadline_ms, _)| *deadline_ms <= now_ms) {
             io.done(call, Err(Error::Timeout("turning on encryption")));
         }
-        calls.iter().for_each(|(_, deadline_ms, _)| io.wake_at(*deadline_ms));
+        for (_, deadline_ms, _) in calls {
+            io.wake_at(*deadline_ms);
+        }
         let Some(minor) = self.session.as_ref().map(|session| session.minor) else { return };
         if minor < WITH_ENCRYPTION {
             return self.end_keys_calls(io, &Err(refusal(ErrorCode::Unsupported)));

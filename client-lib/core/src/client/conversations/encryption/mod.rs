@@ -28,6 +28,7 @@ use crate::client::io::Io;
 use crate::consent::Standing;
 use crate::encryption::{EncryptionStatus, IS_BUILT, Keyring};
 use crate::outbox::Privacy;
+use crate::store::Change;
 
 /// The first minor version of the protocol with encryption.
 pub(super) const WITH_ENCRYPTION: u16 = 3;
@@ -172,9 +173,9 @@ impl Conversations {
     /// Adds the changed keys to the transaction that begins next.
     pub(crate) fn store_keys(&mut self, io: &mut Io) {
         if !io.is_in_transaction()
-            && let Some(change) = self.encryption.keyring_mut().and_then(Keyring::take_change)
+            && let Some((rows, is_durable)) = self.encryption.keyring_mut().and_then(Keyring::take_change)
         {
-            io.write(change);
+            io.write(Change::Keys { rows, is_durable });
         }
     }
 

@@ -41,13 +41,12 @@ impl Conversations {
     /// Returns the event that the store gets for the one after the cursor. `None` if that has to
     /// wait for a fetch.
     pub(in super::super) fn open_event(&mut self, io: &mut Io, id: ConversationId, event: Event) -> Option<Event> {
-        let switches = || event.extensions.changed_settings().is_some_and(|changed| changed.is_encrypted());
-        if event.kind == EventKind::Commit || (event.kind == EventKind::SettingsChanged && switches()) {
+        if event.kind == EventKind::Commit {
             self.conv(id).row.settings.set(Setting::Encrypted.to(&true));
             self.set_encrypted(id, true);
         }
         if !self.opens(id) {
-            return Some(unopened(event, false));
+            return Some(self.without_keys(id, event));
         }
         let (me, now_ms) = (self.me.account, self.expiry_time_ms(io));
         let is_own = event.author == me && event.content_type == ContentType::Mls;
@@ -82,6 +81,9 @@ impl Conversations {
 
     /// Returns an event from outside of the device's range, as it may be shown.
     pub(in super::super) fn without_keys(&self, id: ConversationId, event: Event) -> Event {
+        if !self.all.get(&id).is_some_and(|conv| conv.is_encrypted()) {
+            return event;
+        }
         let forbids_plain = self.keyring().is_some_and(|keyring| keyring.forbids_plain(id, event.seq));
         unopened(event, forbids_plain)
     }
@@ -123,7 +125,7 @@ impl Conversations {
             Goal::Start => self.ask_for(job, Method::FindWelcome, &FindWelcome::new(id)),
             Goal::Commits(until) => self.ask_for(job, Method::FetchCommit, &FetchCommit::new(id, after, until, offset)),
             Goal::Epoch(_) => {
-                self.ask_for(job, Method::FetchCommit, &FetchCommit::new(id, after, Seq(u64::MAX), offset))
+                self.ask_for(job, Method::FetchCommit, &FetchCommit::new(id, after, Seq(u64::MAX), offset));
             }
         }
         self.encryption.fetches.insert(id, fetch);

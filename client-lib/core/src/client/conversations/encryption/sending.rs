@@ -257,7 +257,7 @@ impl Conversations {
             // The event of the commit ends this rest.
             Step::Sending(1) => _ = self.set_step(io, id, Step::Resting(io.now_ms() + REFUSED_MS)),
             Step::Sending(parts) => {
-                _ = self.encryption.works.insert(id, Work { number, step: Step::Sending(parts - 1) })
+                self.encryption.works.insert(id, Work { number, step: Step::Sending(parts - 1) });
             }
             Step::Switching | Step::Reading(_) | Step::Storing | Step::Resting(_) => {}
         }
