@@ -260,9 +260,12 @@ impl World {
     /// Reacts to a message on the device, or edits or deletes an own one.
     fn change_message(&mut self, at: usize, id: ConversationId) -> Checked {
         let Device { actor, disk, .. } = &self.devices[at];
+        // An app reads after the writes, so it never sees events that the core has already removed.
+        let epoch = self.devices[at].core().and_then(|core| core.conversation(id)).map(|conv| conv.row.held.epoch);
+        let is_current = disk.written.conversations.get(&id).map(|row| row.held.epoch) == epoch;
         let events = (1..=disk.written.cursor(id).0).filter_map(|seq| disk.written.event(id, Seq(seq)));
         let messages: Vec<_> = events
-            .filter(|event| event.kind == EventKind::Message && event.content_type == ContentType::Text)
+            .filter(|event| is_current && event.kind == EventKind::Message && event.content_type == ContentType::Text)
             .map(|event| (event.seq, event.author == actor.account))
             .collect();
         let Some((seq, is_own)) = self.rng.pick(&messages) else { return Ok(()) };
