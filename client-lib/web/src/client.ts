@@ -562,8 +562,8 @@ export class Client {
   }
 
   /**
-   * Creates the account's keys for end-to-end encryption, unless this device has them. It fails
-   * with the code `noKeys` if another device has created them: see `useCode`.
+   * Creates the account's keys for end-to-end encryption, unless this device has them. It is
+   * refused if another device has created them: see `useCode`.
    */
   async enableEncryption(): Promise<void> {
     return this.#caller.call("enableEncryption", {});

@@ -336,8 +336,8 @@ export class Conversation {
   }
 
   /**
-   * Encrypts a direct conversation end to end, from now on and for ever. It fails with
-   * `lacksKeys` unless both accounts have called `Client.enableEncryption`.
+   * Encrypts a direct conversation end to end, from now on and for ever. It is refused unless both
+   * accounts have called `Client.enableEncryption`.
    */
   async encrypt(): Promise<void> {
     return this.#caller.call("encrypt", { conversation: this.#openId() });

@@ -721,12 +721,8 @@ export interface SearchResults {
  * - `fileMissing`: The server does not have a file of the message.
  * - `outboxFull`: Too many messages are waiting to be sent.
  * - `unknown`: A code that this version does not know.
- * - `wrongEpoch`: The keys of an encrypted conversation have changed. The client sends the message
- *   again.
- * - `noKeys`: This device or another account has no keys for encrypted conversations.
- * - `keysChanged`: Another device has replaced the keys of the account.
  */
-export type ErrorCode = "none" | "internal" | "malformed" | "notCanonical" | "frameTooLarge" | "frameUnexpected" | "unknownFrame" | "criticalExtension" | "unknownStreamType" | "limitExceeded" | "timeout" | "unauthenticated" | "revoked" | "replaced" | "goingAway" | "unsupported" | "invalidArgument" | "notFound" | "forbidden" | "nameTaken" | "busy" | "unavailable" | "behind" | "gap" | "postNoReused" | "bodyTooLarge" | "tooManyMembers" | "logReplaced" | "cancelled" | "rateLimited" | "writerTaken" | "fileMissing" | "outboxFull" | "unknown" | "wrongEpoch" | "noKeys" | "keysChanged";
+export type ErrorCode = "none" | "internal" | "malformed" | "notCanonical" | "frameTooLarge" | "frameUnexpected" | "unknownFrame" | "criticalExtension" | "unknownStreamType" | "limitExceeded" | "timeout" | "unauthenticated" | "revoked" | "replaced" | "goingAway" | "unsupported" | "invalidArgument" | "notFound" | "forbidden" | "nameTaken" | "busy" | "unavailable" | "behind" | "gap" | "postNoReused" | "bodyTooLarge" | "tooManyMembers" | "logReplaced" | "cancelled" | "rateLimited" | "writerTaken" | "fileMissing" | "outboxFull" | "unknown";
 
 /** The conditions of a join link. */
 export interface LinkOptions {

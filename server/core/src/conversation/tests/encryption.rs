@@ -140,7 +140,7 @@ fn the_roster_rises_with_members_and_their_leaves_and_stops_posts() {
         (|world, id| _ = world.run(asking(change_command(alice(), id, &[(carol(), Role::Member)]), carol())), false),
         (
             |world, conversation| {
-                _ = world.run(ConversationCommand::Answer { actor: carol(), conversation, accept: true })
+                _ = world.run(ConversationCommand::Answer { actor: carol(), conversation, accept: true });
             },
             true,
         ),
@@ -149,7 +149,7 @@ fn the_roster_rises_with_members_and_their_leaves_and_stops_posts() {
         (|world, id| _ = world.change(carol(), id, &[(carol(), Role::None)]), true),
         (
             |world, conversation| {
-                _ = world.run(ConversationCommand::EraseMember { conversation, account: bob().account, heir: None })
+                _ = world.run(ConversationCommand::EraseMember { conversation, account: bob().account, heir: None });
             },
             true,
         ),
