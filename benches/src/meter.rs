@@ -88,14 +88,19 @@ mod tests {
     #[test]
     fn a_meter_counts_cpu_time_from_start_to_stop() {
         let pid = std::process::id();
+        let outside = Instant::now();
         let meter = Meter::start(&[pid]).unwrap();
+        let inside = Instant::now();
         // Uses some CPU time, for as long as this takes on a busy machine.
         let before = cpu(pid).unwrap();
         while cpu(pid).unwrap().saturating_sub(before) < Duration::from_millis(30) {
             std::hint::spin_loop();
         }
+        // CPU time says nothing about elapsed time: it counts all threads, in whole ticks.
+        let inside = inside.elapsed();
         let usage = meter.stop().unwrap();
-        assert!(usage.cpu >= Duration::from_millis(30) && usage.elapsed >= Duration::from_millis(10));
+        assert!(usage.cpu >= Duration::from_millis(30), "{usage:?}");
+        assert!((inside..=outside.elapsed()).contains(&usage.elapsed), "{usage:?}");
         assert!(usage.resident > 0);
         assert!((usage.cpu_per_100k(100_000) - usage.cpu.as_secs_f64()).abs() < 1e-9);
         assert!(usage.cpu_per_100k(0).abs() < f64::EPSILON);
