@@ -3,12 +3,13 @@
 //! Apps call the library from threads without a Rust runtime. So the work runs in tasks of the
 //! library's own runtime, and the caller's future only waits for the result.
 
+use std::any::Any;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use futures::{FutureExt as _, TryFutureExt as _};
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
@@ -103,7 +104,27 @@ pub(crate) fn handle() -> Result<Handle, RoveError> {
     }
 }
 
-async fn result<T>(task: &mut JoinHandle<Result<T, RoveError>>) -> Result<T, RoveError> {
+/// The result of a call, without its type. Tokio has several kilobytes of code for each type of
+/// task, so all calls share one.
+type Erased = Result<Box<dyn Any + Send>, RoveError>;
+type Work = BoxFuture<'static, Erased>;
+
+fn erase<T: Send + 'static, E>(result: Result<T, E>) -> Erased
+where
+    RoveError: From<E>,
+{
+    Ok(Box::new(result?))
+}
+
+fn restore<T: 'static>(result: Erased) -> Result<T, RoveError> {
+    result?.downcast().map(|value| *value).map_err(|_| bug())
+}
+
+fn bug() -> RoveError {
+    RoveError::internal("a bug of the library: see its log".to_owned())
+}
+
+async fn result(task: &mut JoinHandle<Erased>) -> Erased {
     match task.await {
         Ok(result) => result,
         Err(error) if error.is_panic() => Err(RoveError::internal(format!("a bug of the library: {error}"))),
@@ -121,37 +142,40 @@ where
     E: Send + 'static,
     RoveError: From<E>,
 {
-    run_boxed(work.map_err(RoveError::from).boxed())
+    run_erased(work.map(erase).boxed()).map(restore)
 }
 
-/// Tokio has several kilobytes of code for each type of task. The box makes that one type for each
-/// result, and not for each call.
-async fn run_boxed<T: Send + 'static>(work: BoxFuture<'static, Result<T, RoveError>>) -> Result<T, RoveError> {
-    let handle = handle()?;
-    let mut work = AssertUnwindSafe(work).catch_unwind();
-    let begun = {
-        let _runtime = handle.enter();
-        (&mut work).now_or_never()
-    };
-    let panicked = |_| RoveError::internal("a bug of the library: see its log".to_owned());
-    match begun {
-        Some(done) => done.map_err(panicked)?,
-        None => result(&mut handle.spawn(async move { work.await.map_err(panicked)? })).await,
-    }
+#[inline(never)]
+fn run_erased(work: Work) -> Work {
+    Box::pin(async move {
+        let handle = handle()?;
+        let mut work = AssertUnwindSafe(work).catch_unwind().map(|done| done.map_err(|_| bug())?);
+        let begun = {
+            let _runtime = handle.enter();
+            (&mut work).now_or_never()
+        };
+        match begun {
+            Some(done) => done,
+            None => result(&mut handle.spawn(work)).await,
+        }
+    })
 }
 
 /// Runs a future that is cancelled when the app cancels the call.
-pub(crate) async fn wait<T>(work: impl Future<Output = Result<T, RoveError>> + Send + 'static) -> Result<T, RoveError>
-where
-    T: Send + 'static,
-{
-    let mut waiting = Waiting(handle()?.spawn(work.boxed()));
-    result(&mut waiting.0).await
+pub(crate) fn wait<T: Send + 'static>(
+    work: impl Future<Output = Result<T, RoveError>> + Send + 'static,
+) -> impl Future<Output = Result<T, RoveError>> {
+    wait_erased(work.map(erase::<T, RoveError>).boxed()).map(restore)
 }
 
-struct Waiting<T>(JoinHandle<T>);
+#[inline(never)]
+fn wait_erased(work: Work) -> Work {
+    Box::pin(async move { result(&mut Waiting(handle()?.spawn(work)).0).await })
+}
 
-impl<T> Drop for Waiting<T> {
+struct Waiting(JoinHandle<Erased>);
+
+impl Drop for Waiting {
     fn drop(&mut self) {
         self.0.abort();
     }

@@ -5,30 +5,21 @@
 
 use std::path::Path;
 
-use rove_client_core::encryption::{Mls, open_ahead};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use rove_client_core::encryption::open_ahead;
 use rove_client_core::search::shown;
 use rove_protocol::ids::{AccountId, ConversationId};
-use rove_protocol::message::Event;
+use rove_protocol::message::{Body as _, Event};
 use tokio::time::{Instant, timeout_at};
 
-use super::NotifiedMessage;
+use super::{Notification, NotificationAccess, NotifiedMessage, Push, fetch};
 use crate::Error;
 use crate::files::blocking;
 use crate::store::Peek;
 
 /// Limit of characters that are shown of a text, as at the server.
 const TEXT: usize = 200;
-
-#[cfg(feature = "encryption")]
-#[allow(clippy::unnecessary_wraps, reason = "the same signature as without the feature")]
-fn mls() -> Option<Box<dyn Mls>> {
-    Some(Box::new(rove_mls::OpenMls::new()))
-}
-
-#[cfg(not(feature = "encryption"))]
-fn mls() -> Option<Box<dyn Mls>> {
-    None
-}
 
 /// Returns `None` if the work fails or is late. The notification then shows only the authors.
 async fn in_time<T: Send + 'static>(
@@ -40,23 +31,31 @@ async fn in_time<T: Send + 'static>(
 }
 
 /// Reads the store. Returns `None` unless the conversation is encrypted.
-pub(super) async fn peek(store: Option<&Path>, id: ConversationId, end: Instant) -> Option<Peek> {
-    let store = store.filter(|_| cfg!(feature = "encryption"))?.to_owned();
+async fn peek(store: Option<&Path>, id: ConversationId, end: Instant) -> Option<Peek> {
+    let store = store?.to_owned();
     in_time(end, move || Peek::read(&store, id)).await?
+}
+
+/// Returns the notification with the texts that the device can open. The server must answer before
+/// `answer_end`.
+pub(super) async fn read(access: &NotificationAccess, push: Push, answer_end: Instant, end: Instant) -> Notification {
+    let id = push.conversation;
+    let peek = peek(access.store.as_deref(), id, answer_end).await;
+    let (mut notification, ahead) = fetch(access, push, peek.as_ref().map(|peek| peek.cursor), answer_end).await;
+    if let Some(peek) = peek {
+        let decode = |event| Event::decode_body(URL_SAFE_NO_PAD.decode(event).ok()?.into()).ok();
+        open(peek, id, ahead.iter().map_while(decode).collect(), &mut notification.messages, end).await;
+    }
+    notification
 }
 
 /// Replaces the texts of `messages` with those that the device can read. `ahead` are the server's
 /// events after the cursor.
-pub(super) async fn open(
-    peek: Peek,
-    id: ConversationId,
-    ahead: Vec<Event>,
-    messages: &mut [NotifiedMessage],
-    end: Instant,
-) {
+async fn open(peek: Peek, id: ConversationId, ahead: Vec<Event>, messages: &mut [NotifiedMessage], end: Instant) {
     let Peek { me, cursor, mut events, keys } = peek;
     let is_next = ahead.first().is_some_and(|first| first.seq > cursor) && ahead.is_sorted_by(|a, b| a.seq < b.seq);
-    if let Some(mls) = mls().filter(|_| is_next) {
+    if is_next {
+        let mls = Box::new(rove_mls::OpenMls::new());
         events.extend(in_time(end, move || open_ahead(mls, keys, me, id, ahead)).await.unwrap_or_default());
     }
     for message in messages {

@@ -11,6 +11,7 @@
 //! 4. removes the messages that were shown before.
 
 mod access;
+#[cfg(feature = "encryption")]
 mod encrypted;
 mod push;
 mod shown;
@@ -18,10 +19,7 @@ mod shown;
 use std::path::Path;
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::ConversationKind;
 use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
@@ -115,23 +113,11 @@ pub async fn read_notification(
     let push = Push::try_from(payload)
         .map_err(|error| Error::InvalidArgument(format!("the payload is not a push of Rove: {error}")))?;
     let rest = deadline / REST;
-    let (id, end) = (push.conversation, Instant::now() + deadline.saturating_sub(rest).min(LONGEST));
-    let peek = encrypted::peek(access.store.as_deref(), id, end).await;
-    let answer = timeout_at(end, ask(access, &push, peek.as_ref().map(|peek| peek.cursor))).await;
-    let mut ahead = Vec::new();
-    let mut notification = match answer.unwrap_or(Err(Error::Timeout("a notification"))) {
-        Ok(answer) => {
-            ahead = answer.events();
-            answer.into_notification(&push)
-        }
-        Err(error) => {
-            tracing::debug!(%error, "the notification contains only the data of the push");
-            push.into_notification()
-        }
-    };
-    if let Some(peek) = peek {
-        encrypted::open(peek, id, ahead, &mut notification.messages, end + rest.min(LONGEST)).await;
-    }
+    let end = Instant::now() + deadline.saturating_sub(rest).min(LONGEST);
+    #[cfg(feature = "encryption")]
+    let mut notification = encrypted::read(access, push, end, end + rest.min(LONGEST)).await;
+    #[cfg(not(feature = "encryption"))]
+    let (mut notification, _) = fetch(access, push, None, end).await;
     match Shown::open(dir, rest).await {
         Ok(mut shown) => shown.take_new(notification.conversation, &mut notification.messages),
         // Showing a message twice is better than not showing it.
@@ -170,7 +156,26 @@ struct AnsweredMessage {
     time_ms: u64,
 }
 
-/// With `cursor`, also asks for the encrypted events after it.
+/// Returns the notification as the server shows it, or else as the push does. With `cursor`, also
+/// returns the encrypted events after it, in base64url.
+async fn fetch(
+    access: &NotificationAccess,
+    push: Push,
+    cursor: Option<Seq>,
+    end: Instant,
+) -> (Notification, Vec<String>) {
+    match timeout_at(end, ask(access, &push, cursor)).await.unwrap_or(Err(Error::Timeout("a notification"))) {
+        Ok(mut answer) => {
+            let events = std::mem::take(&mut answer.events);
+            (answer.into_notification(&push), events)
+        }
+        Err(error) => {
+            tracing::debug!(%error, "the notification contains only the data of the push");
+            (push.into_notification(), Vec::new())
+        }
+    }
+}
+
 async fn ask(access: &NotificationAccess, push: &Push, cursor: Option<Seq>) -> Result<Answer, Error> {
     let network = Network::small(&access.server.trust)?;
     let (id, after) = (push.conversation, cursor.map(|cursor| format!("&after={cursor}")).unwrap_or_default());
@@ -181,11 +186,6 @@ async fn ask(access: &NotificationAccess, push: &Push, cursor: Option<Seq>) -> R
 }
 
 impl Answer {
-    fn events(&self) -> Vec<Event> {
-        let decode = |event| Event::decode_body(URL_SAFE_NO_PAD.decode(event).ok()?.into()).ok();
-        self.events.iter().map_while(decode).collect()
-    }
-
     fn into_notification(self, push: &Push) -> Notification {
         let message = |message: AnsweredMessage| NotifiedMessage {
             seq: Seq(message.seq),

@@ -23,6 +23,7 @@ pub use secrets::SecretStore;
 use secrets::Secrets;
 pub(crate) use secrets::failed as secrets_failed;
 pub(crate) use sidecar::open_private;
+#[cfg(feature = "encryption")]
 pub(crate) use sqlite::Peek;
 
 /// The place of a client's store.

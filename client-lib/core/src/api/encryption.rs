@@ -5,6 +5,7 @@ use rove_protocol::message::{AccountKeys, ChangeSettings, GetKeys};
 use rove_protocol::registry::{ErrorCode, Method, Setting};
 
 use super::conversations::{created, group_request};
+use super::opened::if_built;
 use super::reply::response;
 use super::{Api, Reply, Shell, request};
 use crate::client::{Client, Command};
@@ -73,13 +74,13 @@ impl<S: Shell> Api<S> {
 
     /// Returns the number that this user and another one compare.
     pub async fn safety_number(&self, account: AccountId) -> Result<SafetyNumber, Error> {
-        Ok(self.load_safety_number(account).await?.0)
+        Ok(if_built(|| self.load_safety_number(account)).await?.0)
     }
 
     /// Marks an account as verified, if these are the digits of its safety number. Other characters
     /// than digits are ignored.
     pub async fn verify_identity(&self, account: AccountId, digits: &str) -> Result<(), Error> {
-        let (number, identity) = self.load_safety_number(account).await?;
+        let (number, identity) = if_built(|| self.load_safety_number(account)).await?;
         if !number.digits.bytes().filter(u8::is_ascii_digit).eq(digits.bytes().filter(u8::is_ascii_digit)) {
             return Err(Error::InvalidArgument(
                 "these are not the 60 digits of the safety number; if you typed them correctly, somebody else may \
@@ -105,9 +106,6 @@ impl<S: Shell> Api<S> {
     }
 
     async fn load_safety_number(&self, account: AccountId) -> Result<(SafetyNumber, PublicKey), Error> {
-        if !IS_BUILT {
-            EncryptionStatus::Unsupported.check()?;
-        }
         self.needs_keys()?;
         if account == self.0.look(|core| core.account().account) {
             return Err(Error::InvalidArgument("a safety number belongs to two accounts: name the other".to_owned()));

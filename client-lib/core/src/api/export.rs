@@ -8,7 +8,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::ContentType;
 use serde::{Deserialize, Serialize};
 
-use super::opened::is_opened;
+use super::opened::{if_built, is_opened};
 use super::reply::only;
 use super::{Api, Shell};
 use crate::client::{Answer, Command};
@@ -85,7 +85,7 @@ impl<S: Shell> Api<S> {
         let export = Command::Export(after.map(str::to_owned));
         let mut page = self.ask(Ok(export), only!(Answer::Exported(page) => page)).await?;
         if IS_BUILT {
-            page.lines = self.with_texts(&page.lines).await?;
+            page.lines = if_built(|| self.with_texts(&page.lines)).await?;
         }
         Ok(page)
     }

@@ -7,6 +7,7 @@ use rove_protocol::registry::ContentType;
 use super::{Api, Shell};
 use crate::client::{Client, Conversation};
 use crate::encryption::{IS_BUILT, needs_seal};
+use crate::error::Error;
 
 /// How long a call waits for a device that is behind and does not advance: enough for a change of
 /// the node.
@@ -23,6 +24,22 @@ pub(super) fn is_opened(event: &Event) -> bool {
 /// Returns whether the device reads its encrypted conversations to their ends by itself.
 pub(super) fn is_reading(core: &Client) -> bool {
     IS_BUILT && core.encryption_status().obstacle().is_none() && !core.is_closed()
+}
+
+/// Runs a call that needs the feature `encryption`.
+///
+/// A check of [`IS_BUILT`] does not remove the code after an `await`: the compiler cannot tell that
+/// the function is never resumed there. It removes a closure that is never called.
+#[cfg(feature = "encryption")]
+pub(super) fn if_built<T, F: Future<Output = Result<T, Error>>>(call: impl FnOnce() -> F) -> F {
+    call()
+}
+
+#[cfg(not(feature = "encryption"))]
+pub(super) fn if_built<T, F: Future<Output = Result<T, Error>>>(
+    _call: impl FnOnce() -> F,
+) -> std::future::Ready<Result<T, Error>> {
+    std::future::ready(Err(crate::encryption::unsupported()))
 }
 
 impl<S: Shell> Api<S> {

@@ -6,7 +6,7 @@ use rove_protocol::message::{self, EventCopy, EventRef, ReportWith};
 use rove_protocol::registry::Method;
 use rove_protocol::wire::List;
 
-use super::opened::is_opened;
+use super::opened::{if_built, is_opened};
 use super::{Api, Shell, request};
 use crate::consent::Report;
 use crate::error::Error;
@@ -45,16 +45,19 @@ impl<S: Shell> Api<S> {
     /// named messages, also of encrypted ones.
     pub async fn report(&self, report: Report) -> Result<(), Error> {
         let report = message::Report::try_from(report)?;
-        if self.is_encrypted(report.conversation) {
-            let copies = self.copies(report.conversation, &report.events).await?;
-            if !copies.is_empty() {
-                for with in requests(&report, copies) {
-                    self.change(Ok(request(Method::ReportWith, &with))).await?;
-                }
-                return Ok(());
-            }
+        if self.is_encrypted(report.conversation) && if_built(|| self.report_copies(&report)).await? {
+            return Ok(());
         }
         self.change(Ok(request(Method::Report, &report))).await
+    }
+
+    /// Reports with the copies of this device. Returns false, and sends nothing, if it has none.
+    async fn report_copies(&self, report: &message::Report) -> Result<bool, Error> {
+        let requests = requests(report, self.copies(report.conversation, &report.events).await?);
+        for with in &requests {
+            self.change(Ok(request(Method::ReportWith, with))).await?;
+        }
+        Ok(!requests.is_empty())
     }
 
     /// Returns the copies of those events that this device has opened.

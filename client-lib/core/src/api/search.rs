@@ -15,6 +15,7 @@ use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Search, SearchPage};
 use rove_protocol::registry::{ErrorCode, Method};
 
+use super::opened::if_built;
 use super::reply::response;
 use super::{Api, Shell, request};
 use crate::client::Client;
@@ -68,7 +69,8 @@ impl<S: Shell> Api<S> {
                         }
                         let mut part = Part { found: self.hits(&page, &wanted).await, end };
                         if IS_BUILT {
-                            part = part.merge(self.search_encrypted(&search, &wanted, end, &stored).await?, limit);
+                            let own = if_built(|| self.search_encrypted(&search, &wanted, end, &stored)).await?;
+                            part = part.merge(own, limit);
                         }
                         results.messages = part.found;
                         let Some(end) = part.end else { return Ok(SearchResults { percent: 100, ..results }) };
@@ -105,12 +107,12 @@ impl<S: Shell> Api<S> {
         if search.text.is_empty() || !search.conversation.is_some_and(|id| self.is_encrypted(id)) {
             let page = self.search_server(search).await?;
             if IS_BUILT && is_first && page.is_ok() {
-                self.catch_up(search).await;
+                self.catch_up(search).await?;
             }
             return Ok(page);
         }
         if is_first {
-            self.catch_up(search).await;
+            self.catch_up(search).await?;
         }
         let mut page = SearchPage::default();
         page.done = true;

@@ -47,6 +47,7 @@ use crate::error::Error;
 /// Whether this build has the feature `encryption`.
 pub const IS_BUILT: bool = cfg!(feature = "encryption");
 
+const NOT_BUILT: &str = "this app was built without end-to-end encryption";
 const DAY_MS: u64 = 86_400_000;
 
 /// The numbers of the rules. Only a simulation changes them.
@@ -117,7 +118,7 @@ impl EncryptionStatus {
     /// Returns why a device in this state cannot post in an encrypted conversation.
     pub fn obstacle(self) -> Option<&'static str> {
         match self {
-            Self::Unsupported => Some("this app was built without end-to-end encryption"),
+            Self::Unsupported => Some(NOT_BUILT),
             Self::Off => Some("this device has no keys for encrypted conversations: turn encryption on first"),
             Self::NeedsLink => Some(
                 "this account has keys that this device lacks: link it with a code from another device, or reset \
@@ -155,6 +156,12 @@ pub enum KeysCommand {
     Seen(AccountId, PublicKey),
     /// Mark this identity of an account as verified, or with `None` end the verification.
     Verify(AccountId, Option<PublicKey>),
+}
+
+/// Returns the error of a call that needs the feature.
+#[cfg(not(feature = "encryption"))]
+pub(crate) fn unsupported() -> Error {
+    Error::Server { code: ErrorCode::Unsupported, message: NOT_BUILT.to_owned(), retry_after_ms: 0 }
 }
 
 /// Returns the error for a store with keys in an app without the feature. That app would move the

@@ -4,6 +4,7 @@ mod changes;
 mod keys;
 mod load;
 mod outbox;
+#[cfg(feature = "encryption")]
 mod peek;
 mod schema;
 mod search;
@@ -23,6 +24,7 @@ use super::sidecar::{Sidecar, StoreLock, open_private};
 use crate::Error;
 use crate::system::disk_error;
 use changes::{apply, change_conversation, conversation_key};
+#[cfg(feature = "encryption")]
 pub(crate) use peek::Peek;
 use rove_client_core::store::{Change, Loaded};
 use values::{failed, int, sixteen, uint};

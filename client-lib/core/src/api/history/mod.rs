@@ -9,6 +9,7 @@ use rove_protocol::limits;
 use rove_protocol::message::{Body, GetVault, MarkVault, PutVault, Vault, VaultId};
 use rove_protocol::registry::{ErrorCode, Method, VaultStage};
 
+use super::opened::if_built;
 use super::reply::{Read, body, only, response};
 use super::{Api, Shell, request};
 use crate::archive::{
@@ -63,11 +64,6 @@ fn check_stage(vault: &Vault) -> Result<(), Error> {
     }
 }
 
-/// Returns the error of a build without the feature, whose compiler removes what follows.
-fn built() -> Result<(), Error> {
-    if IS_BUILT { Ok(()) } else { EncryptionStatus::Unsupported.check() }
-}
-
 /// The right to run the only transfer. It ends when the call returns or is dropped.
 struct Turn<'a, S: Shell>(&'a S);
 
@@ -87,92 +83,110 @@ impl<S: Shell> Api<S> {
     /// Returns a code with which one new device of this account gets the keys, within 10 minutes.
     /// It replaces an earlier one. [`Api::send_history`] must follow.
     pub async fn create_link_code(&self) -> Result<String, Error> {
-        built()?;
-        let code = Code(self.0.random());
-        let key = self.with_mls(|mls| Ok(code.key(mls)?))?;
-        self.put_vault(&key, false, false, None).await?;
-        Ok(code.to_string())
+        if_built(|| async {
+            let code = Code(self.0.random());
+            let key = self.with_mls(|mls| Ok(code.key(mls)?))?;
+            self.put_vault(&key, false, false, None).await?;
+            Ok(code.to_string())
+        })
+        .await
     }
 
     /// Waits until a new device has used the code, and then uploads the history for it.
     pub async fn send_history(&self, code: &str) -> Result<HistorySummary, Error> {
-        built()?;
-        let key = self.key_of(code)?;
-        let mut waited_ms = 0;
-        loop {
-            let vault = self.vault(Some(key.id)).await?.ok_or_else(|| not_found(WRONG))?;
-            check_stage(&vault)?;
-            if vault.is_lasting {
-                return Err(Error::InvalidArgument("this is a recovery code, which needs no other device".to_owned()));
-            } else if vault.stage == VaultStage::Registered {
-                break;
-            } else if waited_ms > 2 * limits::LINK_MS {
-                return Err(refused(ErrorCode::Timeout, "the new device has taken the code, but did not go on"));
+        if_built(|| async {
+            let key = self.key_of(code)?;
+            let mut waited_ms = 0;
+            loop {
+                let vault = self.vault(Some(key.id)).await?.ok_or_else(|| not_found(WRONG))?;
+                check_stage(&vault)?;
+                if vault.is_lasting {
+                    return Err(Error::InvalidArgument(
+                        "this is a recovery code, which needs no other device".to_owned(),
+                    ));
+                } else if vault.stage == VaultStage::Registered {
+                    break;
+                } else if waited_ms > 2 * limits::LINK_MS {
+                    return Err(refused(ErrorCode::Timeout, "the new device has taken the code, but did not go on"));
+                }
+                self.0.sleep(ASK_EVERY_MS).await;
+                waited_ms += ASK_EVERY_MS;
             }
-            self.0.sleep(ASK_EVERY_MS).await;
-            waited_ms += ASK_EVERY_MS;
-        }
-        let turn = self.turn(HistoryStep::Reading).await?;
-        self.read_to_confirmed_ends(&turn).await?;
-        let archive = self.write_archive(&turn, false).await?;
-        self.put_vault(&key, false, true, Some(archive)).await?;
-        Ok(archive.summary)
+            let turn = self.turn(HistoryStep::Reading).await?;
+            self.read_to_confirmed_ends(&turn).await?;
+            let archive = self.write_archive(&turn, false).await?;
+            self.put_vault(&key, false, true, Some(archive)).await?;
+            Ok(archive.summary)
+        })
+        .await
     }
 
     /// Makes a one-time code invalid, unless its history was sent already.
     pub async fn cancel_link_code(&self, code: &str) -> Result<(), Error> {
-        built()?;
-        let id = self.key_of(code)?.id;
-        match self.vault(Some(id)).await? {
-            Some(vault) if !vault.is_lasting && vault.archive == 0 => self.mark(Some(id), VaultStage::Ended).await,
-            _ => Ok(()),
-        }
+        if_built(|| async {
+            let id = self.key_of(code)?.id;
+            match self.vault(Some(id)).await? {
+                Some(vault) if !vault.is_lasting && vault.archive == 0 => self.mark(Some(id), VaultStage::Ended).await,
+                _ => Ok(()),
+            }
+        })
+        .await
     }
 
     /// Gives this device the keys and the history of the account, with a one-time code or the
     /// recovery code. After a failure, this device can use the same code again.
     pub async fn use_code(&self, code: &str) -> Result<HistorySummary, Error> {
-        built()?;
-        let key = self.key_of(code)?;
-        let turn = self.turn(HistoryStep::Registering).await?;
-        let (_, contents) = self.take_vault(&key).await?;
-        self.adopt(contents.shared).await?;
-        self.keep(|vaults| vaults.importing = Some(key)).await?;
-        self.receive(&turn, &key, limits::LINK_MS).await
+        if_built(|| async {
+            let key = self.key_of(code)?;
+            let turn = self.turn(HistoryStep::Registering).await?;
+            let (_, contents) = self.take_vault(&key).await?;
+            self.adopt(contents.shared).await?;
+            self.keep(|vaults| vaults.importing = Some(key)).await?;
+            self.receive(&turn, &key, limits::LINK_MS).await
+        })
+        .await
     }
 
     /// Uploads the history, and returns a lasting code that opens it. It replaces an earlier one.
     pub async fn create_recovery_code(&self) -> Result<String, Error> {
-        built()?;
-        let code = Code(self.0.random());
-        let key = self.with_mls(|mls| Ok(code.key(mls)?))?;
-        self.write_recovery(key, false).await?;
-        Ok(code.to_string())
+        if_built(|| async {
+            let code = Code(self.0.random());
+            let key = self.with_mls(|mls| Ok(code.key(mls)?))?;
+            self.write_recovery(key, false).await?;
+            Ok(code.to_string())
+        })
+        .await
     }
 
     /// Replaces the archive of the recovery code with the present history.
     pub async fn renew_recovery(&self) -> Result<HistorySummary, Error> {
-        built()?;
-        let (_, key) = self.recovery().await?.ok_or_else(|| not_found("this account has no recovery code"))?;
-        let unknown = "this device does not know the recovery code: use the code here once, or create a new one";
-        self.write_recovery(key.ok_or_else(|| refused(ErrorCode::NoKeys, unknown))?, true).await
+        if_built(|| async {
+            let (_, key) = self.recovery().await?.ok_or_else(|| not_found("this account has no recovery code"))?;
+            let unknown = "this device does not know the recovery code: use the code here once, or create a new one";
+            self.write_recovery(key.ok_or_else(|| refused(ErrorCode::NoKeys, unknown))?, true).await
+        })
+        .await
     }
 
     /// Makes the recovery code invalid, and deletes its archive.
     pub async fn remove_recovery_code(&self) -> Result<(), Error> {
-        built()?;
-        self.mark(None, VaultStage::Ended).await?;
-        self.keep(|vaults| vaults.recovery = None).await
+        if_built(|| async {
+            self.mark(None, VaultStage::Ended).await?;
+            self.keep(|vaults| vaults.recovery = None).await
+        })
+        .await
     }
 
     /// Returns `None` if the account has no recovery code.
     pub async fn recovery_status(&self) -> Result<Option<RecoveryStatus>, Error> {
-        built()?;
-        let status = |(vault, key): (Vault, Option<_>)| RecoveryStatus {
-            renewed_ms: vault.written_ms,
-            is_renewed_here: key.is_some(),
-        };
-        Ok(self.recovery().await?.map(status))
+        if_built(|| async {
+            let status = |(vault, key): (Vault, Option<_>)| RecoveryStatus {
+                renewed_ms: vault.written_ms,
+                is_renewed_here: key.is_some(),
+            };
+            Ok(self.recovery().await?.map(status))
+        })
+        .await
     }
 
     /// Returns how far the running transfer of the history has come.
@@ -189,7 +203,7 @@ impl<S: Shell> Api<S> {
             let look = |core: &Client| (core.known_vaults() != KnownVaults::default(), core.is_up_to_date());
             match self.0.look(look) {
                 // The next round repeats what has failed.
-                (true, true) => _ = self.tend_history().await,
+                (true, true) => _ = if_built(|| self.tend_history()).await,
                 (true, false) => wait_ms = FIRST_ROUND_MS,
                 (false, _) => {}
             }

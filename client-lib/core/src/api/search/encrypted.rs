@@ -7,7 +7,7 @@ use rove_protocol::message::Search;
 use rove_protocol::registry::EventKind;
 
 use super::{CONNECT_MS, POLL_MS, Part};
-use crate::api::opened::is_reading;
+use crate::api::opened::{if_built, is_reading};
 use crate::api::{Api, Shell};
 use crate::client::{Client, Conversation};
 use crate::error::Error;
@@ -39,17 +39,21 @@ impl Part {
 
 impl<S: Shell> Api<S> {
     /// Gives a device that has just started the time to read the newest encrypted messages.
-    pub(super) async fn catch_up(&self, search: &Search) {
+    pub(super) async fn catch_up(&self, search: &Search) -> Result<(), Error> {
         let is_behind = |core: &Client| {
             let is_synced = core.session_id().is_some() && core.is_up_to_date();
             is_reading(core) && !(is_synced && searched(core, search).all(|conv| conv.row.held.is_up_to_date()))
         };
-        for _ in 0..CONNECT_MS / POLL_MS {
-            if !self.0.look(is_behind) {
-                return;
+        if_built(|| async {
+            for _ in 0..CONNECT_MS / POLL_MS {
+                if !self.0.look(is_behind) {
+                    break;
+                }
+                self.0.sleep(POLL_MS).await;
             }
-            self.0.sleep(POLL_MS).await;
-        }
+            Ok(())
+        })
+        .await
     }
 
     /// Returns the next matches in the encrypted conversations. Those before `end` may be left out.
