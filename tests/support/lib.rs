@@ -27,7 +27,7 @@ pub mod talk;
 pub mod tools;
 
 // See Cargo.toml.
-use regex_syntax as _;
+use {mls_rs as _, mls_rs_crypto_rustcrypto as _, regex_syntax as _};
 
 pub use cluster::Cluster;
 pub use people::{alice_and_bob, sign_up};
