@@ -99,6 +99,25 @@ async fn a_post_to_a_changed_identity_waits_for_the_user() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_terminal_removes_a_lost_device() {
+    let world = World::start();
+    let [alice, bob] = alice_and_bob(&world);
+    let options = Options { device_name: Some("lost phone".to_owned()), ..Options::new(world.store("phone")) };
+    let phone = Client::log_in(&world.server.address(), "alice", PASSWORD, options).await.unwrap();
+    phone.use_code(json(&alice, "encryption recovery new")[0]["code"].as_str().unwrap()).await.unwrap();
+    let (lost, devices) = (phone.device(), json(&alice, "devices"));
+    assert_eq!(devices[1], serde_json::json!({ "device": lost.0, "name": "lost phone", "this": false }));
+    assert!(alice.prints("devices").ends_with(&format!("\n  {lost}  lost phone\n")));
+
+    alice.fails(&format!("devices --remove {}", devices[0]["device"]), 2, "rove log-out");
+    bob.fails(&format!("devices --remove {lost}"), 5, "your account has no device");
+    assert_eq!(json(&alice, &format!("devices --remove {lost}")), devices[..1]);
+    until("the end of the phone", async || phone.was_logged_out()).await;
+    bob.posts("send alice later");
+    assert!(alice.prints("history bob").ends_with("bob: later\n"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_log_in_asks_before_it_empties_a_revoked_profile() {
     let world = World::start();
     let [alice, _] = alice_and_bob(&world);

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Parser, Subcommand};
 use rove_client::ServerAddress;
 
+use super::devices::DevicesArgs;
 use super::error::EXIT_CODES;
 use super::replay::ReplayArgs;
 use crate::demo::DemoArgs;
@@ -53,6 +54,9 @@ New codes replace the old ones.")]
 
 All devices of the account are logged out. Log in again with the new password.")]
     ResetPassword(ResetPasswordArgs),
+
+    /// List the devices of your account, or log one out
+    Devices(DevicesArgs),
 
     /// Print everything that the server has about you
     #[command(after_help = "Example:

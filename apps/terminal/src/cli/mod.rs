@@ -5,6 +5,7 @@ pub mod account;
 pub mod args;
 pub mod chat;
 pub mod consent;
+pub mod devices;
 pub mod encryption;
 pub mod error;
 pub mod files;
@@ -45,6 +46,7 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::Password(args) => account::change_password(at, &args).await,
         Command::RecoveryCodes(args) => account::recovery_codes(at, &args).await,
         Command::ResetPassword(args) => account::reset_password(&args).await,
+        Command::Devices(args) => devices::run(at, &args).await,
         Command::Export => account::export(at).await,
         Command::LogOut { yes } => account::log_out(at, yes).await,
         Command::DeleteAccount(args) => account::delete(at, &args).await,
