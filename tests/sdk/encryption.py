@@ -1,4 +1,4 @@
-"""Checks encrypted conversations, safety numbers and the linking of a device.
+"""Checks encrypted conversations, safety numbers, linking and recovery.
 
 Usage: `encryption.py SERVER DIRECTORY`
 """
@@ -43,6 +43,20 @@ async def notices_reset(alice: rove.Client, bob: rove.Client, chat: rove.Convers
     assert alice.changed_identities() == []
 
 
+async def recovers(old: rove.Client, new: rove.Client, chat: rove.Conversation) -> None:
+    assert await old.recovery_status() is None
+    code = await old.create_recovery_code()
+    await (await chat.send("archived")).posted()
+    await texts_until(chat, "archived")
+    assert (await old.renew_recovery()).messages == 2
+    status = await new.recovery_status()
+    assert status and not status.is_renewed_here
+    assert (await new.use_code(code)).messages == 2
+    assert await texts_until(await new.conversation(chat.id()), "archived") == ["secret", "archived"]
+    await new.remove_recovery_code()
+    assert await old.recovery_status() is None
+
+
 async def main(server: str, directory: str) -> None:
     def store(name: str) -> rove.Options:
         return rove.Options(store=f"{directory}/{name}.db")
@@ -71,6 +85,8 @@ async def main(server: str, directory: str) -> None:
         await tablet.decrypted()
         assert await texts_until(await tablet.conversation(chat.id()), "secret") == ["secret"]
 
+        async with await rove.Client.log_in(server, "alice", PASSWORD, store("laptop")) as laptop:
+            await recovers(alice, laptop, chat)
         await notices_reset(alice, bob, chat)
 
 

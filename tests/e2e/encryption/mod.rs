@@ -14,6 +14,7 @@ mod direct;
 mod groups;
 mod history;
 mod leaks;
+mod nodes;
 mod pushes;
 mod terminal;
 mod vaults;
