@@ -18,7 +18,7 @@ use super::cluster::partition_of;
 use super::device::Device;
 use super::disk::Rows;
 use super::world::{HONEST, HOSTILE, World};
-use super::{Case, Checked};
+use super::{Case, Checked, Fault};
 
 /// The round of a permission that has not ended yet.
 const OPEN: u64 = u64::MAX;
@@ -59,6 +59,8 @@ pub(super) struct Entry {
     /// True if its text was erased before the cluster was restored.
     pub(super) was_erased: bool,
     pub(super) record: Option<CommitRecord>,
+    /// True for a commit that only its author can follow.
+    is_invalid: bool,
     /// The devices that its Welcome reaches through their last-resort packages.
     pub(super) last_resorts: BTreeSet<DeviceId>,
 }
@@ -170,6 +172,7 @@ impl World {
             outsiders: BTreeSet::new(),
             was_erased: false,
             record: None,
+            is_invalid: false,
             last_resorts: BTreeSet::new(),
         };
         match command {
@@ -222,13 +225,34 @@ impl World {
         let made = self.shared.get().made(bytes).map(|made| (made.sabotage, made.victim));
         if let Some((Some(sabotage), victim)) = made {
             self.fire(sabotage);
+            entry.is_invalid = sabotage == Fault::InvalidCommit;
             for at in self.devices_that(|device| Some(device.actor.device) == victim) {
                 self.note(format_args!("its victim is d{at}"));
                 self.ledger.excuses.insert((at, Some(id)));
             }
         }
+        if entry.event.author == HOSTILE && !entry.is_invalid && !record.info.restarts && !welcomed.is_empty() {
+            self.excuse_stranded(id, &welcomed);
+        }
         entry.record = Some(record);
         Ok(())
+    }
+
+    /// Handles a valid Welcome of the hostile member. If it comes after an invalid commit, the new
+    /// devices cannot know that, and post. So that commit is now invalid only for the others.
+    fn excuse_stranded(&mut self, id: ConversationId, welcomed: &[usize]) {
+        let mut later = Vec::new();
+        for entry in self.ledger.log(id).iter().rev() {
+            let Some(CommitRecord { info, .. }) = &entry.record else { continue };
+            if entry.is_invalid {
+                let stranded = self.devices_that(|device| !later.contains(&device.actor.device));
+                let stranded = stranded.into_iter().filter(|at| !welcomed.contains(at));
+                return self.ledger.excuses.extend(stranded.map(|at| (at, Some(id))));
+            } else if info.restarts {
+                return;
+            }
+            later.extend(info.welcomed.iter().map(|one| one.device));
+        }
     }
 
     /// Decides who must and who must not read a new post. A hostile author is promised nothing.

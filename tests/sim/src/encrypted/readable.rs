@@ -4,7 +4,8 @@
 //! The exceptions are those of the promise. The [ledger](super::ledger) excuses a device:
 //!
 //! - from the posts of a hostile member
-//! - in one conversation, after a commit or a Welcome that was invalid only for this device
+//! - in one conversation, after a commit or a Welcome that was invalid for this device, but not for
+//!   a device that posts
 //! - after its store or the cluster was restored
 //! - in one conversation, after a block has hidden a commit for 90 days
 //! - from the posts that it has not read when it has been away for 90 days
