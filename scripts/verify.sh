@@ -79,7 +79,7 @@ fi
 check "crates that can be published" cargo package --no-verify --allow-dirty --locked --quiet \
     --target-dir "$(target_dir)/crates" --package=rove-{protocol,quic,text,mls-api,mls,client-core,client}
 # Prints the crates that tests would compile a second time. tests/Cargo.toml has the remedy.
-features() { cargo tree --workspace --locked --edges "$1" --prefix none --format '{p} {f}' | sed 's/ (\*)//' | sort -u; }
+features() { cargo tree --workspace --locked --quiet --edges "$1" --prefix none --format '{p} {f}' | sed 's/ (\*)//' | sort -u; }
 same_features() { ! comm -23 <(features normal,build) <(features normal,build,dev) | grep .; }
 check "the same features with and without tests" same_features
 check "unused dependencies" scripts/unused-dependencies.sh
