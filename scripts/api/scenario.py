@@ -135,6 +135,7 @@ class Scenario:
         for action in ("new", "renew", "status", "remove --yes"):
             self.rove("erin", f"encryption recovery {action}", words=3)
         self.rove("erin", "encryption recovery", words=2)
+        self.rove("erin", "devices")
 
     def operation(self) -> None:
         webhook = f"https://{HOST}:{self.webhook_port}/"
