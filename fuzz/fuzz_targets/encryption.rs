@@ -1,4 +1,6 @@
 //! Changes the inputs and the stored keys of end-to-end encryption.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| _ = rove_fuzz::encryption::check(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+    rove_fuzz::encryption::check(data);
+});
