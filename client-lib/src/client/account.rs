@@ -5,7 +5,6 @@ use std::sync::Arc;
 use rove_client_core::api::{Api, Reply};
 use rove_client_core::client::{Command, Credentials, IdTokenLogIn, PasswordChange, Proof};
 use rove_client_core::types::ExportPage;
-use rove_protocol::registry::ErrorCode;
 
 use super::{Client, open_store};
 use crate::inner::{Done, Native};
@@ -87,8 +86,7 @@ impl Client {
     /// Returns whether the server has rejected this device, now or in an earlier run. A log-in with
     /// its store then empties the store, also of encrypted messages.
     pub fn was_logged_out(&self) -> bool {
-        let core = self.inner.client();
-        matches!(core.closed(), Some(ErrorCode::Unauthenticated | ErrorCode::Revoked)) || core.account().is_revoked()
+        self.inner.client().was_logged_out()
     }
 
     async fn enter(server: &ServerAddress, enter: Enter, options: Options) -> Result<Self, Error> {

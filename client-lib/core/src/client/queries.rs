@@ -43,6 +43,11 @@ impl Client {
         self.link.closed().is_some()
     }
 
+    /// Returns whether the server has rejected this device, now or in an earlier run.
+    pub fn was_logged_out(&self) -> bool {
+        self.account.was_logged_out()
+    }
+
     /// Returns the reason why the client is closed.
     pub fn closed(&self) -> Option<ErrorCode> {
         self.link.closed()

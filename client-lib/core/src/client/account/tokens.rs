@@ -18,7 +18,16 @@ fn signed_out() -> Error {
     Error::Server { code: ErrorCode::Unauthenticated, message: String::new(), retry_after_ms: 0 }.of_device()
 }
 
+/// Returns whether a session has ended because the server rejects the device.
+fn rejects_device(code: ErrorCode) -> bool {
+    [ErrorCode::Unauthenticated, ErrorCode::Revoked].contains(&code)
+}
+
 impl Account {
+    pub(crate) fn was_logged_out(&self) -> bool {
+        self.closed.is_some_and(rejects_device) || self.row.is_revoked()
+    }
+
     /// Handles a session that has begun. A device without tokens gets new ones: the server accepts
     /// it again, for example after a suspension.
     pub(crate) fn accepted(&mut self, io: &mut Io) {
@@ -29,7 +38,7 @@ impl Account {
 
     pub(crate) fn closed(&mut self, io: &mut Io, code: ErrorCode) {
         self.closed = Some(code);
-        if [ErrorCode::Unauthenticated, ErrorCode::Revoked].contains(&code) {
+        if rejects_device(code) {
             // Without tokens, the account counts as revoked, and another log-in may use the store.
             let (access_token, refresh_token) = (String::new(), String::new());
             io.write_account(AccountRow { access_token, refresh_token, ..self.row.clone() });
