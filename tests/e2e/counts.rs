@@ -176,3 +176,22 @@ async fn an_open_conversation_and_a_new_device_agree_after_edits() {
         has_counts(client, &of_bob, (3, 2)).await;
     }
 }
+
+#[test]
+fn lists_show_a_last_message_that_is_too_long_for_an_inbox_entry() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, [nila, otto, _]) = start(dir.path());
+    let phone = Rove::log_in(&server, &dir.path().join("phone"), "nila");
+    let last = |device: &Rove| crew(device, &["last/text"]);
+    nila.posts("send #Crew short");
+    assert_eq!([&phone, &otto].map(last), [json!(["short"]), json!(["short"])]);
+
+    let (long, edited) = ("a".repeat(2_000), "b".repeat(2_000));
+    let seq = nila.posts(&format!("send #Crew {long}"));
+    assert_eq!([&phone, &otto].map(last), [json!([long]), json!([long])]);
+
+    nila.posts(&format!("edit #Crew {seq} {edited}"));
+    nila.posts(&format!("react #Crew {seq} 👍"));
+    let tablet = Rove::log_in(&server, &dir.path().join("tablet"), "nila");
+    assert_eq!([&phone, &tablet].map(last), [json!([edited]), json!([edited])]);
+}

@@ -43,7 +43,7 @@ impl Client {
                     }
                 }
                 Frame::Inbox(InboxDown::InboxLine(line)) => conversations.inbox_line(io, line),
-                Frame::Inbox(InboxDown::InboxSynced(synced)) => conversations.inbox_synced(io, synced.version),
+                Frame::Inbox(InboxDown::InboxSynced(synced)) => conversations.inbox_synced(synced.version),
                 Frame::Conversation(conversation, frame) => {
                     moved |= conversations.conversation_frame(io, conversation, frame);
                     read = Some(conversation);

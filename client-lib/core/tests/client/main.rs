@@ -19,6 +19,7 @@ mod http;
 mod inbox;
 mod jumps;
 mod pauses;
+mod previews;
 mod profiles;
 mod read_back;
 mod reading;

@@ -1,4 +1,4 @@
-//! The fetch stream, which loads pages of history, one at a time. There are six reasons for a
+//! The fetch stream, which loads pages of history, one at a time. There are seven reasons for a
 //! page:
 //!
 //! - The app requests older messages.
@@ -8,6 +8,7 @@
 //!   Older servers, without the extension `Unread`, never count them. With newer servers this
 //!   happens for a moment after the user has read something here, until the server knows about it.
 //! - Unread messages are missing on the device, and their authors wait for a receipt.
+//! - The list needs a last message that its inbox entry does not contain.
 //! - The cluster was restored from a backup, and the client compares its events with the log.
 
 use std::collections::{BTreeSet, VecDeque};
@@ -38,6 +39,7 @@ enum Purpose {
     Pull,
     Count,
     Deliver,
+    Preview(Seq),
     Compare,
 }
 
@@ -130,6 +132,10 @@ impl Conversations {
     /// Fetches the result of [`Self::missing`].
     pub(super) fn fetch_to_deliver(&mut self, id: ConversationId, (at, limit, head): (Seq, u32, Seq)) {
         self.fetch(Purpose::Deliver, id, at, limit, head);
+    }
+
+    pub(super) fn fetch_to_preview(&mut self, id: ConversationId, seq: Seq, head: Seq) {
+        self.fetch(Purpose::Preview(seq), id, seq, 1, head);
     }
 
     pub(super) fn fetch_to_compare(&mut self, fetch: Fetch) {
@@ -262,6 +268,7 @@ impl Conversations {
                 match purpose {
                     Purpose::Jump(call) => self.jump_answered(io, call, page, &end),
                     Purpose::Compare => self.compare_page(&page),
+                    Purpose::Preview(seq) => self.preview_fetched(io, id, seq, Ok(page)),
                     Purpose::Older(call) => self.take_older(io, call, id, page, (end.first, end.last)),
                     Purpose::Pull if page.events.is_empty() && page.unavailable.is_empty() => {
                         // The replica lags: it knows the head and not the events. Wait, as after
@@ -318,6 +325,7 @@ impl Conversations {
                 }
             }
             Purpose::Compare => self.comparison_refused(io, code),
+            Purpose::Preview(seq) => self.preview_fetched(io, conversation, seq, Err(code)),
             Purpose::Pull => self.pulled(io, conversation, Some(code)),
             Purpose::Deliver => {
                 self.deliveries.fetching = None;

@@ -14,7 +14,6 @@ use crate::client::io::{Io, Kind};
 use crate::client::{Action, StreamId};
 use crate::consent::Standing;
 use crate::inbox::InboxCursors;
-use crate::store::Change;
 use crate::timeline::is_in_timeline;
 use crate::unread;
 
@@ -97,14 +96,12 @@ impl Conversations {
         }
     }
 
-    pub(crate) fn inbox_synced(&mut self, io: &mut Io, version: u64) {
+    pub(crate) fn inbox_synced(&mut self, version: u64) {
         // The version may be lower than before: each node starts to count with the session.
         self.inbox.version = version;
         self.inbox.is_synced = true;
         self.inbox.closures = 0;
-        for (partition, id) in self.inbox.cursors.synced() {
-            io.write(Change::Inbox(partition, id));
-        }
+        self.inbox.cursors.synced();
         self.list_updated = true;
     }
 
@@ -152,13 +149,22 @@ impl Conversations {
         let threads = self.conv(id).row.server_count.threads.clone();
         self.counted(id, (line.head, line.read), details);
         self.threads_changed(id, &threads);
-        let events = [details.last_message.as_ref().and_then(|last| last.event.clone()), line.event];
+        let edit = line.extensions.get(LineExtension::LastEdit.0);
+        let edit = edit.and_then(|edit| LastMessage::decode_body(edit.clone()).ok());
+        let head = LastMessage { seq: line.head, event: line.event };
+        let named = details.last_message.iter().chain(&edit).chain([&head]);
+        // A server without the extension `Unread` does not say which event is the last message.
+        let named: Vec<_> =
+            named.filter(|_| details.unread.is_some()).map(|one| (one.seq, one.event.is_some())).collect();
+        let events = [details.last_message.as_ref().and_then(|last| last.event.clone()), head.event];
         for event in events.into_iter().flatten().filter_map(|event| Event::decode_body(event).ok()) {
             self.listed_event(io, id, event);
         }
-        if let Some(edit) = line.extensions.get(LineExtension::LastEdit.0) {
-            self.listed_edit(id, edit.clone());
+        if let Some(edit) = edit.and_then(|edit| Event::decode_body(edit.event?).ok()) {
+            let edit = self.without_keys(id, edit);
+            self.conv(id).change_last(&edit);
         }
+        self.want_previews(io, id, &named);
         if self.feeds.shows_authors(id) {
             self.request_last_author(io, id);
         }
@@ -174,7 +180,7 @@ impl Conversations {
     }
 
     /// Handles the event at the head of an inbox entry, or its last message.
-    fn listed_event(&mut self, io: &mut Io, id: ConversationId, event: Event) {
+    pub(super) fn listed_event(&mut self, io: &mut Io, id: ConversationId, event: Event) {
         let Some(held) = self.all.get(&id).map(|conv| conv.row.held) else { return };
         if event.seq == held.cursor.next() {
             self.event(io, id, event);
@@ -201,18 +207,6 @@ impl Conversations {
             conv.last = Some(event);
         } else {
             conv.change_last(&event);
-        }
-    }
-
-    /// Handles the last edit of the last message. One that is too large for an entry is fetched.
-    fn listed_edit(&mut self, id: ConversationId, edit: Bytes) {
-        let Ok(LastMessage { seq, event }) = LastMessage::decode_body(edit) else { return };
-        let edit = event.and_then(|event| Event::decode_body(event).ok()).map(|edit| self.without_keys(id, edit));
-        let conv = self.conv(id);
-        if let Some(edit) = edit {
-            conv.change_last(&edit);
-        } else if seq > conv.row.held.cursor {
-            self.counting.uncounted.insert(id);
         }
     }
 

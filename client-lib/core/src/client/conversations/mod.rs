@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `requests` | requests on the control stream |
 //! | `inbox` | the inbox stream |
+//! | `previews` | last messages that inbox entries name and do not contain |
 //! | `healing` | the store after the cluster was restored from a backup |
 //! | `subscriptions` | the streams of conversations |
 //! | `history` | the fetch stream: older pages, large groups, counting |
@@ -42,6 +43,7 @@ mod items;
 mod jumps;
 mod mentions;
 mod preferences;
+mod previews;
 mod profiles;
 mod reading;
 mod requests;
@@ -109,6 +111,7 @@ pub(super) struct Conversations {
     list_updated: bool,
 
     inbox: Inbox,
+    previews: previews::Previews,
     healing: Healing,
     profiles: Profiles,
     requests: requests::Requests,
@@ -188,7 +191,7 @@ impl Conversations {
     }
 
     pub(super) fn is_up_to_date(&self) -> bool {
-        self.counting.is_done_once && self.healing.is_done()
+        self.counting.is_done_once && self.previews.is_done_once && self.healing.is_done()
     }
 
     pub(super) fn inbox_version(&self) -> u64 {
@@ -243,6 +246,7 @@ impl Conversations {
             LinkEvent::Ended => {
                 (self.connection, self.session) = (None, None);
                 self.inbox.session_over();
+                self.previews = previews::Previews::default();
                 self.subscriptions_lost(io);
                 self.requests_lost();
                 self.fetches_lost();
@@ -289,6 +293,7 @@ impl Conversations {
         self.advance_files(io, places, token);
         self.advance_preferences(io);
         self.advance_deliveries(io);
+        self.advance_previews(io);
         self.advance_fetches(io);
         self.time_out_calls(io);
     }
