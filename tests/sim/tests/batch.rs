@@ -11,8 +11,9 @@ use rove_sim::world::World;
 /// Runs with all faults in `make test`: about 10 s.
 const RUNS: u64 = 18;
 
-/// The first seed in which a loss of power drops a write.
-const POWER_LOSS_SEED: u64 = 45;
+/// The first seed in which a loss of power drops a write. It changes with the timing of clients and
+/// nodes. `rove-sim SEED=n RUNS=1` prints which faults have taken effect.
+const POWER_LOSS_SEED: u64 = 63;
 
 /// Runs with all faults in `make test-all`, including those of `make test`.
 const ALL_RUNS: u64 = 150;
