@@ -11,9 +11,9 @@ use rove_sim::world::World;
 /// Runs with all faults in `make test`: about 10 s.
 const RUNS: u64 = 18;
 
-/// The first seed in which a loss of power drops a write. It changes with the timing of clients and
-/// nodes. `rove-sim SEED=n RUNS=1` prints which faults have taken effect.
-const POWER_LOSS_SEED: u64 = 63;
+/// A seed in which a node is replaced, and one in which a loss of power drops a write. They change
+/// with the timing of clients and nodes. `rove-sim SEED=n RUNS=1` prints the faults of a seed.
+const RARE_SEEDS: [u64; 2] = [45, 63];
 
 /// Runs with all faults in `make test-all`, including those of `make test`.
 const ALL_RUNS: u64 = 150;
@@ -68,10 +68,7 @@ fn check_with_all_faults(seeds: impl Iterator<Item = u64>, needed: Faults) {
 #[test]
 fn a_batch_of_seeds_holds_every_invariant() {
     // These two are too rare for so few runs.
-    check_with_all_faults(
-        (1..=RUNS).chain([POWER_LOSS_SEED]),
-        Faults::all().without(Fault::Remove).without(Fault::LostState),
-    );
+    check_with_all_faults((1..=RUNS).chain(RARE_SEEDS), Faults::all().without(Fault::Remove).without(Fault::LostState));
 }
 
 #[test]
