@@ -106,6 +106,10 @@ fn a_change_waits_for_its_late_inbox_entry() {
         pass(&mut shell, 15_000, Some(VERSION + 1));
         assert!(shell.done(1).is_none(), "{:?}", case.method);
         receive(&mut shell, &case.after);
+        if case.method == Method::Block {
+            assert!(shell.done(1).is_none(), "the entries of the groups follow");
+            receive(&mut shell, &InboxSynced { version: VERSION + 1 });
+        }
         assert!(shell.done(1).unwrap().is_ok(), "{:?}", case.method);
     }
 }

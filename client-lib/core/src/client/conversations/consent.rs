@@ -63,6 +63,7 @@ impl Conversations {
     /// Shows the items of an account again, and counts the messages that the device has anew. The
     /// server sends new numbers for the others.
     fn block_changed(&mut self, account: AccountId) {
+        self.inbox.awaits_counts = true;
         self.profiles.show_again(account);
         for (id, conv) in &mut self.all {
             let before = conv.unread.count(conv.row.read);

@@ -164,7 +164,9 @@ impl Conversations {
             }
             Decision::Thread(mark) => row(mark.conversation)
                 .is_none_or(|row| !row.server_count.threads.iter().any(|reply| removes(mark, reply))),
-            Decision::Block(block) => self.blocked.contains(&block.account) == block.blocked,
+            Decision::Block(block) => {
+                self.blocked.contains(&block.account) == block.blocked && !self.inbox.awaits_counts
+            }
             Decision::Answer(answer) => self.all.get(&answer.conversation).is_some_and(|conv| {
                 let standing = conv.row.standing;
                 if answer.answer == RequestAnswer::Accept {

@@ -29,6 +29,9 @@ pub(super) struct Inbox {
     pub(super) version: u64,
     /// Whether all changes from before the session have arrived.
     pub(super) is_synced: bool,
+    /// Whether a block has begun or ended since the last `InboxSynced`. The new counts of the
+    /// groups arrive before the next one.
+    pub(super) awaits_counts: bool,
     /// When the last answered heartbeat of the session was sent, and the version in its answer.
     pub(super) announced: Option<(u64, u64)>,
     /// How often the server has closed the inbox since the last `InboxSynced` of the session.
@@ -100,6 +103,7 @@ impl Conversations {
         // The version may be lower than before: each node starts to count with the session.
         self.inbox.version = version;
         self.inbox.is_synced = true;
+        self.inbox.awaits_counts = false;
         self.inbox.closures = 0;
         self.inbox.cursors.synced();
         self.list_updated = true;
