@@ -32,7 +32,7 @@ peers=(--manifest-path benches/peers/Cargo.toml)
 check "format of benches/peers" cargo fmt "${peers[@]}" --check -- -l
 check "lints of benches/peers" cargo clippy "${peers[@]}" --target-dir "$(target_dir)" --all-targets --locked --quiet -- -D warnings
 
-# So are the fuzz targets. Only running them needs a nightly compiler.
+# The fuzz targets are a separate workspace. They compile without a nightly compiler.
 check "fuzz targets" cargo check --manifest-path fuzz/Cargo.toml --target-dir "$(target_dir)" --locked --keep-going --quiet
 
 # The client core must build without an operating system, for browsers.

@@ -9,6 +9,8 @@
 //!    command succeeds. A heartbeat proves this, because its answer names the node's inbox version.
 //! 3. [`PATIENCE_MS`] pass, or the client is closed. The command fails, and may be repeated.
 //!
+//! A block also waits for the next `InboxSynced`, which follows the groups' new unread counts.
+//!
 //! The mark of a thread waits only for [`ASK_AFTER_MS`]. Then the client removes the unread replies
 //! by itself. If the thread has newer ones, the late entry names them.
 

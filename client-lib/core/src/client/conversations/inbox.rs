@@ -29,8 +29,8 @@ pub(super) struct Inbox {
     pub(super) version: u64,
     /// Whether all changes from before the session have arrived.
     pub(super) is_synced: bool,
-    /// Whether a block has begun or ended since the last `InboxSynced`. The new counts of the
-    /// groups arrive before the next one.
+    /// True from a block or an unblock until the next `InboxSynced`. The server sends the groups'
+    /// new unread counts in this time.
     pub(super) awaits_counts: bool,
     /// When the last answered heartbeat of the session was sent, and the version in its answer.
     pub(super) announced: Option<(u64, u64)>,

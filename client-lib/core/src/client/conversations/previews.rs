@@ -35,7 +35,8 @@ struct Wanted {
 pub(super) struct Previews {
     /// The newest conversation first.
     wanted: Vec<Wanted>,
-    /// Whether the entries from before the session are complete, or their fetches have failed.
+    /// True once the client has received, or failed to fetch, the first missing events of the
+    /// session. `is_up_to_date` waits for it.
     pub(super) is_done_once: bool,
     is_fetching: bool,
     not_before_ms: u64,
