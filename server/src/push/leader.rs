@@ -264,8 +264,10 @@ impl Leader {
         }
         for (partition, led) in &mut self.led {
             let Changes { messages, newest, missed } = self.news.take(*partition);
-            // No other id has this time part. Rounded up, it equals the newest id in the state,
-            // from which a restarted node sees that all is settled.
+            // Round the id up to the largest one with the same time part, as `begin` does with
+            // `last_hi`. Otherwise the settled id would stay below that value, and a restarted node
+            // would search for unsettled messages. Rounding skips no message, because each event of
+            // a partition has its own time part.
             led.planner.moved(MessageId::last(newest.0 >> MessageId::SHARD_BITS));
             for (conversation, (seq, message_id)) in messages {
                 led.planner.message(conversation, seq, message_id, now);
