@@ -6,7 +6,7 @@
 //! number of [rounds](rove_core::node), not of posts.
 
 /// Cores for each thread that applies entries. Applying is a third of a node's work at full load
-/// (docs/reference/performance.md).
+/// (docs/internals/costs.md).
 const CORES_PER_APPLIER: usize = 3;
 
 /// The number of threads in the read pool. There are enough that reads which wait for the disk do
