@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 const TOLERANCE: f64 = 1.05;
 
 const ABOUT: &str = "Instructions per message, counted by callgrind in a release build. \
-                     `make bench-instructions` fails if a count is more than 5 % above this file, \
+                     `make bench WHAT=instructions` fails if a count is more than 5 % above this file, \
                      unless the compiler is another one. With BENCH_KEEP=1 it writes the file. \
                      benches/src/bin/rove-instructions/ explains what is counted, and the 5 %.";
 
