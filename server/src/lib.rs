@@ -48,5 +48,6 @@ mod readable;
 pub mod release;
 mod secrets;
 mod server;
+mod sockets;
 pub mod storage;
 pub mod tls;

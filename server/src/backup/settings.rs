@@ -7,6 +7,7 @@ use super::BackupError;
 use crate::address::{authority, reachable};
 use crate::config::{ClusterSection, Config, DEFAULT_CLUSTER_PORT, PeerEntry};
 use crate::engine::KEPT_FOR_PEERS;
+use crate::sockets::bind_udp;
 
 /// Where the restored node runs.
 #[derive(Debug, Clone)]
@@ -61,7 +62,7 @@ pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config,
     let mut peers = placement.cluster_listen.or(old_listen).unwrap_or(SocketAddr::new(listen.ip(), next_port));
     if peers.port() == 0 {
         // The other nodes need a port that stays the same.
-        let free = UdpSocket::bind(peers).and_then(|socket| socket.local_addr());
+        let free = bind_udp(peers).and_then(|socket| socket.local_addr());
         peers = free.map_err(|error| BackupError::Restore(format!("{peers}: {error}")))?;
     }
     let address = if peers.ip().is_unspecified() { authority(&host, peers.port()) } else { peers.to_string() };

@@ -1,6 +1,6 @@
 //! Where a new node has its files and listens: the arguments that `init` and `join` share.
 
-use std::net::{Ipv6Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv6Addr, SocketAddr};
 use std::ops::Range;
 use std::path::PathBuf;
 
@@ -9,6 +9,7 @@ use clap::Args;
 use super::{print, say};
 use crate::address::{authority, reachable};
 use crate::config::{DEFAULT_CLUSTER_PORT, DEFAULT_PORT};
+use crate::sockets::bind_udp;
 use crate::tls::Identity;
 
 pub(super) const CONFIG: &str = "rove.toml";
@@ -83,7 +84,7 @@ impl Place {
         if listen.port() == 0 {
             for _ in 0..PORT_ATTEMPTS {
                 listen.set_port(rand::random_range(FREE_PORTS));
-                if UdpSocket::bind(listen).is_ok() {
+                if bind_udp(listen).is_ok() {
                     break;
                 }
             }

@@ -62,7 +62,6 @@ use parking_lot::RwLock;
 use rove_core::partition::forwarding::{Forward, ForwardAck};
 use rove_core::raft::PeerMessage;
 use rove_protocol::ids::{NodeId, PartitionId};
-use socket2::{Domain, Protocol, Socket, Type};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
@@ -134,17 +133,7 @@ pub const VERSIONS: (u32, u32) = (registry::LOWEST_VERSION, registry::HIGHEST_VE
 
 /// Opens the socket of the cluster port.
 pub fn bind(address: SocketAddr) -> std_io::Result<UdpSocket> {
-    let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
-    if address.is_ipv6() {
-        // The unspecified IPv6 address also accepts IPv4.
-        socket.set_only_v6(false)?;
-    }
-    socket.set_nonblocking(true)?;
-    // Smaller buffers only make bursts slower.
-    let _ = socket.set_recv_buffer_size(rove_quic::config::UDP_BUFFER);
-    let _ = socket.set_send_buffer_size(rove_quic::config::UDP_BUFFER);
-    socket.bind(&address.into())?;
-    Ok(socket.into())
+    crate::sockets::bind_udp(address)
 }
 
 #[derive(Debug, thiserror::Error)]

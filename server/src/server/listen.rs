@@ -6,14 +6,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use socket2::{Domain, Protocol, Socket, Type};
-
 use super::{RunError, system};
 use crate::cluster::Nodes;
 use crate::output::{print, say};
+use crate::sockets::{bind_tcp, bind_udp};
 
-/// Limit of TCP connections that are not accepted yet.
-const BACKLOG: i32 = 1_024;
 /// Free UDP ports to try until one is free for TCP too. Enough even if half of all ports are taken.
 const PORT_ATTEMPTS: u32 = 32;
 
@@ -110,34 +107,6 @@ pub(super) fn bind_acme(address: SocketAddr) -> Result<TcpListener, RunError> {
         io::ErrorKind::PermissionDenied => RunError::Privileged { key: "acme.listen", address },
         _ => RunError::Listen { key: "acme.listen", address, source },
     })
-}
-
-fn socket(address: SocketAddr, kind: Type, protocol: Protocol) -> io::Result<Socket> {
-    let socket = Socket::new(Domain::for_address(address), kind, Some(protocol))?;
-    if address.is_ipv6() {
-        // The unspecified IPv6 address then accepts IPv4 too.
-        socket.set_only_v6(false)?;
-    }
-    socket.set_nonblocking(true)?;
-    Ok(socket)
-}
-
-fn bind_udp(address: SocketAddr) -> io::Result<UdpSocket> {
-    let socket = socket(address, Type::DGRAM, Protocol::UDP)?;
-    // With smaller buffers, bursts are slower but nothing fails.
-    let _ = socket.set_recv_buffer_size(rove_quic::config::UDP_BUFFER);
-    let _ = socket.set_send_buffer_size(rove_quic::config::UDP_BUFFER);
-    socket.bind(&address.into())?;
-    Ok(socket.into())
-}
-
-fn bind_tcp(address: SocketAddr) -> io::Result<TcpListener> {
-    let socket = socket(address, Type::STREAM, Protocol::TCP)?;
-    // After a restart, closed connections of the old process may still use the port.
-    socket.set_reuse_address(true)?;
-    socket.bind(&address.into())?;
-    socket.listen(BACKLOG)?;
-    Ok(socket.into())
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Makes the configuration of a joining node from that of the node that has answered.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 
 use toml::{Table, Value};
 
@@ -9,6 +9,7 @@ use crate::config::prepared::AUTHORITY;
 use crate::config::{ClusterSection, Config, PeerEntry};
 use crate::interconnect::pki;
 use crate::invitations::Welcome;
+use crate::sockets::bind_tcp;
 
 /// The keys that belong to one node. All other keys are copied.
 const OWN: [&str; 11] = [
@@ -60,9 +61,9 @@ pub(super) fn joined(welcome: &Welcome, own: Own<'_>) -> Result<(Config, Vec<Str
     (config.listen_quic, config.listen_https) = (own.place.listen, own.place.listen);
     config.advertise = own.place.advertise().unwrap_or_default();
     // The table stays even if its address cannot, because it may hide /metrics from clients.
-    if let Some(admin) = config.admin.as_mut().filter(|admin| TcpListener::bind(admin.listen).is_err()) {
+    if let Some(admin) = config.admin.as_mut().filter(|admin| bind_tcp(admin.listen).is_err()) {
         let local = SocketAddr::from((Ipv4Addr::LOCALHOST, admin.listen.port()));
-        let free = if TcpListener::bind(local).is_ok() { local } else { SocketAddr::new(local.ip(), 0) };
+        let free = if bind_tcp(local).is_ok() { local } else { SocketAddr::new(local.ip(), 0) };
         notes.push(format!("admin.listen is {free}, because this machine cannot use {}", admin.listen));
         admin.listen = free;
     }
