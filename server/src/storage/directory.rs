@@ -55,6 +55,8 @@ impl DirectoryDb {
 
     fn open_database(path: &Path) -> Result<Connection, DirectoryError> {
         let mut connection = connect(path)?;
+        // On macOS, `fsync` leaves the data in the disk's cache, which a power failure erases.
+        connection.pragma_update(None, "fullfsync", true).map_err(sql::store)?;
         let mode: String =
             connection.query_row("PRAGMA journal_mode = WAL", [], |row| row.get(0)).map_err(sql::store)?;
         if mode != "wal" {

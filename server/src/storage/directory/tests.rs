@@ -18,6 +18,13 @@ fn sqlite_keeps_the_contract_of_directory_stores() {
     });
 }
 
+#[test]
+fn the_writer_flushes_the_cache_of_a_disk_on_macos() {
+    let dir = tempfile::tempdir().unwrap();
+    let db = DirectoryDb::open(dir.path()).unwrap();
+    assert!(db.connection.pragma_query_value(None, "fullfsync", |row| row.get::<_, bool>(0)).unwrap());
+}
+
 /// A database that deletes its folder when it is dropped.
 struct Kept {
     db: DirectoryDb,
