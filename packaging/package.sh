@@ -29,7 +29,6 @@ done
 
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
-. packaging/lib.sh
 
 need dpkg-deb:dpkg dpkg-shlibdeps:dpkg-dev objcopy:binutils xz:xz-utils curl:curl update-ca-certificates:ca-certificates
 if [ -z "$programs" ]; then

@@ -12,10 +12,23 @@ target_dir() {
     cargo metadata --no-deps --format-version 1 --quiet | sed -n 's/.*"target_directory":"\([^"]*\)".*/\1/p'
 }
 
+# Lets later debug builds optimise the cores and the dependencies; see Cargo.toml. Cargo keeps both
+# kinds of build side by side.
+optimise() { export CARGO_PROFILE_DEV_OPT_LEVEL=${CARGO_PROFILE_DEV_OPT_LEVEL:-1}; }
+
+# `prepare_server FLAG` builds what the server contains, side by side: RocksDB, and the web chat
+# with this flag of scripts/web.sh.
+prepare_server() {
+    scripts/bootstrap.sh --compilers || return
+    # A pipe carries no data here. Unlike a background job, both of its sides get an interrupt.
+    # RocksDB has priority, because it may be one file, which cannot use a second core at the end.
+    scripts/bootstrap.sh --quick >&2 | nice -n 5 scripts/web.sh --if-possible "$1"
+}
+
 # Builds the server and the terminal chat with the profile and features of the tests, so that both
 # share compiled dependencies. Sets $bin to the directory with the programs.
 build_programs() {
-    cargo build --locked --workspace --bin rove-server --bin rove
+    cargo build --locked --workspace --bin rove-server --bin rove || return
     # shellcheck disable=SC2034
     bin="$(target_dir)/debug"
 }
@@ -26,7 +39,33 @@ cache_dir() { printf '%s\n' "${ROVE_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/r
 # Adds the programs that scripts/tools.sh has put into the cache to PATH, after those of the system.
 use_tools() {
     local tool
-    for tool in cargo-deny cargo-nextest packaging-tools; do PATH="$PATH:$(cache_dir)/$tool/bin"; done
+    for tool in {cargo-deny,cargo-machete,cargo-nextest,lychee,packaging-tools,promtool/usr}/bin {haproxy,nginx}/usr/sbin; do
+        tool=$(cache_dir)/$tool
+        [[ :$PATH: == *":$tool:"* ]] || PATH=$PATH:$tool
+    done
+}
+
+# Runs a command as root. It asks for no password, because CI cannot answer.
+as_root() { if [ "$(id -u)" -eq 0 ]; then "$@"; else sudo -n "$@"; fi </dev/null; }
+
+# Installs packages of Debian or Ubuntu.
+apt_install() {
+    local install=(env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@")
+    command -v apt-get >/dev/null || return 1
+    as_root "${install[@]}" 2>/dev/null || { as_root apt-get update -qq; as_root "${install[@]}"; }
+}
+
+# `need PROGRAM:PACKAGE…` installs the packages of missing programs, or fails with their names.
+need() {
+    local pair missing=()
+    for pair in "$@"; do
+        PATH=$PATH:/usr/sbin:/sbin type -P "${pair%:*}" >/dev/null || missing+=("${pair#*:}")
+    done
+    [ ${#missing[@]} -gt 0 ] || return 0
+    printf 'installing %s\n' "${missing[*]}" >&2
+    apt_install "${missing[@]}" >/dev/null && return
+    printf 'Tools are missing. On Debian or Ubuntu, run as root: apt-get install %s\n' "${missing[*]}" >&2
+    return 1
 }
 
 # Prints the oldest version of Rust that the workspace supports.
@@ -105,6 +144,8 @@ web_packages() {
             step "npm packages" npm --prefix "$folder" ci --no-audit --no-fund --loglevel error || return
     done
 }
+
+minutes() { printf '%d min %02d s' $(($1 / 60)) $(($1 % 60)); }
 
 # `step TITLE COMMAND…` runs a command, prints its result and duration, and returns its exit code.
 step() {

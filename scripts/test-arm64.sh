@@ -2,17 +2,15 @@
 # Runs the tests of the client library on ARM64, the processor of phones, under qemu. The arguments
 # go to the test programs.
 #
-# It needs Debian's qemu-user, gcc-aarch64-linux-gnu and libc6-dev-arm64-cross. qemu shows errors
+# It installs Debian's qemu-user, gcc-aarch64-linux-gnu and libc6-dev-arm64-cross. qemu shows errors
 # that depend on the instruction set, but not those of ARM's weaker ordering of memory.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
 target=aarch64-unknown-linux-gnu
-if ! command -v qemu-aarch64 >/dev/null || ! command -v aarch64-linux-gnu-gcc >/dev/null; then
-    echo "install the tools first: apt-get install qemu-user gcc-aarch64-linux-gnu libc6-dev-arm64-cross" >&2
-    exit 1
-fi
+need qemu-aarch64:qemu-user aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu
+[ -e /usr/aarch64-linux-gnu/include/stdio.h ] || apt_install libc6-dev-arm64-cross
 has_target "$target" || rustup target add "$target"
 
 export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc

@@ -1,37 +1,48 @@
 #!/usr/bin/env bash
 # Installs optional tools. Without them, `make verify` and `make test-all` skip some checks.
 #
-#   apt-get (as root, or with sudo without a password): shellcheck, promtool, two browsers, curl,
-#     openssl, strace, iproute2, nftables, pebble, HAProxy, nginx, Java and JNA
+#   apt-get (as root, or with sudo without a password): shellcheck, two browsers, curl, openssl,
+#     strace, iproute2, nftables, pebble, Java and JNA
+#   packages with a service, only unpacked in the cache: promtool, HAProxy and nginx
 #   pip, in a Python environment in the cache: aioquic for an independent client, parsers, linters,
 #     OpenStack Swift as an S3 server
 #   conda-forge, in the cache, if micromamba or conda is installed: the Kotlin compiler, ktlint,
-#     helm, docker-compose, actionlint, cargo-deny, cargo-nextest and the oldest supported Rust.
-#     Otherwise cargo and rustup install the last three.
+#     helm, docker-compose, actionlint, lychee, cargo-deny, cargo-machete, cargo-nextest and the
+#     oldest supported Rust. Otherwise cargo and rustup install the last five.
 #   Debian's sources, in the cache: the list of Android's API
 #   Debian 13, unpacked in the cache: Swift, see scripts/swift.sh
-#   rustup: Rust for browsers and phones
+#   rustup: Rust for browsers
 #
-# Tools that cannot be installed are listed. This is not an error.
+# No service is started or enabled. Tools that cannot be installed are listed. This is not an error.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
 use_tools
-sudo=()
-[ "$(id -u)" -eq 0 ] || sudo=(sudo -n)
 
-# `package NAME PROGRAM` installs a package of the distribution, unless the program exists.
-package() {
-    type -P "$2" >/dev/null && return
+# `package NAME PROGRAM` installs a package of the distribution, unless the program exists. Debian
+# starts and enables the service of a package, so a package with a service needs `unpacked`.
+package() { type -P "$2" >/dev/null || apt_install "$1" >/dev/null 2>&1; }
+
+# `unpacked NAME FILE PACKAGE…` unpacks packages in a directory of the cache, unless the system or
+# the cache has FILE. It installs only the libraries that they need.
+unpacked() {
+    local dir file=$2 deb library
+    dir=$(cache_dir)/$1
+    shift 2
+    [ ! -e "/$file" ] && [ ! -e "$dir/$file" ] || return 0
     command -v apt-get >/dev/null || return 1
-    install "$1" || { "${sudo[@]}" apt-get update -qq </dev/null >/dev/null 2>&1 && install "$1"; }
+    rm -rf "$dir" "$dir.new" && mkdir -p "$dir.new" || return 1
+    download "$dir.new" "$@" || { as_root apt-get update -qq && download "$dir.new" "$@"; } || return 1
+    for deb in "$dir.new"/*.deb; do
+        for library in $(dpkg-deb --field "$deb" Depends | tr , '\n' | awk '$1 ~ /^lib/ && $1 !~ /^libjs/ { print $1 }'); do
+            dpkg-query --status "$library" >/dev/null 2>&1 || apt_install "$library" >/dev/null 2>&1 || return 1
+        done
+        dpkg-deb --extract "$deb" "$dir.new" && rm "$deb" || return 1
+    done
+    mv "$dir.new" "$dir"
 }
-install() {
-    # RUNLEVEL=1: the package must not start a service.
-    "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install -y -qq --no-install-recommends "$1" \
-        </dev/null >/dev/null 2>&1
-}
+download() { (cd "$1" && apt-get download -qq "${@:2}") </dev/null >/dev/null 2>&1; }
 
 # `from_conda NAME ARGUMENT…` installs packages of conda-forge in a directory of the cache.
 from_conda() {
@@ -44,10 +55,10 @@ from_conda() {
     return 1
 }
 
-# `cargo_tool NAME` installs cargo-NAME. Compiling it takes minutes, so that is the last resort.
-cargo_tool() {
-    cargo "$1" --version >/dev/null 2>&1 || from_conda "cargo-$1" "cargo-$1" ||
-        cargo install --locked --quiet "cargo-$1" </dev/null >/dev/null 2>&1
+# `rust_tool NAME` installs a program. Compiling it takes minutes, so that is the last resort.
+rust_tool() {
+    type -P "$1" >/dev/null || from_conda "$1" "$1" ||
+        cargo install --locked --quiet --root "$(cache_dir)/$1" "$1" </dev/null >/dev/null 2>&1
 }
 
 # Without its dependencies, because the C compiler of the system is enough.
@@ -85,9 +96,8 @@ packaging_tools() {
     [ -x "$(cache_dir)/packaging-tools/bin/helm" ] || from_conda packaging-tools kubernetes-helm docker-compose actionlint
 }
 
-# The platforms for which `make verify` checks the client library: browsers and phones.
-targets() {
-    rustup target add wasm32-unknown-unknown aarch64-linux-android aarch64-apple-ios </dev/null >/dev/null 2>&1
+wasm_target() {
+    has_target wasm32-unknown-unknown || rustup target add wasm32-unknown-unknown </dev/null >/dev/null 2>&1
 }
 
 get() {
@@ -101,13 +111,14 @@ browser() {
     command -v firefox >/dev/null || package firefox-esr firefox-esr
 }
 
-nginx_with_streams() {
-    package nginx nginx || return 1
-    [ -e /usr/lib/nginx/modules/ngx_stream_module.so ] || package libnginx-mod-stream ngx_stream_module.so
+# In newer distributions, promtool has a package of its own.
+promtool_alone() {
+    type -P promtool >/dev/null || unpacked promtool usr/bin/promtool promtool ||
+        unpacked promtool usr/bin/promtool prometheus
 }
 
 get "shellcheck" package shellcheck shellcheck
-get "promtool" package prometheus promtool
+get "promtool" promtool_alone
 get "firefox" browser
 get "chromium" package chromium chromium
 get "iproute2" package iproute2 ip
@@ -116,15 +127,14 @@ get "curl" package curl curl
 get "openssl" package openssl openssl
 get "strace" package strace strace
 get "pebble" package pebble pebble-challtestsrv
-get "haproxy" package haproxy haproxy
-get "nginx" nginx_with_streams
+get "haproxy" unpacked haproxy usr/sbin/haproxy haproxy
+get "nginx" unpacked nginx usr/lib/nginx/modules/ngx_stream_module.so nginx libnginx-mod-stream
 get "aioquic" from_pip aioquic
 # Grammars and linters of other versions may report errors in valid code.
 get "parsers of Swift and Kotlin" from_pip tree-sitter==0.27.0 tree-sitter-kotlin==1.1.0 tree-sitter-swift==0.7.4
 get "ruff and mypy" from_pip ruff==0.17.8 mypy==2.5.0
 get "OpenStack Swift" from_pip swift==2.38.3
-get "cargo-deny" cargo_tool deny
-get "cargo-nextest" cargo_tool nextest
+for tool in cargo-deny cargo-machete cargo-nextest lychee; do get "$tool" rust_tool "$tool"; done
 get "Kotlin" kotlin
 get "ktlint" ktlint
 get "Swift" scripts/swift.sh install
@@ -132,4 +142,4 @@ get "stubs of Android's API" scripts/android/install.sh
 get "helm, docker-compose and actionlint" packaging_tools
 get "PyYAML" from_pip pyyaml
 get "Rust $(oldest_rust)" old_rust
-get "Rust for browsers and phones" targets
+get "Rust for browsers" wasm_target

@@ -4,14 +4,12 @@
 # not suit Android's pages of 16 KB.
 #
 # The results cannot run on a phone: the C code is compiled with the headers of musl and of macOS,
-# which zig provides. The script needs Debian's clang, lld and llvm, and micromamba or conda.
+# which zig provides. The script installs clang, lld and llvm, and needs micromamba or conda.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
-for tool in clang ld.lld llvm-ar llvm-nm llvm-readelf; do
-    command -v "$tool" >/dev/null || { echo "$tool is missing: apt-get install clang lld llvm" >&2 && exit 1; }
-done
+need clang:clang ld.lld:lld llvm-ar:llvm
 for target in aarch64-linux-android aarch64-apple-ios aarch64-unknown-linux-musl; do
     has_target "$target" || rustup target add "$target"
 done

@@ -13,7 +13,6 @@ fail() { printf 'FAILED  %s\n' "$*" >&2 && exit 1; }
 self=$(realpath "$0") caller=$PWD
 cd "$(dirname "$self")/../.."
 . scripts/lib.sh
-. packaging/lib.sh
 . packaging/test/machines.sh
 repository=$PWD
 
