@@ -10,6 +10,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
+optimise
 cargo build --locked --workspace --bins
 step "abuse" env ATTACK_SECONDS="${ATTACK_SECONDS:-10}" ATTACKS="${ATTACKS:-}" \
     cargo test --locked --workspace --test abuse --quiet -- --ignored --exact every_attack_in_turn --nocapture || exit 1

@@ -5,6 +5,8 @@
 #   3. .cargo/config.toml (not tracked), so that a plain `cargo build` finds this library.
 # If everything exists already, it takes a fraction of a second.
 #
+# With --compilers, it ends after the first step.
+#
 # With --quick, a RocksDB without optimisation is enough. It builds in a quarter of the time, and
 # serves the demos and the tests. If the optimised library exists, it is always used.
 #
@@ -12,6 +14,7 @@
 # ROCKSDB_LIB_DIR  a directory with another librocksdb.a to use instead
 set -euo pipefail
 cd "$(dirname "$0")/.."
+. scripts/lib.sh
 
 say() { printf 'bootstrap: %s\n' "$*" >&2; }
 fail() {
@@ -44,9 +47,16 @@ fi
 
 any_file() { compgen -G "$1" >/dev/null; }
 
+# Apple's command line tools and Xcode each contain the library and its headers.
+have_apples_clang() {
+    local tools
+    tools=$(xcode-select --print-path 2>/dev/null) || return 1
+    [ -e "$tools/usr/lib/libclang.dylib" ] || any_file "$tools/Toolchains/*/usr/lib/libclang.dylib"
+}
+
 have_libclang() {
     [ -n "${LIBCLANG_PATH:-}" ] && return 0
-    [ -d /Library/Developer/CommandLineTools/usr/lib ] && return 0
+    have_apples_clang && return 0
     any_file '/usr/lib/llvm-*/lib/libclang*.so*' || any_file '/usr/lib/*/libclang*.so*' ||
         any_file '/usr/lib64/libclang*.so*' || any_file '/usr/lib/libclang*.so*' ||
         ldconfig -p 2>/dev/null | grep -q 'libclang[-.0-9]*\.so'
@@ -56,33 +66,25 @@ have_libclang() {
 # need.
 have_clang_headers() {
     [ -n "${LIBCLANG_PATH:-}" ] && return 0
-    [ -d /Library/Developer/CommandLineTools/usr/lib ] && return 0
+    have_apples_clang && return 0
     any_file '/usr/lib/llvm-*/lib/clang/*/include/stddef.h' || any_file '/usr/lib*/clang/*/include/stddef.h' ||
         any_file '/usr/lib*/llvm*/lib/clang/*/include/stddef.h'
 }
 
 install_libclang() {
-    local sudo=()
-    if [ "$(id -u)" -ne 0 ]; then
-        # Without a prompt for a password, because CI cannot answer it.
-        command -v sudo >/dev/null && sudo -n true 2>/dev/null || return 1
-        sudo=(sudo -n)
-    fi
+    as_root true 2>/dev/null || return 1
     if command -v apt-get >/dev/null; then
-        say "installing libclang-dev with apt-get"
-        # If the update fails, for instance without a network, the existing package lists may be
-        # enough.
-        "${sudo[@]}" apt-get update -qq </dev/null >&2 || true
-        "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq libclang-dev </dev/null >&2
+        say "installing clang and libclang-dev with apt-get"
+        apt_install clang libclang-dev >/dev/null
     elif command -v dnf >/dev/null; then
         say "installing clang-devel with dnf"
-        "${sudo[@]}" dnf install -y -q clang-devel </dev/null >&2
+        as_root dnf install -y -q clang-devel >&2
     elif command -v pacman >/dev/null; then
         say "installing clang with pacman"
-        "${sudo[@]}" pacman -Sy --noconfirm clang </dev/null >&2
+        as_root pacman -Sy --noconfirm clang >&2
     elif command -v apk >/dev/null; then
         say "installing clang-dev with apk"
-        "${sudo[@]}" apk add --quiet clang-dev </dev/null >&2
+        as_root apk add --quiet clang-dev >&2
     else
         return 1
     fi
@@ -94,14 +96,16 @@ if ! { have_libclang && have_clang_headers; } && ! install_libclang; then
     else
         say "libclang is missing and could not be installed automatically. Install it and run this again:"
     fi
-    say "  Debian, Ubuntu: apt-get install libclang-dev    Fedora: dnf install clang-devel"
+    say "  Debian, Ubuntu: apt-get install clang libclang-dev    Fedora: dnf install clang-devel"
     say "  Arch: pacman -S clang    Alpine: apk add clang-dev    macOS: xcode-select --install"
     have_libclang || exit 1
 fi
 
+[ "${1:-}" != --compilers ] || exit 0
+
 # --- RocksDB ---
 
-cache=${ROVE_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/rove}
+cache=$(cache_dir)
 # The path must be absolute, because cargo reads it from any directory.
 case $cache in /*) ;; *) cache=$PWD/$cache ;; esac
 # The processor computes the checksums of the log and the state: SSE4.2 and PCLMUL, in x86-64 since
@@ -136,7 +140,7 @@ build_rocksdb() {
     # The last step is a rename, so that an interrupted build never looks complete.
     rm -rf "$lib_dir"
     mv "$lib_dir.new" "$lib_dir"
-    say "RocksDB is ready in $lib_dir after $(((SECONDS - started) / 60)) min $(((SECONDS - started) % 60)) s"
+    say "RocksDB is ready in $lib_dir after $(minutes $((SECONDS - started)))"
 }
 
 # If two builds start at once, for instance in two clones, only one builds RocksDB and the other

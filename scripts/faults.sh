@@ -12,6 +12,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
+optimise
 # The examples contain the server with a newer apply version.
 cargo build --locked --workspace --bins --examples
 step "faults" env FAULTS_SECONDS="${FAULTS_SECONDS:-600}" FAULTS="${FAULTS:-all}" SEED="${SEED:-1}" \

@@ -10,22 +10,39 @@
 # ROCKSDB_CPU        compiler options for the processor, such as -march=x86-64-v2
 set -euo pipefail
 cd "$(dirname "$0")/.."
+. scripts/lib.sh
 
 say() { printf 'bootstrap: %s\n' "$*" >&2; }
 
-out=$1
-free_mib=$(awk '/^MemAvailable:/ { print int($2 / 1024) }' /proc/meminfo 2>/dev/null || true)
+# Prints the memory for the compilers. macOS reports no such figure, so half of it counts.
+free_mib() {
+    if [ -r /proc/meminfo ]; then
+        awk '/^MemAvailable:/ { print int($2 / 1024) }' /proc/meminfo
+    else
+        echo $(($(sysctl -n hw.memsize 2>/dev/null || echo 0) / 2 / 1024 / 1024))
+    fi
+}
+
+# Clang needs half the time and memory of GCC. It may lack a C++ library that it can use.
+has_clang() { printf '#include <chrono>\n' | clang++ -std=c++20 -fsyntax-only -x c++ - 2>/dev/null; }
+
+out=$1 compiler=${CXX:-c++} cores=$(getconf _NPROCESSORS_ONLN) free_mib=$(free_mib)
 # The number of files, and the largest memory of one compiler.
 units=16 unit_mib=1400
 case $2 in
     optimised) level=-O3 takes="about 7 minutes" ;;
     quick)
-        level=-O0 takes="about 2 minutes"
-        # Without optimisation the headers weigh even more, so fewer files pay if the memory allows.
-        [ "${free_mib:-0}" -lt 3800 ] || units=6 unit_mib=1900
+        level=-O0 takes="about 2 minutes" whole_mib=4500
+        if [ -z "${CXX:-}" ] && has_clang; then compiler=clang++ whole_mib=2000; fi
+        # Without optimisation the headers weigh even more, so one file is the least work. The web
+        # chat builds on the second core meanwhile, in 1,500 MiB.
+        if [ "$cores" -le 2 ] && [ "$free_mib" -ge $((whole_mib + 1500)) ]; then
+            units=1 unit_mib=$whole_mib
+        elif [ "$free_mib" -ge 3800 ]; then
+            units=$((cores < 3 || cores > 6 ? 6 : cores - 1)) unit_mib=$((units < 6 ? whole_mib * 2 / 3 : 1900))
+        fi
         ;;
 esac
-minutes() { printf '%d min %02d s' $(($1 / 60)) $(($1 % 60)); }
 
 # `watched TOTAL DIRECTORY COMMAND…` runs a command and prints its progress: the number of object
 # files in DIRECTORY.
@@ -58,7 +75,7 @@ watched() {
 
 # Prints the directory into which cargo has fetched the sources of a package.
 sources() {
-    cargo metadata --locked --format-version 1 --quiet |
+    cargo metadata --locked --format-version 1 --quiet --filter-platform "$(rustc --print host-tuple)" |
         grep -o "\"manifest_path\":\"[^\"]*/$1-[0-9][^\"]*/Cargo.toml\"" | head -n 1 | sed 's/.*:"\(.*\)\/Cargo.toml"/\1/'
 }
 
@@ -90,52 +107,60 @@ options() {
             printf '%s\n' -DOS_LINUX -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT \
                 -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT
             ;;
-        Darwin) printf '%s\n' -DOS_MACOSX ;;
+        # A plain fsync does not survive a power failure there.
+        Darwin) printf '%s\n' -DOS_MACOSX -DHAVE_FULLFSYNC ;;
         *) return 1 ;;
     esac
 }
 
 # Prints the number of parallel compilers: limited by the cores and by the free memory.
-jobs() {
-    local cores free
-    cores=$(getconf _NPROCESSORS_ONLN)
-    free=${free_mib:-$((cores * unit_mib))}
-    echo $((free / unit_mib < cores ? free / unit_mib : cores))
-}
+jobs() { echo $((free_mib / unit_mib < cores ? free_mib / unit_mib : cores)); }
 
-# `compile_all JOBS COMMAND` compiles all sources in the directory. The command is split at spaces.
-# If a path contains a space, this fails, and cargo builds the library.
+# `compile_all JOBS COMMAND…` compiles all sources in the directory.
 compile_all() {
-    # With exit code 255, xargs starts no more compilers.
-    (cd "$out" && printf '%s\n' ./*.cc | xargs -P "$1" -I{} sh -c "$2 -c {} -o {}.o || exit 255")
+    # With exit code 255, xargs starts no more compilers. Apple's xargs limits an argument with -I
+    # to 255 bytes.
+    # shellcheck disable=SC2016
+    (cd "$out" && printf '%s\n' ./*.cc | xargs -P "$1" -n 1 sh -c '"$@" || exit 255' sh "${@:2}" -c)
 }
 
 in_units() {
-    local crate flags at_once
+    local crate flags flag command=() at_once
     at_once=$(jobs)
     [ "$at_once" -gt 0 ] || { say "less than $unit_mib MiB of memory are free"; return 1; }
     crate=$(sources librocksdb-sys)
     [ -n "$crate" ] || return 1
     write_units "$crate" || return 1
     flags=$(options "$crate") || return 1
-    flags="$(printf '%s' "$flags" | tr '\n' ' ') ${ROCKSDB_CPU:-} ${CXXFLAGS:-}"
+    while read -r flag; do command+=("$flag"); done <<<"$flags"
     say "building RocksDB: $takes on two cores, once per machine"
-    watched $((units + 1)) "$out" compile_all "$at_once" "${CXX:-c++} $flags" || return 1
+    # shellcheck disable=SC2086 # These variables may have several words.
+    watched $((units + 1)) "$out" compile_all "$at_once" $compiler "${command[@]}" ${ROCKSDB_CPU:-} ${CXXFLAGS:-} || return 1
     "${AR:-ar}" crs "$out/librocksdb.a" "$out"/*.o
 }
 
 file_by_file() {
-    local target="$out/target"
+    local target="$out/target" sync=""
+    [ "$(uname -s)" != Darwin ] || sync=-DHAVE_FULLFSYNC
     say "building RocksDB file by file: 20-30 minutes on two cores, once per machine"
     # Without debug information, which would make the library ten times larger and linking slower.
     watched 345 "$target/release/build" \
         env -u ROCKSDB_LIB_DIR -u ROCKSDB_STATIC -u CARGO_BUILD_TARGET CARGO_TARGET_DIR="$target" \
-        CXXFLAGS="${ROCKSDB_CPU:-} ${CXXFLAGS:-}" CARGO_PROFILE_RELEASE_DEBUG=false \
+        CXXFLAGS="$sync ${ROCKSDB_CPU:-} ${CXXFLAGS:-}" CARGO_PROFILE_RELEASE_DEBUG=false \
         cargo build --release --locked -p librocksdb-sys || return 1
     find "$target/release/build" -path '*librocksdb-sys-*/out/librocksdb.a' -exec cp {} "$out/" \;
 }
 
-if ! in_units; then
+# RocksDB may need a newer Clang than the installed one.
+with_default_compiler() {
+    [ "$compiler" != "${CXX:-c++}" ] || return 1
+    say "$compiler cannot build RocksDB; trying c++"
+    compiler=c++ units=16 unit_mib=1400
+    rm -rf "${out:?}"/*
+    in_units
+}
+
+if ! in_units && ! with_default_compiler; then
     [ ! -s "$out/log" ] || { grep -m 3 -iE 'error|killed' "$out/log" >&2 || tail -n 3 "$out/log" >&2; }
     say "the build in $units large files failed"
     rm -rf "${out:?}"/*

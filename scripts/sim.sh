@@ -8,7 +8,10 @@
 # that repeats it. `--encrypted` simulates end-to-end encryption, in an optimised build.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+. scripts/lib.sh
 
+optimise
 profile=dev
 if [[ ${1:-} == --encrypted ]]; then profile=release; fi
-exec cargo run --quiet --locked --profile "$profile" --package rove-sim -- "$@"
+cargo build --locked --profile "$profile" --workspace --bin rove-sim
+exec "$(target_dir)/${profile/dev/debug}/rove-sim" "$@"

@@ -1,11 +1,12 @@
 // Builds the page into dist/, and prints the sizes. The package rove-client must be built first.
+// With --fast, large files are compressed less.
 
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
-import { brotliCompressSync, gzipSync } from "node:zlib";
+import { brotliCompressSync, constants as zlib, gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { emojiData } from "./emoji.mjs";
 import * as icon from "./icon.mjs";
@@ -116,10 +117,11 @@ const print = (name, ...columns) => console.log(name.padEnd(36), ...columns.map(
 print("bytes", "plain", "gzip", "brotli");
 for (const [address, content] of files) {
   const name = address.slice(1) || "index.html";
+  const isFast = process.argv.includes("--fast") && /\.(wasm|json)$/.test(name);
   const forms = {
     "": Buffer.from(content),
-    ".gz": gzipSync(content, { level: 9 }),
-    ".br": brotliCompressSync(content),
+    ".gz": gzipSync(content, { level: isFast ? 1 : 9 }),
+    ".br": brotliCompressSync(content, { params: { [zlib.BROTLI_PARAM_QUALITY]: isFast ? 2 : 11 } }),
   };
   for (const [ending, bytes] of Object.entries(forms)) writeFileSync(`dist/${name}${ending}`, bytes);
   print(name, ...Object.values(forms).map(({ length }) => length));

@@ -10,6 +10,8 @@ use std::time::SystemTime;
 
 /// The longest name of a test: a sentence that fits into a line of the test runner's report.
 const LONGEST: usize = 70;
+/// A test program of another workspace, which `make test` does not build.
+const INTEROP: &str = "tests/mls-interop/interop.rs";
 
 /// Lists the tests of all test programs beside this one. The keys are the main files, such as
 /// `tests/e2e/main.rs`. If there are several builds of a program, the newest one counts.
@@ -29,7 +31,14 @@ fn tests() -> BTreeMap<String, BTreeSet<String>> {
         programs.sort();
         programs.into_iter().rev().find_map(|(_, program)| list(&program))
     };
-    programs.into_iter().filter_map(|(source, programs)| Some((source, newest(programs)?))).collect()
+    let built = programs.into_iter().filter_map(|(source, programs)| Some((source, newest(programs)?)));
+    built.chain([(INTEROP.to_owned(), declared(INTEROP))]).collect()
+}
+
+/// Returns the tests in a source file.
+fn declared(source: &str) -> BTreeSet<String> {
+    let text = std::fs::read_to_string(rove_tests::folder().join("..").join(source)).unwrap();
+    text.split("\n#[test]\nfn ").skip(1).map(|rest| rest.split_once('(').unwrap().0.to_owned()).collect()
 }
 
 /// Returns the main file of a program of this workspace: the first one in the compiler's list of

@@ -5,7 +5,6 @@
 mod device;
 mod forged;
 mod groups;
-mod interop;
 mod invalid;
 mod secrecy;
 mod sizes;

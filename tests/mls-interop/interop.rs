@@ -1,5 +1,12 @@
 //! mls-rs, another implementation of MLS, as a member of the same group.
 
+#[allow(dead_code, reason = "the tests of rove-mls use the rest")]
+#[path = "../../client-lib/mls/tests/mls/device.rs"]
+mod device;
+#[allow(dead_code, reason = "the tests of rove-mls use the rest")]
+#[path = "../../client-lib/mls/tests/mls/forged.rs"]
+mod forged;
+
 use std::time::Duration;
 
 use mls_rs::client_builder::{MlsConfig, PaddingMode};
@@ -13,7 +20,6 @@ use rove_mls::api::{Followed, Mls};
 use rove_protocol::ids::AccountId;
 
 use crate::device::{CHAT, Device, claim, signer};
-use crate::forged;
 
 const PEER: AccountId = AccountId(9);
 
