@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Runs tests. The last line has the result.
 #
-#   scripts/test.sh           all tests
-#   scripts/test.sh --quick   the quick tier of tests/tiers.txt, which needs no optional tool
-#   scripts/test.sh --rest    all others
-#   scripts/test.sh NAME…     the Rust tests whose names contain NAME; other arguments of the test
-#                             runner work too
+#   scripts/test.sh                  all tests
+#   scripts/test.sh --quick          the quick tier of tests/tiers.txt, which needs no optional tool
+#   scripts/test.sh --rest [PART…]   all others, or only these parts: rust, interfaces, web
+#   scripts/test.sh NAME… [FLAG…]    the Rust tests whose names contain NAME. It builds only their
+#                                    programs. The flags go to the test runner
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -16,7 +16,16 @@ case ${1:-} in
     --rest) tier=rest what="the tests outside the quick tier" ;;
     *) tier=named what="the selected tests" ;;
 esac
-[ "$tier" = named ] || set --
+parts="rust interfaces web"
+if [ "$tier" != named ] && [ $# -gt 1 ]; then
+    for part in "${@:2}"; do
+        [[ $tier == rest && " $parts " == *" $part "* ]] || { echo "usage: $0 --rest [${parts// / | }]…" >&2 && exit 2; }
+    done
+    parts=${*:2} what+=" (${*:2})"
+fi
+# Cargo's flags for the test programs.
+programs=(--workspace --tests)
+started_by_tests=(--bin rove --bin rove-server --examples)
 
 use_tools
 collect_skips
@@ -44,43 +53,76 @@ isolate() {
     ulimit -S -n "$(ulimit -H -n)" 2>/dev/null || ulimit -S -n 10240 2>/dev/null || true
 }
 
-# Tells the tests where the optional tools are, and builds the packages for app developers.
-prepare_sdks() {
+# Tells the tests where the optional tools are.
+find_tools() {
     export ROVE_PYTHON="${ROVE_PYTHON:-$(python)}"
     if ROVE_KOTLIN="$(kotlin_home)" && [ -e "$(jna)" ]; then
         ROVE_JNA="$(jna)"
         export ROVE_KOTLIN ROVE_JNA
         if ROVE_ANDROID=$(android_stubs); then export ROVE_ANDROID; else unset ROVE_ANDROID; fi
     fi
+}
+
+# Builds the packages for app developers, and the programs that test them.
+prepare_sdks() {
     if "$(python)" -c 'import pip' 2>/dev/null; then
         check "packages of the SDK" scripts/sdk.sh debug
+        check "programs in Kotlin and Swift" tests/sdk/build.sh
     else
         skipped "packages of the SDK: Python with pip is not installed; run \`make tools\`"
     fi
 }
 
+# Sets the arguments with which the test runner selects the tier.
+filter=()
+select_tier() {
+    local slow name
+    slow=$(scripts/tiers.sh) || conclude "" "" "tests/tiers.txt"
+    filter=(-- --exact)
+    for name in $slow; do
+        if [ "$tier" = quick ]; then filter+=(--skip "$name"); else filter+=("$name"); fi
+    done
+    # With --exact, nextest ignores --skip.
+    if [ "$tier" = quick ] && command -v cargo-nextest >/dev/null; then
+        filter=(--filterset "not test(/^(${slow//$'\n'/|})\$/)")
+    fi
+}
+
 # No retries: a test that fails sometimes is a bug. 1.5 tests per core run in parallel, because most
 # tests with servers wait for them.
-rust_tests() {
-    local threads=$(($(getconf _NPROCESSORS_ONLN) * 3 / 2)) slow name filter=()
-    if [ "$tier" = quick ] || [ "$tier" = rest ]; then
-        slow=$(scripts/tiers.sh) || return 1
-        filter=(-- --exact)
-        for name in $slow; do
-            if [ "$tier" = quick ]; then filter+=(--skip "$name"); else filter+=("$name"); fi
-        done
-        # With --exact, nextest ignores --skip.
-        if [ "$tier" = quick ] && command -v cargo-nextest >/dev/null; then
-            filter=(--filterset "not test(/^(${slow//$'\n'/|})\$/)")
-        fi
-        set -- "${filter[@]}"
-    fi
+run_rust() {
+    local threads=$(($(getconf _NPROCESSORS_ONLN) * 3 / 2))
+    set -- "$@" ${filter[@]+"${filter[@]}"}
     if command -v cargo-nextest >/dev/null; then
-        cargo nextest run --workspace --locked --no-fail-fast --test-threads "$threads" \
+        cargo nextest run "${programs[@]}" --locked --no-fail-fast --test-threads "$threads" \
             --status-level slow --final-status-level fail "$@"
     else
-        RUST_TEST_THREADS=$threads cargo test --workspace --lib --bins --tests --locked --no-fail-fast --quiet "$@"
+        RUST_TEST_THREADS=$threads cargo test "${programs[@]}" --locked --no-fail-fast --quiet "$@"
     fi
+}
+
+# The simulators take ten times as long without optimisation, so they get their own build.
+quick_tests() {
+    select_tier
+    if [ -n "${CARGO_PROFILE_DEV_OPT_LEVEL:-}" ]; then
+        check "tests" run_rust
+        return
+    fi
+    check "tests" run_rust --exclude rove-sim
+    optimise
+    programs=(--package rove-features --package rove-sim --tests)
+    local started=$SECONDS
+    build "${programs[@]}"
+    built=$((built + SECONDS - started))
+    check "simulations" run_rust
+}
+
+rust_tests() {
+    [ "$tier" = all ] || select_tier
+    check "tests" run_rust
+    check "documentation tests" cargo test --workspace --doc --locked --quiet
+    check "tests with mls-rs" env -u CARGO_PROFILE_DEV_OPT_LEVEL \
+        cargo test --manifest-path tests/mls-interop/Cargo.toml --target-dir "$(target_dir)" --locked --quiet
 }
 
 # The npm package in Node and in browsers, and the web chat.
@@ -95,17 +137,66 @@ web_tests() {
     check "tests of the web chat" chat_npm test
 }
 
-# The server embeds the web chat, so it comes first.
-[ "$tier" = named ] || scripts/web.sh --if-possible || failed+=("web chat")
-step "build" cargo build --workspace --bins --tests --examples --locked || conclude "" "" "build"
-[ "$tier" = quick ] || prepare_sdks
+interfaces_tests() {
+    check "released interfaces" scripts/interfaces.sh
+    if [ -n "${ROVE_ANDROID:-}" ]; then
+        check "Kotlin for Android" "$(python)" -B scripts/android/check.py "$ROVE_KOTLIN" "$ROVE_ANDROID" \
+            "$(target_dir)/sdk-debug/maven/chat/rove/rove/0.1.0/rove-0.1.0.jar" "$ROVE_JNA"
+    else
+        skipped "Kotlin for Android: make tools installs Kotlin and pip, and on Debian the stubs of Android's API"
+    fi
+}
+
+build() { step "build" cargo build --locked "$@" || conclude "" "" "build"; }
+
+# Selects the test programs for these arguments, and builds what their tests start.
+build_named() {
+    local name names=() flags needs_sdks=""
+    for name; do
+        [[ $name != -* ]] || break
+        names+=("$name")
+        if [[ $name == *sdk* ]] || grep -rqF -e "${name%%::*}" tests/e2e/sdk; then needs_sdks=yes; fi
+    done
+    scripts/bootstrap.sh --quick
+    if [ ${#names[@]} -gt 0 ] && "$(python)" --version >/dev/null 2>&1; then
+        flags=$("$(python)" scripts/named.py "${names[@]}")
+        read -ra programs <<<"$flags"
+    fi
+    case ${programs[*]} in
+        *"features --package=rove-sim --test="* | *"features --package=rove-tests --test=faults") optimise ;;
+    esac
+    case ${programs[*]} in
+        --workspace*) build --workspace "${started_by_tests[@]}" --tests ;;
+        *rove-tests* | *rove-benches* | *rove-terminal*--test=*)
+            # In one build, so that the tests compile beside the server.
+            build --package=rove-{server,terminal} "${started_by_tests[@]}" "${programs[@]}"
+            ;;
+        *) return ;;
+    esac
+    if [ -n "$needs_sdks" ] || [ ${#names[@]} -eq 0 ]; then prepare_sdks; fi
+}
+
+[ "$tier" = quick ] || find_tools
+case $tier in
+    named) build_named "$@" ;;
+    quick)
+        prepare_server --demo || failed+=("RocksDB or the web chat")
+        build --workspace "${started_by_tests[@]}" --tests
+        ;;
+    *)
+        optimise
+        prepare_server --debug || failed+=("RocksDB or the web chat")
+        if [[ $parts == *rust* ]]; then started_by_tests+=(--tests); fi
+        build --workspace "${started_by_tests[@]}"
+        [ "$parts" = web ] || prepare_sdks
+        ;;
+esac
 built=$SECONDS
 
 isolate
-check "tests" rust_tests "$@"
-if [ "$tier" = all ] || [ "$tier" = rest ]; then
-    check "documentation tests" cargo test --workspace --doc --locked --quiet
-    check "released interfaces" scripts/interfaces.sh
-    web_tests
-fi
+case $tier in
+    named) check "tests" run_rust "$@" ;;
+    quick) quick_tests ;;
+    *) for part in $parts; do "${part}_tests"; done ;;
+esac
 conclude "$what" "$((SECONDS - built)) s for testing, $built s for building" ${failed[@]+"${failed[@]}"}

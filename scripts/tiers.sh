@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 # cargo names each test program on standard error, before the program lists its tests.
-CARGO_TERM_COLOR=never CARGO_TERM_QUIET=false cargo test --workspace --lib --bins --tests --locked -- --list --format terse 2>&1 | awk '
+CARGO_TERM_COLOR=never CARGO_TERM_QUIET=false cargo test --workspace --tests --locked -- --list --format terse 2>&1 | awk '
     NR == FNR {
         if (NF && $1 !~ /^#/) { tier[++rules] = $1; program[rules] = $2; prefix[rules] = $3 }
         next
