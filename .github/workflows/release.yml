@@ -9,6 +9,14 @@ permissions:
   contents: read
 
 jobs:
+  checks:
+    strategy:
+      matrix:
+        script: [run, release]
+    uses: ./.github/workflows/jobs.yml
+    with:
+      script: ${{ matrix.script }}
+
   package:
     strategy:
       matrix:
@@ -30,7 +38,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: package
+    needs: [checks, package]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

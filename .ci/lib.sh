@@ -1,0 +1,59 @@
+# The frame of .ci/run and .ci/release. They define `jobs` and a function `job_NAME` for each, and
+# call `run_jobs`.
+# shellcheck shell=bash
+
+# One stream for output and errors, so that logs keep their order.
+exec </dev/null 2>&1
+. scripts/lib.sh
+
+# Outside the repository, so that a new clone can use earlier builds.
+export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$(cache_dir)/target}
+export CARGO_TERM_PROGRESS_WHEN=never CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
+# The incremental state is useless for a clone in another folder, and writing it takes time.
+export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}
+
+# The default directory of rustup, which may be missing in PATH.
+command -v cargo >/dev/null || export PATH="$HOME/.cargo/bin:$PATH"
+use_tools
+
+# The IRC logs are not a part of the repository. A machine may keep them beside the clone.
+if [ -z "${ROVE_IRC_LOGS:-}" ] && [ -d ../shared/data/irc ]; then
+    ROVE_IRC_LOGS=$(cd ../shared/data/irc && pwd)
+    export ROVE_IRC_LOGS
+fi
+
+failed=0
+rows=()
+# Runs a command and notes its result. Later commands run also after a failure, so that one run
+# shows all errors.
+run() {
+    local started=$SECONDS outcome="ok"
+    printf '\n== %s\n' "$*"
+    "$@" || { outcome="FAILED with exit code $?" failed=1; }
+    rows+=("$(printf '%-44s %s, %s' "$*" "$outcome" "$(minutes $((SECONDS - started)))")")
+    printf '== %s\n' "${rows[${#rows[@]} - 1]}"
+}
+
+# `run_jobs [JOB…]` runs these jobs, or all. With --list, it prints their names as JSON.
+# shellcheck disable=SC2154
+run_jobs() {
+    local job names=${jobs[*]}
+    if [ "${1:-}" = --list ]; then echo "[\"${names// /\",\"}\"]" && return; fi
+    [ $# -gt 0 ] || set -- "${jobs[@]}"
+    for job; do
+        declare -F "job_$job" >/dev/null || { echo "$0 has no job \"$job\". Its jobs are: $names" && return 2; }
+    done
+    printf 'rove: %s\n' "$(git log -1 --format='%h %s' 2>/dev/null || echo 'not a git checkout')"
+    printf 'on:   %s, %s, %s cores\n' "$(uname -srm)" "$(rustc --version || echo 'no rustc')" "$(getconf _NPROCESSORS_ONLN)"
+    printf 'into: %s\n' "$CARGO_TARGET_DIR"
+
+    collect_skips
+    run make tools
+    for job; do "job_$job"; done
+    run .ci/skips.sh
+
+    printf '\n== summary\n'
+    printf '   %s\n' "${rows[@]}"
+    printf '   %s in %s\n' "$([ "$failed" -eq 0 ] && echo PASSED || echo FAILED)" "$(minutes "$SECONDS")"
+    return "$failed"
+}
