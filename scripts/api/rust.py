@@ -26,6 +26,9 @@ SNAPSHOTS = ROOT / "tests/interfaces"
 # An item that both crates export is named by its path in the first one.
 PUBLIC = ["rove_protocol", "rove_client"]
 PREVIEWS = '--cfg=feature="previews"'
+# This feature adds no public item: without it, the calls answer `Unsupported`. The API is read with
+# it, and must compile without it. So `--record` fails for an item that needs the feature.
+ENCRYPTION = '--cfg=feature="encryption"'
 ONLY_WITH_PREVIEWS = '#[cfg(feature="previews")] '
 
 
@@ -73,14 +76,14 @@ def check(directory: Path) -> list[str]:
     if not lines:
         return [f"there is no rust.rs in {SNAPSHOTS}"]
     crates, compiler = sources(ROOT), Compiler(directory, built_libraries(ROOT, ROOT))
-    # The workspace is always built with previews.
-    without_previews = compiler.library("rove_client", crates["rove_client"])
+    # The workspace is always built with both features.
+    without_features = compiler.library("rove_client", crates["rove_client"])
     errors = broken(lines, compiler, PREVIEWS)
-    for key, error in broken(lines, without_previews).items():
-        errors.setdefault(key, f"without the feature `previews`: {error}")
+    for key, error in broken(lines, without_features).items():
+        errors.setdefault(key, f"without the features `previews` and `encryption`: {error}")
     print(f"{len(lines)} uses of the Rust API are checked")
     problems = [f"{key} has changed or is gone: {error}" for key, error in sorted(errors.items())]
-    api = Api({name: compiler.document(name, source, PREVIEWS) for name, source in crates.items()}, PUBLIC)
+    api = Api({name: compiler.document(name, source, PREVIEWS, ENCRYPTION) for name, source in crates.items()}, PUBLIC)
     return problems + [f"{path} is new, and needs #[non_exhaustive]" for path in cannot_grow(api, lines)]
 
 
@@ -94,9 +97,9 @@ def record(commit: str, directory: Path) -> None:
     client = crates.pop("rove_client")
     described: dict[str, Json] = {}
     for name, source in crates.items():
-        described[name] = compiler.document(name, source)
+        described[name] = compiler.document(name, source, ENCRYPTION)
         compiler = compiler.library(name, source)
-    described["rove_client"] = compiler.document("rove_client", client, PREVIEWS)
+    described["rove_client"] = compiler.document("rove_client", client, PREVIEWS, ENCRYPTION)
     lines = program(Api(described, PUBLIC), compiler.library("rove_client", client, PREVIEWS))
     needs_previews = broken(lines, compiler.library("rove_client", client))
     lines = [ONLY_WITH_PREVIEWS * (key_of(line) in needs_previews) + line for line in lines]
