@@ -7,7 +7,7 @@
     reason = "a test fails if something that it needs is missing"
 )]
 
-mod pebble;
+pub(crate) mod pebble;
 
 use std::path::Path;
 

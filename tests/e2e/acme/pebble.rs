@@ -25,7 +25,7 @@ const DNS_MANAGEMENT: u16 = 3;
 const CHALLENGES: u16 = 4;
 const UNUSED: u16 = 5;
 
-pub(super) struct Pebble {
+pub(crate) struct Pebble {
     program: PathBuf,
     running: Option<Daemon>,
     dns: Option<Daemon>,
@@ -37,7 +37,7 @@ pub(super) struct Pebble {
 
 impl Pebble {
     /// Starts only the DNS server. Returns `None` if the programs are missing.
-    pub(super) async fn prepare() -> Option<Self> {
+    pub(crate) async fn prepare() -> Option<Self> {
         let (program, dns) = (find("ACME", "pebble")?, find("ACME", "pebble-challtestsrv")?);
         let dir = tempfile::tempdir().unwrap();
         let mut pebble = Self { program, running: None, dns: None, first: own_ports(), root: String::new(), dir };
@@ -54,7 +54,7 @@ impl Pebble {
     }
 
     /// Starts the authority, without any accounts. Its certificates live for `life_s` seconds.
-    pub(super) async fn start(&mut self, life_s: u64) {
+    pub(crate) async fn start(&mut self, life_s: u64) {
         self.stop();
         let config = json!({"pebble": {
             "listenAddress": self.at(DIRECTORY).to_string(),
@@ -89,7 +89,7 @@ impl Pebble {
         format!("https://{}/dir", self.at(DIRECTORY))
     }
 
-    pub(super) fn ca_file(&self) -> PathBuf {
+    pub(crate) fn ca_file(&self) -> PathBuf {
         self.dir.path().join("directory.pem")
     }
 
@@ -102,7 +102,7 @@ impl Pebble {
     }
 
     /// Returns `[acme]` for a node.
-    pub(super) fn table(&self, node: u8) -> String {
+    pub(crate) fn table(&self, node: u8) -> String {
         let (directory, ca_file, listen) = (self.directory(), json!(self.ca_file()), self.listen(node));
         format!(
             "[acme]\nemail = 'admin@chat.test'\ndirectory = '{directory}'\nca_file = {ca_file}\nlisten = '{listen}'\n"
@@ -110,16 +110,25 @@ impl Pebble {
     }
 
     /// Lets `name` lead to a node.
-    pub(super) async fn point(&self, name: &str, node: u8) {
+    pub(crate) async fn point(&self, name: &str, node: u8) {
         let record = json!({"host": format!("{name}."), "addresses": [self.listen(node).ip().to_string()]});
         request(TcpStream::connect(self.at(DNS_MANAGEMENT)).await.unwrap(), "POST /add-a", &record.to_string()).await;
     }
 
     /// Returns the certificate at `address`, if it is valid for `name` and leads to the root.
     pub(super) async fn verify(&self, address: SocketAddr, name: &str) -> Option<CertificateDer<'static>> {
-        let stream = connect(address, name, &self.root).await.ok()?;
-        Some(stream.get_ref().1.peer_certificates()?[0].clone())
+        verified(address, name, &self.root).await
     }
+
+    pub(crate) fn root(&self) -> &str {
+        &self.root
+    }
+}
+
+/// Returns the certificate at `address`, if it is valid for `name` and leads to `root`.
+pub(crate) async fn verified(address: SocketAddr, name: &str, root: &str) -> Option<CertificateDer<'static>> {
+    let stream = connect(address, name, root).await.ok()?;
+    Some(stream.get_ref().1.peer_certificates()?[0].clone())
 }
 
 /// Connects like a client that trusts only `root`.

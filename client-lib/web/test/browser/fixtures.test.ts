@@ -11,7 +11,8 @@ if (written) test(`writes the fixture ${written}`, options, (t) => writeFixture(
 for (const fixture of written ? [written] : FIXTURES) {
   for (const name of BROWSERS) {
     test(`${name}: the database of ${fixture} opens whole, and its device goes on`, options, async (t) => {
-      const [browser, server] = await Promise.all([launch(t, name), startOn(t, fixture, { env })]);
+      // A browser that starts after the test has failed would keep the process alive.
+      const [server, browser] = [await startOn(t, fixture, { env }), await launch(t, name)];
       await check(t, server, await inBrowser(await browser.newPage(), server, fixture), recorded(fixture, "browser"));
     });
   }
