@@ -9,7 +9,6 @@ import argparse
 import json
 import os
 import random
-import socket
 import subprocess
 import sys
 import tempfile
@@ -80,11 +79,8 @@ def usage(pid: int) -> tuple[float, float]:
 
 
 def measure(program: Path, export: Path, messages: int, folder: Path) -> Cost:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        address = f"127.0.0.1:{probe.getsockname()[1]}"
     ready, data = folder / "ready", folder / "data"
-    serve = [str(program), "dev", "--listen", address, "--data-dir", str(data), "--ready-file", str(ready)]
+    serve = [str(program), "dev", "--listen", "127.0.0.1:0", "--data-dir", str(data), "--ready-file", str(ready)]
     with (folder / "log").open("w") as log, subprocess.Popen(serve, stdout=log, stderr=log) as server:
         try:
             while not ready.exists():

@@ -2,7 +2,6 @@
 
 import http.client
 import json
-import socket
 import ssl
 import subprocess
 import time
@@ -12,9 +11,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
+from ports import HOST, free_port
+
 T = TypeVar("T")
 
-HOST = "127.0.0.1"
 PASSWORD = "correct horse battery"
 ADMIN_TOKEN = "0123456789abcdef" * 2
 # 60 s: many elections, also on a busy machine.
@@ -67,12 +67,6 @@ class Programs:
     def lines(self, output: str) -> list[str]:
         """Returns the complete lines that a program in the background has written."""
         return (self.folder / output).read_text(encoding="utf-8").split("\n")[:-1]
-
-
-def free_port() -> int:
-    with socket.socket() as reserved:
-        reserved.bind((HOST, 0))
-        return int(reserved.getsockname()[1])
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,8 @@ from pathlib import Path
 from typing import Any
 
 from facts import Texts
-from programs import ADMIN_TOKEN, HOST, PASSWORD, Node, Programs, free_port, request, until
+from ports import HOST, free_port
+from programs import ADMIN_TOKEN, PASSWORD, Node, Programs, request, until
 
 
 class Scenario:

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs::{self, File};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rove_client::{ServerAddress, Trust};
+use rove_tests::ports::reserve;
 use rove_tests::server::{binary, run};
 use tokio::time::Instant;
 
@@ -19,9 +19,6 @@ use crate::recorder::PARTITIONS;
 use crate::relay::Mesh;
 
 pub(crate) const NODES: [u64; 3] = [1, 2, 3];
-/// Node `n` uses the ports from 10 `n` above this one. All are below 32768, where the system
-/// allocates ports.
-const FIRST_PORT: u16 = 22_000;
 /// How often the state of another process is checked.
 pub(crate) const ASK_EVERY: Duration = Duration::from_millis(20);
 /// The time limit for the start of a node. Debug builds on a busy machine are slow.
@@ -60,16 +57,6 @@ pub(crate) struct Nodes {
     pub(crate) partitions: u16,
 }
 
-/// Returns a different loopback address for each cluster, so that its ports are free and stay the
-/// same. On Linux, all of 127.0.0.0/8 is loopback.
-fn address() -> Ipv4Addr {
-    static MADE: AtomicU32 = AtomicU32::new(0);
-    let number = MADE.fetch_add(1, Ordering::Relaxed);
-    let [_, a, b, c] = (std::process::id().wrapping_mul(16).wrapping_add(number)).to_be_bytes();
-    // Other tests use 127.128 and above, and 127.0 is for all programs.
-    Ipv4Addr::new(127, (a & 0x3f) | 0x40, b, c)
-}
-
 fn text(path: &Path) -> String {
     path.to_str().expect("the path is UTF-8").to_owned()
 }
@@ -78,10 +65,11 @@ impl Nodes {
     /// Creates configurations and certificates in `dir`, but starts no node. The nodes reach each
     /// other through the relays of the mesh.
     pub(crate) async fn prepare(dir: &Path, seed: u64) -> (Self, Mesh) {
-        let address = address();
+        // Each node has a port for clients, and one for the other nodes.
+        let first = reserve(6);
         let port = |node: u64, offset: u16| {
             let node = u16::try_from(node).expect("a small number");
-            SocketAddr::from((address, FIRST_PORT + 10 * node + offset))
+            SocketAddr::new(first.ip(), first.port() + 2 * (node - 1) + offset)
         };
         let mesh = Mesh::start(&NODES.map(|node| (node, (port(node, 0), port(node, 1)))).into(), seed).await;
         let ca = text(&dir.join("ca"));

@@ -16,9 +16,10 @@ use std::process::Command;
 
 use quinn::{ConnectionError, Endpoint};
 use rove_client::{Carrier, Client, ConnectionState, Options, ServerAddress, StoreLocation};
-use rove_tests::cluster::{edit, own_ports};
+use rove_tests::cluster::edit;
 use rove_tests::daemons::{Daemon, find};
 use rove_tests::people::PASSWORD;
+use rove_tests::ports::reserve;
 use rove_tests::talk::{say, wait_for_events};
 use rove_tests::{Cluster, Server, http3, within_patience};
 use tokio::task::JoinSet;
@@ -86,7 +87,7 @@ async fn talk_through(cluster: &mut Cluster, front: SocketAddr, carrier: Carrier
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_for_haproxy_carries_a_session_and_its_failover() {
     let Some(haproxy) = find("the example for HAProxy", "haproxy") else { return };
-    let (dir, front) = (tempfile::tempdir().unwrap(), own_ports());
+    let (dir, front) = (tempfile::tempdir().unwrap(), reserve(1));
     let mut cluster = nodes(dir.path(), "# rove.toml of every node", 7683, |_| front).await;
     let config = replaced(&block("# /etc/haproxy/haproxy.cfg"), "bind :7683", &format!("bind {front}"));
     let file = dir.path().join("haproxy.cfg");
@@ -100,20 +101,21 @@ async fn the_example_for_haproxy_carries_a_session_and_its_failover() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_for_nginx_carries_tcp_and_a_moving_quic_client() {
-    const MODULE: &str = "/usr/lib/nginx/modules/ngx_stream_module.so";
     let Some(nginx) = find("the example for nginx", "nginx") else { return };
-    if !Path::new(MODULE).exists() {
+    let module = nginx.canonicalize().unwrap().with_file_name("../lib/nginx/modules/ngx_stream_module.so");
+    if !module.exists() {
         return rove_tests::skipped("the example for nginx", "its stream module is not installed; run `make tools`");
     }
-    let (dir, first) = (tempfile::tempdir().unwrap(), own_ports());
+    let (dir, first) = (tempfile::tempdir().unwrap(), reserve(4));
     let front = |node| SocketAddr::new(first.ip(), first.port() + node);
     let mut cluster = nodes(dir.path(), "# rove.toml of node 1", 7701, front).await;
     let listen =
         |config: String, node| replaced(&config, &format!("listen 770{node}"), &format!("listen {}", front(node)));
     let config = (1..=3).fold(with_nodes(&block("# /etc/nginx/nginx.conf"), &cluster), listen);
     let file = dir.path().join("nginx.conf");
+    let module = module.display();
     let rest =
-        format!("load_module {MODULE}; daemon off; master_process off; pid nginx.pid; error_log stderr; events {{}}");
+        format!("load_module '{module}'; daemon off; master_process off; pid nginx.pid; error_log stderr; events {{}}");
     std::fs::write(&file, format!("{rest}\n{config}")).unwrap();
     let mut command = Command::new(nginx);
     command.args(["-e", "stderr", "-p"]).arg(dir.path()).arg("-c").arg(file);

@@ -40,7 +40,9 @@ pub(crate) fn restore(server: &mut Server, dir: &Path) {
         server.kill();
         std::fs::rename(home.join("backup.key"), &key).unwrap();
         std::fs::remove_dir_all(&home).unwrap();
-        let place = ["--dir", text(&home), "--host", "127.0.0.1", "--listen", "127.0.0.1:0"];
+        let peers = rove_tests::ports::reserve(1).to_string();
+        let place =
+            ["--dir", text(&home), "--host", "127.0.0.1", "--listen", "127.0.0.1:0", "--cluster-listen", &peers];
         run(&[&["restore", text(&backups), "--key", text(&key)][..], &place].concat());
         server.restart();
     });

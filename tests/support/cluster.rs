@@ -1,29 +1,21 @@
 //! A cluster of real nodes on this machine. Each node has its own directory, certificate and
 //! process.
-//!
-//! Each test process has its own loopback address, made from its process id: on Linux, all of
-//! 127.0.0.0/8 is loopback. Each cluster of the process has its own ports, below those that the
-//! system allocates. So the ports are known in advance, stay the same after a restart, and are
-//! always free.
 
 use std::fmt::Write as _;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::atomic::{AtomicU16, Ordering};
 
 use rove_client::ServerAddress;
 
+use crate::ports::reserve;
 use crate::server::{binary, configure, run};
 use crate::{PATIENCE, Server, Starting};
 
-/// The first port of the first cluster.
-const FIRST_PORT: u16 = 20_000;
-/// The number of ports of a cluster. Node `n` uses those from 10 `n` on.
-const PORTS: u16 = 100;
-/// The most clusters in one process. The ports of all are below 32768, where the system allocates
-/// ports.
-const CLUSTERS: u16 = 127;
+/// The ports of a node: for clients, for other nodes, and one to move to.
+const NODE_PORTS: u16 = 3;
+/// The highest number of a node. The ports of all fit into one block.
+const NODES: u16 = 10;
 
 /// The nodes of a cluster, 1 to n. Dropping them kills each process by its id.
 #[derive(Debug)]
@@ -33,30 +25,10 @@ pub struct Cluster {
     nodes: Vec<Server>,
 }
 
-/// Returns the address and the first port of the next cluster.
-fn address() -> SocketAddr {
-    static MADE: AtomicU16 = AtomicU16::new(0);
-    let number = MADE.fetch_add(1, Ordering::Relaxed);
-    assert!(number < CLUSTERS, "a process can start at most {CLUSTERS} clusters");
-    SocketAddr::from((own_address(), FIRST_PORT + PORTS * number))
-}
-
-/// Returns the first of 100 ports that are free for a test, like those of a cluster.
-pub fn own_ports() -> SocketAddr {
-    address()
-}
-
-/// Returns the loopback address of this process.
-pub(crate) fn own_address() -> Ipv4Addr {
-    // Linux has less than 2²² processes, so the id fits into three bytes. The highest bit is set:
-    // other programs use 127.0.x.y.
-    let [_, a, b, c] = std::process::id().to_be_bytes();
-    Ipv4Addr::new(127, a | 0x80, b, c)
-}
-
 /// Returns the addresses of a node for clients and for other nodes.
 fn ports(cluster: SocketAddr, node: u16) -> (SocketAddr, SocketAddr) {
-    let port = cluster.port() + 10 * node;
+    assert!((1..=NODES).contains(&node), "node {node} has no ports");
+    let port = cluster.port() + NODE_PORTS * (node - 1);
     (SocketAddr::new(cluster.ip(), port), SocketAddr::new(cluster.ip(), port + 1))
 }
 
@@ -86,7 +58,7 @@ fn prepare(dir: &Path, address: SocketAddr, node: u16, nodes: u16, keys: &str) {
         "[cluster]\nname = \"test\"\nlisten = \"{listen}\"\nca = \"ca.pem\"\ncertificate = \"node-{node}.pem\"\n\
          key = \"node-{node}.key\"\n{peers}"
     );
-    configure(&home, node, &clients.to_string(), keys, &section);
+    configure(&home, node, (clients, listen), keys, &section);
 }
 
 impl Cluster {
@@ -109,7 +81,7 @@ impl Cluster {
 
     /// Like [`Cluster::start_after`], with another server. A restart uses the usual one.
     pub fn start_program(program: &Path, dir: &Path, nodes: u16, keys: &str, change: impl Fn(&Path)) -> Self {
-        let address = address();
+        let address = reserve(NODES * NODE_PORTS);
         run(&["pki", "ca", "--cluster", "test", "--out", &text(&dir.join("ca"))]);
         for node in 1..=nodes {
             prepare(dir, address, node, nodes, keys);
@@ -125,7 +97,7 @@ impl Cluster {
     /// Starts the cluster of one that `init` prepares. `keys` and `tables` are added to its
     /// configuration.
     pub fn found(dir: &Path, keys: &str, tables: &str) -> Self {
-        let (address, home) = (address(), dir.join("node-1"));
+        let (address, home) = (reserve(NODES * NODE_PORTS), dir.join("node-1"));
         let (clients, peers) = ports(address, 1);
         run(&["init", "--listen", &clients.to_string(), "--cluster-listen", &peers.to_string(), "--dir", &text(&home)]);
         edit(&home, |text| format!("{text}{keys}\n[accounts]\nrate_limits = false\nconsent = \"open\"\n{tables}"));
@@ -148,7 +120,7 @@ impl Cluster {
         command
     }
 
-    /// Waits until every node knows that the newest apply version is in force.
+    /// Waits until every node knows that the newest apply version is in force, after an upgrade.
     pub async fn raised(&self) {
         let newest = rove_core::apply_version::ApplyVersions::THIS.highest;
         for node in self.ids() {

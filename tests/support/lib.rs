@@ -18,6 +18,7 @@ pub mod files;
 pub mod http3;
 pub mod network;
 pub mod people;
+pub mod ports;
 pub mod raw;
 pub mod s3;
 pub mod server;
@@ -25,9 +26,6 @@ pub mod session;
 pub mod skips;
 pub mod talk;
 pub mod tools;
-
-// See Cargo.toml.
-use {mls_rs as _, mls_rs_crypto_rustcrypto as _, regex_syntax as _};
 
 pub use cluster::Cluster;
 pub use people::{alice_and_bob, sign_up};

@@ -11,7 +11,6 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc;
 
-use nix::sched::{CloneFlags, unshare};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::oneshot;
 
@@ -105,11 +104,22 @@ fn namespace(task: &str) -> PathBuf {
 /// Moves this thread into a new namespace, and connects it with that of the process. The threads of
 /// the runtime inherit the namespace.
 fn enter(number: u32, address: Ipv4Addr) -> Result<Runtime, String> {
-    unshare(CloneFlags::CLONE_NEWNET).map_err(|error| format!("no new network namespace (needs root): {error}"))?;
+    unshare()?;
     run("ip", &format!("link add inside type veth peer name rove-{number} netns {}", std::process::id()))?;
     run("ip", &format!("addr add {address}/30 dev inside"))?;
     run("ip", "link set inside up")?;
     Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(|error| error.to_string())
+}
+
+#[cfg(target_os = "linux")]
+fn unshare() -> Result<(), String> {
+    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET)
+        .map_err(|error| format!("no new network namespace (needs root): {error}"))
+}
+
+#[cfg(not(target_os = "linux"))]
+fn unshare() -> Result<(), String> {
+    Err("only Linux has network namespaces".to_owned())
 }
 
 fn run(program: &str, arguments: &str) -> Result<(), String> {

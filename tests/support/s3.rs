@@ -1,4 +1,4 @@
-//! A real S3 server: OpenStack Swift, on the loopback address of this test process.
+//! A real S3 server: OpenStack Swift.
 
 use std::fs::File;
 use std::net::SocketAddr;
@@ -8,12 +8,10 @@ use std::process::{Child, Command, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::cluster::own_address;
+use crate::ports::reserve;
 use crate::tools::{has_curl, has_python, python};
 use crate::until;
 
-/// The port of the S3 API. The three services behind it have the next ones.
-const PORT: u16 = 19_000;
 const KEY: &str = "rove:media";
 const SECRET: &str = "secret";
 /// The services behind the proxy, with their Python modules.
@@ -47,10 +45,11 @@ use = egg:swift#tempauth
 user_rove_media = secret .admin
 ";
 
-/// The four processes of Swift. Dropping this kills them. A process can have only one.
+/// The four processes of Swift. Dropping this kills them.
 #[derive(Debug)]
 pub struct S3 {
     dir: PathBuf,
+    /// The address of the S3 API. The three services behind it have the next ports.
     address: SocketAddr,
     /// The proxy is the last one.
     processes: Vec<Child>,
@@ -63,24 +62,25 @@ impl S3 {
         if !has_python(test, "swift") || !has_curl(test) {
             return None;
         }
-        let mut s3 = Self { dir: dir.join("s3"), address: (own_address(), PORT).into(), processes: Vec::new() };
+        let mut s3 = Self { dir: dir.join("s3"), address: reserve(4), processes: Vec::new() };
+        let (host, first) = (s3.address.ip(), s3.address.port());
         std::fs::create_dir_all(s3.dir.join("devices/disk")).expect("a directory");
         let hashes = "[swift-hash]\nswift_hash_path_suffix = rove\n[storage-policy:0]\nname = one\ndefault = yes\n";
         std::fs::write(s3.dir.join("swift.conf"), hashes).expect("a file");
-        let (ip, port) = (s3.address.ip().to_string(), PORT.to_string());
+        let (ip, port) = (host.to_string(), first.to_string());
         let rings = python().args(["-c", RINGS]).arg(&s3.dir).args([ip, port]).output().expect("Python runs");
         assert!(rings.status.success(), "{}", String::from_utf8_lossy(&rings.stderr));
 
-        for ((name, module), port) in SERVICES.into_iter().zip(PORT + 1..) {
+        for ((name, module), port) in SERVICES.into_iter().zip(first + 1..) {
             let app =
                 format!("[pipeline:main]\npipeline = {name}-server\n[app:{name}-server]\nuse = egg:swift#{name}\n");
             s3.spawn(module, port, &app);
         }
         let filters = ["catch_errors", "gatekeeper", "listing_formats", "bulk", "s3api", "slo", "dlo"];
         let filters = filters.map(|name| format!("[filter:{name}]\nuse = egg:swift#{name}\n"));
-        s3.spawn("proxy", PORT, &format!("{PROXY}{}", filters.concat()));
-        for port in PORT..=PORT + 3 {
-            until("Swift listens", async || tokio::net::TcpStream::connect((own_address(), port)).await.is_ok()).await;
+        s3.spawn("proxy", first, &format!("{PROXY}{}", filters.concat()));
+        for port in first..=first + 3 {
+            until("Swift listens", async || tokio::net::TcpStream::connect((host, port)).await.is_ok()).await;
         }
         for bucket in buckets {
             until("a bucket is created", async || s3.ask("PUT", bucket).is_some()).await;

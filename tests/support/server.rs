@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc;
@@ -13,6 +13,7 @@ use nix::unistd::Pid;
 use rove_client::{ServerAddress, Trust};
 
 use crate::PATIENCE;
+use crate::ports::{PORTS, reserve};
 
 /// A process. Dropping it kills the process by its id.
 #[derive(Debug)]
@@ -78,6 +79,7 @@ impl Starting {
             command.arg("--config").arg(config);
         }
         if let Some((quic, https)) = ports {
+            assert!(PORTS.contains(&quic.port()), "a server that restarts needs a port of `ports::reserve`");
             command.arg("--listen-quic").arg(quic.to_string()).arg("--listen-https").arg(https.to_string());
         }
         let mut child = command.stdout(Stdio::piped()).stderr(log).spawn().expect("rove-server serve starts");
@@ -137,8 +139,9 @@ impl Starting {
 
 /// Creates a configuration and a certificate in `dir`. `keys` are lines of TOML outside of any
 /// table, and `tables` are added at the end.
-pub(crate) fn configure(dir: &Path, node: u16, listen: &str, keys: &str, tables: &str) {
-    run(&["init", "--listen", listen, "--dir", dir.to_str().expect("the path is UTF-8")]);
+pub(crate) fn configure(dir: &Path, node: u16, (clients, peers): (SocketAddr, SocketAddr), keys: &str, tables: &str) {
+    let home = dir.to_str().expect("the path is UTF-8");
+    run(&["init", "--listen", &clients.to_string(), "--cluster-listen", &peers.to_string(), "--dir", home]);
     // Tests that need push notifications configure them.
     _ = std::fs::remove_file(dir.join("web-push.pem"));
     let config = dir.join("rove.toml");
@@ -149,6 +152,12 @@ pub(crate) fn configure(dir: &Path, node: u16, listen: &str, keys: &str, tables:
     text.push_str("\n[accounts]\nrate_limits = false\nconsent = \"open\"\n");
     text.push_str(tables);
     std::fs::write(&config, text).expect("the configuration can be changed");
+}
+
+/// Configures a single server. Its port for clients is an argument of each start, so that a copy of
+/// the configuration can run beside it.
+fn configure_single(dir: &Path, address: IpAddr, keys: &str) {
+    configure(dir, 1, ((address, 0).into(), (address, reserve(1).port()).into()), keys, "");
 }
 
 /// Runs `rove-server` with these arguments to its end. Returns its output.
@@ -170,27 +179,29 @@ impl Server {
     /// Like [`Server::start`], with `keys` in the configuration: lines of TOML outside of any
     /// table.
     pub fn start_with(dir: &Path, keys: &str) -> Self {
-        configure(dir, 1, "127.0.0.1:0", keys, "");
-        Self::spawn(dir.to_owned(), None)
+        Self::start_with_variables(dir, keys, &[])
     }
 
     /// Like [`Server::start`], on this address of the machine.
     pub fn start_at(dir: &Path, address: IpAddr) -> Self {
-        configure(dir, 1, &SocketAddr::new(address, 0).to_string(), "", "");
-        Self::spawn(dir.to_owned(), None)
+        configure_single(dir, address, "");
+        let clients = SocketAddr::new(address, reserve(1).port());
+        Self::spawn(dir.to_owned(), Some((clients, clients)))
     }
 
     /// Like [`Server::start_with`], with these environment variables.
     pub fn start_with_variables(dir: &Path, keys: &str, variables: &[(&str, &str)]) -> Self {
-        configure(dir, 1, "127.0.0.1:0", keys, "");
+        configure_single(dir, Ipv4Addr::LOCALHOST.into(), keys);
         Self::start_configured(dir, variables)
     }
 
     /// Starts the server with the configuration that `dir` has, and these environment variables.
+    /// It gets a reserved port for clients.
     pub fn start_configured(dir: &Path, variables: &[(&str, &str)]) -> Self {
         let mut command = Command::new(binary("rove-server"));
         command.envs(variables.iter().copied());
-        Starting::spawn_as(command, dir.to_owned(), None).listening()
+        let clients = reserve(1);
+        Starting::spawn_as(command, dir.to_owned(), Some((clients, clients))).listening()
     }
 
     fn spawn(dir: PathBuf, ports: Option<(SocketAddr, SocketAddr)>) -> Self {
@@ -279,10 +290,14 @@ impl Server {
 
     /// Like [`Server::restart`], with an environment variable.
     pub fn restart_with_variable(&mut self, name: &str, value: &str) {
+        *self = self.begin_with_variable(name, value).listening();
+    }
+
+    /// Like [`Server::begin`], with an environment variable.
+    pub fn begin_with_variable(&self, name: &str, value: &str) -> Starting {
         let mut command = Command::new(binary("rove-server"));
         command.env(name, value);
-        let next = Starting::spawn_as(command, self.dir.clone(), Some((self.quic, self.https))).listening();
-        *self = next;
+        Starting::spawn_as(command, self.dir.clone(), Some((self.quic, self.https)))
     }
 
     /// Like [`Server::begin`], with a server that shares no version of the node-to-node protocol

@@ -1,6 +1,6 @@
 //! Pebble, the test authority of Let's Encrypt, with its own DNS server.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
@@ -8,8 +8,8 @@ use std::sync::Arc;
 use quinn::rustls::pki_types::CertificateDer;
 use quinn::rustls::pki_types::pem::PemObject as _;
 use quinn::rustls::{ClientConfig, RootCertStore};
-use rove_tests::cluster::own_ports;
 use rove_tests::daemons::{Daemon, find};
+use rove_tests::ports::reserve;
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
@@ -36,11 +36,16 @@ pub(crate) struct Pebble {
 }
 
 impl Pebble {
-    /// Starts only the DNS server. Returns `None` if the programs are missing.
+    /// Starts only the DNS server. Returns `None` and reports a skip if it cannot run here.
     pub(crate) async fn prepare() -> Option<Self> {
+        if !cfg!(target_os = "linux") {
+            rove_tests::skipped("ACME", "only Linux has several loopback addresses");
+            return None;
+        }
         let (program, dns) = (find("ACME", "pebble")?, find("ACME", "pebble-challtestsrv")?);
         let dir = tempfile::tempdir().unwrap();
-        let mut pebble = Self { program, running: None, dns: None, first: own_ports(), root: String::new(), dir };
+        let mut pebble =
+            Self { program, running: None, dns: None, first: reserve(UNUSED + 1), root: String::new(), dir };
         let own = rcgen::generate_simple_self_signed([pebble.first.ip().to_string()]).unwrap();
         std::fs::write(pebble.ca_file(), own.cert.pem()).unwrap();
         std::fs::write(pebble.dir.path().join("key.pem"), own.signing_key.serialize_pem()).unwrap();
@@ -94,11 +99,9 @@ impl Pebble {
     }
 
     /// Returns `acme.listen` of node 1, 2 or 3. The authority uses one port for all names, so each
-    /// node has its own address. A process id leaves the two bits for that free.
+    /// node has its own address.
     pub(super) fn listen(&self, node: u8) -> SocketAddr {
-        let IpAddr::V4(own) = self.first.ip() else { panic!("the address of the process is IPv4") };
-        let [loopback, a, b, c] = own.octets();
-        (Ipv4Addr::new(loopback, (a & 0x3f) | (node << 6), b, c), self.at(CHALLENGES).port()).into()
+        (Ipv4Addr::new(127, 0, 0, node), self.at(CHALLENGES).port()).into()
     }
 
     /// Returns `[acme]` for a node.

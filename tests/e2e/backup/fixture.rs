@@ -50,7 +50,9 @@ async fn restore(fixture: &Path) {
     let bytes = |value: &Value| STANDARD.decode(value.as_str().unwrap()).unwrap();
     run(fixture, &["backup", "verify", "--read", "backups", "--key", "backup.key"]).succeeded();
     let new = dir.path().to_str().unwrap();
-    run(fixture, &["restore", "backups", "--key", "backup.key", "--dir", new, "--host", "localhost"]).succeeded();
+    let peers = rove_tests::ports::reserve(1).to_string();
+    let place = ["--dir", new, "--host", "localhost", "--cluster-listen", &peers];
+    run(fixture, &[&["restore", "backups", "--key", "backup.key"][..], &place].concat()).succeeded();
     let server = serve(dir.path());
     let old: rove_client::ServerAddress = record["address"].as_str().unwrap().parse().unwrap();
     assert_eq!(server.address().trust, old.trust);

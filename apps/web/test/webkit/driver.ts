@@ -2,20 +2,11 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
 import type { TestContext } from "node:test";
-import { PATIENCE_MS, temporaryDirectory, until } from "../../../../client-lib/web/test/support/index.ts";
+import { PATIENCE_MS, reservePort, temporaryDirectory, until } from "../../../../client-lib/web/test/support/index.ts";
 
 /** WebDriver's code of the key. */
 export const ENTER = "\ue007";
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), "close");
-  return port;
-}
 
 async function request<T>(url: string, body?: object): Promise<T> {
   const method = body ? "POST" : "GET";
@@ -39,7 +30,7 @@ export class WebKit {
   private constructor(private readonly session: string) {}
 
   static async launch(t: TestContext): Promise<WebKit> {
-    const port = await freePort();
+    const port = await reservePort();
     await onOwnScreen(t, "WebKitWebDriver", `--port=${port}`);
     const url = `http://127.0.0.1:${port}`;
     await until("WebDriver listens", () => request(`${url}/status`).catch(() => false));

@@ -2,5 +2,6 @@
 
 export { PASSWORD, PATIENCE_MS, temporaryDirectory, until } from "./basics.ts";
 export { BROWSERS, launch, type BrowserName } from "./browsers.ts";
+export { reservePort } from "./ports.ts";
 export { Server, startCluster, startServer, withoutUdp } from "./servers.ts";
 export { Terminal } from "./terminal.ts";

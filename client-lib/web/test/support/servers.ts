@@ -3,11 +3,12 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { get } from "node:https";
-import { type AddressInfo, connect, createServer } from "node:net";
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { promisify } from "node:util";
 import { program, temporaryDirectory, until, type Scope } from "./basics.ts";
+import { HOST, reservePort } from "./ports.ts";
 
 export interface ServerOptions {
   /** Variables for the process, such as `ROVE_WEB_DIR`. */
@@ -57,6 +58,7 @@ export class Server {
 
   /** Starts the process, also after `kill`, and waits until it accepts clients. */
   async start(): Promise<this> {
+    this.place ||= `${HOST}:${await reservePort()}`;
     const ready = join(this.dir, "ready");
     fs.rmSync(ready, { force: true });
     const log = fs.openSync(join(this.dir, "log"), "a");
@@ -97,7 +99,7 @@ export class Server {
 /** Starts `rove-server dev` on a free port. */
 export function startServer(scope: Scope, options: ServerOptions = {}): Promise<Server> {
   const dir = temporaryDirectory();
-  const command = (place: string) => ["dev", "--data-dir", join(dir, "data"), "--listen", place || "127.0.0.1:0"];
+  const command = (place: string) => ["dev", "--data-dir", join(dir, "data"), "--listen", place];
   return new Server(scope, dir, command, options).start();
 }
 
@@ -105,24 +107,21 @@ export function startServer(scope: Scope, options: ServerOptions = {}): Promise<
 export async function withoutUdp(scope: Scope, server: Server): Promise<{ url: string; dropped(): number }> {
   const [host, target] = server.place.split(":");
   const tcp = createServer((socket) => pipeline(socket, connect(Number(target), host), socket, () => {}));
-  await once(tcp.listen(0, host), "listening");
-  const { port } = tcp.address() as AddressInfo;
+  const port = await reservePort();
+  await once(tcp.listen(port, host), "listening");
   let dropped = 0;
   const udp = createSocket("udp4", () => dropped++).bind(port, host);
   scope.after(() => [tcp.close(), udp.close()]);
   return { url: `http://${host}:${port}`, dropped: () => dropped };
 }
 
-let clusters = 0;
-
 /** Starts the nodes of a cluster. They share a certificate that WebTransport accepts by its hash. */
 export async function startCluster(scope: Scope, options: ClusterOptions = {}): Promise<Server[]> {
   const { nodes = 3, accounts = 'consent = "open"', tables = "" } = options;
-  // Only this process uses this loopback address, and the system allocates no ports below 32768.
-  const host = `127.${(process.pid >> 16) | 0x80}.${(process.pid >> 8) & 0xff}.${process.pid & 0xff}`;
-  const firstPort = 20_000 + 100 * clusters++;
-  const place = (node: number, offset = 0) => `${host}:${firstPort + 10 * node + offset}`;
   const ids = Array.from({ length: nodes }, (_, index) => index + 1);
+  // Each node has a port for clients, and one for the other nodes.
+  const ports = await Promise.all(Array.from({ length: 2 * nodes }, reservePort));
+  const place = (node: number, offset = 0) => `${HOST}:${ports[2 * (node - 1) + offset]}`;
   const peers = ids.map((node) => `[[cluster.peers]]\nnode = ${node}\naddress = "${place(node, 1)}"\n`).join("");
 
   const cwd = temporaryDirectory();
@@ -131,14 +130,14 @@ export async function startCluster(scope: Scope, options: ClusterOptions = {}): 
   await command(
     "openssl",
     "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 10 -keyout key.pem -out cert.pem " +
-      `-subj /CN=test -addext subjectAltName=IP:${host} -addext basicConstraints=CA:FALSE`,
+      `-subj /CN=test -addext subjectAltName=IP:${HOST} -addext basicConstraints=CA:FALSE`,
   );
 
   const prepare = async (node: number) => {
     const dir = join(cwd, `${node}`);
     fs.mkdirSync(dir);
     for (const file of ["cert.pem", "key.pem"]) fs.copyFileSync(join(cwd, file), join(dir, file));
-    await command(program("rove-server"), `init --dir ${node} --host ${host} --listen ${place(node)}`);
+    await command(program("rove-server"), `init --dir ${node} --host ${HOST} --listen ${place(node)}`);
     await command(program("rove-server"), `pki node --ca ca --node ${node} --out ${node}`);
     const config = join(dir, "rove.toml");
     const lines = [

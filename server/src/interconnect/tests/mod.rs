@@ -4,6 +4,9 @@ mod abuse;
 mod bytes;
 mod links;
 mod peers;
+#[allow(unreachable_pub, reason = "the end-to-end tests export the module")]
+#[path = "../../../../tests/support/ports.rs"]
+mod ports;
 mod refusals;
 mod snapshots;
 
@@ -61,7 +64,7 @@ impl Fixture {
         let mut sockets = BTreeMap::new();
         for node in 1..=nodes {
             make_node(&dir.path().join("ca"), NodeId(node), dir.path(), 10).unwrap();
-            sockets.insert(node, bind("127.0.0.1:0".parse().unwrap()).unwrap());
+            sockets.insert(node, bind(ports::reserve(1)).unwrap());
         }
         let addresses = sockets.iter().map(|(node, socket)| (*node, socket.local_addr().unwrap())).collect();
         Self { dir, addresses, sockets: Mutex::new(sockets) }
