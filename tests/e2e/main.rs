@@ -40,6 +40,7 @@ mod notifications;
 mod oidc;
 mod old_disk;
 mod old_release;
+mod opening;
 mod operation;
 mod operations_page;
 mod own_state;

@@ -89,8 +89,8 @@ fn view(nodes: &Nodes, disk: Option<(u64, u64)>, others_ahead_ms: Vec<i64>) -> V
         stalled: replicas.iter().filter(|replica| replica.stalled).map(|replica| replica.partition).collect(),
         // A node that copies its state should not lead: it cannot serve what it would decide.
         leaving: nodes.leaving().is_draining() || node.is_restoring(),
-        // A node that has not caught up yet has had no time to get sessions.
-        cut_off: !nodes.is_alone() && node.has_caught_up() && !node.is_ready() && (!halted || has_ready_peer),
+        // A node that is still starting has had no time to get sessions.
+        cut_off: !nodes.is_alone() && node.has_started() && !node.is_ready() && (!halted || has_ready_peer),
         has_ready_peer,
         others_ahead_ms,
         disk,

@@ -15,6 +15,7 @@
 //! - `drain` moves all leaderships and sessions to other nodes, so that the operator can stop this
 //!   one.
 //! - `leaving` limits how fast sessions are asked to reconnect to other nodes.
+//! - `opening` keeps a new cluster closed until it has raised its apply version.
 //! - `raising` raises the apply version after an upgrade of all nodes.
 
 mod admission;
@@ -25,6 +26,7 @@ mod duties;
 mod leaving;
 mod nodes;
 pub mod notes;
+pub(crate) mod opening;
 mod raising;
 pub mod report;
 mod roster;

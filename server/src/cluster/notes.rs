@@ -52,8 +52,10 @@ pub(crate) fn why_not_ready(node: &Node) -> Option<String> {
         Some(format!("its disk is almost full ({free_mib} MiB free), so it rejects messages and cannot lead"))
     } else if !unreachable.is_empty() {
         Some(format!("it reaches no leader of {}", listed("partition", &unreachable)))
+    } else if node.has_caught_up() {
+        (!node.is_open()).then(|| "the new cluster has not raised its apply version yet".to_owned())
     } else {
-        (!node.has_caught_up()).then(|| "it has not caught up since its start".to_owned())
+        Some("it has not caught up since its start".to_owned())
     }
 }
 

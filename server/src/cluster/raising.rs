@@ -9,6 +9,7 @@ use rove_protocol::ids::PartitionId;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
+use super::opening;
 use super::roster::Roster;
 use crate::engine::Node;
 
@@ -26,6 +27,8 @@ pub async fn raise(node: Node, roster: Option<Arc<Roster>>, stop: CancellationTo
             () = stop.cancelled() => return,
             Ok(()) = changes.changed() => tracing::info!(version = *changes.borrow(), "the apply version is raised"),
             _ = ticks.tick() => {}
+            // The clients of a new cluster wait for the raise.
+            () = tokio::time::sleep(opening::CHECK_EVERY), if !node.is_open() => {}
         }
         if let Some(roster) = &roster {
             roster.announce_apply_version(*changes.borrow_and_update());

@@ -83,6 +83,8 @@ pub(super) struct Shared {
     pub(super) applies: ApplyVersions,
     /// The apply version in force, as of the last directory entry applied here.
     pub(super) apply_version: watch::Sender<u16>,
+    /// See [`Node::is_open`].
+    pub(super) open: watch::Sender<bool>,
     /// See [`Node::revocations`].
     pub(super) revocations: AtomicU64,
     pub(super) retention: Retention,
@@ -274,9 +276,9 @@ impl Node {
     }
 
     /// Returns whether every partition has caught up since the start and accepts commands. Each has
-    /// a leader that this node reaches, or will soon elect one.
+    /// a leader that this node reaches, or will soon elect one. The node must also be open.
     pub fn is_ready(&self) -> bool {
-        self.0.shared.phase() == Phase::Ready && self.0.shared.admissions.iter().all(Admission::is_open)
+        self.has_started() && self.0.shared.admissions.iter().all(Admission::is_open)
     }
 
     /// Waits until every partition has caught up. Returns false if the node stops instead.
@@ -294,6 +296,26 @@ impl Node {
     /// Returns whether the log found at start is replayed.
     pub fn has_caught_up(&self) -> bool {
         self.0.shared.phase() == Phase::Ready
+    }
+
+    /// Returns whether the node has caught up and is open.
+    pub fn has_started(&self) -> bool {
+        self.has_caught_up() && self.is_open()
+    }
+
+    /// Returns false while a new cluster [waits for its apply version](rove_core::cluster::opening).
+    pub fn is_open(&self) -> bool {
+        *self.0.shared.open.borrow()
+    }
+
+    pub(crate) fn set_open(&self, open: bool) {
+        self.0.shared.open.send_replace(open);
+    }
+
+    /// Waits until the node is open.
+    pub(crate) async fn opened(&self) {
+        // Cannot fail: this handle keeps the sender.
+        _ = self.0.shared.open.subscribe().wait_for(|open| *open).await;
     }
 
     /// Returns whether the state of some partition was damaged and is being copied from another

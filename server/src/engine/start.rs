@@ -354,6 +354,7 @@ fn shared(
         members: SharedMembers::new(members),
         applies: config.applies,
         apply_version: watch::Sender::new(apply_version),
+        open: watch::Sender::new(true),
         revocations: AtomicU64::new(0),
         retention: Retention::default(),
         purged: AtomicBool::new(false),

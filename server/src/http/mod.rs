@@ -154,7 +154,13 @@ async fn admit(State(api): State<Api>, Peer(from): Peer, request: Request, next:
     if ["/healthz", "/readyz"].contains(&request.uri().path()) {
         return next.run(request).await;
     }
-    admitted(&api, from, async { Ok(next.run(request).await) }).await.into_response()
+    let work = async {
+        if !request.method().is_safe() {
+            starting::opened(api.node()).await?;
+        }
+        Ok(next.run(request).await)
+    };
+    admitted(&api, from, work).await.into_response()
 }
 
 /// Does the work of a request in one of the places for requests, and within their deadline.

@@ -101,7 +101,7 @@ pub(super) async fn readyz(State(api): State<Api>) -> (StatusCode, Cow<'static, 
         (not, "draining\n".into())
     } else if api.node().is_restoring() {
         (not, "damaged data is being copied from the other nodes\n".into())
-    } else if !api.node().has_caught_up() {
+    } else if !api.node().has_started() {
         (not, STARTING.into())
     } else if api.node().is_disk_low() {
         (not, "the disk is almost full; messages are rejected\n".into())

@@ -2,6 +2,7 @@
 //! the other nodes.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
@@ -15,6 +16,10 @@ use super::notifications::{self, Reason};
 use super::operation::{STARTING, healthz};
 use super::request::answer_early;
 use crate::cluster::Waiting;
+use crate::engine::Node;
+
+/// How long a request waits for a new cluster to open: enough for several elections.
+const OPENS_WITHIN: Duration = Duration::from_secs(5);
 
 /// A slot for the API's router, which is created when the node has joined its cluster.
 #[derive(Debug, Clone, Default)]
@@ -52,11 +57,20 @@ async fn answer(State(slot): State<ApiSlot>, request: Request) -> Response {
         ("/metrics", Some(waiting)) if asks => waiting.metrics(),
         (notifications::PATH, _) if asks => notifications::later(Reason::Starting),
         ("/readyz", _) if asks => (StatusCode::SERVICE_UNAVAILABLE, STARTING).into_response(),
-        _ => ApiError::new(ErrorCode::Unavailable, "this node is starting; try again, or use another node")
-            .into_response(),
+        _ => unavailable().into_response(),
     };
     // Bodies are not read: only the number of connections limits the requests yet.
     answer_early(head.version, response, body)
+}
+
+/// Holds a request until a new cluster is open. Sessions need no such check: they need an account,
+/// and the sign-up waits here.
+pub(super) async fn opened(node: &Node) -> Result<(), ApiError> {
+    tokio::time::timeout(OPENS_WITHIN, node.opened()).await.map_err(|_| unavailable())
+}
+
+fn unavailable() -> ApiError {
+    ApiError::new(ErrorCode::Unavailable, "this node is starting; try again, or use another node")
 }
 
 #[cfg(test)]

@@ -39,7 +39,7 @@ use crate::admin::{self, Admin, AdminServer, Remote};
 use crate::backup::Backups;
 use crate::cluster::{About, Nodes, Waiting};
 use crate::cluster::{Drainer, carry_out_duties, leads_nothing};
-use crate::cluster::{Roster, raise};
+use crate::cluster::{Roster, opening, raise};
 use crate::config::NotificationLimits;
 use crate::config::{AdminSection, Config, Source};
 use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
@@ -63,9 +63,11 @@ use listen::{Listening, bind};
 use logging::LogLevel;
 use reload::{Changeable, ReadConfig, Reloader};
 
-/// The longest delay of the announcement. A node that still replays its log after that time
+/// How long the announcement waits for the log. A node that still replays it after that time
 /// announces its addresses anyway; `/readyz` reports when it is ready.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// How long the announcement then waits for a new cluster. One that keeps its leaders opens sooner.
+const OPENS_WITHIN: Duration = rove_core::cluster::opening::PATIENCE.saturating_mul(2);
 /// The time that leaders have to move to other nodes when this node stops. The operator or
 /// supervisor that sent the signal will not wait long.
 const LEADERS_AT_STOP: Duration = Duration::from_secs(3);
@@ -79,7 +81,7 @@ const INTERRUPTED: i32 = 130;
 pub(crate) enum RunError {
     #[error(transparent)]
     Tls(#[from] TlsError),
-    #[error("{key} = {address}: {source}; is another server using it? choose another address")]
+    #[error("{key} = {address}: {source}; {advice}", advice = crate::sockets::advice(.source))]
     Listen { key: &'static str, address: SocketAddr, source: io::Error },
     #[error(
         "{key} = {address}: only a privileged process may use this port; give the node the capability \
@@ -188,6 +190,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
             None => (None, None),
         };
         let roster = connected.as_ref().map(|(members, ..)| members.roster().clone());
+        opening::close_if_new(&node, roster.as_deref()).await;
         let push = gateways.zip(news);
         let clients = Clients { quic, sessions, udp, https, served, acme: acme.clone(), web };
         let disk_reserve = Arc::new(AtomicU64::new(config.disk_reserve << 20));
@@ -421,6 +424,7 @@ impl Running {
         let duties = carry_out_duties(nodes.clone(), disk_reserve.clone(), move || space_of(&dir), shutdown.clone());
         let drainer = Arc::new(Drainer::new(nodes.clone(), drain));
         let raising = raise(node.clone(), roster.clone(), shutdown.clone());
+        let raising = futures::future::join(raising, opening::open(node.clone(), roster.clone(), shutdown.clone()));
         let erasing = erasure::watch(node.clone(), config.erase_within(), shutdown.clone());
         let backing_up = backups.clone().watch(shutdown.clone());
         let repairing = media.clone().watch(shutdown.clone());
@@ -509,6 +513,8 @@ impl Running {
         // If the node stops instead, `ready` returns too, and the caller reports it.
         if tokio::time::timeout(PATIENCE, self.node.ready()).await.is_err() {
             tracing::warn!("the node is still catching up; /readyz reports when it is ready");
+        } else if tokio::time::timeout(OPENS_WITHIN, self.node.opened()).await.is_err() {
+            tracing::warn!("the new cluster has lost a leader; /readyz reports when the node is ready");
         }
     }
 

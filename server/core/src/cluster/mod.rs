@@ -7,6 +7,7 @@ pub mod formation;
 pub mod life;
 pub mod majority;
 pub mod membership;
+pub mod opening;
 pub mod placement;
 pub mod runs;
 pub mod steady_clock;

@@ -1,0 +1,127 @@
+//! A new cluster is ready only with the newest apply version. Other clusters do not wait for it.
+
+#![allow(clippy::unwrap_used, clippy::large_futures, reason = "a test fails if something that it needs is missing")]
+
+use rove_client::Standing;
+use rove_core::apply_version::{ApplyVersions, FIRST};
+use rove_tests::cluster::{command, edit};
+use rove_tests::http3::get_text;
+use rove_tests::people::credentials;
+use rove_tests::talk::say;
+use rove_tests::{Cluster, Server, alice_and_bob, until};
+use serde_json::Value;
+use tokio::task::block_in_place;
+
+use crate::healing::{back_up, restore};
+use crate::waiting::waits;
+
+const NEWEST: u16 = ApplyVersions::THIS.highest;
+const OVERDUE: &str = "serves with the first apply version";
+
+fn apply_version(server: &Server) -> Value {
+    let (code, out, error) = block_in_place(|| command(&server.dir().join("rove.toml"), &["status", "--json"]));
+    assert_eq!(code, Some(0), "{error}");
+    serde_json::from_str::<Value>(&out).unwrap()["apply_version"].take()
+}
+
+async fn is_ready_with(server: &Server, version: u16) {
+    assert_eq!(get_text(server, "/readyz").await, (200, "ready\n".to_owned()));
+    assert_eq!(apply_version(server), version);
+}
+
+fn erase(server: &mut Server) {
+    server.kill();
+    std::fs::remove_dir_all(server.dir().join("data")).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_cluster_asks_for_consent_as_soon_as_it_is_ready() {
+    let dir = tempfile::tempdir().unwrap();
+    let ask = |text: String| text.replace("consent = \"open\"", "consent = \"ask\"");
+    let cluster = Cluster::start_after(dir.path(), 3, "", |home| edit(home, ask));
+    for node in cluster.ids() {
+        is_ready_with(cluster.node(node), NEWEST).await;
+    }
+    let (alice, bob, id) = alice_and_bob(cluster.node(3)).await;
+    say(&alice.open_conversation(id).await.unwrap(), "hello").await;
+    until("the request", async || bob.summary(id).is_some_and(|it| it.standing == Standing::Request(alice.account())))
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_server_has_the_newest_version_after_each_kind_of_start() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = Server::start(&dir.path().join("node"));
+    is_ready_with(&server, NEWEST).await;
+    server.kill();
+    server.restart();
+    is_ready_with(&server, NEWEST).await;
+    credentials(&server, "alice").await;
+    back_up(&server, dir.path());
+    restore(&mut server, dir.path());
+    is_ready_with(&server, NEWEST).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sign_up_during_the_first_start_waits_for_the_raise() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(dir.path());
+    cluster.ids().for_each(|node| erase(cluster.node_mut(node)));
+    let _two = [1, 2].map(|node| cluster.node(node).begin());
+    waits(&cluster.home(1), "for node 3 to form the cluster").await;
+    let _third = cluster.node(3).begin();
+    credentials(cluster.node(1), "alice").await;
+    assert_eq!(apply_version(cluster.node(1)), NEWEST);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn upgraded_nodes_are_ready_while_an_absent_node_holds_back_the_raise() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(dir.path());
+    cluster.node_mut(3).kill();
+    for node in [1, 2] {
+        assert!(cluster.node_mut(node).terminate().success());
+        let starting = cluster.node(node).begin_upgraded();
+        cluster.wait_for_node(node, starting);
+        is_ready_with(cluster.node(node), NEWEST).await;
+        assert!(!cluster.node(node).log().contains(OVERDUE));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_cluster_that_loses_a_founder_opens_with_a_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start(dir.path());
+    cluster.ids().for_each(|node| erase(cluster.node_mut(node)));
+    // Node 3 meets only node 1. That one forgets its versions in a restart before the first commit.
+    let (first, third) = (cluster.node(1).begin(), cluster.node(3).begin());
+    waits(&cluster.home(1), "for node 2 to form the cluster").await;
+    drop(third);
+    cluster.node(2).begin_with_variable("ROVE_CRASH_AT", "persisted:1").ended();
+    drop(first);
+
+    let starting = [1, 2].map(|node| (node, cluster.node(node).begin()));
+    until("the reason", async || {
+        // After so short a run, the two may be unable to confirm each other's disk.
+        for node in [1, 2] {
+            cluster.command(node, &["trust"]);
+        }
+        cluster.command(1, &["status"]).1.contains("has not raised its apply version")
+    })
+    .await;
+    assert_eq!(get_text(cluster.node(1), "/readyz").await, (503, "starting\n".to_owned()));
+    for (node, starting) in starting {
+        cluster.wait_for_node(node, starting);
+        is_ready_with(cluster.node(node), FIRST).await;
+        cluster.node(node).wait_for_log(OVERDUE).await;
+    }
+    credentials(cluster.node(1), "alice").await;
+
+    // The cluster has a user now, so a node that restarts does not wait again.
+    assert!(cluster.node_mut(1).terminate().success());
+    cluster.node_mut(1).restart();
+    is_ready_with(cluster.node(1), FIRST).await;
+    cluster.node_mut(3).restart();
+    cluster.raised().await;
+    assert_eq!(cluster.node(1).log().matches(OVERDUE).count(), 1);
+}
