@@ -171,13 +171,7 @@ def chat(engine, jobs, nodes):
         assert text in printed, printed
         return printed
 
-    def is_raised(node):
-        assert json.loads(engine.run(node, "rove-server", "cluster", "status", "--json"))["apply_version"] > 1
-
     engine.up(jobs, nodes)
-    # A new cluster has the first apply version for about a second, and that one has no requests.
-    for node in nodes:
-        until("the raised apply version", lambda node=node: is_raised(node))
     status = json.loads(engine.run(nodes[-1], "rove-server", "cluster", "status", "--json"))
     assert status["node"] == len(status["nodes"]) == len(nodes), status
     (own,) = [node for node in status["nodes"] if node["node"] == status["node"]]

@@ -159,7 +159,6 @@ async fn rove_7_14_1_a_key_posts_once_on_any_node_although_the_leader_dies() {
     }
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start_with(dir.path(), 3, "partitions = 1\n");
-    cluster.raised().await;
     let mut bot = Bot::create(cluster.node(1), "ci");
     let leader = leader(&cluster).await;
     let others: Vec<u64> = cluster.ids().filter(|node| *node != leader).collect();

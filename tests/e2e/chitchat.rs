@@ -84,7 +84,6 @@ async fn wait_for_list(client: &Client, expected: &List) {
 async fn run(dialogues: Vec<Dialogue>) {
     let dir = tempfile::tempdir().unwrap();
     let cluster = &Cluster::start(dir.path());
-    cluster.raised().await;
     let people: BTreeSet<String> = dialogues.iter().flat_map(|dialogue| dialogue.people.clone()).collect();
     let sign_ups = people.iter().zip(cluster.ids().cycle());
     let sign_ups = sign_ups.map(|(handle, node)| async move { (handle, sign_up(cluster.node(node), handle).await) });

@@ -21,16 +21,11 @@ use serde_json::Value;
 
 use crate::push::people::{Person, Session};
 
-/// Asks for a direct conversation. Retries until the server has raised its apply version.
+/// Asks for a direct conversation.
 async fn direct(session: &mut Session, peer: AccountId) -> ConversationId {
-    for _ in 0..1_000 {
-        let response = session.request(Method::CreateDirect, CreateDirect { peer }.encode_body()).await;
-        if response.code == ErrorCode::None {
-            return ConversationInfo::decode_body(response.body).unwrap().conversation;
-        }
-        assert_eq!(response.code, ErrorCode::Unavailable);
-    }
-    panic!("the apply version was not raised");
+    let response = session.request(Method::CreateDirect, CreateDirect { peer }.encode_body()).await;
+    assert_eq!(response.code, ErrorCode::None);
+    ConversationInfo::decode_body(response.body).unwrap().conversation
 }
 
 async fn done(session: &mut Session, method: Method, body: Vec<u8>) {
@@ -92,8 +87,6 @@ async fn server_and_mallory(dir: &Path) -> (Server, Client) {
     let server =
         tokio::task::block_in_place(|| Server::start_with_variables(dir, "", &[("ROVE_ACCOUNTS_CONSENT", "ask")]));
     let mallory = sign_up(&server, "mallory").await;
-    // This call succeeds only after the server has raised its apply version.
-    mallory.set_privacy(rove_client::Privacy::default()).await.unwrap();
     (server, mallory)
 }
 

@@ -46,7 +46,6 @@ fn start(dir: &Path) -> (Server, [Rove; 3]) {
     let server = Server::start(dir);
     let people = ["nila", "otto", "pia"].map(|handle| Rove::sign_up(&server, dir, handle));
     people[0].prints("new-group Crew otto pia");
-    // This waits until the partition has raised its apply version.
     people[0].prints("settings #Crew --topic sailing");
     (server, people)
 }
@@ -155,7 +154,6 @@ async fn an_open_conversation_and_a_new_device_agree_after_edits() {
     let (alice, bob) = tokio::join!(sign_up(&server, "alice"), sign_up(&server, "bob"));
     let id = alice.create_group("Crew", &[bob.account()]).await.unwrap();
     let (of_alice, of_bob) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
-    // This waits until the partition has raised its apply version.
     of_alice.change_settings(&[SettingChange::Topic("sailing".to_owned())]).await.unwrap();
     let question = say(&of_bob, "lunch?").await;
     wait_for_events(&of_alice, question).await;

@@ -16,10 +16,8 @@ use serde_json::Value;
 const SECRET: &str = "q7Zx2KpW9vLm4RtY";
 const KEPT: &str = "h3Nc8BdF5sJg6EuA";
 
-async fn cluster(dir: &Path) -> Cluster {
-    let cluster = Cluster::start_with(dir, 3, "flush_s = 1\nerase_within_s = 16\n");
-    cluster.raised().await;
-    cluster
+fn cluster(dir: &Path) -> Cluster {
+    Cluster::start_with(dir, 3, "flush_s = 1\nerase_within_s = 16\n")
 }
 
 /// Waits until every node has `text` in a file of `folder`.
@@ -37,7 +35,7 @@ async fn gone(cluster: &Cluster, text: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deleted_message_leaves_the_files_of_all_nodes() {
     let dir = tempfile::tempdir().unwrap();
-    let mut cluster = cluster(dir.path()).await;
+    let mut cluster = cluster(dir.path());
     let (alice, bob, id) = alice_and_bob(cluster.node(1)).await;
     let chat = alice.open_conversation(id).await.unwrap();
     say(&chat, KEPT).await;
@@ -59,7 +57,7 @@ async fn a_deleted_message_leaves_the_files_of_all_nodes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_account_is_erased_everywhere_although_the_cluster_is_killed() {
     let dir = tempfile::tempdir().unwrap();
-    let mut cluster = cluster(dir.path()).await;
+    let mut cluster = cluster(dir.path());
     let named = Options { name: SECRET.to_owned(), ..Options::new(StoreLocation::Memory) };
     let alice = Client::sign_up(&cluster.address(1), "alice", PASSWORD, named).await.unwrap();
     let bob = sign_up_with(cluster.node(2), "bob", StoreLocation::File(dir.path().join("bob.db"))).await;

@@ -23,7 +23,8 @@ const MOST_MIB: u64 = 1 << 20;
 /// Returns the free space in `dir`. `None` if no reserve can be large enough to make the disk low.
 fn free_mib(test: &str, dir: &Path) -> Option<u64> {
     let space = nix::sys::statvfs::statvfs(dir).unwrap();
-    let free = (space.blocks_available() * space.fragment_size()) >> 20;
+    #[allow(clippy::useless_conversion, reason = "counts of blocks have 32 bits on macOS")]
+    let free = (u64::from(space.blocks_available()) * space.fragment_size()) >> 20;
     if free > MOST_MIB / 2 {
         rove_tests::skipped(test, "the disk is too large");
         return None;
@@ -88,7 +89,6 @@ async fn an_upload_goes_to_another_node_if_one_has_no_room_for_files() {
         return;
     };
     let cluster = Cluster::start(dir.path());
-    cluster.raised().await;
     let [alice, _] = ["alice", "bob"].map(|handle| Rove::sign_up(cluster.node(3), dir.path(), handle));
     alice.posts("send bob hello");
 

@@ -119,17 +119,7 @@ fn with_push(dir: &Path) -> Server {
     let key = dir.join("push.pem");
     std::fs::write(&key, rove_tests::certificates::private_key()).expect("a file");
     let push = "[push.web]\ncontact = \"mailto:admin@chat.example\"";
-    let server = Server::start_with(dir, &format!("\n[push]\nkey_file = '{}'\n{push}\n", key.display()));
-    let config = dir.join("rove.toml");
-    let raised = || {
-        let (_, status, _) = rove_tests::cluster::command(&config, &["status", "--json"]);
-        serde_json::from_str::<Value>(&status).is_ok_and(|status| status["apply_version"] != 1)
-    };
-    // The condition depends on another process, which sends no notification.
-    while !raised() {
-        std::thread::sleep(std::time::Duration::from_millis(20));
-    }
-    server
+    Server::start_with(dir, &format!("\n[push]\nkey_file = '{}'\n{push}\n", key.display()))
 }
 
 #[test]

@@ -56,7 +56,6 @@ async fn posts(client: &Client, title: &str, head: u64) -> Vec<Event> {
 async fn a_slack_export_reaches_its_people_and_no_stranger() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(dir.path());
-    cluster.raised().await;
     let (node, export) = (cluster.node(1), sample("slack"));
     let (stranger, bob) = (sign_up(node, "ada").await, sign_up(cluster.node(2), "bob").await);
     assert!(import(node, &["slack", &export]).unwrap_err().contains(": ada,bob\n"));
@@ -105,7 +104,6 @@ async fn history_beside_an_existing_direct_conversation_becomes_a_group() {
 async fn a_growing_irc_log_is_continued_after_its_node_was_killed() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
-    cluster.raised().await;
     let alice = sign_up(cluster.node(3), "alice").await;
     let log = dir.path().join("20240531.log");
     let said: Vec<_> = (0..600).map(|number| format!("line {number}")).collect();
@@ -177,7 +175,6 @@ async fn a_very_long_text_is_imported_in_pieces() {
 async fn attached_files_are_encrypted_and_outlive_the_importing_node() {
     let (dir, export) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut cluster = Cluster::start_with(dir.path(), 3, "\n[media]\nmax_file_mib = 3\n");
-    cluster.raised().await;
     let alice = sign_up(cluster.node(3), "alice").await;
     let (chunks, too_large) = (content(2_500_000), content(3 << 20));
     let stored = [("a.gif", &b"GIF89a canary"[..]), ("b.bin", &chunks), ("empty", b""), ("large", &too_large)];

@@ -75,8 +75,6 @@ async fn a_new_device_shows_the_same_numbers_as_one_with_all_events() {
     let server = Server::start(dir.path());
     let (alice, bob, id) = alice_and_bob(&server).await;
     let (at_alice, at_bob) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
-    // This changes nothing, but waits until the partition has raised its apply version.
-    bob.unblock(alice.account()).await.unwrap();
     // Bob's messages have the seqs 2, 4, 6 and 8.
     for _ in 0..4 {
         say(&at_bob, "are you there, @alice?").await;

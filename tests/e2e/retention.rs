@@ -125,7 +125,6 @@ fn counts(server: &Server, date: &str, flag: &str) -> [u64; 4] {
 async fn a_purge_and_keep_days_free_the_disks_of_all_nodes() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start_with(dir.path(), 3, "flush_s = 1\n");
-    cluster.raised().await;
     let [old, new] = [(); 2].map(|()| random_text(24));
     let alice = Person::sign_up(cluster.node(1), "alice").await;
     let group = alice.connect(cluster.node(1)).await.group(1, "Lunch", &[]).await;

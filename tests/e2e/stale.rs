@@ -128,7 +128,6 @@ async fn rove_3_4_11_a_member_that_was_added_again_is_not_sent_away() {
 async fn rove_6_3_8_a_post_in_a_paused_node_does_not_pass_a_fence() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(dir.path());
-    cluster.raised().await;
     let alice = sign_up(cluster.node(2), "alice").await;
     let old_phone = credentials(cluster.node(1), "bob").await;
     let new_phone = logged_in(cluster.node(2), "bob").await.0;

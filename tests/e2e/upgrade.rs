@@ -47,7 +47,6 @@ async fn the_apply_version_is_raised_when_all_nodes_are_upgraded() {
     let talk = alice.open_conversation(id).await.unwrap();
     say(&talk, "before").await;
     let version = |version: u16| move |status: &Value| status["apply_version"] == version;
-    cluster.status_until(1, "the version of a new cluster being raised", version(OLD)).await;
 
     upgrade(&mut cluster, 3).await;
     upgrade(&mut cluster, 2).await;

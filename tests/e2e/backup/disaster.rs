@@ -91,7 +91,6 @@ fn invite_node(old: &Cluster, dir: &Path, (node, place): (u64, u64)) -> Server {
 /// `variables` give the commands access to `url`; the nodes do not have them.
 async fn survive_the_loss_of_all_disks(dir: &Path, url: &str, variables: &[(&str, &str)]) {
     let mut cluster = block_in_place(|| Cluster::start(&dir.join("old")));
-    cluster.raised().await;
     let (first, home) = (cluster.node(1), cluster.node(2).dir().to_owned());
     let alice = Person::sign_up(first, "alice").await;
     let mut histories = vec![History::write(first, &alice, 1, LARGE).await];
@@ -220,7 +219,6 @@ async fn the_last_disk_of_a_cluster_becomes_a_new_cluster() {
     let dir = tempfile::tempdir().unwrap();
     // The state is never flushed, so after a kill only the log has the messages.
     let mut cluster = block_in_place(|| Cluster::start_with(dir.path(), 3, "flush_s = 600\n"));
-    cluster.raised().await;
     let alice = Person::sign_up(cluster.node(3), "alice").await;
     let history = History::write(cluster.node(3), &alice, 1, 1_000).await;
     let home = cluster.node(3).dir().to_owned();
@@ -241,7 +239,9 @@ async fn the_last_disk_of_a_cluster_becomes_a_new_cluster() {
     // The first backup is of the running node, and the second of its files.
     for number in ["1", "2"] {
         let restore = ["restore", "backups", "--key", "node-3/backup.key", "--dir", number, "--backup", number];
-        run(dir.path(), &[&restore[..], &["--host", "localhost", "--listen", "127.0.0.1:0"]].concat()).succeeded();
+        // The second port is for other nodes.
+        let listen = rove_tests::ports::reserve(2).to_string();
+        run(dir.path(), &[&restore[..], &["--host", "localhost", "--listen", &listen]].concat()).succeeded();
         let server = serve(&dir.path().join(number));
         history.check(&server, &alice).await;
         History::write(&server, &alice, 2, 10).await;

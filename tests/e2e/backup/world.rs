@@ -97,7 +97,6 @@ impl History {
     pub(super) async fn write(server: &Server, author: &Person, number: u16, file_size: usize) -> Self {
         let mut session = author.connect(server).await;
         let (group, http) = (session.group(number, "History", &[]).await, Http::new(server, &author.token));
-        // This waits until the apply version has files.
         assert_eq!(http.progress(group, &File::random(1)).await.status, 404);
         session.say(group, "kept", &[]).await;
         let deleted = session.say(group, "deleted", &[]).await;

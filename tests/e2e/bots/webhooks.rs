@@ -73,7 +73,6 @@ async fn rove_7_14_2_a_bot_gets_each_message_although_the_leader_dies() {
     let hook = Webhook::start(Http::Any).await;
     let keys = format!("partitions = 1\n{}", config(dir.path(), "", &[hook.section(dir.path())]));
     let mut cluster = Cluster::start_with(dir.path(), 3, &keys);
-    cluster.raised().await;
     with_webhook(cluster.node(1), &hook);
     let alice = sign_up(cluster.node(1), "alice").await;
     let direct = alice.open_conversation(alice.create_direct("ci").await.unwrap()).await.unwrap();

@@ -217,7 +217,6 @@ async fn no_node_backup_log_or_push_has_an_encrypted_text_or_key() {
     // Without a flush, the Raft log keeps all entries.
     let keys = format!("log_level = \"trace\"\npartitions = 2\nflush_s = 600\n{push}");
     let mut cluster = block_in_place(|| Cluster::start_with(&dir.join("cluster"), 3, &keys));
-    cluster.raised().await;
     let store = |handle: &str| dir.join(handle).join("rove.db");
     let alice = keyed(cluster.node(1), "alice", &store("alice")).await;
     let bob = keyed(cluster.node(2), "bob", &store("bob")).await;

@@ -48,9 +48,6 @@ impl World {
         let home = dir.path().join("node");
         std::fs::create_dir(&home).unwrap();
         let server = block_in_place(|| Server::start_with_variables(&home, "", variables));
-        // A new server refuses keys until then.
-        let raised = server.wait_for_log("the apply version is raised");
-        block_in_place(|| tokio::runtime::Handle::current().block_on(raised));
         Self { server, dir }
     }
 

@@ -10,7 +10,7 @@ use rove_protocol::message::{
 use rove_protocol::registry::Method;
 use rove_tests::cluster::edit;
 use rove_tests::people::logged_in;
-use rove_tests::{Cluster, answered, http3};
+use rove_tests::{Cluster, http3};
 use serde_json::Value;
 
 use super::pushes::keyed;
@@ -26,7 +26,6 @@ async fn three_nodes(dir: &std::path::Path, before: impl FnOnce(&mut Cluster)) -
     let short_logs = |text: String| text.replace("\n[cluster]\n", &format!("\n[cluster]\nkeep_log = {KEEP_LOG}\n"));
     let keys = "partitions = 1\nflush_s = 1\n";
     let mut cluster = block_in_place(|| Cluster::start_after(dir, 3, keys, |home| edit(home, short_logs)));
-    cluster.raised().await;
     before(&mut cluster);
     let alice = keyed(cluster.node(1), "alice", &dir.join("alice/rove.db")).await;
     let bob = keyed(cluster.node(2), "bob", &dir.join("bob/rove.db")).await;
@@ -163,8 +162,7 @@ async fn a_recovery_code_works_on_a_server_from_a_backup() {
     restore(&mut world.server, world.dir.path());
 
     let new = world.log_in("alice", "new").await;
-    // The restored server refuses vaults until it has raised its apply version.
-    answered("the vault", async || new.recovery_status().await.ok().flatten()).await;
+    assert!(new.recovery_status().await.unwrap().is_some());
     new.use_code(&code).await.unwrap();
     let (at_new, b) = (open(&new, id).await, open(&world.reopen("bob").await, id).await);
     say(&b, "two").await;

@@ -15,7 +15,7 @@ use rove_protocol::message::Body as _;
 use rove_push_fakes::{Http, Webhook};
 use rove_tests::people::{self, logged_in, sign_up_with};
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, answered, http3, within_patience};
+use rove_tests::{Server, http3, within_patience};
 use serde_json::{Value, json};
 
 use super::around::{posted, send_file};
@@ -32,8 +32,7 @@ struct World {
 
 pub(super) async fn keyed(server: &Server, handle: &str, store: &Path) -> Client {
     let client = sign_up_with(server, handle, StoreLocation::File(store.to_owned())).await;
-    // Refused until the server has raised its apply version.
-    answered("keys", async || client.enable_encryption().await.ok()).await;
+    client.enable_encryption().await.unwrap();
     client
 }
 

@@ -64,7 +64,6 @@ async fn files_go_on_while_the_bucket_hangs_and_it_catches_up() {
         edit(home, |text| text.replace("\n[accounts]\n", "\n[accounts]\naccess_token_minutes = 600\n") + &tables);
     };
     let mut cluster = block_in_place(|| Cluster::start_after(dir.path(), 3, "", change));
-    cluster.raised().await;
     let alice = Person::sign_up(cluster.node(1), "alice").await;
     let (mut session, http) = (alice.connect(cluster.node(1)).await, Http::new(cluster.node(1), &alice.token));
     let group = session.group(1, "Files", &[]).await;

@@ -66,7 +66,6 @@ async fn missing(node: &Server, files: u64) {
 
 async fn start(dir: &Path) -> (Cluster, Person) {
     let cluster = block_in_place(|| Cluster::start(dir));
-    cluster.raised().await;
     let alice = Person::sign_up(cluster.node(1), "alice").await;
     (cluster, alice)
 }

@@ -113,7 +113,6 @@ async fn gone(dir: &Path, what: &str, text: &str) {
 async fn deleted_files_and_their_keys_leave_the_disks_of_all_nodes() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_with(dir.path(), 3, "flush_s = 1\nerase_within_s = 16\n");
-    cluster.raised().await;
     let (mut alice, mut bob) = (Member::new(cluster.node(1), "alice").await, Member::new(cluster.node(2), "bob").await);
     let group = alice.create_group(&bob).await;
     let [kept, picture, deleted, expired, erased, old_picture, avatar, old_avatar] = [(); 8].map(|()| Canary::new());

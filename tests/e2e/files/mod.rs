@@ -59,7 +59,6 @@ impl Alone {
         let alice = Person::sign_up(&server, "alice").await;
         let mut session = alice.connect(&server).await;
         let (group, http) = (session.group(1, "Files", &[]).await, Http::new(&server, &alice.token));
-        // This waits until the apply version has files.
         assert_eq!(http.progress(group, &File::random(1)).await.status, 404);
         Self { server, alice, session, group, http, _dir: dir }
     }

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use http::Method;
 use rove_client::{NotificationAccess, NotificationSource, PushRegistration, PushTarget, read_notification};
+use rove_tests::http3;
 use rove_tests::people::alice_and_bob;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{answered, http3};
 use serde_json::{Value, json};
 
 use super::people::notification;
@@ -19,9 +19,7 @@ async fn an_extension_reads_a_notification_while_the_app_sleeps() {
     let target =
         PushTarget::Webhook { url: format!("{}/bob", world.hook.server.url()), secret: world.hook.secret().into() };
     let registration = PushRegistration { target, preview: false, quiet: None };
-    // Rejected until the server has raised its apply version.
-    let access: NotificationAccess =
-        answered("a registration", async || bob.register_push(registration.clone()).await.ok()).await;
+    let access: NotificationAccess = bob.register_push(registration).await.unwrap();
     bob.set_foreground(false);
     // The server handles the app's state before this request. So it is known when the response
     // arrives.
@@ -54,7 +52,6 @@ async fn a_phone_registers_after_its_log_in_and_reads_pushes_until_its_log_out()
     let [phone, extension] = [(); 2].map(|()| crate::phone::phone(dir.path(), Some(&chain)));
     let target =
         PushTarget::Webhook { url: format!("{}/bob", world.hook.server.url()), secret: world.hook.secret().into() };
-    // With it, the server has raised its apply version.
     let (alice, _) = world.with_phone("alice").await;
     phone.set_push(PushRegistration { target, preview: false, quiet: None });
     let bob = phone.sign_up(&world.server.address(), "bob", rove_tests::people::PASSWORD, None).await.unwrap();

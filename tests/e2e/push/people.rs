@@ -34,8 +34,8 @@ impl Person {
         self.credentials.account
     }
 
-    /// Registers the device for push notifications, and returns its reader token. Retries until the
-    /// server has raised its apply version.
+    /// Registers the device for push notifications, and returns its reader token. Retries while the
+    /// node is unavailable, as during a change of leaders.
     pub(crate) async fn register(&self, server: &Server, registration: &Value) -> String {
         answered("a registration", async || {
             match http3::call(server, Method::PUT, "/v1/push", &self.token, Some(registration)).await {
