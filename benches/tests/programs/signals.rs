@@ -1,5 +1,6 @@
 //! A signal that ends a measurement also ends its server and removes its files.
 
+#![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "a failed test must panic")]
 
 use std::os::unix::fs::PermissionsExt as _;
@@ -83,13 +84,11 @@ fn leaves_nothing_behind(signal: Signal) {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn sigterm_ends_the_server_and_removes_its_directory() {
     leaves_nothing_behind(Signal::SIGTERM);
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn sigint_ends_the_server_and_removes_its_directory() {
     leaves_nothing_behind(Signal::SIGINT);
 }

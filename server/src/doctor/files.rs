@@ -1,6 +1,5 @@
 //! Finds the node's user, and looks at the files that the node needs.
 
-use std::ffi::CString;
 use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt as _;
@@ -38,14 +37,26 @@ pub(super) fn become_user(running: Option<(u32, u32)>, config: &Config, file: Op
     let account = |id| unistd::User::from_uid(id).ok().flatten();
     if let Some((user, group)) = node.filter(|(user, _)| *user != 0 && Uid::effective().is_root()) {
         let (user, group) = (Uid::from_raw(user), Gid::from_raw(group));
-        let groups = account(user).and_then(|it| unistd::getgrouplist(&CString::new(it.name).ok()?, group).ok());
         // Without the right to do so, the process stays root, and the report names root.
-        let _ = unistd::setgroups(&groups.unwrap_or_default())
-            .and_then(|()| unistd::setgid(group))
-            .and_then(|()| unistd::setuid(user));
+        let _ =
+            set_groups(account(user), group).and_then(|()| unistd::setgid(group)).and_then(|()| unistd::setuid(user));
     }
     let id = Uid::effective();
     User { id: id.as_raw(), name: account(id).map_or_else(|| id.to_string(), |it| it.name) }
+}
+
+/// Gives this process the supplementary groups of a user.
+#[cfg(not(target_vendor = "apple"))]
+fn set_groups(user: Option<unistd::User>, group: Gid) -> nix::Result<()> {
+    let groups = user.and_then(|it| unistd::getgrouplist(&std::ffi::CString::new(it.name).ok()?, group).ok());
+    unistd::setgroups(&groups.unwrap_or_default())
+}
+
+/// Keeps the supplementary groups. On macOS a service manages them, and nix has no call for it.
+#[cfg(target_vendor = "apple")]
+#[allow(clippy::unnecessary_wraps, reason = "the same signature on all systems")]
+fn set_groups(_: Option<unistd::User>, _: Gid) -> nix::Result<()> {
+    Ok(())
 }
 
 /// Looks at the configuration file, the files that it names, and the data.

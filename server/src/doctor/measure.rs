@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use http::Method;
 use nix::sys::resource::{Resource, getrlimit};
-use nix::sys::statfs::{TMPFS_MAGIC, statfs};
+use nix::sys::statfs::statfs;
 use rove_quic::config::UDP_BUFFER;
 use rustls::server::ParsedCertificate;
 use rustls_pki_types::ServerName;
@@ -72,7 +72,7 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
         clients_certificate: clients_certificate(&config),
         cluster_certificates: cluster_certificates(&config),
         sync: unless_hanging("the disk", move || sync_time(&probed)),
-        data_in_memory: statfs(&data).is_ok_and(|found| found.filesystem_type() == TMPFS_MAGIC),
+        data_in_memory: is_in_memory(&data),
         data_space: space(&data),
         media_space: space(&media),
         own_max_files: getrlimit(Resource::RLIMIT_NOFILE).map_or(u64::MAX, |(_, highest)| highest),
@@ -197,6 +197,16 @@ fn cluster_certificates(config: &Config) -> Result<Vec<(&'static str, Validity)>
     Ok(found)
 }
 
+#[cfg(target_os = "linux")]
+fn is_in_memory(dir: &Path) -> bool {
+    statfs(dir).is_ok_and(|found| found.filesystem_type() == nix::sys::statfs::TMPFS_MAGIC)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn is_in_memory(dir: &Path) -> bool {
+    statfs(dir).is_ok_and(|found| found.filesystem_type_name() == "tmpfs")
+}
+
 /// Appends to a file and syncs it, as the Raft log does.
 fn sync_time(dir: &Path) -> io::Result<Duration> {
     let path = dir.join(format!(".doctor-{:016x}", rand::random::<u64>()));
@@ -220,7 +230,8 @@ fn udp_buffer() -> io::Result<usize> {
     // Like the node, the doctor takes what it gets.
     let _ = (socket.set_recv_buffer_size(UDP_BUFFER), socket.set_send_buffer_size(UDP_BUFFER));
     // Linux reports twice the size, because it includes its own bookkeeping.
-    Ok(socket.recv_buffer_size()?.min(socket.send_buffer_size()?) / 2)
+    let factor = if cfg!(target_os = "linux") { 2 } else { 1 };
+    Ok(socket.recv_buffer_size()?.min(socket.send_buffer_size()?) / factor)
 }
 
 fn list_backups(section: &BackupSection) -> Result<Backups, BackupError> {

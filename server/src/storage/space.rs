@@ -17,7 +17,8 @@ pub struct Space {
 
 pub fn space_of(path: &Path) -> io::Result<Space> {
     let found = statvfs(path)?;
-    let bytes = |blocks: u64| blocks.saturating_mul(found.fragment_size());
+    #[allow(clippy::useless_conversion, reason = "counts of blocks have 32 bits on macOS")]
+    let bytes = |blocks| u64::from(blocks).saturating_mul(found.fragment_size());
     Ok(Space {
         free: bytes(found.blocks_available()),
         total: bytes(found.blocks()),

@@ -65,7 +65,8 @@ fn almost_fill_up(data: &Path) -> Result<(), String> {
     let block = vec![1; 1 << 20];
     loop {
         let space = statvfs(data).map_err(|errno| errno.to_string())?;
-        if space.blocks_available() * space.fragment_size() <= LEFT {
+        #[allow(clippy::useless_conversion, reason = "counts of blocks have 32 bits on macOS")]
+        if u64::from(space.blocks_available()) * space.fragment_size() <= LEFT {
             return Ok(());
         }
         file.write_all(&block).map_err(error)?;

@@ -63,7 +63,8 @@ async fn an_upload_that_holds_back_its_first_byte_does_not_escape_the_limit() {
 async fn rove_10_3_5_uploads_stop_long_before_posts_lack_space() {
     // The free space may change by a factor of three during the test.
     let space = nix::sys::statvfs::statvfs(&std::env::temp_dir()).unwrap();
-    let reserve_mib = ((space.blocks_available() * space.fragment_size()) >> 20) / 3;
+    #[allow(clippy::useless_conversion, reason = "counts of blocks have 32 bits on macOS")]
+    let reserve_mib = ((u64::from(space.blocks_available()) * space.fragment_size()) >> 20) / 3;
     if reserve_mib > 1 << 20 {
         return rove_tests::skipped("rove_10_3_5_uploads_stop_long_before_posts_lack_space", "the disk is too large");
     }
