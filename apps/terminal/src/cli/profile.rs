@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io;
+#[cfg(unix)]
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
@@ -12,12 +13,15 @@ use super::error::Failure;
 /// The file with the client's store.
 const STORE: &str = "rove.db";
 /// Only the owner has access: the directory contains the device's secret and all messages.
+#[cfg(unix)]
 const MODE: u32 = 0o700;
 
 fn default_dir() -> Option<PathBuf> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     variable("XDG_DATA_HOME")
         .filter(|path| path.is_absolute())
+        // On Windows, a profile has the permissions of this folder, which is private.
+        .or_else(|| variable("LOCALAPPDATA").filter(|_| cfg!(windows)))
         .or_else(|| variable("HOME").map(|home| home.join(".local/share")))
         .map(|data| data.join("rove"))
 }
@@ -38,7 +42,10 @@ pub fn prepare(dir: &Path) -> Result<(), Failure> {
     };
     match fs::read_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            fs::DirBuilder::new().recursive(true).mode(MODE).create(dir).map_err(failed)
+            let mut builder = fs::DirBuilder::new();
+            #[cfg(unix)]
+            builder.mode(MODE);
+            builder.recursive(true).create(dir).map_err(failed)
         }
         Err(error) => Err(failed(error)),
         Ok(mut entries) => {
@@ -48,7 +55,9 @@ pub fn prepare(dir: &Path) -> Result<(), Failure> {
                     dir.display()
                 )));
             }
-            fs::set_permissions(dir, fs::Permissions::from_mode(MODE)).map_err(failed)
+            #[cfg(unix)]
+            fs::set_permissions(dir, fs::Permissions::from_mode(MODE)).map_err(failed)?;
+            Ok(())
         }
     }
 }
@@ -91,6 +100,7 @@ pub fn existing(given: Option<&Path>) -> Result<Options, Failure> {
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
 

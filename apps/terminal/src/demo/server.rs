@@ -4,8 +4,6 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use rove_client::ServerAddress;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
@@ -76,8 +74,11 @@ impl DemoServer {
 
     /// Shuts the server down gracefully, and deletes the directory.
     pub(super) async fn stop(mut self) -> Result<(), DemoError> {
+        // The server exists only for Unix.
+        #[cfg(unix)]
         if let Some(id) = self.child.id() {
-            let _ = kill(Pid::from_raw(id.cast_signed()), Signal::SIGTERM);
+            use nix::sys::signal::{Signal, kill};
+            let _ = kill(nix::unistd::Pid::from_raw(id.cast_signed()), Signal::SIGTERM);
         }
         let status = match tokio::time::timeout(STOP_TIMEOUT, self.child.wait()).await {
             Ok(status) => {

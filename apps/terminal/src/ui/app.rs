@@ -22,7 +22,10 @@ use jiff::tz::TimeZone;
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ErrorCode, Role};
 use rove_client::{AccountInfo, Change, Client, ConnectionState, ConversationSummary, Feed, Filter, PresenceMap};
+#[cfg(unix)]
 use tokio::signal::unix::{SignalKind, signal};
+#[cfg(windows)]
+use tokio::signal::windows::{ctrl_break, ctrl_close};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -190,8 +193,10 @@ impl App {
 
     async fn run(&mut self, screen: &mut Screen) -> Result<(), UiError> {
         let mut keys = EventStream::new();
-        let mut terminate = signal(SignalKind::terminate())?;
-        let mut hang_up = signal(SignalKind::hangup())?;
+        #[cfg(unix)]
+        let (mut terminate, mut hang_up) = (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
+        #[cfg(windows)]
+        let (mut terminate, mut hang_up) = (ctrl_break()?, ctrl_close()?);
         let mut tick = tokio::time::interval(TICK);
         let size = screen.terminal().size()?;
         self.state.resize(size.width, size.height);

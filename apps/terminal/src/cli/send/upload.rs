@@ -1,5 +1,6 @@
 //! Sends files for `rove send`. A repeated command continues its upload instead of starting again.
 
+#[cfg(unix)]
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -72,7 +73,10 @@ impl Note {
         let mut hash = Sha256::new_with_prefix(message);
         for file in files {
             let found = files::inspect(&file.path).map_err(Failure::usage)?;
+            #[cfg(unix)]
             let version = (found.ino(), found.len(), found.mtime(), found.mtime_nsec());
+            #[cfg(not(unix))]
+            let version = (found.created().ok(), found.len(), found.modified().ok());
             hash.update(format!("{:?}", (file.name(), file.as_file, version)));
         }
         Ok(Self(profile.join(files::UNFINISHED).join(hex(&hash.finalize()))))

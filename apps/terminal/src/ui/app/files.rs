@@ -19,7 +19,13 @@ use crate::{explain, files};
 
 /// While this file is in the profile, the chat loads no web pages.
 const NO_PAGE_PREVIEWS: &str = "no-page-previews";
-const OPENER: &str = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
+const OPENER: &str = if cfg!(target_os = "macos") {
+    "open"
+} else if cfg!(windows) {
+    "explorer"
+} else {
+    "xdg-open"
+};
 /// Decoded previews in memory: ten screens full, in at most 12 MiB.
 const PICTURES: usize = 256;
 /// Previews that are loaded at the same time: half of the downloads that a server allows.
@@ -393,9 +399,12 @@ async fn copy_to_open(
 
 async fn run_opener(path: PathBuf) -> Done {
     let mut opener = tokio::process::Command::new(OPENER);
-    opener.arg(path).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
+    opener.arg(path).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    #[cfg(unix)]
+    opener.process_group(0);
     let problem = match opener.status().await {
-        Ok(status) if status.success() => return Done::Nothing,
+        // Explorer exits with 1 after a success too.
+        Ok(status) if status.success() || cfg!(windows) => return Done::Nothing,
         Ok(status) => status.to_string(),
         Err(error) => error.to_string(),
     };
