@@ -18,9 +18,16 @@ cd "$(dirname "$0")/.."
 if [ -n "${ROVE_BIN:-}" ]; then bin=$ROVE_BIN; else build_programs; fi
 export PATH="$bin:$PATH"
 
-# A loopback address that only this run uses, so that the ports are free: all of 127.0.0.0/8 is
-# loopback. The ports are below those that the system allocates.
-host="127.$((1 + $$ / 65536 % 254)).$(($$ / 256 % 256)).$(($$ % 256))"
+# Node N has the ports ${ports}0N for clients and ${ports}1N for the cluster. They are below those
+# that the system allocates.
+if [ "$(uname -s)" = Linux ]; then
+    # All of 127.0.0.0/8 is loopback, so this run has an address of its own.
+    host="127.$((1 + $$ / 65536 % 254)).$(($$ / 256 % 256)).$(($$ % 256))" ports=200
+else
+    host=127.0.0.1 ports=$((200 + $$ % 100))
+    sockets=$(netstat -an)
+    while grep -qE "[.:]${ports}[01][1-4][[:space:]]" <<<"$sockets"; do ports=$((ports + 1)); done
+fi
 dir="$(mktemp -d "${TMPDIR:-/tmp}/rove-cluster.XXXXXX")"
 cd "$dir"
 
@@ -40,7 +47,7 @@ ready() {
     for _ in $(seq 300); do
         # The process must run, and /readyz must report that it accepts clients.
         kill -0 "$(pid "$1")" 2>/dev/null || { echo "node $1 has stopped:" >&2; tail -n 5 "node-$1/log" >&2; return 1; }
-        if [ "$(curl --silent --insecure --max-time 2 "https://$host:2000$1/readyz")" = ready ]; then return 0; fi
+        if [ "$(curl --silent --insecure --max-time 2 "https://$host:${ports}0$1/readyz")" = ready ]; then return 0; fi
         sleep 0.1
     done
     echo "node $1 is not ready after 30 s:" >&2
@@ -115,15 +122,15 @@ make_node() {
     mkdir -p "node-$node"
     # All nodes have the same certificate for clients.
     [ "$node" -eq 1 ] || cp node-1/cert.pem node-1/key.pem "node-$node/"
-    rove-server init --dir "node-$node" --host "$host" --listen "$host:2000$node" >/dev/null 2>&1
+    rove-server init --dir "node-$node" --host "$host" --listen "$host:${ports}0$node" >/dev/null 2>&1
     rove-server pki node --ca ca --node "$node" --out "node-$node" 2>/dev/null
     sed -i.bak "s/^node_id = 1/node_id = $node/" "$(config "$node")"
     {
         printf '\n[accounts]\nrate_limits = false\nconsent = "open"\n'
-        printf '\n[cluster]\nname = "demo"\nlisten = "%s"\n' "$host:2001$node"
+        printf '\n[cluster]\nname = "demo"\nlisten = "%s"\n' "$host:${ports}1$node"
         printf 'ca = "ca.pem"\ncertificate = "node-%s.pem"\nkey = "node-%s.key"\n' "$node" "$node"
         for peer in "${peers[@]}"; do
-            printf '\n[[cluster.peers]]\nnode = %s\naddress = "%s"\n' "$peer" "$host:2001$peer"
+            printf '\n[[cluster.peers]]\nnode = %s\naddress = "%s"\n' "$peer" "$host:${ports}1$peer"
         done
     } >>"$(config "$node")"
 }
@@ -136,8 +143,8 @@ for node in 1 2 3; do ready "$node"; done
 calm
 
 pin="$(sed -n 's/.*pin=//p' node-1/ready)"
-first="rove://$host:20001,$host:20002,$host:20003?pin=$pin"
-second="rove://$host:20002,$host:20003,$host:20001?pin=$pin"
+first="rove://$host:${ports}01,$host:${ports}02,$host:${ports}03?pin=$pin"
+second="rove://$host:${ports}02,$host:${ports}03,$host:${ports}01?pin=$pin"
 
 # The script kills alice's node. First it makes this node the leader of the directory and of two
 # partitions. The cluster balances leaders at the same time, so fault.sh looks up which partitions
