@@ -15,13 +15,14 @@ jobs:
   package:
     strategy:
       matrix:
-        sdk: [sdk, sdk-encryption]
+        sdk: [release, encryption]
     runs-on: macos-15
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - run: brew install xcodegen
-      - run: make ${{ matrix.sdk }} build
+      - run: scripts/sdk.sh ${{ matrix.sdk }} swift
+      - run: make build
       - name: the package in Swift 6 mode, for macOS
         run: swift build --package-path target/sdk/swift --scratch-path "$RUNNER_TEMP/macos" -Xswiftc -swift-version -Xswiftc 6
       - run: xcodegen --spec apps/ios/project.yml
@@ -51,6 +52,6 @@ jobs:
       - run: ditto -c -k --keepParent target/sdk/swift "rove-swift-${GITHUB_REF_NAME//\//-}.zip"
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
-          name: ${{ matrix.sdk == 'sdk' && 'swift' || 'swift-encryption' }}
+          name: ${{ matrix.sdk == 'release' && 'swift' || 'swift-encryption' }}
           path: rove-swift-*.zip
           if-no-files-found: error

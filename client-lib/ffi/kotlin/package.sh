@@ -26,7 +26,7 @@ if ! home=$(kotlin_home) || [ ! -e "$(jna)" ]; then
 fi
 
 # The directory in which JNA looks for the native library.
-case $(uname -s) in Darwin) platform=darwin ;; *) platform=linux ;; esac
+case $library in *.dylib) platform=darwin ;; *.dll) platform=win32 ;; *) platform=linux ;; esac
 case $(uname -m) in x86_64) platform+=-x86-64 ;; arm64 | aarch64) platform+=-aarch64 ;; *) platform+=-$(uname -m) ;; esac
 
 package=$out/maven/chat/rove/rove/$version
@@ -36,16 +36,21 @@ cp "$library" "$work/$platform/"
 cp "${sources[@]}" "$work/sources/chat/rove/"
 cp "$here/README.md" "$out/maven/"
 cp "$here/pom.xml" "$package/rove-$version.pom"
-# Compiling takes half a minute, so the result is cached beside the packages until the sources
-# change. Java's optimising compiler would not pay off in that time.
-classes=$(dirname "$out")/kotlin-$(cat "${sources[@]}" | cksum | cut -d ' ' -f 1).jar
+coroutines=$home/lib/kotlinx-coroutines-core-jvm.jar
+classpath=$coroutines:$(jna)
+[[ $platform != win32-* ]] || classpath="$(cygpath -m "$coroutines");$(cygpath -m "$(jna)")"
+# Compiling takes half a minute, so the result is cached until its inputs change. Java's optimising
+# compiler would not pay off in that time.
+cache=$(cache_dir)/kotlin-classes
+classes=$cache/$(cat "${sources[@]}" "$0" "$home/lib/kotlin-stdlib.jar" "$(jna)" | cksum | tr ' ' -).jar
 if [ ! -e "$classes" ]; then
-    rm -f "$(dirname "$out")"/kotlin-*.jar
+    mkdir -p "$cache"
+    find "$cache" -type f -mtime +30 -delete
     JAVA_OPTS="-Xmx1G -XX:TieredStopAtLevel=1" bash "$home/bin/kotlinc" -nowarn -jvm-target 1.8 -module-name rove \
-        -classpath "$home/lib/kotlinx-coroutines-core-jvm.jar:$(jna)" -d "$work/classes.jar" "${sources[@]}"
-    mv "$work/classes.jar" "$classes"
+        -classpath "$classpath" -d "$cache/new-$$.jar" "${sources[@]}"
+    mv "$cache/new-$$.jar" "$classes"
 fi
 cp "$classes" "$package/rove-$version.jar"
-jar --update --file "$package/rove-$version.jar" -C "$work" "$platform"
+jar --update ${ROVE_SDK_DEBUG:+--no-compress} --file "$package/rove-$version.jar" -C "$work" "$platform"
 jar --create --file "$package/rove-$version-sources.jar" -C "$work/sources" chat
 rm -rf "$work"

@@ -7,6 +7,11 @@ bindings=$1 library=$2 out=$3
 here=$(dirname "$0")
 . "$here/../../../scripts/lib.sh"
 
+if [[ $library == *.dll ]]; then
+    skipped "Swift: the package needs macOS or Linux"
+    exit
+fi
+
 package=$out/swift
 rm -rf "$package"
 mkdir -p "$package/Sources"
@@ -20,6 +25,13 @@ header() {
     cp "$bindings/RoveFFI.modulemap" "$1/module.modulemap"
 }
 if [ "$(uname -s)" = Darwin ]; then
+    # The XCFramework has five optimised libraries, which no test uses.
+    [ -z "${ROVE_SDK_DEBUG:-}" ] || exit 0
+    if ! xcodebuild -version >/dev/null 2>&1; then
+        rm -rf "$package"
+        skipped "Swift: install Xcode, and choose it with xcode-select; the command line tools are not enough"
+        exit
+    fi
     headers=$(mktemp -d)
     trap 'rm -rf "$headers"' EXIT
     header "$headers/RoveFFI"
