@@ -20,8 +20,13 @@ jobs:
     # Its image has Android's SDK and NDK, and JDK 17.
     runs-on: ubuntu-24.04
     timeout-minutes: 150
+    # A runner is promised only 14 GB of disk, and the emulator needs most of them.
+    env:
+      CARGO_INCREMENTAL: "0"
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - name: room on the disk
+        run: sudo rm -rf /usr/share/dotnet /usr/share/swift /usr/local/.ghcup /opt/hostedtoolcache/CodeQL
       - uses: gradle/actions/setup-gradle@v4
         with:
           gradle-version: "8.14.3"
@@ -29,7 +34,9 @@ jobs:
         run: |
           make bootstrap-quick
           cargo build --locked --workspace --bin rove-server
-          scripts/sdk.sh debug
+          scripts/sdk.sh debug kotlin
+          cp target/debug/rove-server "$RUNNER_TEMP/"
+          rm -rf target/debug
       - name: native libraries
         env:
           RUSTFLAGS: -C link-arg=-Wl,-z,max-page-size=16384
@@ -39,6 +46,8 @@ jobs:
           cargo ndk --target arm64-v8a --target armeabi-v7a --target x86_64 --platform 28 \
               --output-dir target/sdk-debug/android/src/main/jniLibs \
               build --locked --profile small --package rove-ffi --features "${{ matrix.features }}"
+          rm -rf target/small target/*-linux-android*
+          df -h .
       - name: AAR
         working-directory: target/sdk-debug/android
         run: |
@@ -58,7 +67,7 @@ jobs:
         with:
           api-level: 35
           arch: x86_64
-          script: apps/android/smoke.sh target/debug/rove-server
+          script: apps/android/smoke.sh ${{ runner.temp }}/rove-server
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: rove-android-maven${{ matrix.features && '-encryption' }}
