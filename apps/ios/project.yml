@@ -23,8 +23,8 @@ targets:
       path: Generated/Chat.plist
       properties:
         UILaunchScreen: {}
-        UIBackgroundModes: [processing]
-        BGTaskSchedulerPermittedIdentifiers: [chat.rove.send]
+        UIBackgroundModes: [processing, fetch]
+        BGTaskSchedulerPermittedIdentifiers: [chat.rove.send, chat.rove.send-soon]
         NSLocalNetworkUsageDescription: The chat server may be in your network.
     entitlements:
       path: Generated/Chat.entitlements

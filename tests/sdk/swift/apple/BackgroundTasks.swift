@@ -19,6 +19,10 @@ public class BGProcessingTaskRequest: BGTaskRequest {
     public init(identifier: String) { super.init(name: identifier) }
 }
 
+public class BGAppRefreshTaskRequest: BGTaskRequest {
+    public init(identifier: String) { super.init(name: identifier) }
+}
+
 public class BGTaskScheduler: NSObject {
     nonisolated(unsafe) private static let instance = BGTaskScheduler()
     public class var shared: BGTaskScheduler { instance }
@@ -27,15 +31,22 @@ public class BGTaskScheduler: NSObject {
     private var handlers: [String: (BGTask) -> Void] = [:]
     private var requests: Set<String> = []
 
+    /// The identifiers in the app's Info.plist.
+    public var standInPermitted: Set<String> = ["chat.rove.send", "chat.rove.send-soon"]
+    /// Whether refresh tasks are refused, as while the app has requested one of its own.
+    public var standInRefusesRefresh = false
+
     /// The identifiers of the requests that wait.
     public var standInRequests: Set<String> { lock.withLock { requests } }
 
     public func register(forTaskWithIdentifier identifier: String, using queue: DispatchQueue?, launchHandler: @escaping (BGTask) -> Void) -> Bool {
+        guard standInPermitted.contains(identifier) else { return false }
         lock.withLock { precondition(handlers.updateValue(launchHandler, forKey: identifier) == nil, "registered twice") }
         return true
     }
 
     public func submit(_ taskRequest: BGTaskRequest) throws {
+        if standInRefusesRefresh && taskRequest is BGAppRefreshTaskRequest { throw CocoaError(.featureUnsupported) }
         lock.withLock {
             precondition(handlers[taskRequest.identifier] != nil, "the task has no handler")
             requests.insert(taskRequest.identifier)

@@ -5,6 +5,7 @@ import Security
 import UIKit
 
 private let jobName = "chat.rove.send"
+private let refreshName = "chat.rove.send-soon"
 
 /// The open files of the app's store.
 private func openFiles() throws -> [String] {
@@ -23,6 +24,8 @@ private func stop(_ pid: Int32) async throws {
 /// program ends with a queued message. The test restarts the server, and runs `job`.
 @MainActor
 func leave(server: String, pid: Int32) async throws {
+    // This app does not permit the refresh task.
+    BGTaskScheduler.shared.standInPermitted = [jobName]
     let (app, phone) = (UIApplication.shared, RoveApp.open().phone)
     app.standInEnterScreen()
     let ben = try await signUp("ben", at: server)
@@ -57,6 +60,7 @@ func leave(server: String, pid: Int32) async throws {
 func job(server: String) async throws {
     let locked = errSecInteractionNotAllowed
     let session = SessionModel(phone: RoveApp.open().phone)
+    BGTaskScheduler.shared.standInRefusesRefresh = true
     for read in [locked, errSecItemNotFound] {
         standInKeychain { $0.failure = [read, locked] }
         expect(await BGTaskScheduler.standInLaunch(jobName), false)
@@ -64,10 +68,15 @@ func job(server: String) async throws {
         await session.run()
         expect(session.failure?.obstacle, .secretsLocked)
     }
+    BGTaskScheduler.shared.standInRefusesRefresh = false
+    expect(await BGTaskScheduler.standInLaunch(refreshName), false)
+    expect(BGTaskScheduler.shared.standInRequests, [jobName, refreshName])
     standInKeychain { $0.failure = nil }
-    expect(await BGTaskScheduler.standInLaunch(jobName), true)
-    expect(BGTaskScheduler.shared.standInRequests, [])
-    expect(try openFiles(), [])
+    for name in [refreshName, jobName] {
+        expect(await BGTaskScheduler.standInLaunch(name), true)
+        expect(BGTaskScheduler.shared.standInRequests, [])
+        expect(try openFiles(), [])
+    }
 
     let atBen = try await Client.open(options: Options(store: "ben.db")).createDirect(handle: "ann")
     try await until { try await atBen.items().texts == ["before the lock", "by the job"] }
