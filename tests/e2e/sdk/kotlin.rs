@@ -1,8 +1,5 @@
 //! Tests of the Kotlin library `chat.rove:rove` on the JVM, and of its adapter for Android.
 
-use std::fmt::Write as _;
-use std::fs::{self, File};
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -11,11 +8,8 @@ use rove_push_fakes::Fcm;
 use rove_tests::{Server, skipped};
 
 use super::python::{Python, talk_while_a_node_is_killed};
-use super::{Program, blocks, packages};
+use super::{Program, blocks, compiled, packages};
 use crate::push::world::config;
-
-/// The address in the guide, which readers replace by that of their server.
-const ADDRESS: &str = "\"rove://127.0.0.1:7683?pin=…\"";
 
 /// The library and the compiled programs that use it.
 struct Kotlin {
@@ -23,24 +17,13 @@ struct Kotlin {
 }
 
 impl Kotlin {
-    /// Compiles the programs of `tests/sdk/`, the samples and the guide, once for all tests.
-    /// Returns `None` and reports the test as skipped if there is no package or no compiler.
+    /// Finds the programs of `tests/sdk/`, the samples and the guide. Returns `None` and reports
+    /// the test as skipped if there is no package or no compiler.
     fn install(test: &str) -> Option<Self> {
-        Self::compile(test, "kotlin-tests", None, &sources())
+        Self::find(test, "kotlin")
     }
 
-    /// Compiles the adapter for Android and its test, against the stubs of Android's API.
-    fn install_android(test: &str) -> Option<Self> {
-        let Ok(stubs) = std::env::var("ROVE_ANDROID") else {
-            skipped(test, "there are no stubs of Android's API; `make tools` installs them on Debian");
-            return None;
-        };
-        let folders = ["sdk/android", "../client-lib/ffi/kotlin/android/src/main/kotlin/chat/rove"];
-        let sources = folders.map(|folder| files(&rove_tests::folder().join(folder))).concat();
-        Self::compile(test, "android-tests", Some(stubs), &sources)
-    }
-
-    fn compile(test: &str, folder: &str, stubs: Option<String>, sources: &[(String, String)]) -> Option<Self> {
+    fn find(test: &str, programs: &str) -> Option<Self> {
         let packages = packages(test)?;
         let library = packages.join("maven/chat/rove/rove/0.1.0/rove-0.1.0.jar");
         let (Ok(compiler), Ok(jna)) = (std::env::var("ROVE_KOTLIN"), std::env::var("ROVE_JNA")) else {
@@ -53,13 +36,19 @@ impl Kotlin {
         }
         let compiler = PathBuf::from(compiler);
         let jar = |name: &str| compiler.join("lib").join(name).display().to_string();
-        let mut libraries = vec![library.display().to_string(), jar("kotlinx-coroutines-core-jvm.jar"), jna];
-        libraries.extend(stubs);
-        let libraries = libraries.join(":");
-        let source = files(&packages.join("android/src/main/kotlin/common"));
-        let programs = compiled(&packages.with_file_name(folder), &compiler, &libraries, &source, sources);
-        let programs = programs.display().to_string();
-        Some(Self { classes: [libraries, jar("kotlin-stdlib.jar"), programs].join(":") })
+        let programs = compiled(&packages, programs).join("programs.jar");
+        let [library, programs] = [library, programs].map(|path| path.display().to_string());
+        let classes = [library, jar("kotlinx-coroutines-core-jvm.jar"), jna, jar("kotlin-stdlib.jar"), programs];
+        Some(Self { classes: classes.join(":") })
+    }
+
+    /// Like [`Kotlin::install`], for the adapter and its test, with the stubs of Android's API.
+    fn install_android(test: &str) -> Option<Self> {
+        let Ok(stubs) = std::env::var("ROVE_ANDROID") else {
+            skipped(test, "there are no stubs of Android's API; `make tools` installs them on Debian");
+            return None;
+        };
+        Some(Self { classes: format!("{stubs}:{}", Self::find(test, "android")?.classes) })
     }
 
     /// Returns a command that runs `main` of this class.
@@ -78,84 +67,9 @@ impl Kotlin {
     }
 }
 
-/// Compiles all programs in a directory, unless they are compiled already with the same library.
-/// Returns the file with the classes.
-fn compiled(
-    dir: &Path,
-    compiler: &Path,
-    libraries: &str,
-    library: &[(String, String)],
-    sources: &[(String, String)],
-) -> PathBuf {
-    fs::create_dir_all(dir).unwrap();
-    // Each test is a process. The first one compiles, and the others wait.
-    let lock = File::create(dir.join("lock")).unwrap();
-    lock.lock().unwrap();
-    let (programs, done) = (dir.join("programs.jar"), dir.join("compiled"));
-    let mut hash = DefaultHasher::new();
-    (sources, library, libraries).hash(&mut hash);
-    let hash = hash.finish().to_string();
-    if fs::read_to_string(&done).ok().as_ref() == Some(&hash) {
-        return programs;
-    }
-    let mut compile = Command::new("bash");
-    // The quick compiler of Java is faster for a run of half a minute.
-    compile.env("JAVA_OPTS", "-Xmx1G -XX:TieredStopAtLevel=1").arg(compiler.join("bin/kotlinc"));
-    compile.args(["-Werror", "-jvm-target", "11", "-classpath", libraries, "-d"]).arg(&programs);
-    for (name, source) in sources {
-        fs::write(dir.join(name), source).unwrap();
-        compile.arg(dir.join(name));
-    }
-    assert!(compile.status().expect("bash runs").success(), "the programs in {} do not compile", dir.display());
-    fs::write(done, hash).unwrap();
-    programs
-}
-
-/// Returns the name and content of each Kotlin file in a folder.
-fn files(folder: &Path) -> Vec<(String, String)> {
-    let paths = folder.read_dir().expect("a folder").map(|entry| entry.expect("an entry").path());
-    let mut files: Vec<(String, String)> = paths
-        .filter(|path| path.extension().is_some_and(|extension| extension == "kt"))
-        .map(|path| (path.file_name().unwrap().to_string_lossy().into_owned(), fs::read_to_string(&path).unwrap()))
-        .collect();
-    files.sort();
-    files
-}
-
-/// Returns the file name and the source of each program.
-fn sources() -> Vec<(String, String)> {
-    let mut sources = files(&rove_tests::folder().join("sdk"));
-    sources.extend(files(&rove_tests::folder().join("../docs/sdk/samples/kotlin")));
-    for (number, block) in guides().iter().enumerate() {
-        sources.push((format!("Guide{number}.kt"), program(number, block)));
-    }
-    sources
-}
-
-/// Returns the blocks of Kotlin in all guides.
+/// Returns the blocks of Kotlin in all guides, in the order in which `build.sh` numbers them.
 fn guides() -> Vec<String> {
     ["kotlin.md", "files.md"].map(|page| blocks(page, "kotlin")).concat()
-}
-
-/// Turns a block of the guide into a source file. A block without `main` becomes a function, whose
-/// parameters are the variables of the guide.
-fn program(number: usize, block: &str) -> String {
-    let (imports, code): (Vec<&str>, Vec<&str>) = block.lines().partition(|line| line.starts_with("import "));
-    let (imports, code) = (imports.join("\n"), code.join("\n").replace(ADDRESS, "System.getenv(\"SERVER\")"));
-    let mut source = format!("package guide{number}\n{imports}\n");
-    if code.contains("fun main(") {
-        source += &code;
-    } else {
-        let names = "server: String, options: Options, client: Client, chat: Conversation, item: TimelineItem";
-        let known = "import chat.rove.*\nimport kotlinx.coroutines.*\nimport kotlinx.coroutines.flow.*\n";
-        write!(
-            source,
-            "{known}@Suppress(\"UNUSED_VARIABLE\")\nsuspend fun CoroutineScope.block({names}) \
-             {{\n{code}\n}}\n"
-        )
-        .expect("a string accepts all writes");
-    }
-    source
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests of the packages for other languages, installed and used like in an app. `scripts/sdk.sh
-//! debug` creates the packages, and `scripts/test.sh` runs it first.
+//! debug` creates the packages, and `tests/sdk/build.sh` compiles the programs that use them.
+//! `scripts/test.sh` runs both first.
 
 #![allow(clippy::expect_used, clippy::unwrap_used, reason = "a test fails if something that it needs is missing")]
 
@@ -25,6 +26,20 @@ fn packages(test: &str) -> Option<PathBuf> {
     Some(packages)
 }
 
+/// Returns the directory with the compiled programs of a language.
+///
+/// # Panics
+/// If they are missing, or were compiled from other sources.
+fn compiled(packages: &Path, language: &str) -> PathBuf {
+    let target = packages.parent().expect("the packages are in the target directory");
+    let mut check = Command::new(rove_tests::folder().join("sdk/build.sh"));
+    assert!(
+        check.args(["--check", language]).arg(target).status().expect("bash runs").success(),
+        "the programs for {language} are missing or stale; run `tests/sdk/build.sh`, or `scripts/test.sh sdk::`"
+    );
+    target.join(format!("{language}-tests"))
+}
+
 /// Returns the first file in a directory whose name ends with `end`.
 fn file(directory: &Path, end: &str) -> PathBuf {
     let mut files = directory.read_dir().expect("a directory").map(|entry| entry.expect("an entry").path());
@@ -35,7 +50,7 @@ fn file(directory: &Path, end: &str) -> PathBuf {
 
 /// Returns the fenced blocks of a language in a page of `docs/sdk/`.
 fn blocks(page: &str, language: &str) -> Vec<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/sdk").join(page);
+    let path = rove_tests::folder().join("../docs/sdk").join(page);
     let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let (mut blocks, mut block) = (Vec::new(), None::<String>);
     for line in text.lines() {

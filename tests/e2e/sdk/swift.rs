@@ -9,7 +9,7 @@ use rove_push_fakes::Apns;
 use rove_tests::{Server, skipped};
 
 use super::python::{Python, talk_while_a_node_is_killed};
-use super::{Program, blocks, packages};
+use super::{Program, blocks, compiled, packages};
 use crate::push::world::config;
 
 /// The compiled programs of `tests/sdk/swift/programs`.
@@ -23,8 +23,8 @@ fn with_swift() -> Command {
 }
 
 impl Swift {
-    /// Compiles the package, the programs, the guide and the sample app, once for all tests.
-    /// Returns `None` and reports the test as skipped if there is no package or no compiler.
+    /// Finds the programs. Returns `None` and reports the test as skipped if there is no package or
+    /// no compiler.
     fn install(test: &str) -> Option<Self> {
         let packages = packages(test)?;
         let version = with_swift().args(["swiftc", "--version"]).output().expect("bash runs");
@@ -32,11 +32,7 @@ impl Swift {
             skipped(test, "Swift 6 for Linux does not run here; `scripts/swift.sh install` installs it or says why");
             return None;
         }
-        let out = packages.with_file_name("swift-tests");
-        let mut build = Command::new(rove_tests::folder().join("sdk/swift/build.sh"));
-        let built = build.arg(packages.join("swift")).arg(&out).status().expect("bash runs");
-        assert!(built.success(), "the programs in {} do not compile", out.display());
-        Some(Self { programs: out.join(".build/debug/programs") })
+        Some(Self { programs: compiled(&packages, "swift").join(".build/debug/programs") })
     }
 
     /// Returns a command that runs a program with all its files in `dir`.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compiles the Swift package, the guide, the sample app and the programs of the tests, in Swift 6
 # mode and with warnings as errors: `build.sh PACKAGE OUT`. The result is OUT/.build/debug/programs.
-# A second call with the same sources does nothing.
+# ../build.sh calls it. Modules whose sources are unchanged are not compiled again.
 set -euo pipefail
 package=$1 out=$2
 here=$(cd "$(dirname "$0")" && pwd)
@@ -9,23 +9,26 @@ root=$here/../../..
 swift=$root/scripts/swift.sh
 guide=$root/docs/sdk/swift.md
 
+# The results are valid only for one compiler, and in one place.
 mkdir -p "$out"
+setup=$(cd "$out" && pwd -P && "$swift" swiftc --version 2>&1 && cksum <"$here/build.sh")
+[ "$(cat "$out/setup" 2>/dev/null)" = "$setup" ] || rm -rf "$out"
+mkdir -p "$out"/swift/{lib,Sources}
 cd "$out"
-# Each test is a process. The first one compiles, and the others wait.
-exec 9>lock
-flock 9
+echo "$setup" >setup
 # The programs load the library when they start, so a new one needs no build.
-mkdir -p swift/lib
-ln -sfn "$package/lib/librove_ffi.so" swift/lib/new && mv swift/lib/new swift/lib/librove_ffi.so
-sum=$(find "$package/Package.swift" "$package/Sources" "$here" "$guide" "$root"/apps/ios/{App,Extension} "$swift" \
-    -type f -exec cksum {} + | sort | cksum)
-[ "$(cat compiled 2>/dev/null)" != "$sum" ] || exit 0
-rm -rf compiled programs sample swift/Sources
-cp -p "$here/Package.swift" .
-cp -Rp "$package/Package.swift" "$package/Sources" swift/
-cp -Rp "$here/programs" .
-cp -p "$root"/apps/ios/Extension/* programs/
-cp -Rp "$root/apps/ios/App" sample
+ln -sfn "$package/lib/librove_ffi.so" swift/lib/librove_ffi.so
+
+same() { diff -r "$1" "$2" >/dev/null 2>&1; }
+# Copies a file or a folder only if it differs: the package manager compiles what has a new time.
+update() { same "$1" "$2" || { rm -rf "$2" && cp -R "$1" "$2"; }; }
+
+update "$here/Package.swift" Package.swift
+for part in "$package/Package.swift" "$package"/Sources/*; do update "$part" "swift/${part#"$package"/}"; done
+update "$root/apps/ios/App" sample
+rm -rf staged
+cp -R "$here/programs" staged
+cp "$root"/apps/ios/Extension/* staged/
 
 # A block of the guide becomes a function, whose parameters are the variables of the guide. A block
 # whose first line names a file is a copy from the sample app; swift.rs compares those.
@@ -42,14 +45,18 @@ awk -v variables='server: String, client: Client, rove: RoveApp, chat: Conversat
         }
     }
     inside && !/^import / { code = code $0 "\n" }
-' "$guide" >programs/Guide.swift
+' "$guide" >staged/Guide.swift
+update staged programs
 
 strict=(-swift-version 6 -warnings-as-errors)
 # Programs for Linux use the package without the stand-ins.
-"$swift" swiftc "${strict[@]}" -typecheck -wmo -module-name Rove -package-name rove -I swift/Sources/RoveFFI \
-    -module-cache-path .build/modules swift/Sources/Rove/{,*/}*.swift
+if ! same swift/Sources checked; then
+    "$swift" swiftc "${strict[@]}" -typecheck -wmo -module-name Rove -package-name rove -I swift/Sources/RoveFFI \
+        -module-cache-path .build/modules swift/Sources/Rove/{,*/}*.swift
+    update swift/Sources checked
+fi
 
-if ! diff -r "$here/apple" apple/sources >/dev/null 2>&1; then
+if ! same "$here/apple" apple/sources; then
     # The package manager does not notice a change of these modules.
     rm -rf apple .build/*-linux-*
     mkdir apple
@@ -65,4 +72,3 @@ flags=()
 for flag in "${strict[@]}" -I "$PWD/apple" -L "$PWD/apple"; do flags+=(-Xswiftc "$flag"); done
 "$swift" swift build --disable-index-store -debug-info-format none --cache-path .build/cache \
     --config-path .build/config --security-path .build/security "${flags[@]}" -Xlinker "-rpath=$PWD/apple"
-echo "$sum" >compiled
