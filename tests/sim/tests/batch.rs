@@ -1,6 +1,7 @@
 //! Simulates clusters under all faults. Every invariant must hold.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use rove_sim::batch::{Batch, run};
 use rove_sim::faults::{Fault, Faults};
@@ -8,12 +9,12 @@ use rove_sim::history::{CallEnd, Record};
 use rove_sim::options::{DEFAULT_STEPS, Options};
 use rove_sim::world::World;
 
-/// Runs with all faults in `make test`: about 10 s.
+/// The fewest runs with all faults in `make test`.
 const RUNS: u64 = 18;
 
-/// A seed in which a node is replaced, and one in which a loss of power drops a write. They change
-/// with the timing of clients and nodes. `rove-sim SEED=n RUNS=1` prints the faults of a seed.
-const RARE_SEEDS: [u64; 2] = [45, 63];
+/// The most seeds that a batch adds for faults that have not taken effect. A fault that takes
+/// effect in one of 50 runs is then missed with a chance below 0.1 %.
+const MORE_RUNS: u64 = 400;
 
 /// Runs with all faults in `make test-all`, including those of `make test`.
 const ALL_RUNS: u64 = 150;
@@ -43,24 +44,31 @@ const OLD_DISK_RUNS: u64 = 40;
 /// Runs in which the lists of conversations change and inboxes are disturbed: a few seconds.
 const INBOX_RUNS: u64 = 40;
 
-/// Runs the first seeds with these faults. Every invariant must hold, and each fault must take
-/// effect.
-fn batch_of(faults: Faults, runs: u64, steps: u64) -> Batch {
+/// Runs these seeds. Every invariant must hold, and each fault of `needed` must take effect.
+///
+/// Every change of timing changes the runs. So further seeds follow while a fault is missing.
+/// `options` gets the seed and the missing faults.
+fn checked(seeds: RangeInclusive<u64>, needed: Faults, options: impl Fn(u64, Faults) -> Options) -> Batch {
     let mut batch = Batch::default();
-    for seed in 1..=runs {
-        batch.add(run(Options { faults, steps, ..Options::new(seed) }));
+    for seed in *seeds.start()..=seeds.end() + MORE_RUNS {
+        let missing = batch.fired.missing(needed).into_iter().fold(Faults::NONE, Faults::with);
+        let is_decided = !batch.failed.is_empty() || missing == Faults::NONE;
+        if is_decided && !seeds.contains(&seed) {
+            break;
+        }
+        batch.add(run(options(seed, missing)));
     }
-    assert_eq!(batch.problems(faults), Vec::<String>::new());
+    assert_eq!(batch.problems(needed), Vec::<String>::new());
     batch
 }
 
-/// Runs these seeds with all faults. Each fault of `needed` must take effect.
-fn check_with_all_faults(seeds: impl Iterator<Item = u64>, needed: Faults) {
-    let mut batch = Batch::default();
-    for seed in seeds {
-        batch.add(run(Options::new(seed)));
-    }
-    assert_eq!(batch.problems(needed), Vec::<String>::new());
+/// Runs the first seeds with these faults. Each of them must take effect.
+fn batch_of(faults: Faults, runs: u64, steps: u64) -> Batch {
+    checked(1..=runs, faults, |seed, _| Options { faults, steps, ..Options::new(seed) })
+}
+
+/// Asserts that the runs had enough posts and elections to test something.
+fn assert_busy(batch: &Batch) {
     assert!(batch.acknowledged > 200 * batch.runs, "{} posts in {} runs", batch.acknowledged, batch.runs);
     assert!(batch.elections > 2 * batch.runs, "{} elections in {} runs", batch.elections, batch.runs);
 }
@@ -68,12 +76,18 @@ fn check_with_all_faults(seeds: impl Iterator<Item = u64>, needed: Faults) {
 #[test]
 fn a_batch_of_seeds_holds_every_invariant() {
     // These two are too rare for so few runs.
-    check_with_all_faults((1..=RUNS).chain(RARE_SEEDS), Faults::all().without(Fault::Remove).without(Fault::LostState));
+    let needed = Faults::all().without(Fault::Remove).without(Fault::LostState);
+    // A rare fault takes effect much sooner alone. Every third added seed still has all faults,
+    // because some of them need others.
+    assert_busy(&checked(1..=RUNS, needed, |seed, missing| {
+        let faults = if seed > RUNS && seed % 3 != 0 { missing } else { Faults::all() };
+        Options { faults, ..Options::new(seed) }
+    }));
 }
 
 #[test]
 fn many_more_seeds_hold_every_invariant() {
-    check_with_all_faults(RUNS + 1..=ALL_RUNS, Faults::all());
+    assert_busy(&checked(RUNS + 1..=ALL_RUNS, Faults::all(), |seed, _| Options::new(seed)));
 }
 
 #[test]
@@ -153,7 +167,7 @@ fn calls_end_in_every_way_that_the_checker_examines() {
         "removal",
         "reply",
     ]);
-    for seed in 1..=RUNS {
+    for seed in 1..=ALL_RUNS {
         for stamped in World::new(Options::new(seed)).keeping_history().run().1.unwrap().records {
             let Record::CallEnded { end, .. } = stamped.record else { continue };
             missing.remove(match end {
