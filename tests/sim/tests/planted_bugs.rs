@@ -1,24 +1,26 @@
 //! Tests the checker: it must find each planted bug within a few seeds.
+#![allow(clippy::expect_used, reason = "a test may panic")]
 
-use rove_sim::batch::{run, shrink};
+use rove_sim::batch::{describe, run, shrink};
 use rove_sim::bugs::Bug;
 use rove_sim::faults::Faults;
 use rove_sim::options::Options;
 
-/// Returns the first seed that finds the bug, or `None` after `most` seeds.
-fn seeds_until_found(bug: Bug, faults: Faults, most: u64) -> Option<u64> {
-    (1..=most).find(|seed| {
-        let options = Options { faults, bug: Some(bug), steps: 8_000, ..Options::new(*seed) };
-        !run(options).violations.is_empty()
-    })
+/// Asserts that one of the first `most` seeds violates an invariant with the bug, and that the same
+/// seed violates none without it.
+fn assert_found(bug: Bug, faults: Faults, most: u64) {
+    let mut reports =
+        (1..=most).map(|seed| run(Options { faults, bug: Some(bug), steps: 8_000, ..Options::new(seed) }));
+    let failed = reports.find(|report| !report.violations.is_empty()).expect("no seed finds the bug");
+    let control = run(Options { bug: None, ..failed.options });
+    assert!(control.violations.is_empty(), "also without the bug, {}", describe(&control));
 }
 
 macro_rules! is_found {
     ($($name:ident: $bug:ident, $faults:literal, $most:literal;)*) => {
         $(#[test]
         fn $name() {
-            let faults = Faults::parse($faults).unwrap();
-            assert!(seeds_until_found(Bug::$bug, faults, $most).is_some(), "not in {} seeds", $most);
+            assert_found(Bug::$bug, Faults::parse($faults).unwrap(), $most);
         })*
 
         #[test]
