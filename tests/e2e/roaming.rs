@@ -1,4 +1,4 @@
-//! A listener whose network changes, and no app reports it. `make bench WHAT=roaming` has the times.
+//! A listener whose network changes, and no app reports it. `make bench WHAT=roaming` times it.
 
 #![allow(clippy::unwrap_used, reason = "a test fails loudly")]
 

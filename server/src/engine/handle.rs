@@ -303,7 +303,7 @@ impl Node {
         self.has_caught_up() && self.is_open()
     }
 
-    /// Returns false while a new cluster [waits for its apply version](rove_core::cluster::opening).
+    /// Returns false while a new cluster [waits for the raise](rove_core::cluster::opening).
     pub fn is_open(&self) -> bool {
         *self.0.shared.open.borrow()
     }

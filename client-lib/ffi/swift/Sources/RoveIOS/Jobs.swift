@@ -65,7 +65,7 @@ final class Jobs: PhoneSystem, @unchecked Sendable {
         }
     }
 
-    /// Requests a run of each kind, and returns the number of the request. It replaces an earlier one.
+    /// Requests a run of each kind, and returns the request's number. It replaces an earlier one.
     private func submit() -> Int {
         locked {
             // A request without a handler would end the app.
