@@ -155,7 +155,9 @@ impl BackedUp {
     /// Restores into `to`, which is relative to the test's directory.
     pub(super) fn restore(&self, to: &str, more: &[&str], variables: &[(&str, &str)]) -> Ran {
         let arguments = ["restore", "backups", "--key", "node/backup.key", "--dir", to, "--host", "localhost"];
-        run_with(self.dir.path(), &[&arguments, more].concat(), variables)
+        // The old node may still have its ports. The second one is for other nodes.
+        let listen = rove_tests::ports::reserve(2).to_string();
+        run_with(self.dir.path(), &[&arguments[..], &["--listen", &listen], more].concat(), variables)
     }
 
     /// Changes a number in `[backup]`.
