@@ -79,8 +79,7 @@ inputs() {
 pack() {
     local bindings=$out/generated/$1
     rm -rf "$bindings"
-    "$target/debug/rove-bindgen" generate --library "$target/$built/$library" --language "$1" --no-format \
-        --metadata-no-deps --out-dir "$bindings" >/dev/null &&
+    "$target/debug/rove-bindgen" "$1" "$target/$built/$library" "$bindings" >/dev/null &&
         "client-lib/ffi/$1/package.sh" "$bindings" "$out/$library" "$out" &&
         touch "$bindings/packed"
 }
