@@ -6,11 +6,7 @@
 exec </dev/null 2>&1
 . scripts/lib.sh
 
-# Outside the repository, so that a new clone can use earlier builds.
-export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$(cache_dir)/target}
 export CARGO_TERM_PROGRESS_WHEN=never CARGO_TERM_COLOR=${CARGO_TERM_COLOR:-never}
-# The incremental state is useless for a clone in another folder, and writing it takes time.
-export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}
 
 # The default directory of rustup, which may be missing in PATH.
 command -v cargo >/dev/null || export PATH="$HOME/.cargo/bin:$PATH"
@@ -34,6 +30,17 @@ run() {
     printf '== %s\n' "${rows[${#rows[@]} - 1]}"
 }
 
+# Starts this script again in a copy of the checkout, so that a new clone can use earlier builds.
+# With CARGO_TARGET_DIR, or without git, it stays here.
+move_to_cache() {
+    local home
+    [ -z "${CARGO_TARGET_DIR:-}" ] && [ -e .git ] || return 0
+    mkdir -p "$(cache_dir)/ci"
+    home=$(cd "$(cache_dir)/ci" && pwd)
+    flock --nonblock "$home" true || echo "another run uses $home; waiting for it"
+    CARGO_TARGET_DIR=$home/target exec flock --close "$home" .ci/checkout.sh "$home/checkout" ".ci/${0##*/}" "$@"
+}
+
 # `run_jobs [JOB…]` runs these jobs, or all. With --list, it prints their names as JSON.
 # shellcheck disable=SC2154
 run_jobs() {
@@ -43,9 +50,10 @@ run_jobs() {
     for job; do
         declare -F "job_$job" >/dev/null || { echo "$0 has no job \"$job\". Its jobs are: $names" && return 2; }
     done
+    move_to_cache "$@"
     printf 'rove: %s\n' "$(git log -1 --format='%h %s' 2>/dev/null || echo 'not a git checkout')"
     printf 'on:   %s, %s, %s cores\n' "$(uname -srm)" "$(rustc --version || echo 'no rustc')" "$(getconf _NPROCESSORS_ONLN)"
-    printf 'into: %s\n' "$CARGO_TARGET_DIR"
+    printf 'into: %s\n' "$(target_dir)"
 
     collect_skips
     run make tools

@@ -56,6 +56,8 @@ jobs:
       # As root, because the tests with network namespaces and disks would be skipped otherwise.
       - run: sudo -E env "HOME=$HOME" "PATH=$PATH:$CONDA/bin" .ci/${{ inputs.script }} ${{ matrix.job }}
         env:
+          CARGO_TARGET_DIR: /home/runner/.cache/rove/target
+          CARGO_INCREMENTAL: 0
           DEBIAN_MIRROR: ${{ vars.DEBIAN_MIRROR }}
           # The packages need a glibc that is not older than the runner's.
           DEBIAN_RELEASE: trixie
