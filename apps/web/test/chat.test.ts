@@ -114,6 +114,10 @@ for (const name of BROWSERS) {
       t.after(() => other.close());
       await other.revokeDevice((await other.devices()).find(({ isThis }) => !isThis)!.id);
       await alice.sees("This device was logged out", ".note");
+      // The page has just reloaded itself. Firefox reports a cancelled download as an error.
+      await alice.until("the wasm", () =>
+        alice.page.evaluate(() => performance.getEntriesByType("resource").some((it) => it.name.endsWith(".wasm"))),
+      );
       await alice.page.reload();
       await alice.logIn("alice", `not ${PASSWORD}`);
       await alice.sees("password is wrong", "[role=alert]");
