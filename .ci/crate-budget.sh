@@ -4,7 +4,7 @@
 set -euo pipefail
 
 # Every newcomer waits for each crate. A commit that raises the budget gives the reason.
-budget=700
+budget=643
 
 count=$(find "$1" -path '*/deps/*.d' | wc -l)
 echo "the first run compiled $((count)) crates; the budget is $budget"

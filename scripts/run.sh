@@ -12,7 +12,7 @@ say() { printf '%sdemo:%s %s\n' "$bold" "$plain" "$*" >&2; }
 
 say "step 1 of 3: building RocksDB and the web chat (the first time, 2 minutes on two cores)"
 prepare_server --demo
-say "step 2 of 3: building the server and the terminal chat (the first time, 4 minutes)"
+say "step 2 of 3: building the server and the terminal chat (the first time, 5 minutes)"
 build_programs
 say "step 3 of 3: starting the server"
 # The interactive chat needs a terminal for input and output, and a user.
