@@ -6,6 +6,7 @@ A program counts if its sources contain each part of a name, such as `chat` and 
 """
 
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -47,8 +48,8 @@ def owners(file: Path, among: list[Program]) -> list[Program]:
     return []
 
 
-def files_with(text: str) -> list[Path]:
-    return list(map(Path, output("git", "grep", "--untracked", "-lF", "-e", text, "--", "*.rs").splitlines()))
+def files_with(pattern: str) -> list[Path]:
+    return list(map(Path, output("git", "grep", "--untracked", "-lE", "-e", pattern, "--", "*.rs").splitlines()))
 
 
 def flags(names: list[str]) -> list[str]:
@@ -58,7 +59,8 @@ def flags(names: list[str]) -> list[str]:
         parts = [part for part in name.split("::") if part]
         found = set(among)
         for part in parts:
-            found &= {program for file in files_with(part) for program in owners(file, among)}
+            pattern = f"mod [a-z0-9_]*{re.escape(part)}[ ;]" if f"{part}::" in name else re.escape(part)
+            found &= {program for file in files_with(pattern) for program in owners(file, among)}
         if not found or all(part in NEEDS_ALL.read_text(encoding="utf-8") for part in parts):
             return ALL
         selected |= found
