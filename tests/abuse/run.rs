@@ -28,10 +28,10 @@ const DEVICES: usize = 6;
 const SIGN_UPS: usize = 8;
 /// How often the memory of the server is read.
 const SAMPLE_EVERY: Duration = Duration::from_millis(50);
-/// The limit of the server's memory during an attack, in MiB. A quiet server has about 60 MiB.
-const MEMORY_MIB: u64 = 256;
+/// The limit of the server's memory during an attack, in MiB. A quiet server has about 30 MiB.
+const MEMORY_MIB: u64 = 180;
 /// The limit of the memory after an attack. Caches and buffers are kept, but not more.
-const MEMORY_AFTER_MIB: u64 = 160;
+const MEMORY_AFTER_MIB: u64 = 85;
 /// The time to return to this limit.
 const SETTLE_WITHIN: Duration = Duration::from_secs(20);
 
@@ -118,10 +118,10 @@ impl Arena {
     }
 }
 
-/// Returns the resident memory of the server.
+/// Returns the resident memory of the server, without its code, whose size depends on the build.
 fn memory_mib(server: &Server) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).expect("the server runs");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).expect("a process has memory");
+    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).expect("a process has memory");
     let kib: u64 = line.trim().trim_end_matches(" kB").parse().expect("a number of KiB");
     kib / 1_024
 }
