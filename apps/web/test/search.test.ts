@@ -33,10 +33,11 @@ for (const name of BROWSERS) {
     const { keyboard } = alice.page;
     await alice.logIn("alice");
     await alice.connected();
+    // In one call, so that the count is not that of a preview.
+    const finalCount = () =>
+      !document.querySelector(".search-status progress") && document.querySelectorAll(".found").length;
     const finds = (count: number) =>
-      alice.until(`${count} results`, async () => {
-        return (await alice.page.$$(".found")).length === count && !(await alice.page.$(".search-status progress"));
-      });
+      alice.until(`${count} results`, async () => (await alice.page.evaluate(finalCount)) === count);
 
     await step("it finds old messages, and shows each match", async () => {
       await alice.fill({ Search: "hotel" });

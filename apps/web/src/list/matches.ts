@@ -49,8 +49,10 @@ export function useMatches(text: string, options: HistorySearchOptions, isWanted
     if (mayImprove) retry();
   }, [mayImprove]);
 
+  // The preview only fills the list. Beyond it, "Show more" would insert messages above the end.
+  const preview = last?.preview.slice(0, Math.max(0, count - found.length)) ?? [];
   return {
-    messages: isWanted ? [...found, ...(last?.preview ?? [])] : [],
+    messages: isWanted ? [...found, ...preview] : [],
     isCurrent: isCurrent || !isWanted,
     isRunning,
     percent: isCurrent ? (last?.percent ?? 0) : 0,
