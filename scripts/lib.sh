@@ -7,6 +7,11 @@ else
     bold="" green="" red="" dim="" plain=""
 fi
 
+# With huge pages, rustc is 5 % faster. Most kernels give them only to a program that asks.
+if grep -qsF '[madvise]' /sys/kernel/mm/transparent_hugepage/enabled; then
+    export MALLOC_CONF=${MALLOC_CONF:-thp:always,metadata_thp:always}
+fi
+
 # Prints cargo's target directory. It may be set in the environment or in a configuration file.
 target_dir() {
     cargo metadata --no-deps --format-version 1 --quiet | sed -n 's/.*"target_directory":"\([^"]*\)".*/\1/p'
@@ -28,7 +33,9 @@ prepare_server() {
 # Builds the server and the terminal chat with the profile and features of the tests, so that both
 # share compiled dependencies. Sets $bin to the directory with the programs.
 build_programs() {
-    cargo build --locked --workspace --bin rove-server --bin rove || return
+    # Cargo starts with the crates that most others need. With its examples, the server compiles
+    # beside the client, and not alone at the end.
+    cargo build --locked --workspace --bin rove-server --bin rove --example 'rove-server-*' || return
     # shellcheck disable=SC2034
     bin="$(target_dir)/debug"
 }

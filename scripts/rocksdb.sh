@@ -118,6 +118,8 @@ jobs() { echo $((free_mib / unit_mib < cores ? free_mib / unit_mib : cores)); }
 
 # `compile_all JOBS COMMAND…` compiles all sources in the directory.
 compile_all() {
+    # Huge pages, as for rustc in lib.sh.
+    export GLIBC_TUNABLES=${GLIBC_TUNABLES:-glibc.malloc.hugetlb=1}
     # With exit code 255, xargs starts no more compilers. Apple's xargs limits an argument with -I
     # to 255 bytes.
     # shellcheck disable=SC2016
