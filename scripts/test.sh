@@ -94,32 +94,27 @@ run_rust() {
     local threads=$(($(getconf _NPROCESSORS_ONLN) * 3 / 2))
     set -- "$@" ${filter[@]+"${filter[@]}"}
     if command -v cargo-nextest >/dev/null; then
-        cargo nextest run "${programs[@]}" --locked --no-fail-fast --test-threads "$threads" \
+        nice -n "${niceness:-0}" cargo nextest run "${programs[@]}" --locked --no-fail-fast --test-threads "$threads" \
             --status-level slow --final-status-level fail "$@"
     else
         RUST_TEST_THREADS=$threads cargo test "${programs[@]}" --locked --no-fail-fast --quiet "$@"
     fi
 }
 
-# The simulators take ten times as long without optimisation, so they get their own build.
-quick_tests() {
-    select_tier
-    if [ -n "${CARGO_PROFILE_DEV_OPT_LEVEL:-}" ]; then
-        check "tests" run_rust
-        return
-    fi
-    check "tests" run_rust --exclude rove-sim
-    optimise
-    programs=(--package rove-features --package rove-sim --tests)
-    local started=$SECONDS
-    build "${programs[@]}"
-    built=$((built + SECONDS - started))
-    check "simulations" run_rust
+# Tests with servers leave a third of the processor idle. The simulators read no clock, so they run
+# in that time. Their output comes last.
+run_rust_and_simulations() {
+    local log status=0
+    command -v cargo-nextest >/dev/null || { run_rust; return; }
+    log=$(target_dir)/tmp/simulations.log
+    niceness=15 run_rust --profile background >"$log" 2>&1 | run_rust --profile foreground || status=$?
+    cat "$log"
+    return "$status"
 }
 
 rust_tests() {
     [ "$tier" = all ] || select_tier
-    check "tests" run_rust
+    check "tests" run_rust_and_simulations
     check "documentation tests" cargo test --workspace --doc --locked --quiet
     check "tests with mls-rs" env -u CARGO_PROFILE_DEV_OPT_LEVEL \
         cargo test --manifest-path tests/mls-interop/Cargo.toml --target-dir "$(target_dir)" --locked --quiet
@@ -196,7 +191,10 @@ built=$SECONDS
 isolate
 case $tier in
     named) check "tests" run_rust "$@" ;;
-    quick) quick_tests ;;
+    quick)
+        select_tier
+        check "tests" run_rust
+        ;;
     *) for part in $parts; do "${part}_tests"; done ;;
 esac
 conclude "$what" "$((SECONDS - built)) s for testing, $built s for building" ${failed[@]+"${failed[@]}"}

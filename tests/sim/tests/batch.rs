@@ -9,14 +9,17 @@ use rove_sim::history::{CallEnd, Record};
 use rove_sim::options::{DEFAULT_STEPS, Options};
 use rove_sim::world::World;
 
-/// The fewest runs with all faults in `make test`.
+/// Runs with all faults in `make test`, which does not optimise.
+const FIRST_RUNS: u64 = 2;
+
+/// The fewest runs of the batch in which each fault must take effect.
 const RUNS: u64 = 18;
 
 /// The most seeds that a batch adds for faults that have not taken effect. A fault that takes
 /// effect in one of 50 runs is then missed with a chance below 0.1 %.
 const MORE_RUNS: u64 = 400;
 
-/// Runs with all faults in `make test-all`, including those of `make test`.
+/// Runs with all faults in `make test-all`, including that batch.
 const ALL_RUNS: u64 = 150;
 
 /// Runs with snapshots and few other faults. They take a few seconds, and each fault happens
@@ -71,6 +74,11 @@ fn batch_of(faults: Faults, runs: u64, steps: u64) -> Batch {
 fn assert_busy(batch: &Batch) {
     assert!(batch.acknowledged > 200 * batch.runs, "{} posts in {} runs", batch.acknowledged, batch.runs);
     assert!(batch.elections > 2 * batch.runs, "{} elections in {} runs", batch.elections, batch.runs);
+}
+
+#[test]
+fn the_first_seeds_hold_every_invariant() {
+    assert!(checked(1..=FIRST_RUNS, Faults::NONE, |seed, _| Options::new(seed)).acknowledged > 0);
 }
 
 #[test]

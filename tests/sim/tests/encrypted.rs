@@ -4,10 +4,10 @@
 
 use rove_sim::encrypted::{Batch, Bug, Case, Faults, Options, run};
 
-/// Runs with all faults in `make test`: about 15 s.
+/// Runs of the first batch with all faults.
 const RUNS: u64 = 30;
 
-/// Runs with all faults in `make test-all`, including those of `make test`.
+/// Runs with all faults in `make test-all`, including that batch.
 const ALL_RUNS: u64 = 80;
 
 fn batch_of(seeds: impl Iterator<Item = u64>) -> Batch {
