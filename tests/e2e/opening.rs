@@ -114,6 +114,8 @@ async fn a_new_cluster_that_loses_a_founder_opens_with_a_warning() {
         cluster.wait_for_node(node, starting);
         is_ready_with(cluster.node(node), FIRST).await;
         cluster.node(node).wait_for_log(OVERDUE).await;
+        let status = cluster.command(node, &["status"]).1;
+        assert!(status.contains("no consent, files or encryption: start or remove node 3"), "{status}");
     }
     credentials(cluster.node(1), "alice").await;
 

@@ -39,7 +39,7 @@ pub(crate) async fn open(node: Node, roster: Option<Arc<Roster>>, stop: Cancella
             Opening::Overdue => {
                 tracing::warn!(
                     "the new cluster serves with the first apply version, which has no consent, files or \
-                     encryption; start or remove the node that `rove-server cluster status` waits for"
+                     encryption; start or remove the node that `rove-server cluster status` names"
                 );
                 return node.set_open(true);
             }
