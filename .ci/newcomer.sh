@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 
 required=(cargo rustc rustdoc rustup cc c++ gcc g++ clang++ ar as ld make node npm)
 utilities=(awk basename bash cat chmod cp cut date diff dirname env find flock getconf grep head id kill ldconfig ln
-    ls mkdir mktemp mv nice ps readlink rm sed sh sleep sort tail touch tr uname wc xargs)
+    ls mkdir mktemp mv nice paste ps readlink rm sed seq sh sleep sort tail touch tr uname wc xargs)
 
 # The same path for each run, because some build scripts run again if PATH changes.
 bin=$(cache_dir)/newcomer

@@ -42,12 +42,20 @@ start() {
     disown
 }
 
+readiness() {
+    if command -v curl >/dev/null; then
+        curl --silent --insecure --max-time 2 "https://$host:${ports}0$1/readyz"
+    else
+        rove-server health --config "$(config "$1")"
+    fi
+}
+
 # Waits until node $1 is ready, for at most 30 s.
 ready() {
     for _ in $(seq 300); do
         # The process must run, and /readyz must report that it accepts clients.
         kill -0 "$(pid "$1")" 2>/dev/null || { echo "node $1 has stopped:" >&2; tail -n 5 "node-$1/log" >&2; return 1; }
-        if [ "$(curl --silent --insecure --max-time 2 "https://$host:${ports}0$1/readyz")" = ready ]; then return 0; fi
+        if [ "$(readiness "$1" 2>/dev/null)" = ready ]; then return 0; fi
         sleep 0.1
     done
     echo "node $1 is not ready after 30 s:" >&2
