@@ -37,7 +37,7 @@ web: ## Build the npm package, and the web chat that the next build of the serve
 ##@ Check a change
 
 test: ## Run the quick tests, or only those whose names contain NAME=a_reply
-	@scripts/test.sh $(if $(filter command line,$(origin NAME)),$(NAME),--quick)
+	@scripts/test.sh $(or $(if $(filter command line,$(origin NAME)),$(NAME)),--quick)
 
 test-all: ## Run all tests: also faults, attacks, SDKs, browsers and released interfaces
 	@scripts/test.sh

@@ -5,12 +5,16 @@
 #   scripts/test.sh --quick          the quick tier of tests/tiers.txt, which needs no optional tool
 #   scripts/test.sh --rest [PART…]   all others, or only these parts: rust, interfaces, web
 #   scripts/test.sh NAME… [FLAG…]    the Rust tests whose names contain NAME. It builds only their
-#                                    programs. The flags go to the test runner
+#                                    programs. Flags go to nextest, or else to `cargo test`
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
+usage() { sed -n '/^#   /s/^# //p' scripts/test.sh; }
+refuse() { echo "$1. Usage:" >&2 && usage >&2 && exit 2; }
+
 case ${1:-} in
+    -h | --help) usage && exit ;;
     "") tier=all what="all tests" ;;
     --quick) tier=quick what="the quick tests" ;;
     --rest) tier=rest what="the tests outside the quick tier" ;;
@@ -19,7 +23,7 @@ esac
 parts="rust interfaces web"
 if [ "$tier" != named ] && [ $# -gt 1 ]; then
     for part in "${@:2}"; do
-        [[ $tier == rest && " $parts " == *" $part "* ]] || { echo "usage: $0 --rest [${parts// / | }]…" >&2 && exit 2; }
+        [[ $tier == rest && " $parts " == *" $part "* ]] || refuse "$1 has no part \"$part\""
     done
     parts=${*:2} what+=" (${*:2})"
 fi
@@ -145,15 +149,15 @@ interfaces_tests() {
 build() { step "build" cargo build --locked "$@" || conclude "" "" "build"; }
 
 # Selects the test programs for these arguments, and builds what their tests start.
+names=()
 build_named() {
-    local name names=() flags needs_sdks=""
+    local name flags
     for name; do
         [[ $name != -* ]] || break
         names+=("$name")
-        if [[ $name == *sdk* ]] || grep -rqF -e "${name%%::*}" tests/e2e/sdk; then needs_sdks=yes; fi
     done
     scripts/bootstrap.sh --quick
-    if [ ${#names[@]} -gt 0 ] && "$(python)" --version >/dev/null 2>&1; then
+    if [ ${#names[@]} -gt 0 ] && { "$(python)" --version && git rev-parse; } >/dev/null 2>&1; then
         flags=$("$(python)" scripts/named.py "${names[@]}")
         read -ra programs <<<"$flags"
     fi
@@ -168,7 +172,38 @@ build_named() {
             ;;
         *) return ;;
     esac
-    if [ -n "$needs_sdks" ] || [ ${#names[@]} -eq 0 ]; then prepare_sdks; fi
+    if cargo test "${programs[@]}" --locked --quiet -- --list ${names[@]+"${names[@]}"} | grep '^sdk::' >/dev/null; then
+        prepare_sdks
+    fi
+}
+
+# Unlike nextest, `cargo test` needs names and --no-capture after `--`, and passes if no test ran.
+run_named() {
+    local flag flags=() last=(--)
+    if command -v cargo-nextest >/dev/null; then run_rust "$@"; return; fi
+    shift ${#names[@]}
+    for flag; do
+        shift
+        case $flag in
+            --) break ;;
+            --no-capture | --nocapture) last+=(--no-capture) ;;
+            *) flags+=("$flag") ;;
+        esac
+    done
+    run_rust ${flags[@]+"${flags[@]}"} "${last[@]}" "$@" ${names[@]+"${names[@]}"} | only_tests_that_ran
+}
+
+# Hides the reports of programs without a selected test. Fails if no test ran.
+only_tests_that_ran() {
+    local line ran=""
+    while IFS= read -r line; do
+        case $line in
+            "" | "running 0 tests" | "test result: ok. 0 passed"*) continue ;;
+            "test result: "* | *": test") ran=yes ;;
+        esac
+        printf '%s\n' "$line"
+    done
+    [ -n "$ran" ] || { echo "No test ran. Check the name; an ignored test needs \`-- --ignored\`." >&2 && return 1; }
 }
 
 [ "$tier" = quick ] || find_tools
@@ -190,7 +225,7 @@ built=$SECONDS
 
 isolate
 case $tier in
-    named) check "tests" run_rust "$@" ;;
+    named) check "tests" run_named "$@" ;;
     quick)
         select_tier
         check "tests" run_rust
