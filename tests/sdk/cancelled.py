@@ -21,6 +21,14 @@ async def main(server: str, directory: str) -> None:
     texts = [item.text for item in await chat.items(40)]
     assert texts == [str(number) for number in range(40)], texts
 
+    # A new loop starts with the current list, not with the one at which the last loop ended.
+    timeline = await chat.timeline()
+    await timeline.next(0)
+    await (await chat.send("between the loops")).posted()
+    [reset] = (await timeline.next(0)).changes
+    assert reset.items[-1].text == "between the loops", reset.items[-1].text
+    timeline.close()
+
     # The later one of two simultaneous calls wins.
     for number in range(50):
         await asyncio.gather(chat.save_draft("x"), chat.save_draft(f"x{number}"))

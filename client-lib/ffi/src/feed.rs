@@ -8,6 +8,7 @@
 
 use std::sync::Arc;
 
+use futures::FutureExt as _;
 use parking_lot::Mutex;
 use rove_client::{Change, Client, Feed};
 use tokio_util::sync::CancellationToken;
@@ -68,6 +69,9 @@ impl<T: Clone + Send + 'static> Open<T> {
     async fn next(self: Arc<Self>, received: i64) -> Result<Option<Numbered<T>>, RoveError> {
         let closed = self.closed.clone();
         let next = async move {
+            if received == 0 {
+                self.catch_up();
+            }
             if let Some(lacking) = self.lacking(received) {
                 return Ok(Some(lacking));
             }
@@ -86,6 +90,15 @@ impl<T: Clone + Send + 'static> Open<T> {
             Ok(self.lacking(received))
         };
         wait(async move { closed.run_until_cancelled(next).await.unwrap_or(Ok(None)) }).await
+    }
+
+    /// Takes the changes that came while no call was waiting. An error is left to the next wait.
+    fn catch_up(&self) {
+        if let (Ok(_waiting), Ok(mut feed)) = (self.waiting.try_lock(), self.feed.get())
+            && let Some(Ok(changes)) = feed.next().now_or_never()
+        {
+            self.given.lock().add(changes, feed.is_newest());
+        }
     }
 
     /// Returns the changes after the set `received`. `None` if there are none.
