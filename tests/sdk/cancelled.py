@@ -25,8 +25,15 @@ async def main(server: str, directory: str) -> None:
     timeline = await chat.timeline()
     await timeline.next(0)
     await (await chat.send("between the loops")).posted()
-    [reset] = (await timeline.next(0)).changes
+    first = await timeline.next(0)
+    [reset] = first.changes
     assert reset.items[-1].text == "between the loops", reset.items[-1].text
+    # The first call may have been cancelled, so no number is left out.
+    assert first.number == 1, first.number
+    # It may also belong to a loop that goes on. The next set is right for both.
+    second = await timeline.next(1)
+    [reset] = second.changes
+    assert (second.number, reset.items[-1].text) == (2, "between the loops"), second
     timeline.close()
 
     # The later one of two simultaneous calls wins.

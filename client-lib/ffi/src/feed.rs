@@ -5,6 +5,8 @@
 //!
 //! - If the app lacks one set, it receives that set again.
 //! - If it lacks more, it receives the whole list. So a new loop starts with the current list.
+//!
+//! An app with one loop sees every number, whichever calls it cancels.
 
 use std::sync::Arc;
 
@@ -39,17 +41,53 @@ struct Given<T> {
     /// The list after all changes.
     items: Vec<T>,
     is_newest: bool,
+    /// The newest set has changed since a call received it. So two loops with its number may have
+    /// different lists.
+    amended: bool,
 }
 
 /// The number of the changes, the changes, and whether the list contains the newest item.
 type Numbered<T> = (i64, Vec<Change<T>>, bool);
 
 impl<T: Clone> Given<T> {
-    fn add(&mut self, changes: Vec<Change<T>>, is_newest: bool) {
-        for change in changes.clone() {
+    fn new() -> Self {
+        Self { number: 0, changes: Vec::new(), items: Vec::new(), is_newest: true, amended: false }
+    }
+
+    fn apply(&mut self, changes: Vec<Change<T>>, is_newest: bool) {
+        for change in changes {
             change.apply(&mut self.items);
         }
-        *self = Self { number: self.number + 1, changes, items: std::mem::take(&mut self.items), is_newest };
+        self.is_newest = is_newest;
+    }
+
+    fn add(&mut self, changes: Vec<Change<T>>, is_newest: bool) {
+        self.apply(changes.clone(), is_newest);
+        self.number += 1;
+        self.changes = if std::mem::take(&mut self.amended) { self.whole() } else { changes };
+    }
+
+    /// Adds changes for a call that has received nothing. It may repeat a cancelled call, so the
+    /// newest set keeps its number.
+    fn add_for_first_call(&mut self, changes: Vec<Change<T>>, is_newest: bool) {
+        if self.number == 0 {
+            return self.add(changes, is_newest);
+        }
+        self.apply(changes, is_newest);
+        (self.changes, self.amended) = (self.whole(), true);
+    }
+
+    /// Returns the changes after the set `received`. `None` if there are none.
+    fn lacking(&mut self, received: i64) -> Option<Numbered<T>> {
+        if self.amended && self.number == received {
+            self.add(Vec::new(), self.is_newest);
+        }
+        let changes = || if self.number == received.saturating_add(1) { self.changes.clone() } else { self.whole() };
+        (self.number != received).then(|| (self.number, changes(), self.is_newest))
+    }
+
+    fn whole(&self) -> Vec<Change<T>> {
+        vec![Change::Reset(self.items.clone())]
     }
 }
 
@@ -58,7 +96,7 @@ impl<T: Clone + Send + 'static> Open<T> {
         Arc::new(Self {
             feed: Slot::new("the feed", feed),
             client: Slot::new("the feed", client),
-            given: Mutex::new(Given { number: 0, changes: Vec::new(), items: Vec::new(), is_newest: true }),
+            given: Mutex::new(Given::new()),
             waiting: tokio::sync::Mutex::new(()),
             closed: CancellationToken::new(),
         })
@@ -97,16 +135,12 @@ impl<T: Clone + Send + 'static> Open<T> {
         if let (Ok(_waiting), Ok(mut feed)) = (self.waiting.try_lock(), self.feed.get())
             && let Some(Ok(changes)) = feed.next().now_or_never()
         {
-            self.given.lock().add(changes, feed.is_newest());
+            self.given.lock().add_for_first_call(changes, feed.is_newest());
         }
     }
 
-    /// Returns the changes after the set `received`. `None` if there are none.
     fn lacking(&self, received: i64) -> Option<Numbered<T>> {
-        let given = self.given.lock();
-        let lacks_one = given.number == received.saturating_add(1);
-        let changes = || if lacks_one { given.changes.clone() } else { vec![Change::Reset(given.items.clone())] };
-        (given.number != received).then(|| (given.number, changes(), given.is_newest))
+        self.given.lock().lacking(received)
     }
 
     fn close(&self) {
@@ -237,5 +271,47 @@ impl TimelineFeed {
     /// contains the newest item.
     pub async fn newer(&self, items: i32) -> Result<bool, RoveError> {
         run(self.open.feed.get()?.newer(take(&items)?)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Tries every order of six steps: a new item, or a call of a loop, which may be cancelled.
+    #[test]
+    fn loops_get_the_right_list_and_a_single_one_gets_every_number() {
+        for mut steps in 0..5_usize.pow(6) {
+            let (mut given, mut items, mut pending) = (Given::new(), Vec::new(), vec![Change::Reset(Vec::new())]);
+            let (mut loops, mut single) = ([(0, Vec::new()), (0, Vec::new())], true);
+            for item in 0..6 {
+                let (step, cancelled) = (steps % 5 / 2, steps % 5 % 2 == 1);
+                steps /= 5;
+                let Some((received, list)) = loops.get_mut(step) else {
+                    pending.push(Change::Splice { at: items.len(), remove: 0, insert: vec![item] });
+                    items.push(item);
+                    continue;
+                };
+                single &= step == 0;
+                if *received == 0 && !pending.is_empty() {
+                    given.add_for_first_call(std::mem::take(&mut pending), true);
+                }
+                if given.lacking(*received).is_none() && !pending.is_empty() {
+                    given.add(std::mem::take(&mut pending), true);
+                }
+                match given.lacking(*received) {
+                    None => assert_eq!(*list, items),
+                    Some(_) if cancelled => {}
+                    Some((number, changes, _)) => {
+                        assert!(!single || number == *received + 1, "{number} follows {received}");
+                        for change in changes {
+                            change.apply(list);
+                        }
+                        assert_eq!(list, if *received == 0 { &items } else { &given.items });
+                        *received = number;
+                    }
+                }
+            }
+        }
     }
 }
