@@ -1,17 +1,27 @@
 //! Tests the checker: it must find each planted bug within a few seeds.
 #![allow(clippy::expect_used, reason = "a test may panic")]
 
+use std::fs;
+use std::path::Path;
+
 use rove_sim::batch::{describe, run, shrink};
 use rove_sim::bugs::Bug;
 use rove_sim::faults::Faults;
 use rove_sim::options::Options;
 
 /// Asserts that one of the first `most` seeds violates an invariant with the bug, and that the same
-/// seed violates none without it.
+/// seed violates none without it. The seed that found the bug in the last run is tried first.
 fn assert_found(bug: Bug, faults: Faults, most: u64) {
+    let hint = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("seed-of-{bug:?}"));
+    let last = fs::read_to_string(&hint).ok().and_then(|seed| seed.parse().ok());
+    let mut seeds: Vec<u64> = (1..=most).collect();
+    seeds.sort_by_key(|&seed| Some(seed) != last);
+
     let mut reports =
-        (1..=most).map(|seed| run(Options { faults, bug: Some(bug), steps: 8_000, ..Options::new(seed) }));
+        seeds.into_iter().map(|seed| run(Options { faults, bug: Some(bug), steps: 8_000, ..Options::new(seed) }));
     let failed = reports.find(|report| !report.violations.is_empty()).expect("no seed finds the bug");
+    // Without the file, the next run only takes longer.
+    let _ = fs::write(hint, failed.options.seed.to_string());
     let control = run(Options { bug: None, ..failed.options });
     assert!(control.violations.is_empty(), "also without the bug, {}", describe(&control));
 }
