@@ -20,7 +20,9 @@ async function request<T>(url: string, body?: object): Promise<T> {
 export async function onOwnScreen(t: TestContext, ...command: string[]): Promise<number> {
   const home = temporaryDirectory();
   const env = { PATH: process.env.PATH, HOME: home, TMPDIR: home, LIBGL_ALWAYS_SOFTWARE: "1", NO_AT_BRIDGE: "1" };
-  const child = spawn("xvfb-run", ["--auto-servernum", ...command], { env, detached: true, stdio: "ignore" });
+  // Two files that start at once would find the same free display.
+  const display = [`--server-num=${100 + (process.pid % 10_000)}`, "--auto-servernum"];
+  const child = spawn("xvfb-run", [...display, ...command], { env, detached: true, stdio: "ignore" });
   await once(child, "spawn");
   t.after(() => process.kill(-child.pid!));
   return child.pid!;

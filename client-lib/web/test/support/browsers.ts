@@ -44,6 +44,8 @@ export interface LaunchOptions {
 /** Starts a headless browser with an empty profile. It accepts every certificate over TCP. */
 export async function launch(scope: Scope, name: BrowserName, options: LaunchOptions = {}): Promise<Browser> {
   const args = ["--disable-gpu", "--disable-component-update", "--ignore-certificate-errors", ...(options.args ?? [])];
+  // Each window would render the pages of an address bar that nobody sees.
+  args.push("--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,PreloadTopChromeWebUI");
   // Chromium does not start as root with its sandbox.
   if (process.getuid?.() === 0) args.push("--no-sandbox");
   const { downloads } = options;

@@ -25,8 +25,8 @@ export async function runTests(directory, words) {
   const options = { bundle: true, packages: "external", platform: "node", format: "esm", tsconfigRaw: {} };
   await build({ ...options, entryPoints, outdir, sourcemap: "inline" });
 
-  // One file at a time: each starts servers or browsers.
-  const flags = ["--enable-source-maps", "--test", "--test-concurrency=1", "--test-reporter=spec"];
+  // A file with a browser and servers keeps 1.3 cores busy.
+  const flags = ["--enable-source-maps", "--test", "--test-concurrency=2", "--test-reporter=spec"];
   if (process.env.TEST_NAME) flags.push(`--test-name-pattern=${process.env.TEST_NAME}`);
   const compiled = readdirSync(outdir).map((name) => join(outdir, name));
   const { status } = spawnSync(process.execPath, [...flags, ...compiled], { stdio: "inherit" });
