@@ -169,6 +169,17 @@ step() {
     return "$status"
 }
 
+# `side_by_side FIRST SECOND` runs two functions at once, and fails if either fails. The output of
+# the second one comes last.
+side_by_side() {
+    local log status=0
+    log=$(mktemp)
+    # A pipe carries no data here. Unlike a background job, both of its sides get an interrupt.
+    "$2" >"$log" 2>&1 | "$1" || status=$?
+    cat "$log" && rm "$log"
+    return "$status"
+}
+
 # `skipped "CHECK: REASON"` reports a check that did not run. After `collect_skips`, the report is
 # kept for `print_skips`. Tests write to the same file, because test runners show them as passed.
 skipped() {

@@ -9,6 +9,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
+. scripts/named.sh
 
 usage() { sed -n '/^#   /s/^# //p' scripts/test.sh; }
 refuse() { echo "$1. Usage:" >&2 && usage >&2 && exit 2; }
@@ -106,15 +107,12 @@ run_rust() {
 }
 
 # Tests with servers leave a third of the processor idle. The simulators read no clock, so they run
-# in that time. Their output comes last.
+# in that time.
 run_rust_and_simulations() {
-    local log status=0
-    command -v cargo-nextest >/dev/null || { run_rust; return; }
-    log=$(target_dir)/tmp/simulations.log
-    niceness=15 run_rust --profile background >"$log" 2>&1 | run_rust --profile foreground || status=$?
-    cat "$log"
-    return "$status"
+    if command -v cargo-nextest >/dev/null; then side_by_side run_foreground run_simulations; else run_rust; fi
 }
+run_foreground() { run_rust --profile foreground; }
+run_simulations() { niceness=15 run_rust --profile background; }
 
 rust_tests() {
     [ "$tier" = all ] || select_tier
@@ -147,64 +145,6 @@ interfaces_tests() {
 }
 
 build() { step "build" cargo build --locked "$@" || conclude "" "" "build"; }
-
-# Selects the test programs for these arguments, and builds what their tests start.
-names=()
-build_named() {
-    local name flags
-    for name; do
-        [[ $name != -* ]] || break
-        names+=("$name")
-    done
-    scripts/bootstrap.sh --quick
-    if [ ${#names[@]} -gt 0 ] && { "$(python)" --version && git rev-parse; } >/dev/null 2>&1; then
-        flags=$("$(python)" scripts/named.py "${names[@]}")
-        read -ra programs <<<"$flags"
-    fi
-    case ${programs[*]} in
-        *"features --package=rove-sim --test="* | *"features --package=rove-tests --test=faults") optimise ;;
-    esac
-    case ${programs[*]} in
-        --workspace*) build --workspace "${started_by_tests[@]}" --tests ;;
-        *rove-tests* | *rove-benches* | *rove-terminal*--test=*)
-            # In one build, so that the tests compile beside the server.
-            build --package=rove-{server,terminal} "${started_by_tests[@]}" "${programs[@]}"
-            ;;
-        *) return ;;
-    esac
-    if cargo test "${programs[@]}" --locked --quiet -- --list ${names[@]+"${names[@]}"} | grep '^sdk::' >/dev/null; then
-        prepare_sdks
-    fi
-}
-
-# Unlike nextest, `cargo test` needs names and --no-capture after `--`, and passes if no test ran.
-run_named() {
-    local flag flags=() last=(--)
-    if command -v cargo-nextest >/dev/null; then run_rust "$@"; return; fi
-    shift ${#names[@]}
-    for flag; do
-        shift
-        case $flag in
-            --) break ;;
-            --no-capture | --nocapture) last+=(--no-capture) ;;
-            *) flags+=("$flag") ;;
-        esac
-    done
-    run_rust ${flags[@]+"${flags[@]}"} "${last[@]}" "$@" ${names[@]+"${names[@]}"} | only_tests_that_ran
-}
-
-# Hides the reports of programs without a selected test. Fails if no test ran.
-only_tests_that_ran() {
-    local line ran=""
-    while IFS= read -r line; do
-        case $line in
-            "" | "running 0 tests" | "test result: ok. 0 passed"*) continue ;;
-            "test result: "* | *": test") ran=yes ;;
-        esac
-        printf '%s\n' "$line"
-    done
-    [ -n "$ran" ] || { echo "No test ran. Check the name; an ignored test needs \`-- --ignored\`." >&2 && return 1; }
-}
 
 [ "$tier" = quick ] || find_tools
 case $tier in
