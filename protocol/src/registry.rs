@@ -392,6 +392,15 @@ registry! {
 }
 
 registry! {
+    /// The extensions of `Hello`. A receiver skips unknown ids, and treats a value that does not
+    /// decode as absent.
+    HelloExtension(u32) {
+        /// The clock of the device, and the last restore that it knows: `DeviceTimes`.
+        Times = 0x02,
+    }
+}
+
+registry! {
     /// The extensions of `Welcome`. A receiver skips unknown ids, and treats a value that does not
     /// decode as absent.
     WelcomeExtension(u32) {

@@ -171,6 +171,7 @@ macro_rules! wire_registries {
 }
 wire_registries! {
     StreamType FrameType Method ErrorCode EventKind PostExtension WelcomeExtension OpenExtension ProfileExtension
+    HelloExtension
     LineExtension Standing RequestAnswer Audience ReportReason Preference Setting NotifyLevel PushService ContentType
     FileKind ConversationKind Role StreamMode UnavailableReason PresenceStatus ClientState Anchor VaultStage
 }

@@ -37,6 +37,7 @@ fn registries_of_code() -> BTreeMap<String, Entries> {
         ErrorCode,
         EventKind,
         PostExtension,
+        HelloExtension,
         WelcomeExtension,
         OpenExtension,
         ProfileExtension,

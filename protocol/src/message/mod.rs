@@ -58,7 +58,7 @@ pub use request::{
     Field, FindAccounts, GetAccounts, GetConversation, HandleRef, MemberInfo, Notify, Request, Response,
     SetPreferences, Watch,
 };
-pub use restore::{NewTokens, Restore, Tokens};
+pub use restore::{DeviceTimes, NewTokens, Restore, Tokens};
 pub use search::{Search, SearchHit, SearchPage};
 pub use settings::{Asking, ChangeSettings, Join, JoinLink, Joined, LinkPreview, PreviewLink, Right, Settings};
 pub use thread::{GetThreads, MarkThread, ThreadInfo, ThreadState, Threads};
@@ -87,7 +87,7 @@ macro_rules! for_each_message {
                 Profiles ChangeSettings Settings JoinLink Join Joined Asking MarkThread ThreadState
                 CreateGroupWith PreviewLink LinkPreview GetThreads Threads
                 FindPeople FoundPeople MarkDelivered
-                PostFiles Attachments GroupPicture Restore NewTokens Tokens
+                PostFiles Attachments GroupPicture Restore DeviceTimes NewTokens Tokens
                 Search SearchPage ReportWith
                 PutKeys GetKeys AccountKeys ClaimKeys ClaimedKeys GetRoster Roster Commit CommitInfo
                 CommitRecord CommitPart FetchCommit FoundCommit FindWelcome FoundWelcome Plaintext

@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 
-use super::{Body, Message, Welcome, body};
+use super::{Body, Hello, Message, Welcome, body};
 use crate::extension::Extensions;
 use crate::frame::put_frame;
-use crate::registry::WelcomeExtension;
+use crate::registry::{HelloExtension, WelcomeExtension};
 use crate::wire::{Reader, Wire as _, wire_struct};
 
 wire_struct! {
@@ -33,6 +33,51 @@ impl Restore {
         let mut reader = Reader::new(body);
         Welcome::take(&mut reader).ok()?;
         Self::decode_body(Extensions::take_rest(reader).ok()?.get(WelcomeExtension::Restore.0)?.clone()).ok()
+    }
+}
+
+wire_struct! {
+    /// [`HelloExtension::Times`]: what a device knows about the time. Both are in milliseconds of
+    /// the Unix epoch, or 0.
+    #[derive(Copy, Default)]
+    #[non_exhaustive]
+    pub struct DeviceTimes {
+        /// The wall clock of the device.
+        pub clock_ms: u64,
+        /// [`Restore::restored_ms`] of the last restore that the device knows.
+        pub restored_ms: u64,
+    }
+}
+body!(DeviceTimes);
+
+impl DeviceTimes {
+    pub const fn new(clock_ms: u64, restored_ms: u64) -> Self {
+        Self { clock_ms, restored_ms }
+    }
+
+    /// Returns the times in the body of a [`Hello`]. A value that does not decode counts as none.
+    pub fn of_hello(body: Bytes) -> Option<Self> {
+        let mut reader = Reader::new(body);
+        Hello::take(&mut reader).ok()?;
+        Self::decode_body(Extensions::take_rest(reader).ok()?.get(HelloExtension::Times.0)?.clone()).ok()
+    }
+
+    /// Returns whether a server with this restore and this time is from before the restore that
+    /// the device knows (ROVE-6.2-11).
+    pub fn outdates(self, restore: Option<Restore>, server_time_ms: u64) -> bool {
+        // A known restore in the server's future shows that a clock was wrong, so it gives no order.
+        let is_earlier =
+            |restore: Restore| restore.restored_ms < self.restored_ms && self.restored_ms <= server_time_ms;
+        self.restored_ms > 0 && restore.is_none_or(is_earlier)
+    }
+}
+
+impl Hello {
+    /// Appends the frame, with the times of the device.
+    pub fn put_frame_with(&self, times: DeviceTimes, out: &mut Vec<u8>) {
+        let mut body = self.encode_body();
+        Extensions::default().with(HelloExtension::Times.0, times.encode_body().into()).put(&mut body);
+        put_frame(Self::TYPE, &body, out);
     }
 }
 

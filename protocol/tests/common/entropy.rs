@@ -412,6 +412,12 @@ impl Make for Restore {
     }
 }
 
+impl Make for DeviceTimes {
+    fn make(entropy: &mut Entropy<'_>) -> Self {
+        Self::new(Make::make(entropy), Make::make(entropy))
+    }
+}
+
 impl Make for NewTokens {
     fn make(_: &mut Entropy<'_>) -> Self {
         Self::default()
@@ -425,6 +431,7 @@ impl Make for Tokens {
 }
 
 fields! { Restore { restored_ms, backup_ms } }
+fields! { DeviceTimes { clock_ms, restored_ms } }
 fields! { NewTokens {} }
 fields! { Tokens { access_token, access_expires_in_s, refresh_token } }
 

@@ -33,6 +33,11 @@ fn control() -> Vec<Sample> {
     let all_methods_answered = Response { code: ErrorCode::Unsupported, ..response(2) };
     vec![
         ("Hello", "The first frame of a session.", hello().to_frame()),
+        ("Hello with times", "The extension Times follows the fields. A server that does not know it skips it.", {
+            let mut frame = Vec::new();
+            hello().put_frame_with(device_times(), &mut frame);
+            frame
+        }),
         (
             "Hello, largest numbers",
             "Device and version have the highest values of their fields.",
@@ -140,6 +145,10 @@ fn inbox() -> Vec<Sample> {
         ("InboxSynced", "All earlier changes have been sent.", InboxSynced { version: 12 }.to_frame()),
         ("Closed", "The server ends the stream.", closed(ErrorCode::GoingAway).to_frame()),
     ]
+}
+
+fn device_times() -> DeviceTimes {
+    DeviceTimes::new(1_795_000_000_000, 1_794_000_000_000)
 }
 
 fn restore() -> Restore {
@@ -611,6 +620,7 @@ fn bodies_of_notifications() -> Vec<Sample> {
             Preferences { preferences: preferences() }.encode_body(),
         ),
         ("Notify", "The value of a preference.", muted().encode_body()),
+        ("DeviceTimes", "The value of an extension of Hello.", device_times().encode_body()),
         ("Restore", "The value of an extension of Welcome.", restore().encode_body()),
         ("Search", "The first request for the messages of one author.", search().encode_body()),
         ("SearchPage", "One edited message. Older ones are not searched yet.", search_page().encode_body()),

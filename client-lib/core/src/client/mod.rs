@@ -97,10 +97,12 @@ impl Client {
     pub fn new(options: Options, mut loaded: Loaded) -> Self {
         let account = Account::new(loaded.account.take().unwrap_or_default());
         let (nodes, networks) = (take(&mut loaded.nodes), take(&mut loaded.networks_without_udp));
+        let restore = loaded.inbox.iter().find(|(partition, _)| *partition == crate::store::RESTORE);
+        let io = Io::new(restore.map_or(0, |(_, time)| time.0));
         let mut conversations = Conversations::new(&options, loaded);
         conversations.set_account(account.row());
         let link = Link::new(options, nodes, networks);
-        Self { io: Io::new(), link, account, conversations, actions: VecDeque::new() }
+        Self { io, link, account, conversations, actions: VecDeque::new() }
     }
 
     /// Creates a client that can take part in encrypted conversations. It needs the feature

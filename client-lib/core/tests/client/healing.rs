@@ -285,6 +285,30 @@ fn healing_continues_after_refusals_of_the_server() {
 }
 
 #[test]
+fn rove_6_2_11_a_server_from_before_the_known_restore_is_refused() {
+    use rove_client_core::client::{Action, Event};
+    use rove_client_core::store::{Loaded, RESTORE};
+    use rove_protocol::message::{Restore, Welcome};
+
+    use crate::shell::{Shell, welcome};
+
+    // In the last row, the known restore had a clock that was ahead.
+    for (restored_ms, server_time_ms, is_refused) in
+        [(0, 90, true), (0, 10, true), (40, 90, true), (50, 90, false), (60, 90, false), (40, 45, false)]
+    {
+        let inbox = vec![(RESTORE, rove_protocol::ids::MessageId(50))];
+        let mut shell = Shell::with(&["old", "new"], Loaded { inbox, ..Loaded::default() });
+        shell.command(0, Command::Start);
+        shell.handle(Event::Connected { connection: shell.connections[0].0, early: None });
+        let restore = (restored_ms > 0).then(|| Restore::new(restored_ms, 1));
+        let bytes = Welcome { server_time_ms, ..welcome(&[]) }.to_frame_with(restore).into();
+        shell.handle(Event::Received { stream: shell.stream(rove_protocol::registry::StreamType::Control), bytes });
+        let has_left = shell.actions.iter().any(|action| matches!(action, Action::Disconnect { .. }));
+        assert_eq!((has_left, shell.connections.len()), (is_refused, 1 + usize::from(is_refused)), "{restore:?}");
+    }
+}
+
+#[test]
 fn rove_6_2_5_events_of_another_log_are_deleted() {
     let (mut world, backup) = backed_up();
     world.write(ROOM, message(0, "mine"));

@@ -47,9 +47,7 @@ const RETRY_MS: u32 = 1_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Healing {
-    /// The time of the last restore that the client knows of; 0 if none.
-    restored_ms: u64,
-    /// True until `restored_ms` is in the store, which happens after the last comparison.
+    /// True until the restore is in the store, which happens after the last comparison.
     is_unfinished: bool,
     doubted: BTreeMap<ConversationId, Doubt>,
     current: Option<Comparison>,
@@ -67,10 +65,6 @@ struct Doubt {
 }
 
 impl Healing {
-    pub(super) fn new(restored_ms: u64) -> Self {
-        Self { restored_ms, ..Self::default() }
-    }
-
     pub(super) fn doubts(&self, id: ConversationId) -> bool {
         self.doubted.contains_key(&id)
     }
@@ -88,12 +82,12 @@ impl Healing {
 impl Conversations {
     /// Handles the restore that a `Welcome` names. Returns whether the session must begin again.
     pub(crate) fn restored(&mut self, io: &mut Io, restore: Restore) -> bool {
-        if restore.restored_ms == self.healing.restored_ms {
+        if std::mem::replace(&mut io.restored_ms, restore.restored_ms) == restore.restored_ms {
             return false;
         }
         let is_empty = self.all.is_empty() && self.inbox.cursors.cursors().next().is_none();
         let doubted = small::tree(self.all.keys().map(|id| (*id, Doubt::default())));
-        self.healing = Healing { is_unfinished: true, doubted, ..Healing::new(restore.restored_ms) };
+        self.healing = Healing { is_unfinished: true, doubted, ..Healing::default() };
         for (partition, _) in std::mem::take(&mut self.inbox.cursors).cursors() {
             io.write(Change::Inbox(partition, MessageId(0)));
         }
@@ -167,7 +161,7 @@ impl Conversations {
             (self.healing.current, self.healing.is_waiting) = (Some(comparison), true);
         }
         if self.healing.is_done() && std::mem::take(&mut self.healing.is_unfinished) {
-            io.write(Change::Inbox(RESTORE, MessageId(self.healing.restored_ms)));
+            io.write(Change::Inbox(RESTORE, MessageId(io.restored_ms)));
         }
     }
 

@@ -133,8 +133,8 @@ pub(super) struct Conversations {
 
 impl Conversations {
     pub(super) fn new(options: &Options, loaded: Loaded) -> Self {
-        let (restore, cursors): (Vec<_>, _) =
-            loaded.inbox.into_iter().partition(|(partition, _)| *partition == RESTORE);
+        let mut cursors = loaded.inbox;
+        cursors.retain(|(partition, _)| *partition != RESTORE);
         let mut new = Self {
             outbox_posts: options.outbox_posts,
             initial_events: options.initial_events,
@@ -143,7 +143,7 @@ impl Conversations {
             expiring: loaded.expiring,
             stats: ClientStats { writers_minted: u64::from(loaded.was_copy), ..ClientStats::default() },
             inbox: Inbox::new(InboxCursors::new(cursors)),
-            healing: Healing::new(restore.first().map_or(0, |(_, time)| time.0)),
+            healing: Healing::default(),
             profiles: Profiles::new(loaded.names),
             ..Self::default()
         };

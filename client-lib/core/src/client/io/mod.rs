@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
-use rove_protocol::message::Message;
+use rove_protocol::message::{DeviceTimes, Message};
 
 use super::trace::Trace;
 use super::{Action, Answer, CallId, ConnectionId, Note, Now, StreamId, TraceEntry, TraceEvent};
@@ -35,11 +35,14 @@ pub(super) struct Io {
     streams: BTreeMap<StreamId, Stream>,
     writes: Writes,
     trace: Trace,
+    /// The time of the last restore of the cluster that the client knows of; 0 if none.
+    pub(super) restored_ms: u64,
 }
 
 impl Io {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(restored_ms: u64) -> Self {
         Self {
+            restored_ms,
             now: Now { clock_ms: 0, wall_ms: 0, random: [0; 32] },
             random: ChaCha12Rng::from_seed([0; 32]),
             wake_ms: u64::MAX,
@@ -55,6 +58,12 @@ impl Io {
     pub(super) fn set_now(&mut self, now: Now) -> Now {
         self.random = ChaCha12Rng::from_seed(now.random);
         std::mem::replace(&mut self.now, now)
+    }
+
+    /// Returns the times for `Hello`. The clock is cut to the minute, because its exact error
+    /// could identify the device.
+    pub(super) fn times(&self) -> DeviceTimes {
+        DeviceTimes::new(self.now.wall_ms / 60_000 * 60_000, self.restored_ms)
     }
 
     pub(super) fn now_ms(&self) -> u64 {

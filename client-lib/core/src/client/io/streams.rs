@@ -5,7 +5,7 @@ use rove_protocol::error::Violation;
 use rove_protocol::frame::FrameDecoder;
 use rove_protocol::ids::ConversationId;
 use rove_protocol::limits;
-use rove_protocol::message::{ControlDown, ConversationDown, FetchDown, InboxDown, Message};
+use rove_protocol::message::{ControlDown, ConversationDown, FetchDown, Hello, InboxDown, Message};
 use rove_protocol::registry::{ErrorCode, StreamType};
 use rove_protocol::session::client as machines;
 use rove_protocol::wire::Wire;
@@ -120,6 +120,14 @@ impl Io {
     pub(crate) fn put(&mut self, id: StreamId, message: &impl Message) {
         if let Some(stream) = self.stream(id) {
             message.put_frame(&mut stream.out);
+            self.transmit(id);
+        }
+    }
+
+    pub(crate) fn put_hello(&mut self, id: StreamId, hello: &Hello) {
+        let times = self.times();
+        if let Some(stream) = self.stream(id) {
+            hello.put_frame_with(times, &mut stream.out);
             self.transmit(id);
         }
     }

@@ -321,7 +321,7 @@ impl Link {
             client: name,
         };
         let stream = io.open_stream(id, Kind::Control(machines::Control::new()));
-        io.put(stream, &hello);
+        io.put_hello(stream, &hello);
         let foreground = self.foreground;
         if let Some(connection) = self.connection(id) {
             connection.control = Some(stream);
