@@ -76,6 +76,9 @@ tests:
       - {series: 'rove_media_bucket_failing{job="rove", instance="unplugged"}', values: '1x320'}
       - {series: 'rove_backup_interval_seconds{job="rove", instance="unsaved"}', values: '600x320'}
       - {series: 'rove_backup_last_success{job="rove", instance="unsaved"}', values: '60x320'}
+      - {series: 'rove_backup_stopped{job="rove", instance="unsaved"}', values: '1x320'}
+      - {series: 'rove_devices_refused_outdated_total{job="rove", instance="old"}', values: '0+1x320'}
+      - {series: 'rove_clock_doubted{job="rove", instance="wrong"}', values: '1x320'}
       - {series: 'rove_clock_off_milliseconds{job="rove", instance="late"}', values: '2500x320'}
       - {series: 'rove_clock_far{job="rove", instance="wrong"}', values: '1x320'}
       # The certificates expire after 20 days.
@@ -117,6 +120,9 @@ tests:
           - {labels: '{alertname="RoveFilesDamaged", instance="flips"}', value: 1}
           - {labels: '{alertname="RoveBucketFailing", instance="unplugged"}', value: 1}
           - {labels: '{alertname="RoveBackupOld", instance="unsaved"}', value: 1}
+          - {labels: '{alertname="RoveBackupStopped", instance="unsaved"}', value: 1}
+          - {labels: '{alertname="RoveClusterOutdated", instance="old"}', value: 1}
+          - {labels: '{alertname="RoveClockDoubted", instance="wrong"}', value: 1}
           - {labels: '{alertname="RoveClockOff", instance="late"}', value: 1}
           - {labels: '{alertname="RoveClockFar", instance="wrong"}', value: 1}
           - {labels: '{alertname="RoveCertificateExpires", instance="old"}', value: 1}

@@ -103,6 +103,21 @@ groups:
           summary: "{{ $labels.instance }} has not written a backup for three intervals, or has written none"
           action: Run rove-server backup run on the node. If it fails, it prints the reason.
 
+      - alert: RoveBackupStopped
+        expr: rove_backup_stopped == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports that the backups of the cluster have stopped"
+          action: Run rove-server cluster status, which names the cause and the command that continues them.
+
+      - alert: RoveClusterOutdated
+        expr: increase(rove_devices_refused_outdated_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "devices that connect to {{ $labels.instance }} know a later restore of the cluster"
+          action: If a restored cluster has replaced this one, stop this node.
+
       - alert: RoveStateRestoring
         expr: rove_partitions_restoring > 0
         labels: {severity: warning}
@@ -131,6 +146,14 @@ groups:
         annotations:
           summary: "the clock of {{ $labels.instance }} is wrong: the node leads no partition"
           action: Set the clock, and synchronize it with chrony or systemd-timesyncd.
+
+      - alert: RoveClockDoubted
+        expr: rove_clock_doubted == 1 or rove_log_ahead_seconds > 600
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the clock of {{ $labels.instance }} is far from its last known time"
+          action: Check the clock, and run rove-server doctor, which says how to go on.
 
       - alert: RoveAcmeFails
         expr: rove_acme_failures > 0

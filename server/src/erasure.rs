@@ -47,7 +47,7 @@ async fn expire_messages(node: &Node) {
         tokio::time::sleep(LOOK_EVERY).await;
         // The partitions take turns, so that a long backlog in one does not delay the others.
         let mut partitions: VecDeque<_> = node.led().into_iter().filter(|partition| *partition != DIRECTORY).collect();
-        let now_ms = node.now_ms();
+        let now_ms = node.clock().earliest_ms();
         for partition in partitions.iter().copied() {
             if let Err(error) = expire_vaults(node, partition, now_ms).await {
                 tracing::info!(%partition, %error, "expired vaults are freed later");
@@ -100,7 +100,7 @@ async fn erase_accounts(node: &Node) {
 /// Erases the deleted accounts whose time has come, while this node leads the directory.
 async fn erase_due(node: &Node) -> Result<(), Interrupted> {
     while node.leader(DIRECTORY) == Some(node.id()) {
-        let now_ms = node.now_ms();
+        let now_ms = node.clock().earliest_ms();
         let Some(account) = node.read_directory(move |rows| rows.due_erasure(now_ms)).await?? else { break };
         let outcome = node.propose_directory(&DirectoryCommand::EraseAccount { account }).await?;
         if !matches!(outcome, DirectoryOutcome::Gated { .. }) {

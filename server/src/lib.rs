@@ -51,3 +51,4 @@ mod server;
 mod sockets;
 pub mod storage;
 pub mod tls;
+mod user;

@@ -32,6 +32,13 @@ pub(crate) fn word(text: impl fmt::Display) -> String {
     if text.chars().all(is_plain) { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
+/// Formats seconds in the largest unit of which they have at least two.
+pub(crate) fn span(seconds: u64) -> String {
+    let units = [(86_400, "days"), (3_600, "hours"), (60, "minutes")];
+    let (unit, name) = units.into_iter().find(|(unit, _)| seconds >= 2 * unit).unwrap_or((1, "s"));
+    format!("{} {name}", seconds / unit)
+}
+
 /// Writes a line for people to standard error.
 pub(crate) fn say(text: &str) {
     // If standard error is closed, the error cannot be reported anywhere.

@@ -177,3 +177,39 @@ async fn the_others_renew_without_a_dead_node_and_add_it_when_it_returns() {
     cluster.node_mut(1).restart();
     certified(&pebble, cluster.node(1), &all).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_authority_or_the_operator_has_a_young_certificate_renewed() {
+    use base64::Engine as _;
+
+    use crate::backup::world::at;
+
+    let Some(mut pebble) = Pebble::prepare().await else { return };
+    pebble.start(LONG).await;
+    pebble.point("node1.test", 1).await;
+    pebble.point("node2.test", 2).await;
+    let (mut tasks, (revoke, revoked)) = (tokio::task::JoinSet::new(), tokio::sync::watch::channel(Vec::<u8>::new()));
+    // The id has the key identifier and the serial number, and both are in the certificate.
+    let is_revoked = move |id: &str| {
+        let mut parts =
+            id.split('.').map(|part| base64::engine::general_purpose::URL_SAFE_NO_PAD.decode(part).unwrap());
+        parts.all(|part| revoked.borrow().windows(part.len()).any(|found| found == part))
+    };
+    let directory = pebble.with_renewal_information(&mut tasks, is_revoked).await;
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start_after(dir.path(), 2, "partitions = 1\n", |home| {
+        enable(&pebble, home);
+        edit(home, |text| text.replace(&pebble.directory(), &directory));
+    });
+    let served = async || certified(&pebble, cluster.node(2), &["node1.test", "node2.test"]).await;
+    let first = served().await;
+    revoke.send_replace(first.to_vec());
+    until("a renewal", async || served().await != first).await;
+
+    // Node 1 is the one that orders. Pebble refuses some nonces, so a first attempt may fail.
+    let second = served().await;
+    until("the command", async || at(&cluster.home(2), &["renew"]).code == Some(0)).await;
+    assert!(![first, second].contains(&served().await));
+    pebble.stop();
+    at(&cluster.home(2), &["renew"]).failed_with(&["cannot be ordered"]);
+}

@@ -8,11 +8,14 @@
     reason = "a test fails if something that it needs is missing"
 )]
 
+mod bucket;
 mod disaster;
+mod doubts;
 mod faults;
 mod fixture;
+mod rehearsal;
 mod schedule;
-mod world;
+pub(crate) mod world;
 
 use rove_tests::files::copy;
 use rove_tests::people::sign_up;

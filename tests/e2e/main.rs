@@ -54,6 +54,7 @@ mod push_default;
 mod reload;
 mod replay;
 mod retention;
+mod returning;
 mod roaming;
 mod rolling;
 mod sdk;

@@ -28,19 +28,22 @@ const IN_TESTS: &[(&str, &str, &str)] = &[
     ("backup verify --read", "backup/schedule.rs", "a_deleted_file_leaves_the_backups_when_they_expire"),
     ("backup run --alone", "backup/disaster.rs", "the_last_disk_of_a_cluster_becomes_a_new_cluster"),
     ("restore --dir --host --key", "backup/disaster.rs", "the_last_disk_of_a_cluster_becomes_a_new_cluster"),
+    ("cluster accept-time", "backup/doubts.rs", "a_machine_that_was_off_for_a_year_comes_back"),
     ("cluster wait", "wait.rs", "wait_outlasts_the_start_of_a_node_and_a_drain"),
     ("cluster wait --nodes", "wait.rs", "wait_for_more_nodes_ends_when_the_new_one_votes"),
     ("doctor", "doctor.rs", "doctor_finds_faults_in_the_settings_and_files_of_a_new_node"),
     ("cluster invite --replace", "join.rs", "lost_nodes_are_replaced_and_the_first_founds_no_second_cluster"),
     ("cluster trust", "old_disk.rs", "an_operator_can_trust_a_disk_that_no_other_node_confirms"),
 ];
+/// Commands that backup/rehearsal.rs reads from the page, and runs.
+const FROM_PAGE: [&str; 2] = ["restore --dir --key --rehearsal", "media"];
 /// `--force` appears only in the text of the page.
 const FORCED: (&str, &str, &str) =
     ("cluster remove --force", "members.rs", "a_forced_removal_waits_for_a_majority_and_answers_in_json");
 /// Flags that do not change the meaning of a command.
 const WHERE: [&str; 3] = ["--config", "--listen", "--ready-file"];
 /// The pages about nodes and clusters. Those about files, push and import have tests of their own.
-const PAGES: [&str; 6] = ["install", "cluster", "accounts", "backup", "upgrade", "monitoring"];
+const PAGES: [&str; 7] = ["install", "cluster", "accounts", "backup", "safeguards", "upgrade", "monitoring"];
 const MONITORING: &str = "docs/operating/monitoring.md";
 
 fn root() -> PathBuf {
@@ -99,7 +102,8 @@ fn every_command_of_the_page_is_run_by_a_script_or_a_test() {
     let page_commands = commands(on_page.iter().copied());
     let run = commands(script.lines());
     assert!(page_commands.len() > 10 && run.len() > 10, "{page_commands:?} {run:?}");
-    let tested: BTreeSet<_> = IN_TESTS.iter().map(|(command, ..)| (*command).to_owned()).collect();
+    let tested: BTreeSet<_> =
+        IN_TESTS.iter().map(|(command, ..)| *command).chain(FROM_PAGE).map(str::to_owned).collect();
     // These scripts run more than the page shows.
     let installs = read("packaging/test/run.sh") + &read("scripts/test-install.sh");
     let installed = commands(installs.lines().filter_map(|line| line.get(line.find("rove-server ")?..)));

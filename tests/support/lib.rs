@@ -15,6 +15,7 @@ pub mod certificates;
 pub mod cluster;
 pub mod daemons;
 pub mod files;
+pub mod http1;
 pub mod http3;
 pub mod network;
 pub mod people;

@@ -8,11 +8,13 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use http_body_util::{BodyExt as _, Limited};
 use instant_acme::{
-    Account, AccountCredentials, AuthorizationStatus, BodyWrapper, BytesResponse, ChallengeType, Error, HttpClient,
-    Identifier, NewAccount, NewOrder, Order, OrderStatus, Problem, RetryPolicy,
+    Account, AccountCredentials, AuthorizationStatus, BodyWrapper, BytesResponse, CertificateIdentifier, ChallengeType,
+    Error, HttpClient, Identifier, NewAccount, NewOrder, Order, OrderStatus, Problem, RetryPolicy,
 };
 use serde::{Deserialize, Serialize};
+use x509_parser::extensions::ParsedExtension;
 
+use super::advice::Window;
 use super::decision::Names;
 use super::record;
 use crate::config::AcmeSection;
@@ -89,12 +91,34 @@ impl Authority {
         self.0.key_thumbprint()
     }
 
+    /// Asks when the certificate of `identity` should be renewed. `None` if the authority has no
+    /// such information.
+    pub(super) async fn window(&self, identity: &Identity) -> Result<Option<Window>, String> {
+        let Some(id) = identifier(identity) else { return Ok(None) };
+        let (info, pause) = match self.0.renewal_info(&id).await {
+            Err(Error::Unsupported(_)) => return Ok(None),
+            answer => answer.map_err(|error| describe(&error))?,
+        };
+        let window = info.suggested_window;
+        let [start, end] = [window.start, window.end].map(|time| u64::try_from(time.unix_timestamp()).unwrap_or(0));
+        Ok(Some(Window { times: start..end, ask_after: pause.as_secs() }))
+    }
+
     /// Orders a certificate for the key of `identity`. Returns the chain in PEM.
     pub(super) async fn order(&self, names: &Names, identity: &Identity) -> Result<String, Failure> {
         let request = identity.signing_request(names.iter().cloned().collect()).map_err(|error| error.to_string())?;
         let failed = |error: Error| Failure { reason: describe(&error), refused: blamed(&error, names) };
         let identifiers: Vec<_> = names.iter().cloned().map(Identifier::Dns).collect();
-        let mut order = self.0.new_order(&NewOrder::new(&identifiers)).await.map_err(failed)?;
+        // An order that names its predecessor is free of rate limits. The authority refuses that
+        // for the certificate of another account, or of other names.
+        let mut order = Err(Error::Unsupported("a predecessor"));
+        if let Some(id) = identifier(identity) {
+            order = self.0.new_order(&NewOrder::new(&identifiers).replaces(id)).await;
+        }
+        if order.is_err() {
+            order = self.0.new_order(&NewOrder::new(&identifiers)).await;
+        }
+        let mut order = order.map_err(failed)?;
         if let Err(error) = prove(&mut order).await {
             return Err(failed_challenges(&mut order).await.unwrap_or_else(|| failed(error)));
         }
@@ -105,6 +129,16 @@ impl Authority {
         }
         Ok(chain)
     }
+}
+
+/// Returns the name of a certificate in RFC 9773. A self-signed one has none.
+fn identifier(identity: &Identity) -> Option<CertificateIdentifier<'static>> {
+    let (_, parsed) = x509_parser::parse_x509_certificate(identity.chain().first()?).ok()?;
+    let key = parsed.extensions().iter().find_map(|extension| match extension.parsed_extension() {
+        ParsedExtension::AuthorityKeyIdentifier(authority) => authority.key_identifier.as_ref(),
+        _ => None,
+    })?;
+    Some(CertificateIdentifier::new(key.0.into(), parsed.raw_serial().into()))
 }
 
 /// Asks the authority to check all names, and waits for the result.

@@ -27,6 +27,10 @@ const LONGEST_PAUSE: u64 = 6 * 3_600;
 pub(super) struct Held {
     pub(super) validity: Validity,
     pub(super) names: Names,
+    /// Whether the operator or the authority wants a new certificate now.
+    pub(super) is_replaced: bool,
+    /// The names that apps use for the whole cluster: `acme.names` of any node.
+    pub(super) lasting: Names,
 }
 
 /// A member of the cluster, as the deciding node sees it.
@@ -73,11 +77,13 @@ pub(super) fn decide(
         return Step::Follow;
     }
     let part_of_life = |part: u64| held.map_or(u64::MAX, |held| (held.validity.life() / part).max(1));
+    // A revoked certificate locks apps out, so its renewal waits only for a node that has just started.
+    let grace = if held.is_some_and(|held| held.is_replaced) { FIRST_PAUSE } else { GRACE.min(part_of_life(12)) };
     let (mut wanted, mut awaited, mut is_complete) = (Names::new(), None, true);
     for (node, member) in members {
         match member {
             Member::Present { names, .. } => wanted.extend(names.iter().cloned()),
-            Member::Silent { seconds } if *seconds < GRACE.min(part_of_life(12)) => awaited = Some(*node),
+            Member::Silent { seconds } if *seconds < grace => awaited = Some(*node),
             Member::Silent { .. } => is_complete = false,
         }
     }
@@ -100,19 +106,24 @@ pub(super) fn decide(
     if now.abs_diff(last.at) < pause { Step::Pause } else { Step::Order(wanted) }
 }
 
-/// Returns whether a name is missing, or a third of the life is left.
+/// Returns whether a name is missing, a third of the life is left, or a renewal was requested.
 pub(super) fn is_due(wanted: &Names, held: Option<&Held>, now: u64) -> bool {
-    held.is_none_or(|held| !wanted.is_subset(&held.names) || held.validity.left(now) <= held.validity.life() / 3)
+    held.is_none_or(|held| {
+        held.is_replaced || !wanted.is_subset(&held.names) || held.validity.left(now) <= held.validity.life() / 3
+    })
 }
 
 /// Returns whether to order `rest` after the authority has refused the other names of `wanted`.
 ///
 /// The certificate loses a name only with a quarter of its life left. Until then, the operator has
-/// time to repair the name or its node.
+/// time to repair the name or its node. It never loses a lasting name while it is valid.
 pub(super) fn settles_for(rest: &Names, wanted: &Names, held: Option<&Held>, now: u64) -> bool {
     let is_worth = |held: &Held| {
         let loses_nothing = wanted.difference(rest).all(|name| !held.names.contains(name));
-        held.validity.left(now) <= held.validity.life() / 4 || (loses_nothing && is_due(rest, Some(held), now))
+        let loses_lasting =
+            wanted.difference(rest).any(|name| held.names.contains(name) && held.lasting.contains(name));
+        let least = if loses_lasting { 0 } else { held.validity.life() / 4 };
+        held.validity.left(now) <= least || (loses_nothing && is_due(rest, Some(held), now))
     };
     !rest.is_empty() && held.is_none_or(is_worth)
 }
@@ -137,7 +148,12 @@ mod tests {
     }
 
     fn held(text: &str, days: u64) -> Held {
-        Held { validity: Validity { from: START, until: START + days * DAY }, names: names(text) }
+        Held {
+            validity: Validity { from: START, until: START + days * DAY },
+            names: names(text),
+            is_replaced: false,
+            lasting: Names::new(),
+        }
     }
 
     fn failed(text: &str, failures: u32) -> Attempt {
@@ -223,6 +239,13 @@ mod tests {
         let settles = |rest, wanted, age| settles_for(&names(rest), &names(wanted), Some(&held), START + age);
         assert!(!settles("a", "a b", 60 * DAY - 1) && !settles("a c", "a b c", 0));
         assert!(settles("a", "a b", 60 * DAY) && !settles("", "a b", 60 * DAY));
+    }
+
+    #[test]
+    fn a_name_of_the_whole_cluster_stays_while_the_certificate_is_valid() {
+        let held = Held { lasting: names("all new"), ..held("a b all", 80) };
+        let settles = |rest, age| settles_for(&names(rest), &names("a b all new"), Some(&held), START + age);
+        assert!(settles("a all", 60 * DAY) && !settles("a b", 80 * DAY - 1) && settles("a b", 80 * DAY));
     }
 
     #[test]

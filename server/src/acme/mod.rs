@@ -5,13 +5,15 @@
 //!
 //! 1. It exchanges a message (`record`) with each peer: the names, the newest attempt, and the
 //!    certificate if one of them lacks it.
-//! 2. It decides whether to order (`decision`), and does so (`authority`).
+//! 2. It decides whether to order (`decision`), and does so (`authority`). The node whose duty that
+//!    is also asks the authority when to renew (`advice`).
 //! 3. It saves what it has learned.
 //!
 //! Every node answers challenges (`responder`). Nothing of this is in the Raft log: any valid
 //! certificate for the key will do, so the nodes need no consensus. If two of them order at the
 //! same time, one order is wasted.
 
+mod advice;
 mod authority;
 mod decision;
 mod record;
@@ -27,6 +29,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use rove_protocol::ids::NodeId;
+use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{AcmeSection, Config};
@@ -35,6 +38,7 @@ use crate::expiry::Expiry;
 use crate::interconnect::Interconnect;
 use crate::tls::{Identity, Served, now};
 
+use advice::Advice;
 use authority::Authority;
 use decision::{ATTEMPT_WITHIN, Held, Member, Names, Step};
 use record::{Attempt, Issued, Message, Record, next_stamp};
@@ -70,6 +74,34 @@ struct State {
     record: Record,
     /// The last decision.
     step: Step,
+    advice: Advice,
+    /// `acme.names` of the other nodes, as they have last reported them.
+    lasting: BTreeMap<NodeId, Names>,
+    /// The time that has come in any case, whatever the wall clock says.
+    earliest: u64,
+}
+
+/// The answer to `/v1/acme/renew`.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(tag = "state", rename_all = "lowercase")]
+pub(crate) enum Renewal {
+    Waiting { reason: String },
+    Failed { error: String },
+    Done { expires: u64 },
+}
+
+impl State {
+    /// Ends the pause after a failure.
+    fn hurry(&mut self) {
+        if let Some(attempt) = self.record.attempt.as_mut().filter(|last| last.failures > 0 && !last.running) {
+            (attempt.stamp, attempt.at) = (next_stamp(attempt.stamp, now()), 0);
+        }
+    }
+
+    fn hear(&mut self, theirs: &Message) {
+        self.record.merge(theirs.attempt.clone());
+        self.record.replace = self.record.replace.max(theirs.replace);
+    }
 }
 
 /// The other nodes.
@@ -93,7 +125,16 @@ impl Acme {
             let _ = served.issue(&issued.chain);
         }
         let names = section.names_with(&config.advertise);
-        let state = Mutex::new(State { section: section.clone(), names, may_order: false, record, step: Step::Follow });
+        let state = Mutex::new(State {
+            section: section.clone(),
+            names,
+            may_order: false,
+            record,
+            step: Step::Follow,
+            advice: Advice::default(),
+            lasting: BTreeMap::new(),
+            earliest: 0,
+        });
         Arc::new(Self { me: config.node(), data_dir: config.data_dir.clone(), served, listener, state })
     }
 
@@ -105,8 +146,28 @@ impl Acme {
             state.section = section.clone();
         }
         state.names = state.section.names_with(&config.advertise);
-        if let Some(attempt) = state.record.attempt.as_mut().filter(|last| last.failures > 0 && !last.running) {
-            (attempt.stamp, attempt.at) = (next_stamp(attempt.stamp, now()), 0);
+        state.hurry();
+        state.advice.end_pause();
+    }
+
+    /// Makes the present certificate due.
+    pub(crate) fn renew_now(&self) {
+        let mut state = self.state.lock();
+        state.record.replace = state.record.replace.max(self.in_use(&state).map_or(0, |issued| issued.stamp));
+        state.hurry();
+    }
+
+    /// Returns what has become of [`Acme::renew_now`].
+    pub(crate) fn renewal(&self) -> Renewal {
+        let state = self.state.lock();
+        let ended = state.record.attempt.as_ref().filter(|last| !last.running && last.at > 0);
+        match (self.held(&state), ended.and_then(|last| last.error.clone()), &state.step) {
+            (Some(held), ..) if !held.is_replaced => Renewal::Done { expires: held.validity.until },
+            (_, Some(error), _) => Renewal::Failed { error },
+            (.., Step::NoNames) => Renewal::Failed { error: NO_NAMES.to_owned() },
+            (.., Step::WaitFor(node)) => Renewal::Waiting { reason: format!("node {node}") },
+            _ if !state.may_order => Renewal::Waiting { reason: "a node that is ready".to_owned() },
+            _ => Renewal::Waiting { reason: "the authority".to_owned() },
         }
     }
 
@@ -125,7 +186,7 @@ impl Acme {
     pub(crate) fn answer(&self, request: &[u8]) -> Option<Bytes> {
         let theirs = Message::decode(request)?;
         let mut state = self.state.lock();
-        state.record.merge(theirs.attempt);
+        state.hear(&theirs);
         let mut own = self.message(&state);
         if own.pin == theirs.pin && own.stamp > theirs.stamp {
             own.issued.clone_from(&state.record.issued);
@@ -150,7 +211,12 @@ impl Acme {
             }
         };
         let renewing = self.renew(&node, Peers { transport, heard: BTreeMap::new() }, &expiry);
-        stop.run_until_cancelled(futures::future::join(responding, Box::pin(renewing))).await;
+        stop.run_until_cancelled(futures::future::join3(
+            responding,
+            Box::pin(renewing),
+            Box::pin(self.follow_advice()),
+        ))
+        .await;
     }
 
     async fn renew(&self, node: &Node, mut peers: Peers, expiry: &Expiry) {
@@ -158,6 +224,7 @@ impl Acme {
         loop {
             self.state.lock().may_order = node.is_ready() && !node.is_clock_far();
             let members = self.exchange(&mut peers).await;
+            self.state.lock().earliest = now().min(node.clock().earliest_ms() / 1_000);
             if let Step::Order(names) = self.decide(&members) {
                 self.attempt(names, &mut peers).await;
             }
@@ -181,6 +248,36 @@ impl Acme {
         }
     }
 
+    /// Asks the authority when to renew, while this node has the duty to order.
+    async fn follow_advice(&self) {
+        loop {
+            tokio::time::sleep(EVERY).await;
+            let (stamp, section, asks) = {
+                let state = self.state.lock();
+                let Some(issued) = self.in_use(&state).filter(|_| state.step != Step::Follow) else { continue };
+                (
+                    issued.stamp,
+                    state.section.clone(),
+                    matches!(state.step, Step::Rest | Step::Pause) && state.advice.should_ask(issued.stamp, now()),
+                )
+            };
+            if asks {
+                let identity = self.served.current();
+                let window =
+                    async { Authority::open(&section, &self.data_dir.join(ACCOUNT)).await?.window(&identity).await };
+                let window = window
+                    .await
+                    .inspect_err(|error| tracing::warn!(error, "the authority gives no renewal information"));
+                self.state.lock().advice.answered(stamp, window.ok().flatten(), now());
+            }
+            let mut state = self.state.lock();
+            if state.advice.take_due(stamp, now()) {
+                tracing::info!("the authority asks for a renewal of the certificate");
+                state.record.replace = state.record.replace.max(stamp);
+            }
+        }
+    }
+
     fn message(&self, state: &State) -> Message {
         Message {
             names: state.names.clone(),
@@ -188,6 +285,8 @@ impl Acme {
             pin: self.served.current().pin(),
             stamp: self.in_use(state).map_or(0, |issued| issued.stamp),
             attempt: state.record.attempt.clone(),
+            replace: state.record.replace,
+            lasting: state.section.names_with(""),
             issued: None,
         }
     }
@@ -199,8 +298,15 @@ impl Acme {
 
     /// Returns the certificate in use, if it is from the configured authority.
     fn held(&self, state: &State) -> Option<Held> {
-        self.in_use(state).filter(|issued| issued.directory == state.section.directory)?;
-        self.served.issued().map(|identity| Held { validity: identity.validity(), names: identity.names() })
+        let issued = self.in_use(state).filter(|issued| issued.directory == state.section.directory)?;
+        let is_replaced = issued.stamp <= state.record.replace;
+        let lasting = state.lasting.values().flatten().cloned().chain(state.section.names_with("")).collect();
+        self.served.issued().map(|identity| Held {
+            validity: identity.validity(),
+            names: identity.names(),
+            is_replaced,
+            lasting,
+        })
     }
 
     /// Exchanges messages with all peers. Returns all members, including this node.
@@ -220,7 +326,8 @@ impl Acme {
                 continue;
             };
             *heard = Instant::now();
-            state.record.merge(theirs.attempt);
+            state.hear(&theirs);
+            state.lasting.insert(peer, theirs.lasting);
             let stamp = self.in_use(&state).map_or(0, |issued| issued.stamp);
             if let Some(issued) = theirs.issued.filter(|issued| issued.stamp > stamp) {
                 // Fails only if the key has just changed.
@@ -306,12 +413,15 @@ impl Acme {
             reasons.push(failure.reason);
             let (before, held) = (names.len(), self.held(&self.state.lock()));
             names.retain(|name| !failure.refused.contains(name));
-            if names.len() == before || !decision::settles_for(&names, &wanted, held.as_ref(), now()) {
+            if names.len() == before
+                || !decision::settles_for(&names, &wanted, held.as_ref(), self.state.lock().earliest)
+            {
                 return Err(reasons.join("; "));
             }
         };
         let mut state = self.state.lock();
-        let stamp = next_stamp(state.record.issued.as_ref().map_or(0, |issued| issued.stamp), now());
+        let stamp =
+            next_stamp(state.record.issued.as_ref().map_or(0, |issued| issued.stamp).max(state.record.replace), now());
         self.adopt(&mut state, Issued { stamp, directory: section.directory, chain })?;
         // As a success, this would be followed by one order after the other.
         if decision::is_due(&names, self.held(&state).as_ref(), now()) {

@@ -23,6 +23,8 @@ const HEAD: [u8; 2] = [b'A', 1];
 pub(super) struct Record {
     pub(super) issued: Option<Issued>,
     pub(super) attempt: Option<Attempt>,
+    /// A certificate up to this stamp is due, because the operator or the authority says so.
+    pub(super) replace: u64,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,6 +91,10 @@ pub(super) struct Message {
     /// The stamp of the sender's certificate for this key, or 0.
     pub(super) stamp: u64,
     pub(super) attempt: Option<Attempt>,
+    /// See [`Record::replace`].
+    pub(super) replace: u64,
+    /// `acme.names` of the sender.
+    pub(super) lasting: Names,
     /// Only in an answer to a node that has the same key and an older certificate.
     pub(super) issued: Option<Issued>,
 }
@@ -167,7 +173,8 @@ mod tests {
     #[tokio::test]
     async fn a_record_reads_back_and_a_damaged_one_counts_as_missing() {
         let dir = tempfile::tempdir().unwrap();
-        let (file, record) = (dir.path().join("acme/a.json"), Record { issued: None, attempt: Some(attempt(1, 2)) });
+        let (file, record) =
+            (dir.path().join("acme/a.json"), Record { issued: None, attempt: Some(attempt(1, 2)), replace: 3 });
         write(&file, &record).await.unwrap();
         assert_eq!(read(&file), Some(record));
         fs::write(&file, "{\"issued").unwrap();

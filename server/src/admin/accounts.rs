@@ -298,7 +298,7 @@ async fn delete(
 ) -> Result<Json<Deleted>, Response> {
     let account = find(&api, &handle).await?.id;
     needs(api.node(), WITH_DELETION).await?;
-    let erase_at_ms = if now { api.node().now_ms() } else { api.erase_at_ms() };
+    let erase_at_ms = if now { api.node().clock().earliest_ms() } else { api.erase_at_ms() };
     propose(api.node(), &DirectoryCommand::DeleteAccount { account, owner: None, erase_at_ms }).await?;
     Ok(Json(Deleted { erase_at_ms }))
 }

@@ -6,11 +6,11 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use http::StatusCode;
 
-use super::server::{Admin, failure};
+use super::server::{Admin, done, failure};
 use crate::backup::{BackupStatus, Request};
 
 pub(super) fn router() -> Router<Admin> {
-    Router::new().route("/v1/backup", get(status)).route("/v1/backup/run", post(run))
+    Router::new().route("/v1/backup", get(status)).route("/v1/backup/run", post(run)).route("/v1/backup/off", post(off))
 }
 
 async fn status(State(admin): State<Admin>) -> Response {
@@ -19,6 +19,10 @@ async fn status(State(admin): State<Admin>) -> Response {
 
 async fn run(State(admin): State<Admin>, Json(request): Json<Request>) -> Response {
     answer(admin.backups.request(request))
+}
+
+async fn off(State(admin): State<Admin>) -> Response {
+    done(admin.backups.switch_off().await)
 }
 
 fn answer(status: Result<BackupStatus, String>) -> Response {

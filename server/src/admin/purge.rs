@@ -11,6 +11,7 @@ use axum::routing::get;
 use axum::{Json, Router};
 use http::StatusCode;
 use rove_core::apply_version::WITH_RETENTION;
+use rove_core::cluster::time_gap::AGREE_MS;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::{PurgeCount, purge_step};
 use rove_protocol::ids::{ConversationId, PartitionId, Seq};
@@ -65,6 +66,12 @@ pub(super) fn router(node: Node) -> Router {
 }
 
 async fn work(node: &Node, Purge { before_ms, from }: Purge, mode: Mode) -> Result<Purged, Response> {
+    // A date such as "90 days ago" comes from the clock of this machine.
+    if mode == Mode::Erase && node.clock().wall_ms() > node.clock().earliest_ms() + AGREE_MS {
+        let text = "the clock of this machine is ahead of the last known time; nothing was erased. Set the \
+                    clock, or run `rove-server cluster accept-time` if it is right";
+        return Err(failure(StatusCode::CONFLICT, text));
+    }
     if before_ms > node.now_ms() {
         let text = "the date is in the future by the clock of the node; nothing was erased";
         return Err(failure(StatusCode::UNPROCESSABLE_ENTITY, text));

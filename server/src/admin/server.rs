@@ -25,6 +25,7 @@ use super::push::{PushStatus, PushTested, TestPush};
 use super::reports;
 use super::status::Status;
 use super::{Drain, Failure, Reload, Reloaded, Remote, SOCKET, Settings, TransferLeader};
+use crate::acme::Acme;
 use crate::backup::Backups;
 use crate::cluster::Roster;
 use crate::cluster::change::{Change, ChangeRefused};
@@ -45,6 +46,7 @@ pub struct Admin {
     pub push: Option<Arc<Push>>,
     pub media: Media,
     pub backups: Arc<Backups>,
+    pub(crate) acme: Option<Arc<Acme>>,
     pub reload: Arc<dyn Reload>,
     pub api: Api,
 }
@@ -128,6 +130,8 @@ pub(super) fn router(admin: Admin) -> Router {
         .route("/v1/members", get(members).post(change_members))
         .route("/v1/cluster/invitations", post(invite))
         .route("/v1/reload", post(reload))
+        .route("/v1/accept-time", post(accept_time))
+        .route("/v1/acme/renew", get(renewal).post(renewal))
         .route("/v1/settings", get(settings))
         .route("/v1/settings/{key}", put(set))
         .route("/v1/media", get(media))
@@ -162,6 +166,35 @@ pub(super) fn failure(status: StatusCode, error: impl Into<String>) -> Response 
     (status, Json(Failure { error: error.into() })).into_response()
 }
 
+/// Returns the answer to a request without a result.
+pub(super) fn done(result: Result<(), String>) -> Response {
+    result.map_or_else(|error| failure(StatusCode::CONFLICT, error), |()| StatusCode::NO_CONTENT.into_response())
+}
+
+async fn accept_time(State(admin): State<Admin>) -> Response {
+    let node = admin.nodes.node().clone();
+    if !node.clock().accept() {
+        let why = "the node does not follow this machine's clock: it differs from the other nodes, or has just been \
+                   set. Check the clock, and try again in a minute";
+        return failure(StatusCode::CONFLICT, why);
+    }
+    let saved = tokio::task::spawn_blocking(move || node.clock().save()).await;
+    done(saved.unwrap_or_else(|error| Err(error.into())).map_err(|error| error.to_string()))
+}
+
+async fn renewal(State(admin): State<Admin>, method: ::http::Method) -> Response {
+    let Some(acme) = &admin.acme else {
+        return failure(
+            StatusCode::CONFLICT,
+            "this node has no [acme]; replace tls_cert, and run `rove-server reload`",
+        );
+    };
+    if !method.is_safe() {
+        acme.renew_now();
+    }
+    Json(acme.renewal()).into_response()
+}
+
 async fn media(State(admin): State<Admin>) -> Json<MediaStatus> {
     Json(admin.media.status())
 }
@@ -188,7 +221,8 @@ async fn status(State(admin): State<Admin>, extract::RawQuery(query): extract::R
     let is_fresh = query.is_some_and(|query| query.split('&').any(|pair| pair == "fresh=true"));
     let seen = if is_fresh { admin.nodes.seen_afresh().await } else { admin.nodes.seen() };
     let members = admin.cluster().map(|roster| roster.status(admin.nodes.node()));
-    let status = Status::new(&admin.nodes, &seen, admin.drainer.progress(), members);
+    let mut status = Status::new(&admin.nodes, &seen, admin.drainer.progress(), members);
+    status.warnings.extend(admin.backups.stopped());
     Json(Status { backup: admin.backups.status().ok(), ..status })
 }
 

@@ -34,6 +34,37 @@ pub(crate) enum BackupError {
          run `rove-server backup init` here"
     )]
     OtherOwner { url: String, node: u64 },
+    #[error(
+        "the backups in {0} are of other data than this node has. Check that the disk of data_dir is mounted, \
+         or restore them. To let them expire and back up this data there, run `rove-server backup init --take-over`"
+    )]
+    OtherData(String),
+    #[error(
+        "a copy of this node has written to {0} since this one did, or data_dir went back in time. Stop the \
+         copy, then run `rove-server backup init` on the machine that serves your users"
+    )]
+    OtherCopy(String),
+    #[error(
+        "another node still writes the backups in {0}. Stop it, or give this one another URL. \
+         `rove-server backup init --take-over` takes them anyway"
+    )]
+    OwnerWrites(String),
+    #[error("another node, or a copy of this one, has taken over {0} during the backup")]
+    TurnLost(String),
+    #[error("the node cannot remember its backups: {0}")]
+    Memory(io::Error),
+    #[error(
+        "{0} has objects of backups that are not listed. Check the store. If those backups are gone, run \
+         `rove-server backup run --forget-missing`"
+    )]
+    Strays(String),
+    #[error("{why}. Check the store. To give up {name}, delete it, and run `rove-server backup run --forget-missing`")]
+    KeptUnreadable { why: String, name: String },
+    #[error(
+        "{url} wants checksums, as a bucket with Object Lock does: add checksum_algorithm = \"sha256\" to \
+         backup.options. It answers: {why}"
+    )]
+    NeedsChecksum { url: String, why: String },
     #[error("the backup was written by a newer release ({0}); use that release or a later one")]
     Newer(String),
     #[error("{0} has no backup yet; `rove-server backup run` writes one")]
@@ -44,7 +75,9 @@ pub(crate) enum BackupError {
     Damaged { url: String, name: String },
     #[error("{url}/{name} is missing")]
     Missing { url: String, name: String },
-    #[error("no space left in {0}: the disk is full. Free some space, or lower backup.keep_s")]
+    #[error(
+        "no space left in {0}: the disk is full. Free some space. If it has several backups, you can also keep fewer"
+    )]
     Full(String),
     #[error("{url}: {why}")]
     Store { url: String, why: String },
@@ -67,6 +100,8 @@ pub(crate) enum BackupError {
     TargetInUse(PathBuf),
     #[error("no space left in {path}: the disk has {free} free, and the backup needs at least {needed}")]
     TargetTooSmall { path: PathBuf, free: String, needed: String },
+    #[error("{0}. The work so far is kept: run the same command again to continue")]
+    Interrupted(String),
     #[error("the backup cannot be restored: {0}")]
     Restore(String),
     #[error("{path}: {source}")]
@@ -76,6 +111,10 @@ pub(crate) enum BackupError {
 impl BackupError {
     pub(super) fn unreadable(why: impl Display) -> Self {
         Self::Source(why.to_string())
+    }
+
+    pub(super) fn silent(url: String) -> Self {
+        Self::Store { url, why: "the store does not answer in time".to_owned() }
     }
 
     pub(super) fn restore(why: impl Display) -> Self {

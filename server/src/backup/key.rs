@@ -74,7 +74,7 @@ impl Key {
         Self::of(rand::random())
     }
 
-    fn of(secret: [u8; 32]) -> Self {
+    pub(super) fn of(secret: [u8; 32]) -> Self {
         let derive = |purpose: &[u8]| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &secret), purpose);
         #[allow(clippy::expect_used, reason = "a SHA-256 has the length of the cipher's key")]
         let cipher = UnboundKey::new(&CHACHA20_POLY1305, derive(b"rove backup cipher").as_ref()).expect("32 bytes");
@@ -95,14 +95,18 @@ impl Key {
         secret.map(Self::of).ok_or_else(wrong)
     }
 
+    /// Returns the line in the file of the key.
+    pub(crate) fn text(&self) -> String {
+        URL_SAFE_NO_PAD.encode(self.secret)
+    }
+
     /// Writes the key to a new file, durably.
     pub(crate) fn write(&self, path: &Path) -> Result<(), BackupError> {
         let mut file =
             File::options().write(true).create_new(true).mode(0o600).open(path).map_err(BackupError::file(path))?;
         let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        let written = writeln!(file, "{}", URL_SAFE_NO_PAD.encode(self.secret))
-            .and_then(|()| file.sync_all())
-            .and_then(|()| File::open(dir)?.sync_all());
+        let written =
+            writeln!(file, "{}", self.text()).and_then(|()| file.sync_all()).and_then(|()| File::open(dir)?.sync_all());
         written.inspect_err(|_| _ = fs::remove_file(path)).map_err(BackupError::file(path))
     }
 

@@ -6,38 +6,51 @@
 //!
 //! - `service` runs the schedule and the operator's requests. `write` writes one backup, from the
 //!   rows and files that `source` reads.
+//! - `ownership` and `turn` keep other writers out, with what `memory` stores.
 //! - `prune` deletes expired backups, and `verify` checks the others.
-//! - `restore` fills a new directory. `settings` carries the configuration there.
-//! - `repository` reads and writes objects and manifests, with the encryption of `key`, through
-//!   the client in `store`.
+//! - `restore` fills a new directory, the `target`. `settings` carries the configuration there.
+//! - `repository` reads and writes objects and manifests, with the encryption of `key`, in a
+//!   `store`. `client` is the real store, and `patience` repeats its requests.
 //!
 //! Only `service` is asynchronous. All other functions block.
 
+mod client;
 mod error;
 mod key;
 mod kill;
 mod manifest;
+mod memory;
+#[cfg(test)]
+mod model;
+mod ownership;
+mod patience;
 mod prune;
 mod repository;
 mod restore;
+mod rules;
 mod service;
 mod settings;
 mod source;
 mod status;
 mod store;
 mod target;
+mod turn;
 mod verify;
 mod write;
 
 pub(crate) use error::BackupError;
 pub(crate) use key::Key;
-pub(crate) use repository::{Owner, Repository};
+pub(crate) use memory::Remembered;
+pub(crate) use ownership::Claimant;
+pub(crate) use patience::Patience;
+pub(crate) use repository::Repository;
 pub(crate) use restore::{Restored, restore};
 pub use service::Backups;
-pub(crate) use settings::Placement;
+pub(crate) use settings::{Placement, RESTORED_CA_KEY};
 pub(crate) use source::back_up_stopped;
 pub use status::{BackupStatus, Progress, Summary};
 pub(crate) use status::{size, time};
+pub(crate) use target::UNFINISHED;
 pub(crate) use verify::verify;
 pub use write::Request;
 
@@ -45,6 +58,6 @@ pub use write::Request;
 pub(crate) type Report<'a> = &'a mut dyn FnMut(&Progress);
 
 /// Returns the wall clock in milliseconds of the Unix epoch.
-fn now_ms() -> u64 {
+pub(crate) fn now_ms() -> u64 {
     jiff::Timestamp::now().as_millisecond().try_into().unwrap_or(0)
 }

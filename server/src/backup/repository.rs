@@ -2,24 +2,27 @@
 //!
 //! ```text
 //! rove-backup.json          the header: the format, the key's fingerprint and the owner
+//! catalog                   the backups that should exist, and the policy
 //! backups/<number>-<time>   a manifest. It is written last: without it there is no backup
 //! objects/<xx>/<id>         a chunk, or a piece of a file; backups share them
 //! ```
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fs;
 
+use rove_core::backup::Policy;
 use serde::{Deserialize, Serialize};
-use tokio_util::sync::CancellationToken;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::client::Client;
 use super::key::{Key, ObjectId};
 use super::manifest::{FORMAT, Listed, Manifest, pieces};
 use super::store::Store;
-use super::{BackupError, now_ms};
-use crate::config::{BackupSection, BucketSection, directory_of};
+use super::{BackupError, Patience};
+use crate::config::{BackupSection, BucketSection, directory_of, portable};
 
 const HEADER: &str = "rove-backup.json";
+const CATALOG: &str = "catalog";
 pub(super) const BACKUPS: &str = "backups";
 pub(super) const OBJECTS: &str = "objects";
 /// The only entry of a new file system.
@@ -39,12 +42,32 @@ impl Owner {
     }
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
-struct Header {
-    key: ObjectId,
-    owner: Owner,
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Header {
+    pub(super) key: ObjectId,
+    pub(super) owner: Owner,
     /// When the owner was set up.
-    since_ms: u64,
+    pub(super) since_ms: u64,
+    /// See [`Memory::data`](rove_core::backup::Memory::data).
+    #[serde(default)]
+    pub(super) data: u64,
+    /// Identifies the machine and the directory of the owner. Release 0.1.0 writes none.
+    pub(super) place: Option<u64>,
+    /// The owner's last [turn](super::turn). `None` before its first one.
+    pub(super) turn: Option<u64>,
+}
+
+/// A second witness beside the listing, which may lack objects.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Catalog {
+    pub(super) backups: BTreeSet<Entry>,
+    /// Backups with a date in the future, and the time at which a node has first noticed that.
+    pub(super) redated: Vec<(Entry, u64)>,
+    /// The policy of the last backup.
+    pub(super) policy: Option<Policy>,
+    /// Whether the catalog began with an empty listing, so objects may belong to unknown backups.
+    pub(super) began_blind: bool,
 }
 
 /// The header on disk. All formats keep this outer form.
@@ -65,7 +88,7 @@ impl Checked {
 }
 
 /// A backup, as the name of its manifest describes it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Entry {
     /// Counts from 1. So the order of the backups depends on no clock.
     pub(crate) number: u64,
@@ -96,7 +119,7 @@ pub(crate) struct Description {
 }
 
 pub(crate) struct Repository {
-    pub(super) store: Store,
+    pub(super) store: Box<dyn Store>,
     pub(super) key: Key,
 }
 
@@ -107,30 +130,37 @@ pub(super) fn name_of(id: ObjectId) -> String {
 
 impl Repository {
     /// Opens a repository, and checks its format and the key.
-    pub(crate) fn open(place: &BucketSection, key: Key, stop: CancellationToken) -> Result<Self, BackupError> {
-        let repository = Self { store: Store::open(place, stop)?, key };
+    pub(crate) fn open(place: &BucketSection, key: Key, patience: Patience) -> Result<Self, BackupError> {
+        let repository = Self { store: Box::new(Client::open(place, patience)?), key };
         repository.header()?;
         Ok(repository)
     }
 
     /// Opens the repository of a node's configuration.
-    pub(crate) fn of(section: &BackupSection, stop: CancellationToken) -> Result<Self, BackupError> {
-        Self::open(&section.place(), Key::read(&section.key_file)?, stop)
+    pub(crate) fn of(section: &BackupSection, patience: Patience) -> Result<Self, BackupError> {
+        Self::open(&section.place(), Key::read(&section.key_file)?, patience)
+    }
+
+    /// Like [`Repository::of`], without a request.
+    pub(super) fn unchecked(section: &BackupSection, patience: Patience) -> Result<Self, BackupError> {
+        Ok(Self { key: Key::read(&section.key_file)?, store: Box::new(Client::open(&section.place(), patience)?) })
     }
 
     /// Opens a place that is empty, or that has the backups of `key`. Writes nothing there.
-    pub(crate) fn prepare(place: &BucketSection, key: Key) -> Result<Self, BackupError> {
+    pub(crate) fn prepare(place: &BucketSection, key: Key, patience: Patience) -> Result<Self, BackupError> {
         if let Some(dir) = directory_of(&place.url).filter(|dir| !dir.exists()) {
             fs::create_dir_all(&dir).map_err(BackupError::file(&dir))?;
         }
-        let repository = Self { store: Store::open(place, CancellationToken::new())?, key };
+        let repository = Self { store: Box::new(Client::open(place, patience)?), key };
         let url = repository.url();
         match repository.header() {
             Ok(_) => {}
             Err(BackupError::WrongKey(_)) => return Err(BackupError::Taken(url)),
             // Without the header, a manifest proves the key.
             Err(error @ (BackupError::NoRepository(_) | BackupError::DamagedHeader(_))) => {
-                let is_ours = |name: &String| matches!(error, BackupError::DamagedHeader(_)) && name == HEADER;
+                let is_ours = |name: &String| {
+                    matches!(error, BackupError::DamagedHeader(_)) && [HEADER, CATALOG].contains(&name.as_str())
+                };
                 let backups = repository.backups()?;
                 if backups.is_empty() {
                     if !repository.store.top()?.iter().all(|name| name == LOST_AND_FOUND || is_ours(name)) {
@@ -145,23 +175,13 @@ impl Repository {
         Ok(repository)
     }
 
-    /// Makes `owner` the only node that may write.
-    pub(crate) fn set_owner(&self, owner: Owner) -> Result<(), BackupError> {
-        let header = serde_json::json!(Header { key: self.key.fingerprint(), owner, since_ms: now_ms() });
+    pub(super) fn put_header(&self, header: &Header) -> Result<(), BackupError> {
+        let header = serde_json::json!(header);
         let checked = Checked { format: FORMAT, checksum: Checked::checksum(FORMAT, &header), header };
         self.store.put(HEADER, serde_json::json!(checked).to_string().into_bytes())
     }
 
-    /// Checks that `owner` may write. Returns since when.
-    pub(crate) fn check_owner(&self, owner: &Owner) -> Result<u64, BackupError> {
-        let header = self.header()?;
-        if header.owner != *owner {
-            return Err(BackupError::OtherOwner { url: self.url(), node: header.owner.node });
-        }
-        Ok(header.since_ms)
-    }
-
-    fn header(&self) -> Result<Header, BackupError> {
+    pub(super) fn header(&self) -> Result<Header, BackupError> {
         let bytes = self.store.get(HEADER)?.ok_or_else(|| BackupError::NoRepository(self.url()))?;
         let damaged = || BackupError::DamagedHeader(self.url());
         let checked = serde_json::from_slice::<Checked>(&bytes).ok();
@@ -178,12 +198,46 @@ impl Repository {
         self.store.url()
     }
 
-    /// Returns the backups, the oldest first.
-    pub(crate) fn backups(&self) -> Result<Vec<Entry>, BackupError> {
-        let mut backups = Vec::new();
-        self.store.list(BACKUPS, |name| backups.extend(Entry::parse(name)))?;
-        backups.sort_unstable();
+    /// Returns the backups in the listing of the store.
+    pub(crate) fn listed(&self) -> Result<BTreeSet<Entry>, BackupError> {
+        let mut backups = BTreeSet::new();
+        self.store.list(BACKUPS, &mut |name| backups.extend(Entry::parse(name)))?;
         Ok(backups)
+    }
+
+    /// Returns the backups that should exist, the oldest first.
+    pub(crate) fn backups(&self) -> Result<Vec<Entry>, BackupError> {
+        Ok(self.listed()?.union(&self.catalog()?.unwrap_or_default().backups).copied().collect())
+    }
+
+    /// Returns `None` if the catalog is damaged or missing. Release 0.1.0 writes none.
+    pub(super) fn catalog(&self) -> Result<Option<Catalog>, BackupError> {
+        let content = self.store.get(CATALOG)?.and_then(|sealed| self.key.open(CATALOG, sealed));
+        Ok(content.and_then(|content| serde_json::from_slice(&content).ok()))
+    }
+
+    pub(super) fn put_catalog(&self, catalog: &Catalog) -> Result<(), BackupError> {
+        let content = serde_json::to_vec(catalog).map_err(BackupError::unreadable)?;
+        self.store.put(CATALOG, self.key.seal(CATALOG, &content, false))
+    }
+
+    /// Returns the policy of the last backup, if the repository knows it.
+    pub(crate) fn policy(&self) -> Result<Option<Policy>, BackupError> {
+        Ok(self.catalog()?.and_then(|catalog| catalog.policy))
+    }
+
+    /// Returns backup `number`, or the newest one.
+    pub(super) fn find(&self, number: Option<u64>) -> Result<Entry, BackupError> {
+        let entry = self.backups()?.into_iter().rfind(|entry| number.is_none_or(|number| number == entry.number));
+        entry.ok_or_else(|| match number {
+            Some(number) => BackupError::UnknownBackup { url: self.url(), number },
+            None => BackupError::NoBackup(self.url()),
+        })
+    }
+
+    /// Returns the files that the configuration in the newest backup names.
+    pub(crate) fn settings_files(&self) -> Result<Vec<(&'static str, Vec<u8>)>, BackupError> {
+        portable::unpack(&self.manifest(self.find(None)?)?.settings_files).map_err(BackupError::Restore)
     }
 
     pub(crate) fn describe(&self, entry: Entry) -> Result<Description, BackupError> {
@@ -217,8 +271,26 @@ impl Repository {
     /// Returns the objects that exist.
     pub(super) fn objects(&self) -> Result<HashSet<ObjectId>, BackupError> {
         let mut objects = HashSet::new();
-        self.store.list(OBJECTS, |name| objects.extend(name.parse::<ObjectId>()))?;
+        self.store.list(OBJECTS, &mut |name| objects.extend(name.parse::<ObjectId>()))?;
         Ok(objects)
+    }
+
+    /// Checks that an object exists. One that is not among the `listed` is looked up by its name.
+    pub(super) fn check_exists(&self, id: ObjectId, listed: &HashSet<ObjectId>) -> Result<(), BackupError> {
+        if listed.contains(&id) || self.store.has(&name_of(id))? {
+            return Ok(());
+        }
+        Err(BackupError::Missing { url: self.url(), name: name_of(id) })
+    }
+
+    /// Checks that all objects of a backup exist. Returns the listing.
+    pub(super) fn check_whole(&self, manifest: &Manifest) -> Result<HashSet<ObjectId>, BackupError> {
+        let listed = self.objects()?;
+        manifest.chunks().try_for_each(|id| self.check_exists(id, &listed))?;
+        for list in &manifest.file_lists {
+            self.pieces_of(&self.file_list(*list)?).try_for_each(|id| self.check_exists(id, &listed))?;
+        }
+        Ok(listed)
     }
 
     pub(super) fn read(&self, id: ObjectId) -> Result<Vec<u8>, BackupError> {
@@ -227,11 +299,11 @@ impl Repository {
     }
 
     /// Returns the contents of objects, in order.
-    pub(super) fn read_all(
-        &self,
-        ids: impl Iterator<Item = ObjectId>,
+    pub(super) fn read_all<'a>(
+        &'a self,
+        ids: impl Iterator<Item = ObjectId> + 'a,
     ) -> impl Iterator<Item = Result<Vec<u8>, BackupError>> {
-        self.store.get_all(ids.map(name_of)).map(|(name, sealed)| self.opened(&name, sealed?))
+        self.store.get_all(Box::new(ids.map(name_of))).map(|(name, sealed)| self.opened(&name, sealed?))
     }
 
     pub(super) fn file_list(&self, id: ObjectId) -> Result<Vec<Listed>, BackupError> {
@@ -243,10 +315,6 @@ impl Repository {
         let of_file =
             move |Listed { file, .. }| pieces(file).map(move |piece| self.key.name_of_piece(file, piece.start));
         files.iter().copied().flat_map(of_file)
-    }
-
-    pub(super) fn missing(&self, id: ObjectId) -> BackupError {
-        BackupError::Missing { url: self.url(), name: name_of(id) }
     }
 
     fn opened(&self, name: &str, sealed: Option<Vec<u8>>) -> Result<Vec<u8>, BackupError> {
@@ -262,8 +330,11 @@ mod tests {
     fn created() -> (tempfile::TempDir, Repository) {
         let dir = tempfile::tempdir().unwrap();
         let place = BucketSection { url: dir.path().display().to_string(), ..BucketSection::default() };
-        let repository = Repository::prepare(&place, Key::generate()).unwrap();
-        repository.set_owner(Owner { node: 1, id: "one".to_owned() }).unwrap();
+        let repository =
+            Repository::prepare(&place, Key::generate(), Patience::short(tokio_util::sync::CancellationToken::new()))
+                .unwrap();
+        let (key, owner) = (repository.key.fingerprint(), Owner { node: 1, id: "one".to_owned() });
+        repository.put_header(&Header { key, owner, since_ms: 2, data: 3, place: Some(4), turn: Some(5) }).unwrap();
         (dir, repository)
     }
 

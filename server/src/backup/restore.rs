@@ -8,27 +8,31 @@
 //!    disk, and two empty nodes could form a cluster with it and outvote its data.
 //! 4. The cluster gets a new certificate authority, so that no old node can connect.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rove_core::apply_version::ApplyVersions;
-use rove_core::backup::reconcile;
+use rove_core::backup::{Memory, Standing, Writer, reconcile};
 use rove_core::cluster::formation::Record;
 use rove_core::cluster::membership::MemberMap;
-use rove_core::directory::{DirectoryTx as _, RestoreRow};
+use rove_core::cluster::time_gap::{LastTime, TimeGap};
+use rove_core::directory::{DirectoryRead as _, DirectoryTx as _, RestoreRow};
 use rove_core::raft::{ConfState, Install, member_of};
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::manifest::{Listed, Manifest, pieces};
+use super::memory::FILE as MEMORY;
+use super::patience::{Patience, may_pass};
 use super::repository::{Entry, Repository};
 use super::settings::{self, Placement};
 use super::target::Target;
-use super::{BackupError, Progress, Report, kill, now_ms, size};
-use crate::config::{Config, MediaSection, portable};
+use super::{BackupError, Progress, Report, kill, now_ms, size, time};
+use crate::config::{BackupSection, Config, MediaSection, portable};
 use crate::interconnect::pki;
 use crate::media::StoredFiles;
 use crate::storage::damaged::{Store, StoreFiles};
 use crate::storage::directory::DirectoryDb;
 use crate::storage::formation::FormationFile;
+use crate::storage::notes::{NoteFile, time_file};
 use crate::storage::space::space_of;
 use crate::storage::state::{StateDb, StateOptions};
 use crate::tls;
@@ -43,60 +47,62 @@ pub(crate) struct Restored {
     pub(crate) notes: Vec<String>,
 }
 
-/// Restores backup `number`, or the newest one. After an error, the directory is as it was.
+/// Restores backup `number`, or the newest one. If the store fails, the work stays for the next
+/// call. After any other error, the directory is as it was.
 pub(crate) fn restore(
     repository: &Repository,
     number: Option<u64>,
-    placement: &Placement,
+    (placement, patience): (&Placement, &Patience),
     report: Report<'_>,
 ) -> Result<Restored, BackupError> {
-    let (dir, url) = (&placement.dir, repository.url());
-    Target::check(dir)?;
-    let entry = repository.backups()?.into_iter().rfind(|entry| number.is_none_or(|number| number == entry.number));
-    let entry = entry.ok_or(match number {
-        Some(number) => BackupError::UnknownBackup { url, number },
-        None => BackupError::NoBackup(url),
-    })?;
+    let (dir, entry) = (&placement.dir, repository.find(number)?);
     let manifest = repository.manifest(entry)?;
     if manifest.apply_version > ApplyVersions::THIS.highest {
         return Err(BackupError::Newer(manifest.release));
     }
     let (config, mut notes) = settings::restored(&manifest.settings, placement)?;
-    check_objects(repository, &manifest)?;
+    let mut target = Target::check(dir, &config)?;
+    // A restore of hours must not fail at its end.
+    repository.check_whole(&manifest)?;
+    let newest_ms = repository.find(None)?.time_ms;
+    let memory = memory(repository, &config, newest_ms)?;
 
-    let target = Target::begin(dir)?;
-    let free = space_of(dir).map_err(BackupError::file(dir))?.free;
+    target.begin(&format!("{:.8}", repository.key.fingerprint().to_string()), &entry.name())?;
+    let (data_dir, mut media) = (dir.join(&config.data_dir), config.media.clone());
+    media.resolve(dir);
     // The size of the compressed rows is not known, so only the files count.
-    if config.media.bucket.is_none() && free < manifest.file_bytes {
-        return Err(BackupError::TargetTooSmall {
-            path: dir.clone(),
-            free: size(free),
-            needed: size(manifest.file_bytes),
-        });
+    if media.bucket.is_none() && !target.continues {
+        check_space(media.directory(&data_dir), manifest.file_bytes)?;
     }
-    let shared = portable::unpack(&manifest.settings_files).map_err(BackupError::Restore)?;
-    shared.iter().try_for_each(|(name, content)| target.write(name, content))?;
-    let (cert, key) = (dir.join(&config.tls_cert), dir.join(&config.tls_key));
-    let identity = tls::with_names(&cert, &key, placement.host.as_slice()).map_err(BackupError::restore)?;
+    let identity = write_keys(&target, repository, &manifest, (placement, &config))?;
     for host in identity.lacks(placement.host.as_slice()) {
         notes.push(format!("cert.pem is not valid for {host}, so browsers refuse the web chat there"));
     }
-    let data_dir = dir.join(&config.data_dir);
-    std::fs::create_dir(&data_dir).map_err(BackupError::file(&data_dir))?;
-
     let progress = Progress { total_bytes: Some(manifest.state_bytes + manifest.file_bytes), ..Progress::default() };
-    let mut restorer = Restorer { repository, manifest: &manifest, data_dir: &data_dir, progress, report };
-    let state = restorer.conversations()?;
-    restorer.directory(&state, entry)?;
-    drop(state);
-    let mut media = config.media.clone();
-    media.resolve(dir);
-    restorer.files(&media)?;
+    let mut restorer = Restorer { repository, manifest: &manifest, data_dir: &data_dir, patience, progress, report };
+    let filled = restorer.conversations().and_then(|state| {
+        restorer.files(&media)?;
+        restorer.directory(&state, entry, newest_ms)
+    });
+    // All objects were there at the beginning, so a missing one may be a share that has gone away.
+    if let Err(error @ (BackupError::Store { .. } | BackupError::Missing { .. })) = filled {
+        target.keep();
+        return Err(BackupError::Interrupted(error.to_string()));
+    }
+    filled?;
     found_cluster(dir, &data_dir, &config)?;
-    repository.key.write(&dir.join("backup.key"))?;
-    let text = portable::text(&config).map_err(BackupError::Restore)?;
-    target.finish(&format!("# Written by `rove-server restore`.\n{text}"))?;
+    let last = LastTime { sure_ms: newest_ms, used_ms: now_ms() };
+    let noted = time_file(&data_dir).write(&last).and_then(|()| NoteFile::new(&data_dir, MEMORY).write(&memory));
+    noted.map_err(BackupError::restore)?;
+    target.finish(&portable::text(&config).map_err(BackupError::Restore)?)?;
 
+    if TimeGap::new(Some(last), now_ms()).doubt(0).is_some_and(|doubt| doubt.is_long()) {
+        notes.push(format!(
+            "this machine's clock shows {}, far from the newest backup. If it is wrong, set it before the start. If \
+             it is right, run `rove-server cluster accept-time` after the start",
+            time(now_ms())
+        ));
+    }
     if manifest.alone {
         notes.push("a node wrote this backup without a majority: it lacks what only the other nodes had".to_owned());
     }
@@ -106,15 +112,43 @@ pub(crate) fn restore(
     Ok(Restored { entry, config, pin: identity.pin(), notes })
 }
 
-/// Checks that all objects exist, so that a restore of hours does not fail at its end.
-fn check_objects(repository: &Repository, manifest: &Manifest) -> Result<(), BackupError> {
-    let existing = repository.objects()?;
-    let check = |id| if existing.contains(&id) { Ok(()) } else { Err(repository.missing(id)) };
-    manifest.chunks().try_for_each(check)?;
-    manifest
-        .file_lists
-        .iter()
-        .try_for_each(|list| repository.pieces_of(&repository.file_list(*list)?).try_for_each(check))
+fn check_space(path: PathBuf, needed: u64) -> Result<(), BackupError> {
+    let free = space_of(&path).map_err(BackupError::file(&path))?.free;
+    if free < needed {
+        Err(BackupError::TargetTooSmall { path, free: size(free), needed: size(needed) })
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns what the restored cluster remembers. A rehearsal has no claim to the backups.
+fn memory(repository: &Repository, config: &Config, newest_ms: u64) -> Result<Memory, BackupError> {
+    if config.rehearsal {
+        return Ok(Memory { data: rand::random(), ..Memory::default() });
+    }
+    let every_s = repository.policy()?.map_or(BackupSection::default().every_s, |policy| policy.every_s);
+    let (standing, url, since_ms) = (Standing::Restored, repository.url(), now_ms());
+    let writer = Writer { standing, url, every_s, since_ms, newest_ms, ..Writer::default() };
+    Ok(Memory { data: repository.header()?.data, writers: [(NODE, writer)].into() })
+}
+
+/// Writes the keys of the old cluster, and returns its certificate. A rehearsal gets none of them:
+/// with another pin, no client can take it for its cluster.
+fn write_keys(
+    target: &Target,
+    repository: &Repository,
+    manifest: &Manifest,
+    (Placement { dir, host, .. }, config): (&Placement, &Config),
+) -> Result<tls::Identity, BackupError> {
+    let (cert, key) = (dir.join(&config.tls_cert), dir.join(&config.tls_key));
+    if config.rehearsal {
+        tls::make_development_certificate(&cert, &key, host.as_deref()).map_err(BackupError::restore)?;
+    } else {
+        let shared = portable::unpack(&manifest.settings_files).map_err(BackupError::Restore)?;
+        shared.iter().try_for_each(|(name, content)| target.write(name, content))?;
+        repository.key.write(&dir.join("backup.key"))?;
+    }
+    tls::with_names(&cert, &key, host.as_slice()).map_err(BackupError::restore)
 }
 
 fn found_cluster(dir: &Path, data_dir: &Path, config: &Config) -> Result<(), BackupError> {
@@ -138,6 +172,7 @@ struct Restorer<'a, 'r> {
     repository: &'a Repository,
     manifest: &'a Manifest,
     data_dir: &'a Path,
+    patience: &'a Patience,
     progress: Progress,
     report: Report<'r>,
 }
@@ -149,6 +184,11 @@ impl Restorer<'_, '_> {
         let state = StateDb::open(&path, &StateOptions::default()).map_err(BackupError::restore)?;
         for (partition, number) in partitions.iter().zip(1..) {
             self.progress.step = format!("restoring partition {number} of {}", partitions.len());
+            if state.installed(PartitionId(number)).map_err(BackupError::restore)?.is_some() {
+                // The manifest has no size for a single partition.
+                self.progress.total_bytes = None;
+                continue;
+            }
             let staging = state.stage(PartitionId(number)).map_err(BackupError::restore)?;
             for chunk in repository.read_all(partition.chunks.iter().copied()) {
                 let chunk = chunk?;
@@ -162,7 +202,7 @@ impl Restorer<'_, '_> {
         Ok(state)
     }
 
-    fn directory(&mut self, state: &StateDb, entry: Entry) -> Result<(), BackupError> {
+    fn directory(&mut self, state: &StateDb, entry: Entry, newest_ms: u64) -> Result<(), BackupError> {
         let (repository, manifest) = (self.repository, self.manifest);
         "restoring the directory".clone_into(&mut self.progress.step);
         let path = StoreFiles::of(self.data_dir, Store::Directory).path();
@@ -181,7 +221,10 @@ impl Restorer<'_, '_> {
             rows.forget_members()?;
             let blocked = rows.blocked()?;
             reconcile(&mut rows, &blocked, state, manifest.partitions.len().try_into()?)?;
-            rows.put_restore(&RestoreRow { restored_ms: now_ms(), backup_ms: entry.time_ms })?;
+            // Clients refuse a restore with a lower time than the one they know.
+            let after_ms = rows.restore()?.map_or(0, |last| last.restored_ms).max(newest_ms);
+            let restored_ms = if now_ms() > after_ms { now_ms() } else { after_ms + rand::random_range(1..1_000) };
+            rows.put_restore(&RestoreRow { restored_ms, backup_ms: entry.time_ms })?;
             rows.commit()?;
             database.checkpoint()?.ok_or("another program reads the directory")?;
             Ok(())
@@ -198,7 +241,12 @@ impl Restorer<'_, '_> {
         for list in &manifest.file_lists {
             let mut wanted = Vec::new();
             for listed in repository.file_list(*list)? {
-                if runtime.block_on(files.is_in_bucket(listed.scope, listed.file)).map_err(BackupError::Restore)? {
+                let ask = |_| async { Some(files.is_in_bucket(listed.scope, listed.file).await) };
+                let is_in_bucket = runtime.block_on(self.patience.repeat(|error: &String| may_pass(error), ask));
+                let failed = |why| BackupError::Store { url: "media.bucket".to_owned(), why };
+                if is_in_bucket.transpose().map_err(failed)? == Some(true)
+                    || files.is_on_disk(listed.scope, listed.file)
+                {
                     self.passed(listed.file.size);
                 } else {
                     wanted.push(listed);

@@ -1,26 +1,31 @@
 //! Writes the backups of a running node: on the schedule, and when the operator asks.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rove_core::backup::due_ms;
+use rove_core::backup::{Memory, Standing, due_ms};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use super::repository::{Owner, Repository};
+use super::repository::Repository;
 use super::source::Source;
 use super::write::{Request, back_up};
-use super::{BackupError, BackupStatus, Progress, Summary, now_ms};
+use super::{BackupError, BackupStatus, Claimant, Patience, Progress, Remembered, Summary};
+use crate::cluster::Nodes;
 use crate::config::{BackupSection, Config};
 use crate::engine::Node;
 use crate::media::Media;
 
 /// The longest wait before the schedule is looked at again. The wall clock may jump.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
-/// The interval of checks whether the node is ready for a backup that is due.
+/// The interval of checks whether the node is ready for a backup that is due, and of looks at what
+/// the other nodes remember.
 const READY_EVERY: Duration = Duration::from_secs(1);
+/// How long a node that stops waits for its backup. One that makes progress ends within a chunk.
+const END_WITHIN: Duration = Duration::from_secs(10);
 /// Limit of a problem's text. Nodes exchange their problems every second.
 const PROBLEM_CHARS: usize = 400;
 
@@ -28,6 +33,8 @@ const PROBLEM_CHARS: usize = 400;
 pub struct Backups {
     node: Node,
     media: Media,
+    data_dir: PathBuf,
+    memory: Remembered,
     state: Mutex<State>,
     changed: Notify,
 }
@@ -49,12 +56,13 @@ struct Schedule {
 impl Backups {
     pub(crate) fn new(node: Node, media: Media, config: &Config) -> Arc<Self> {
         let state = State { config: Arc::new(config.clone()), status: BackupStatus::default(), waiting: None };
-        Arc::new(Self { node, media, state: Mutex::new(state), changed: Notify::new() })
+        let (data_dir, memory) = (config.data_dir.clone(), Remembered::read(&config.data_dir));
+        Arc::new(Self { node, media, data_dir, memory, state: Mutex::new(state), changed: Notify::new() })
     }
 
     /// Uses this configuration from the next backup on.
     pub(crate) fn configure(&self, config: &Config) {
-        self.state.lock().config = Arc::new(config.clone());
+        self.state.lock().config = Arc::new(Config { data_dir: self.data_dir.clone(), ..config.clone() });
         self.changed.notify_one();
     }
 
@@ -70,6 +78,39 @@ impl Backups {
     pub(crate) fn problems(&self) -> Vec<String> {
         let warnings = self.status().map(|status| status.warnings()).unwrap_or_default();
         warnings.iter().map(|warning| format!("reports: {warning:.PROBLEM_CHARS$}")).collect()
+    }
+
+    pub(crate) fn memory(&self) -> Memory {
+        self.memory.get()
+    }
+
+    /// Returns the warnings about backups that have stopped, on any node.
+    pub(crate) fn stopped(&self) -> Vec<String> {
+        self.memory.stopped(self.node.now_ms()).into_iter().map(|(what, action)| format!("{what}: {action}")).collect()
+    }
+
+    /// Stops expecting the backups that have stopped, and those of this node.
+    pub(crate) async fn switch_off(self: Arc<Self>) -> Result<(), String> {
+        if self.section().is_some() {
+            return Err("this node has [backup]: remove the table, run `rove-server reload`, and try again".to_owned());
+        }
+        let switched = blocking(&CancellationToken::new(), move || {
+            let known = self.memory.get();
+            let stopped: Vec<_> = known.stopped(self.node.now_ms()).map(|(node, _)| node).collect();
+            let ended = known.writers.iter().filter(|(node, writer)| {
+                **node == self.node.id() || writer.standing == Standing::Restored || stopped.contains(node)
+            });
+            let switch = |memory: &mut Memory| {
+                ended.for_each(|(node, _)| memory.change(*node, |writer| writer.standing = Standing::Off));
+            };
+            self.memory.change(switch).map_err(BackupError::Memory)
+        })
+        .await;
+        switched.map_err(|error| error.to_string())
+    }
+
+    fn section(&self) -> Option<BackupSection> {
+        self.state.lock().config.own_backup().ok().cloned()
     }
 
     /// Asks for a backup that begins after this call. It has ended when `finished` in the status
@@ -88,7 +129,76 @@ impl Backups {
     }
 
     /// Runs until `stop` is cancelled.
-    pub(crate) async fn watch(self: Arc<Self>, stop: CancellationToken) {
+    pub(crate) async fn watch(self: Arc<Self>, nodes: Arc<Nodes>, stop: CancellationToken) {
+        let remembering = async {
+            loop {
+                self.remember(&nodes, &stop).await;
+                tokio::time::sleep(READY_EVERY).await;
+            }
+        };
+        tokio::join!(
+            self.follow_schedule(&nodes, &stop),
+            self.answer_questions(&stop),
+            stop.run_until_cancelled(remembering)
+        );
+    }
+
+    /// Adds what the other nodes remember, and notices that this node has lost its `[backup]`.
+    async fn remember(self: &Arc<Self>, nodes: &Nodes, stop: &CancellationToken) {
+        let (this, others, id) = (self.clone(), nodes.backups(), self.node.id());
+        let stored = blocking(stop, move || {
+            let update = |memory: &mut Memory| {
+                for theirs in &others {
+                    memory.merge(theirs);
+                }
+                if memory.writers.get(&id).is_some_and(|own| own.standing == Standing::Writes) {
+                    memory.change(id, |own| match this.section() {
+                        Some(section) => own.every_s = section.every_s,
+                        None => own.standing = Standing::Ended,
+                    });
+                }
+            };
+            this.memory.change(update).map_err(BackupError::Memory)
+        });
+        if let Err(error) = stored.await {
+            tracing::debug!(%error, "the memory of the backups is stored later");
+        }
+        let stopped = self.stopped();
+        if self.node.stats().backup_stopped.set((!stopped.is_empty()).into()) == 0 {
+            for warning in stopped {
+                tracing::warn!("{warning}");
+            }
+        }
+    }
+
+    /// Tells other machines that the repository of this node has a running owner.
+    async fn answer_questions(self: &Arc<Self>, stop: &CancellationToken) {
+        loop {
+            if let Some(section) = self.section() {
+                let (this, patience) = (self.clone(), Patience::short(stop.clone()));
+                // The backups themselves report the errors of the store.
+                _ = blocking(stop, move || {
+                    let repository = Repository::unchecked(&section, patience)?;
+                    let claimant = Claimant::new(&section, &this.data_dir, &this.memory);
+                    while this.section().as_ref() == Some(&section) {
+                        claimant.answer(&repository).and(repository.store.wait_a_beat())?;
+                    }
+                    Ok(())
+                })
+                .await;
+            }
+            if stop.run_until_cancelled(tokio::time::sleep(READY_EVERY)).await.is_none() {
+                return;
+            }
+        }
+    }
+
+    async fn follow_schedule(self: &Arc<Self>, nodes: &Nodes, stop: &CancellationToken) {
+        // A node with a new disk learns from the others that the repository is its own.
+        if self.section().is_some() && self.memory.get().writers.is_empty() {
+            stop.run_until_cancelled(nodes.seen_afresh()).await;
+            self.remember(nodes, stop).await;
+        }
         let mut known: Option<Schedule> = None;
         while !stop.is_cancelled() {
             let (config, request, number) = {
@@ -98,14 +208,17 @@ impl Backups {
             let section = config.own_backup().ok();
             self.node.stats().backup_interval_seconds.set(section.map_or(0, |section| section.every_s));
             if known.as_ref().map(|schedule| &schedule.section) != section {
-                known = self.inspect(section, &stop).await;
+                known = self.inspect(section, stop).await;
+                stop.run_until_cancelled(nodes.share_notes()).await;
             }
             let mut wait = LOOK_EVERY;
             if let Some(schedule) = &mut known {
-                let (every_ms, now) = (schedule.section.every_s * 1_000, now_ms());
+                let (every_ms, now) = (schedule.section.every_s * 1_000, self.node.now_ms());
                 let left = due_ms(schedule.last_ms, schedule.failed_ms, every_ms, now).saturating_sub(now);
                 if request.is_some() || (left == 0 && self.node.is_ready()) {
-                    let result = self.run(config, &schedule.section, request.unwrap_or_default(), &stop).await;
+                    let result = self.run(config, &schedule.section, request.unwrap_or_default(), stop).await;
+                    // The next writer must know this turn, also if this node is lost at once.
+                    stop.run_until_cancelled(nodes.share_notes()).await;
                     self.ended(schedule, result, number);
                     continue;
                 }
@@ -116,13 +229,16 @@ impl Backups {
     }
 
     /// Reads the time of the newest backup from the repository.
-    async fn inspect(&self, section: Option<&BackupSection>, stop: &CancellationToken) -> Option<Schedule> {
+    async fn inspect(self: &Arc<Self>, section: Option<&BackupSection>, stop: &CancellationToken) -> Option<Schedule> {
         self.set_newest(None);
         let section = section?.clone();
-        let (of, stop) = (section.clone(), stop.clone());
-        let found = blocking(move || {
-            let repository = Repository::of(&of, stop)?;
-            Ok((repository.check_owner(&Owner::of(&of))?, repository.backups()?.pop().map(|newest| newest.time_ms)))
+        let (this, of, patience) = (self.clone(), section.clone(), Patience::short(stop.clone()));
+        let found = blocking(stop, move || {
+            let repository = Repository::of(&of, patience)?;
+            let since_ms = Claimant::new(&of, &this.data_dir, &this.memory).check(&repository)?;
+            let newest_ms = repository.listed()?.last().map(|newest| newest.time_ms);
+            this.memory.set_up(&of, since_ms, newest_ms.unwrap_or(0)).map_err(BackupError::Memory)?;
+            Ok((since_ms, newest_ms))
         });
         let found = found.await;
         self.state.lock().status.error = found.as_ref().err().map(ToString::to_string);
@@ -133,7 +249,7 @@ impl Backups {
             }
             Err(error) => {
                 tracing::error!(%error, "the backups cannot be read");
-                Schedule { section, last_ms: 0, failed_ms: Some(now_ms()) }
+                Schedule { section, last_ms: 0, failed_ms: Some(self.node.now_ms()) }
             }
         })
     }
@@ -148,18 +264,24 @@ impl Backups {
         let (this, section, stop, runtime) = (self.clone(), section.clone(), stop.clone(), Handle::current());
         self.state.lock().status.running =
             Some(Progress { step: "listing the objects".to_owned(), ..Progress::default() });
-        blocking(move || {
-            let repository = Repository::of(&section, stop.clone())?;
+        let told = self.clone();
+        let patience = Patience::long(stop.clone(), move |why| {
+            if let Some(progress) = &mut told.state.lock().status.running {
+                progress.step = format!("waiting for the store ({why:.PROBLEM_CHARS$})");
+            }
+        });
+        blocking(&stop.clone(), move || {
+            let repository = Repository::of(&section, patience)?;
             let source = Source::Running { node: &this.node, media: &this.media, runtime, stop: &stop };
             let mut report = |progress: &Progress| this.state.lock().status.running = Some(progress.clone());
-            back_up(&repository, (&config, &section), (&source, this.node.stores()), request, &mut report)
+            back_up(&repository, (&config, &section, &this.memory), (&source, this.node.stores()), request, &mut report)
         })
         .await
     }
 
     /// Records the result of a backup, which answers all requests up to `number`.
     fn ended(&self, schedule: &mut Schedule, result: Result<Summary, BackupError>, number: u64) {
-        schedule.failed_ms = result.is_err().then(now_ms);
+        schedule.failed_ms = result.is_err().then(|| self.node.now_ms());
         match &result {
             Ok(summary) => {
                 tracing::info!(%summary, "a backup was written");
@@ -183,8 +305,17 @@ impl Backups {
     }
 }
 
+/// Runs work on a thread. After `stop`, it has a moment to end: a dead file server holds it for ever.
 async fn blocking<T: Send + 'static>(
+    stop: &CancellationToken,
     work: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
 ) -> Result<T, BackupError> {
-    tokio::task::spawn_blocking(work).await.map_err(BackupError::unreadable)?
+    let given_up = async {
+        stop.cancelled().await;
+        tokio::time::sleep(END_WITHIN).await;
+    };
+    tokio::select! {
+        done = tokio::task::spawn_blocking(work) => done.map_err(BackupError::unreadable)?,
+        () = given_up => Err(BackupError::Stopped),
+    }
 }

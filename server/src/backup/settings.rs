@@ -6,13 +6,20 @@ use std::path::PathBuf;
 use super::BackupError;
 use crate::address::{authority, reachable};
 use crate::config::{ClusterSection, Config, DEFAULT_CLUSTER_PORT, PeerEntry};
-use crate::engine::KEPT_FOR_PEERS;
+use crate::engine::{KEPT_FOR_PEERS, KEPT_LOG_MIB};
 use crate::sockets::bind_udp;
 
+/// `cluster.ca_key` of a restored node.
+pub(crate) const RESTORED_CA_KEY: &str = "ca/ca.key";
+
 /// Where the restored node runs.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Placement {
     pub(crate) dir: PathBuf,
+    /// The values of `data_dir` and `media.dir`.
+    pub(crate) data_dir: PathBuf,
+    pub(crate) media_dir: PathBuf,
+    pub(crate) rehearsal: bool,
     pub(crate) host: Option<String>,
     pub(crate) listen: Option<SocketAddr>,
     pub(crate) cluster_listen: Option<SocketAddr>,
@@ -22,13 +29,12 @@ pub(crate) struct Placement {
 
 /// Returns the configuration of the restored node, and notes about the settings that it has lost.
 ///
-/// The old cluster may still run, as during a rehearsal. So the node shares no directory, bucket or
-/// repository with it.
+/// The old cluster may still run. So the node shares no directory, bucket or repository with it.
 pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config, Vec<String>), BackupError> {
     let mut config: Config = toml::from_str(settings)
         .map_err(|error| BackupError::Restore(format!("a newer release may have written its settings: {error}")))?;
     let mut notes = Vec::new();
-    (config.node_id, config.data_dir, config.media.dir) = (1, "data".into(), PathBuf::new());
+    (config.node_id, config.data_dir, config.media.dir) = (1, placement.data_dir.clone(), placement.media_dir.clone());
     for (key, dir) in [("web_dir", &mut config.web_dir), ("web_languages_dir", &mut config.web_languages_dir)] {
         let dir = std::mem::take(dir);
         if !dir.as_os_str().is_empty() {
@@ -40,6 +46,14 @@ pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config,
         if let Some(bucket) = config.media.bucket.take() {
             notes.push(format!("the files are on the disk, and the node does not use the bucket {}", bucket.url));
         }
+    }
+
+    if placement.rehearsal {
+        config.cut_off();
+        (config.rehearsal, config.admin, config.next_pins, config.trusted_proxies) =
+            (true, None, Vec::new(), Vec::new());
+    } else if placement.listen.is_some() {
+        notes.push(calls(&config));
     }
 
     let advertised = config.advertise.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
@@ -68,15 +82,32 @@ pub(super) fn restored(settings: &str, placement: &Placement) -> Result<(Config,
     let address = if peers.ip().is_unspecified() { authority(&host, peers.port()) } else { peers.to_string() };
     config.cluster = Some(ClusterSection {
         listen: peers,
-        ca_key: Some("ca/ca.key".into()),
+        ca_key: Some(RESTORED_CA_KEY.into()),
         certificate: Some("node-1.pem".into()),
         key: Some("node-1.key".into()),
         may_found: false,
         keep_log: old.as_ref().map_or(KEPT_FOR_PEERS, |old| old.keep_log),
+        keep_log_mib: old.as_ref().map_or(KEPT_LOG_MIB, |old| old.keep_log_mib),
         peers: vec![PeerEntry { node: 1, address }],
         ..ClusterSection::new(old.map_or_else(|| "chat".to_owned(), |old| old.name), "ca.pem".into())
     });
     Ok((config, notes))
+}
+
+/// Warns of everything that the node shares with the old cluster, in case it is meant as a trial.
+fn calls(config: &Config) -> String {
+    let calls = [
+        Some("has the certificate that your clients trust".to_owned()),
+        config
+            .push
+            .as_ref()
+            .map(|_| "sends push notifications to your users, and calls the webhooks of bots".to_owned()),
+        config.acme.as_ref().map(|acme| format!("orders certificates by ACME from {}", acme.directory)),
+        config.oidc.as_ref().map(|oidc| format!("calls the OpenID provider {}", oidc.issuer)),
+        config.admin.as_ref().map(|admin| format!("listens on {} for operators", admin.listen)),
+    ];
+    let calls = calls.into_iter().flatten().collect::<Vec<_>>().join("; it ");
+    format!("this is a real restore. The node {calls}. For a trial, restore with --rehearsal instead")
 }
 
 /// Keeps an address if this machine has it. Otherwise returns all addresses, with the same port.
@@ -95,7 +126,7 @@ mod tests {
 
     fn placement() -> Placement {
         let host = Some("new.example".to_owned());
-        Placement { dir: PathBuf::new(), host, listen: None, cluster_listen: None, take_bucket: false }
+        Placement { data_dir: "data".into(), host, ..Placement::default() }
     }
 
     #[test]
@@ -113,5 +144,15 @@ mod tests {
         assert_eq!((new.media.dir, new.media.bucket, notes.len()), (PathBuf::new(), None, 1));
         let (taking, _) = restored(&settings, &Placement { take_bucket: true, ..placement() }).unwrap();
         assert_eq!(taking.media.bucket, old.media.bucket);
+    }
+
+    #[test]
+    fn a_rehearsal_keeps_no_table_that_leads_elsewhere() {
+        let settings = toml::to_string(&complete()).unwrap();
+        let (trial, _) = restored(&settings, &Placement { rehearsal: true, ..placement() }).unwrap();
+        let keys = crate::config::keys(&trial).into_keys();
+        let tables: std::collections::BTreeSet<_> =
+            keys.filter_map(|key| Some(key.rsplit_once('.')?.0.to_owned())).collect();
+        assert_eq!(Vec::from_iter(tables), ["accounts", "cluster", "media"]);
     }
 }

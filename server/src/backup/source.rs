@@ -11,12 +11,14 @@ use rove_protocol::ids::PartitionId;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
+use super::prune::Time;
 use super::repository::Repository;
 use super::write::{Request, back_up};
-use super::{BackupError, Report, Summary};
+use super::{BackupError, Patience, Remembered, Report, Summary, now_ms};
 use crate::config::{BackupSection, Config};
 use crate::engine::Node;
 use crate::media::{Media, MediaError, StoredFiles};
+use crate::storage::notes::last_time;
 use crate::storage::stores::Stores;
 
 /// How long a backup waits for a leader: ten elections.
@@ -30,7 +32,7 @@ const READ_ATTEMPTS: usize = 3;
 
 pub(super) enum Source<'a> {
     Running { node: &'a Node, media: &'a Media, runtime: Handle, stop: &'a CancellationToken },
-    Stopped { files: StoredFiles, runtime: Handle },
+    Stopped { files: StoredFiles, runtime: Handle, time: Time },
 }
 
 /// The reason why a file cannot be read.
@@ -48,18 +50,28 @@ pub(super) enum Absent {
 pub(crate) fn back_up_stopped(
     config: &Config,
     section: &BackupSection,
-    repair: bool,
+    (request, patience): (Request, Patience),
     report: Report<'_>,
 ) -> Result<Summary, BackupError> {
-    let repository = Repository::of(section, CancellationToken::new())?;
+    let repository = Repository::of(section, patience)?;
     let (stores, _lock) = Stores::open(&config.data_dir).map_err(BackupError::Source)?;
     let files = StoredFiles::open(&config.media, &config.data_dir).map_err(BackupError::Source)?;
     let runtime = tokio::runtime::Runtime::new().map_err(BackupError::unreadable)?;
-    let source = Source::Stopped { files, runtime: runtime.handle().clone() };
-    back_up(&repository, (config, section), (&source, &stores), Request { alone: true, repair }, report)
+    let time = Time::alone(last_time(&config.data_dir), now_ms());
+    let source = Source::Stopped { files, runtime: runtime.handle().clone(), time };
+    back_up(&repository, (config, section, &Remembered::read(&config.data_dir)), (&source, &stores), request, report)
 }
 
 impl Source<'_> {
+    pub(super) fn time(&self) -> Time {
+        match self {
+            Self::Running { node, .. } => {
+                Time { now_ms: node.now_ms(), is_sure: node.clock().doubt().is_none() && !node.is_clock_far() }
+            }
+            Self::Stopped { time, .. } => *time,
+        }
+    }
+
     /// Waits until the conversations have everything that the cluster has acknowledged by now.
     pub(super) fn catch_up_conversations(&self, partitions: u16) -> Result<(), BackupError> {
         (1..=partitions).try_for_each(|number| self.catch_up(PartitionId(number)))
@@ -108,7 +120,7 @@ impl Source<'_> {
     ) -> Result<Result<Vec<u8>, Absent>, BackupError> {
         let (media, runtime, stop) = match self {
             Self::Running { media, runtime, stop, .. } => (media, runtime, stop),
-            Self::Stopped { files, runtime } => {
+            Self::Stopped { files, runtime, .. } => {
                 return Ok(runtime
                     .block_on(files.read(scope, file, range))
                     .map_err(BackupError::Source)?

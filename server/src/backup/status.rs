@@ -52,6 +52,9 @@ pub struct Summary {
     pub pruned: u64,
     /// The reason why expired data was not deleted.
     pub prune_error: Option<String>,
+    /// Whether no backup has expired because the node doubts its clock.
+    #[serde(default)]
+    pub doubts_clock: bool,
 }
 
 impl BackupStatus {
@@ -98,6 +101,9 @@ impl fmt::Display for Summary {
             size(self.written_bytes)
         )?;
         write!(f, " in {}.{} s", self.took_ms / 1_000, self.took_ms % 1_000 / 100)?;
+        if self.doubts_clock {
+            f.write_str("; no backup expires while the node doubts its clock")?;
+        }
         if self.pruned > 0 { write!(f, "; deleted {} expired backups", self.pruned) } else { Ok(()) }
     }
 }

@@ -1,76 +1,135 @@
-//! The directory that a restore fills.
+//! The directories that a restore fills: for the configuration, the data and the files.
 //!
-//! The restore first creates `rove.toml.restoring`, and renames it to `rove.toml` at the end. So
-//! no node starts from half a restore, and a later restore recognises and deletes what a killed one
-//! has left.
+//! The restore first creates `rove.toml.restoring`, and renames it to `rove.toml` at the end. So no
+//! node starts from half a restore. The first line of the file names the directories and the
+//! backup, so a later restore recognises the work of an interrupted one, and continues it.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write as _};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use super::repository::LOST_AND_FOUND;
 use super::{BackupError, kill};
-use crate::config::Source;
 use crate::config::portable::FILES;
+use crate::config::{Config, Source};
 
 const CONFIG: &str = "rove.toml";
-const UNFINISHED: &str = "rove.toml.restoring";
-/// The entries that a restore creates, besides [`FILES`].
-const OWN: [&str; 7] = ["data", "ca", "ca.pem", "node-1.pem", "node-1.key", "backup.key", "cert.pem.new"];
+pub(crate) const UNFINISHED: &str = "rove.toml.restoring";
+/// The entries that each attempt writes again, besides [`FILES`].
+const QUICK: [&str; 9] = [
+    "ca",
+    "ca.pem",
+    "node-1.pem",
+    "node-1.key",
+    "backup.key",
+    "directory",
+    "cluster.json",
+    "time.json",
+    super::memory::FILE,
+];
+/// The entries that take long: the conversations, and the files.
+const STATE: &str = "state";
+const MEDIA: [&str; 2] = ["files", "avatars"];
 
-/// A directory that is being filled. Dropping it deletes everything that the restore has created.
+/// Dropping it deletes everything that the restore has created.
 pub(super) struct Target {
     dir: PathBuf,
-    /// The directories that did not exist, the innermost first.
+    /// `dir`, and the directories for the data and the files. Each may be a disk of its own.
+    places: [PathBuf; 3],
+    /// The directories that did not exist, the innermost last.
     created: Vec<PathBuf>,
-    /// The locked file [`UNFINISHED`]. `None` after [`Target::finish`].
+    /// The locked file [`UNFINISHED`]. `None` while dropping deletes nothing.
     unfinished: Option<File>,
+    first_line: String,
+    /// Whether the files of an interrupted restore are here.
+    pub(super) continues: bool,
 }
 
-fn own_names() -> impl Iterator<Item = &'static str> {
-    OWN.into_iter().chain(FILES.map(|(_, name)| name))
+fn quick_names() -> impl Iterator<Item = String> {
+    QUICK.into_iter().chain(FILES.map(|(_, name)| name)).flat_map(|name| [name.to_owned(), format!("{name}.new")])
+}
+
+fn own_names() -> impl Iterator<Item = String> {
+    quick_names().chain(MEDIA.into_iter().chain([STATE]).map(str::to_owned))
 }
 
 impl Target {
-    /// Checks that `dir` is new, empty, or left by a killed restore. Changes nothing.
-    pub(super) fn check(dir: &Path) -> Result<(), BackupError> {
-        let entries = match fs::read_dir(dir) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            entries => entries.map_err(BackupError::file(dir))?,
-        };
-        let was_killed = dir.join(UNFINISHED).exists();
-        for entry in entries {
-            let name = entry.map_err(BackupError::file(dir))?.file_name();
-            let is_left_over = was_killed && own_names().chain([UNFINISHED]).any(|own| name == own);
-            if !is_left_over && name != LOST_AND_FOUND {
-                return Err(BackupError::TargetNotEmpty(dir.to_owned()));
+    /// Checks that the directories are new, empty, or left by an interrupted restore. Changes
+    /// nothing.
+    pub(super) fn check(dir: &Path, config: &Config) -> Result<Self, BackupError> {
+        let absolute: PathBuf = std::path::absolute(dir).map_err(BackupError::file(dir))?.components().collect();
+        let places = [Path::new(""), &config.data_dir, &config.media.directory(&config.data_dir)];
+        let id = xxhash_rust::xxh3::xxh3_64(&places.map(|place| place.as_os_str().as_bytes()).join(&0));
+        let places = places.map(|place| absolute.join(place).components().collect::<PathBuf>());
+        let first_line = format!("# Written by `rove-server restore` ({id:016x}) from ");
+        let earlier = fs::read_to_string(dir.join(UNFINISHED)).ok();
+        for place in &places {
+            let is_ours =
+                earlier.as_ref().is_some_and(|text| place.starts_with(&absolute) || text.starts_with(&first_line));
+            let entries = match fs::read_dir(place) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                entries => entries.map_err(BackupError::file(place))?,
+            };
+            for entry in entries {
+                let path = entry.map_err(BackupError::file(place))?.path();
+                let is_left_over =
+                    is_ours && (path.ends_with(UNFINISHED) || own_names().any(|own| path.ends_with(own)));
+                if !is_left_over
+                    && !path.ends_with(LOST_AND_FOUND)
+                    && !places.iter().any(|other| other.starts_with(&path))
+                {
+                    return Err(BackupError::TargetNotEmpty(
+                        if place.starts_with(&absolute) { dir } else { place }.to_owned(),
+                    ));
+                }
             }
         }
-        Ok(())
+        Ok(Self { dir: dir.to_owned(), places, created: Vec::new(), unfinished: None, first_line, continues: false })
     }
 
-    pub(super) fn begin(dir: &Path) -> Result<Self, BackupError> {
-        Self::check(dir)?;
-        let is_new = |dir: &&Path| !dir.as_os_str().is_empty() && !dir.exists();
-        let created = dir.ancestors().take_while(is_new).map(Path::to_owned).collect();
-        let mut target = Self { dir: dir.to_owned(), created, unfinished: None };
-        let failed = BackupError::file(dir);
-        fs::create_dir_all(dir).map_err(&failed)?;
-        let file =
-            File::options().create(true).truncate(false).write(true).open(dir.join(UNFINISHED)).map_err(&failed)?;
+    /// Locks the directories for a backup of a repository. Keeps the work of an interrupted restore
+    /// of this backup, and the files of an earlier backup.
+    pub(super) fn begin(&mut self, repository: &str, backup: &str) -> Result<(), BackupError> {
+        for place in &self.places {
+            let new: Vec<_> = place.ancestors().take_while(|dir| !dir.exists()).map(Path::to_owned).collect();
+            self.created.extend(new.into_iter().rev());
+            fs::create_dir_all(place).map_err(BackupError::file(place))?;
+        }
+        let (dir, path) = (self.dir.clone(), self.dir.join(UNFINISHED));
+        let failed = BackupError::file(&dir);
+        let file = File::options().create(true).truncate(false).write(true).open(&path).map_err(&failed)?;
         match file.try_lock() {
             Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Err(BackupError::TargetInUse(dir.to_owned())),
+            Err(TryLockError::WouldBlock) => return Err(BackupError::TargetInUse(dir.clone())),
             Err(TryLockError::Error(error)) => return Err(failed(error)),
         }
         // Another restore may have ended since the check.
         if dir.join(CONFIG).exists() {
-            _ = fs::remove_file(dir.join(UNFINISHED));
-            return Err(BackupError::TargetNotEmpty(dir.to_owned()));
+            _ = fs::remove_file(path);
+            return Err(BackupError::TargetNotEmpty(dir.clone()));
         }
-        target.unfinished = Some(file);
-        target.clear().and_then(|()| sync(dir)).map_err(&failed)?;
-        Ok(target)
+        self.unfinished = Some(file);
+        let (text, start) =
+            (fs::read_to_string(&path).unwrap_or_default(), format!("{}{repository}/", self.first_line));
+        let earlier = text.lines().next().and_then(|line| line.strip_prefix(&start));
+        self.continues = earlier.is_some_and(|earlier| earlier <= backup);
+        let is_kept =
+            |name: &str| if name == STATE { earlier == Some(backup) } else { self.continues && MEDIA.contains(&name) };
+        self.clear(own_names().filter(|name| !is_kept(name))).map_err(&failed)?;
+        self.first_line = format!("{start}{backup}\n");
+        self.write_unfinished("").and_then(|()| sync(&dir)).map_err(&failed)
+    }
+
+    /// Never empties the file, so that a kill leaves its first line.
+    fn write_unfinished(&self, config: &str) -> io::Result<()> {
+        let text = format!("{}{config}", self.first_line);
+        self.unfinished.iter().try_for_each(|file| {
+            file.write_all_at(text.as_bytes(), 0)?;
+            file.set_len(text.len() as u64)?;
+            file.sync_all()
+        })
     }
 
     /// Writes a file in the directory, durably.
@@ -85,19 +144,25 @@ impl Target {
     /// Checks the configuration, and makes the directory that of a node.
     pub(super) fn finish(mut self, config: &str) -> Result<(), BackupError> {
         let (path, dir) = (self.dir.join(UNFINISHED), self.dir.clone());
-        fs::write(&path, config).and_then(|()| sync(&path)).map_err(BackupError::file(&path))?;
+        self.write_unfinished(config).map_err(BackupError::file(&path))?;
         Source { file: Some(path.clone()), ..Source::default() }.load().map_err(BackupError::restore)?;
         kill::step();
         let parents = self.created.iter().map(|created| created.join(".."));
-        let mut dirs = [dir.join("data"), dir.join("ca"), dir.clone()].into_iter().chain(parents);
+        let mut dirs = self.places.iter().cloned().chain([dir.join("ca")]).chain(parents);
         let renamed = dirs.try_for_each(|dir| sync(&dir)).and_then(|()| fs::rename(&path, dir.join(CONFIG)));
         renamed.map_err(BackupError::file(&dir))?;
-        (self.unfinished, self.created) = (None, Vec::new());
+        self.keep();
         sync(&dir).map_err(BackupError::file(&dir))
     }
 
-    fn clear(&self) -> io::Result<()> {
-        for path in own_names().map(|name| self.dir.join(name)) {
+    /// Leaves everything in the directories.
+    pub(super) fn keep(&mut self) {
+        (self.unfinished, self.created) = (None, Vec::new());
+    }
+
+    fn clear(&self, names: impl Iterator<Item = String>) -> io::Result<()> {
+        let paths = names.flat_map(|name| self.places.each_ref().map(|place| place.join(&name)));
+        for path in paths.filter(|path| !self.places.iter().any(|place| place.starts_with(path))) {
             match fs::symlink_metadata(&path) {
                 Ok(found) if found.is_dir() => fs::remove_dir_all(path)?,
                 Ok(_) => fs::remove_file(path)?,
@@ -111,10 +176,10 @@ impl Target {
 impl Drop for Target {
     fn drop(&mut self) {
         // If this fails, the next restore deletes the rest.
-        if self.unfinished.is_some() && self.clear().is_ok() {
+        if self.unfinished.is_some() && self.clear(own_names()).is_ok() {
             _ = fs::remove_file(self.dir.join(UNFINISHED));
         }
-        for dir in &self.created {
+        for dir in self.created.iter().rev() {
             _ = fs::remove_dir(dir);
         }
     }

@@ -85,7 +85,7 @@ impl Verifier<'_, '_> {
             if self.checked.contains_key(id) {
                 continue;
             }
-            let exists = if self.existing.contains(id) { Ok(()) } else { Err(repository.missing(*id)) };
+            let exists = repository.check_exists(*id, &self.existing);
             let exists = self.noted(exists)?.is_some();
             self.checked.insert(*id, exists);
             unread.extend((exists && self.read).then_some(*id));

@@ -5,7 +5,8 @@
 //! 3. The files that the captured rows name are written first, because their owners can still
 //!    delete them.
 //! 4. The rows and the directory are written. An object that exists is not written again.
-//! 5. The manifest makes the backup exist. Then expired backups are deleted.
+//! 5. All objects are checked, and the manifest makes the backup exist.
+//! 6. Expired backups are deleted.
 //!
 //! A backup has rows, and not the files of RocksDB: those contain deleted text, and change
 //! completely within days.
@@ -25,11 +26,12 @@ use serde::{Deserialize, Serialize};
 
 use super::key::ObjectId;
 use super::manifest::{FORMAT, Listed, Manifest, Partition, pieces};
-use super::prune::prune;
-use super::repository::{Entry, Owner, Repository, name_of};
+use super::memory::Remembered;
+use super::ownership::Claimant;
+use super::repository::{Repository, name_of};
 use super::source::{Absent, Source};
-use super::store::Uploads;
-use super::{BackupError, Progress, Report, Summary, now_ms};
+use super::turn::Turn;
+use super::{BackupError, Progress, Report, Summary};
 use crate::config::{BackupSection, Config, portable};
 use crate::storage::directory::DirectoryCopy;
 use crate::storage::stores::Stores;
@@ -55,21 +57,26 @@ pub struct Request {
     pub alone: bool,
     /// Reads every object that the backup shares with earlier ones, and replaces damaged ones.
     pub repair: bool,
+    /// Gives up the backups whose manifests are missing, so that their objects are deleted.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub forget_missing: bool,
 }
 
 /// Writes a backup, and deletes the expired ones.
 pub(super) fn back_up(
     repository: &Repository,
-    (config, section): (&Config, &BackupSection),
+    (config, section, memory): (&Config, &BackupSection, &Remembered),
     (source, stores): (&Source<'_>, &Stores),
     request: Request,
     report: Report<'_>,
 ) -> Result<Summary, BackupError> {
-    let (began, time_ms, owner) = (Instant::now(), now_ms(), Owner::of(section));
-    repository.check_owner(&owner)?;
-    let newest = repository.backups()?.pop();
-    let entry = Entry { number: newest.map_or(0, |newest| newest.number) + 1, time_ms };
-    let previous = match newest.map(|newest| repository.manifest(newest)) {
+    let began = Instant::now();
+    let mut turn = Turn::begin(repository, &Claimant::new(section, &config.data_dir, memory))?;
+    let (time_ms, unset) = (source.time().now_ms, turn.set_policy(section.policy(), &section.unset));
+    if request.forget_missing {
+        turn.forget_missing()?;
+    }
+    let previous = match turn.newest().map(|newest| repository.manifest(newest)) {
         Some(Err(error)) if error.is_damage() => Manifest::default(),
         previous => previous.transpose()?.unwrap_or_default(),
     };
@@ -80,7 +87,6 @@ pub(super) fn back_up(
         source,
         request,
         existing: repository.objects()?,
-        uploads: repository.store.uploads(),
         pace: matches!(source, Source::Running { .. }).then_some(Pace { mb_per_s: section.mb_per_s, next: began }),
         manifest: Manifest {
             format: FORMAT,
@@ -92,30 +98,34 @@ pub(super) fn back_up(
         },
         list: Vec::new(),
         unavailable: 0,
-        summary: Summary { number: entry.number, time_ms, ..Summary::default() },
+        summary: Summary { time_ms, ..Summary::default() },
         progress: Progress::default(),
         report,
     };
-    let written = writer.everything(stores, &previous).and(writer.uploads.finish()).and_then(|()| {
-        repository.check_owner(&owner)?;
-        repository.put_manifest(entry, &writer.manifest)
-    });
+    let written = writer.everything(stores, &previous).and(repository.store.finish_puts());
+    writer.begin("checking the objects, and deleting expired backups".to_owned());
+    let Writer { manifest, mut summary, existing, .. } = writer;
+    drop(existing);
+    let written = written.and_then(|()| turn.complete(time_ms, &manifest));
     if let Err(BackupError::Full(_) | BackupError::DiskLow) = written {
         // After other errors the objects stay, so that the next attempt continues with them.
-        _ = prune(repository, &owner, section.keep_s);
+        _ = turn.prune(source.time());
     }
-    writer.summary.written_bytes += written?;
-    writer.begin("deleting expired backups".to_owned());
-    let Writer {
-        manifest: Manifest { state_bytes, files, file_bytes, missing_files, .. }, mut summary, existing, ..
-    } = writer;
-    drop(existing);
-    match prune(repository, &owner, section.keep_s) {
+    let (entry, manifest_bytes) = written?;
+    summary.written_bytes += manifest_bytes;
+    memory.written(section, source.time().now_ms).map_err(BackupError::Memory)?;
+    match turn.prune(source.time()) {
         Ok(pruned) => summary.pruned = pruned,
         Err(error) => summary.prune_error = Some(error.to_string()),
     }
+    if let Some((key, value)) = unset.first() {
+        let why = format!("backup.{key} is not set, so it stays {value}; write the value that you want");
+        summary.prune_error.get_or_insert(why);
+    }
+    summary.doubts_clock = !source.time().is_sure;
+    let Manifest { state_bytes, files, file_bytes, missing_files, .. } = manifest;
     let took_ms = began.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
-    Ok(Summary { took_ms, state_bytes, files, file_bytes, missing_files, ..summary })
+    Ok(Summary { number: entry.number, took_ms, state_bytes, files, file_bytes, missing_files, ..summary })
 }
 
 /// Limits the bytes that a backup reads each second. Time that it has not used is not saved up.
@@ -137,7 +147,6 @@ struct Writer<'a, 'r> {
     source: &'a Source<'a>,
     request: Request,
     existing: HashSet<ObjectId>,
-    uploads: Uploads<'a>,
     /// `None` if no client waits for the node.
     pace: Option<Pace>,
     manifest: Manifest,
@@ -325,7 +334,7 @@ impl Writer<'_, '_> {
             return Ok(false);
         }
         // This backup may have begun to write the same content.
-        self.uploads.finish()?;
+        self.repository.store.finish_puts()?;
         match self.repository.read(id) {
             Err(error) if error.is_damage() => {
                 self.summary.repaired += 1;
@@ -340,7 +349,7 @@ impl Writer<'_, '_> {
         let sealed = self.repository.key.seal(&name, content, compress);
         self.summary.written_bytes += sealed.len() as u64;
         self.existing.insert(id);
-        self.uploads.put(&name, sealed)
+        self.repository.store.begin_put(&name, sealed)
     }
 
     fn begin(&mut self, step: String) {

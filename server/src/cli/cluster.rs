@@ -62,6 +62,8 @@ enum ClusterCommand {
     Remove(RemoveArgs),
     /// Start this node although no other node can confirm its data directory
     Trust(TrustArgs),
+    /// Tell a node that doubts its clock that the clock is right
+    AcceptTime(AcceptTimeArgs),
 }
 
 #[derive(Debug, Args)]
@@ -190,6 +192,18 @@ struct TrustArgs {
     config: ConfigArgs,
 }
 
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  date && rove-server cluster accept-time --config rove.toml
+
+A node doubts its clock after a jump, or after a long time without power. Check the clock first.
+The node then erases the messages and deletes the backups that have expired by this time. The other
+nodes follow.")]
+struct AcceptTimeArgs {
+    #[command(flatten)]
+    config: ConfigArgs,
+}
+
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ClusterCliError {
     #[error(transparent)]
@@ -200,6 +214,8 @@ pub(super) enum ClusterCliError {
     Runtime(std::io::Error),
     #[error("the node with data_dir {0} does not wait for a confirmation: nothing to do")]
     NotWaiting(PathBuf),
+    #[error("the certificate cannot be ordered: {0}")]
+    NotRenewed(String),
     #[error("the cluster is not healthy: {0}")]
     Unhealthy(String),
     #[error("the cluster is not ready after {0} s: {1}")]
@@ -225,6 +241,11 @@ pub(super) fn run(args: &ClusterArgs) -> Result<(), ClusterCliError> {
                 change(target, Change { what: What::Remove, node: *node, address: None, force: *force }).await
             }
             ClusterCommand::Trust(TrustArgs { config }) => trust(config),
+            ClusterCommand::AcceptTime(AcceptTimeArgs { config }) => {
+                let () = ask(&config.data_dir()?, Method::POST, "/v1/accept-time", NOTHING).await?;
+                super::print("the node accepts the time of its clock");
+                Ok(())
+            }
         }
     })
 }

@@ -10,12 +10,16 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::acme::AcmeArgs;
+use super::backup::{BackupCliError, BucketArgs, patience};
 use super::init::{self, InitError};
 use super::place::{self, CONFIG, Place};
 use super::say;
-use crate::config::{Config, ConfigError, Source, WEB_PUSH_KEY};
+use crate::backup::{BackupError, Key, RESTORED_CA_KEY, Repository};
+use crate::config::{Config, ConfigError, Source, WEB_PUSH_KEY, change_file};
 use crate::interconnect::pki::{self, CA_CERTIFICATE, CA_CLUSTER, CA_KEY, PkiError};
+use crate::storage::formation::FormationFile;
 use crate::storage::private::write_atomically;
+use crate::tls::Identity;
 
 const SHARED_FILES: [&str; 6] = [CA_CERTIFICATE, CA_KEY, CA_CLUSTER, "cert.pem", "key.pem", WEB_PUSH_KEY];
 
@@ -44,6 +48,14 @@ pub(super) struct SharedArgs {
     /// Name or address at which clients reach a node; repeat it for each
     #[arg(long = "host", value_name = "NAME", value_parser = place::host)]
     hosts: Vec<String>,
+    /// Take the keys for clients and for Web Push from the newest of these backups
+    #[arg(long, value_name = "URL", requires = "key")]
+    from_backup: Option<String>,
+    /// The file backup.key, with --from-backup
+    #[arg(long, value_name = "FILE", requires = "from_backup")]
+    key: Option<PathBuf>,
+    #[command(flatten)]
+    bucket: BucketArgs,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -64,17 +76,25 @@ pub(super) enum ContainerError {
     NoPeers,
     #[error("ROVE_ADVERTISE = {0}: give host:port as clients reach this node, such as chat.example:7683")]
     Advertise(String),
+    #[error(transparent)]
+    Backup(#[from] BackupCliError),
+    #[error("the restored node cannot use the files of --shared: {0}")]
+    Restored(String),
 }
 
 impl ContainerError {
     /// Returns whether the arguments or the environment are wrong.
     pub(super) fn is_usage(&self) -> bool {
-        !matches!(self, Self::Init(_) | Self::Pki(_))
+        !matches!(self, Self::Init(_) | Self::Pki(_) | Self::Backup(_))
     }
 }
 
 /// Creates the files that all nodes share, unless they exist.
-pub(super) fn make_shared(SharedArgs { out, hosts }: &SharedArgs) -> Result<(), ContainerError> {
+pub(super) fn make_shared(args: &SharedArgs) -> Result<(), ContainerError> {
+    let SharedArgs { out, hosts, .. } = args;
+    if let (Some(url), Some(key)) = (&args.from_backup, &args.key) {
+        copy_from_backup(url, key, args)?;
+    }
     if !out.join(CA_CERTIFICATE).exists() {
         pki::make_authority(out, "rove")?;
     }
@@ -84,8 +104,72 @@ pub(super) fn make_shared(SharedArgs { out, hosts }: &SharedArgs) -> Result<(), 
     Ok(())
 }
 
+fn copy_from_backup(url: &str, key: &Path, SharedArgs { out, bucket, .. }: &SharedArgs) -> Result<(), BackupCliError> {
+    let files = Repository::open(&bucket.place(url)?, Key::read(key)?, patience())?.settings_files()?;
+    fs::create_dir_all(out).map_err(BackupError::file(out))?;
+    for (packed, name) in [("key.pem", "key.pem"), ("cert.pem", "cert.pem"), ("push.pem", WEB_PUSH_KEY)] {
+        let (Some((_, content)), path) = (files.iter().find(|(file, _)| *file == packed), out.join(name)) else {
+            continue;
+        };
+        match fs::read(&path) {
+            Ok(found) if found != *content && name != "cert.pem" => {
+                return Err(BackupCliError::Failed(format!(
+                    "{} has another key; use an empty directory",
+                    path.display()
+                )));
+            }
+            Ok(_) => {}
+            Err(_) => write_atomically(&path, content).map_err(BackupError::file(&path))?,
+        }
+    }
+    Ok(())
+}
+
+/// Lets a restored node use the files in `shared`, so that the other containers can join it. A node
+/// that has peers with its own authority keeps that one.
+fn share_with_restored(shared: &Path, source: &Source) -> Result<(), Box<dyn std::error::Error>> {
+    let (Ok(config), Some(file)) = (source.read(), &source.file) else { return Ok(()) };
+    let ca_key = config.cluster.as_ref().and_then(|cluster| cluster.ca_key.as_ref());
+    if config.rehearsal
+        || ca_key != Some(&file.with_file_name(RESTORED_CA_KEY))
+        || !FormationFile::exists(&config.data_dir)
+    {
+        return Ok(());
+    }
+    if FormationFile::open(&config.data_dir)?.1.map.is_none_or(|map| map.nodes.len() > 1) {
+        return Ok(());
+    }
+    let new: toml_edit::DocumentMut = member(shared, &config.advertise)?.parse()?;
+    if new["node_id"].as_integer() != Some(1) {
+        return Err("a restore makes node 1; restore into the volume of that node".into());
+    }
+    let theirs = Identity::load(&shared.join("cert.pem"), &shared.join("key.pem"))?;
+    if theirs.pin() != Identity::load(&config.tls_cert, &config.tls_key)?.pin() {
+        return Err(
+            "their key for clients is not that of the backup; make them with `rove-server pki shared --from-backup`"
+                .into(),
+        );
+    }
+    change_file(source, |old| {
+        for key in ["tls_cert", "tls_key"] {
+            old[key] = new[key].clone();
+        }
+        for key in ["name", "ca", "ca_key"] {
+            old["cluster"][key] = new["cluster"][key].clone();
+        }
+        for key in ["certificate", "key"] {
+            old["cluster"][key] = toml_edit::Item::None;
+        }
+    })?;
+    say("the restored node uses the shared files; add the other nodes with `rove-server cluster add`");
+    Ok(())
+}
+
 /// Writes the configuration of `source`, if `--init` is given and it does not exist.
 pub(super) fn prepare(args: &FirstStartArgs, source: &Source) -> Result<(), ContainerError> {
+    if let Some(shared) = &args.shared {
+        share_with_restored(shared, source).map_err(|error| ContainerError::Restored(error.to_string()))?;
+    }
     let Some(file) = source.file.as_deref().filter(|file| args.init && !file.exists()) else { return Ok(()) };
     let dir = file.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
     if !file.ends_with(CONFIG) {
@@ -94,6 +178,7 @@ pub(super) fn prepare(args: &FirstStartArgs, source: &Source) -> Result<(), Cont
     let advertise = variable("ROVE_ADVERTISE").unwrap_or_default();
     let advertise = crate::config::bare_authority(&advertise);
     let Some(shared) = &args.shared else { return init_alone(dir, advertise) };
+    init::check_no_restore(dir)?;
     let text = member(shared, advertise)?;
     // A file with a wrong node_id would stay when the environment is corrected.
     let config = source.parse(&text)?;

@@ -42,6 +42,8 @@ pub(super) enum InitError {
     Tls(#[from] TlsError),
     #[error(transparent)]
     Pki(#[from] PkiError),
+    #[error("a restore into {0} is not finished; run `rove-server restore` again, or empty the directory")]
+    Restoring(PathBuf),
     #[error("--listen and --cluster-listen are the same; give each its own port")]
     SamePort,
     #[error(transparent)]
@@ -65,6 +67,7 @@ pub(super) fn write(place: &Place, acme: &AcmeArgs) -> Result<Identity, InitErro
     if config.exists() {
         return Err(InitError::Exists(config));
     }
+    check_no_restore(&place.dir)?;
     let acme = acme.table(place.host(), place.listen.port() != 0).map_err(InitError::Acme)?;
     let failed = |path: &Path| {
         let path = path.to_owned();
@@ -85,6 +88,11 @@ pub(super) fn write(place: &Place, acme: &AcmeArgs) -> Result<Identity, InitErro
     let mut file = OpenOptions::new().write(true).create_new(true).open(&config).map_err(failed(&config))?;
     file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).map_err(failed(&config))?;
     Ok(identity)
+}
+
+/// Refuses a directory with half a restore, which a new node would take for its data.
+pub(super) fn check_no_restore(dir: &Path) -> Result<(), InitError> {
+    if dir.join(crate::backup::UNFINISHED).exists() { Err(InitError::Restoring(dir.to_owned())) } else { Ok(()) }
 }
 
 /// Creates the key with which the node sends Web Push, unless `dir` has one.

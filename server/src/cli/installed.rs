@@ -8,15 +8,14 @@ use std::process::Command;
 
 use nix::unistd::{Uid, User, setgid, setuid};
 
-use super::say;
-use crate::config::{Source, set_value};
+use crate::config::Source;
 
 const DIR: &str = "/etc/rove";
 const CONFIG: &str = "/etc/rove/rove.toml";
-const DATA: &str = "/var/lib/rove";
+pub(super) const DATA: &str = "/var/lib/rove";
 const USER: &str = "rove";
 /// The default of `data_dir`.
-const OWN_DATA: &str = "data";
+pub(super) const OWN_DATA: &str = "data";
 /// Each of these makes the working directory that of a node.
 const OF_A_NODE: [&str; 3] = ["rove.toml", OWN_DATA, "cert.pem"];
 /// Each of these describes a node that needs no file.
@@ -62,13 +61,18 @@ pub(super) fn data_dir(dir: &Path) -> &'static str {
 }
 
 /// Gives the files that root has written to the user `rove`, if `dir` is that of the package.
-pub(super) fn hand_over(dir: &Path) -> Result<(), InstalledError> {
+/// `others` are further directories with such files.
+pub(super) fn hand_over(dir: &Path, others: &[PathBuf]) -> Result<(), InstalledError> {
     if user_of(dir).is_none() || !Uid::effective().is_root() {
         return Ok(());
     }
     // The user can write to these directories. chown follows no link there, also if one appears
     // while it runs.
-    let dirs = [DIR, DATA].into_iter().filter_map(|dir| fs::canonicalize(dir).ok());
+    let dirs = [DIR, DATA]
+        .into_iter()
+        .map(PathBuf::from)
+        .chain(others.iter().filter(|other| !other.starts_with(dir)).cloned());
+    let dirs = dirs.filter_map(|dir| fs::canonicalize(dir).ok());
     let chown = Command::new("chown").args(["-R", "-P", "-h", "rove:"]).args(dirs).status();
     match chown.map_err(|error| InstalledError::Owner(format!("chown: {error}")))? {
         status if status.success() => Ok(()),
@@ -82,28 +86,6 @@ pub(super) fn start_command(dir: &Path) -> String {
         return "systemctl enable --now rove".to_owned();
     }
     format!("rove-server serve --config {}", crate::output::word(dir.join("rove.toml").display()))
-}
-
-/// Moves the data of a restore from `dir` to /var/lib/rove, if `dir` is that of the package.
-pub(super) fn move_restored_data(dir: &Path) {
-    if user_of(dir).is_none() {
-        return;
-    }
-    let source = Source { file: Some(CONFIG.into()), ..Source::default() };
-    let restored = dir.join(OWN_DATA);
-    // This fails, and changes nothing, if the target has files or is on another file system.
-    let moved = fs::rename(&restored, DATA).map_err(Into::into).and_then(|()| {
-        set_value(&source, "data_dir", &DATA.into()).inspect_err(|_| {
-            _ = fs::rename(DATA, &restored);
-        })
-    });
-    match moved {
-        Ok(()) => say(&format!("moved the data to {DATA}")),
-        Err(error) => say(&format!(
-            "warning: the data cannot be moved to {DATA}: {error}. The node works with it in {}",
-            restored.display()
-        )),
-    }
 }
 
 /// Continues as the user `rove`, if root runs a command with the configuration of the package. The

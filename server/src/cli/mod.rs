@@ -32,6 +32,7 @@ mod pki;
 mod place;
 mod purge;
 mod reload;
+mod renew;
 mod report;
 mod restore;
 mod shell;
@@ -82,6 +83,8 @@ enum Command {
     Dev(dev::DevArgs),
     /// Make a running node read its configuration and certificates again
     Reload(reload::ReloadArgs),
+    /// Order a new certificate for clients from the ACME authority now
+    Renew(renew::RenewArgs),
     /// Manage accounts, reports, invitations and settings of a running node
     Admin(admin::AdminArgs),
     /// Show and check the pictures and files of a running node
@@ -259,6 +262,7 @@ pub fn main_as(release: Release) -> ExitCode {
         Command::Serve(args) => serve(args, release),
         Command::Dev(args) => dev::run(&args),
         Command::Reload(args) => reload::command(&args).map_err(CliError::from),
+        Command::Renew(args) => renew::command(&args).map_err(CliError::from),
         Command::Admin(args) => admin::command(&args).map_err(CliError::from),
         Command::Backup(args) => backup::command(&args).map_err(CliError::from),
         Command::Restore(args) => restore::command(&args).map_err(CliError::from),
@@ -283,7 +287,7 @@ pub fn main_as(release: Release) -> ExitCode {
 
 /// Gives the files of a new node to its user, also those of a failed attempt.
 fn prepared(result: Result<(), impl Into<CliError>>, place: &place::Place) -> Result<(), CliError> {
-    let given = installed::hand_over(&place.dir);
+    let given = installed::hand_over(&place.dir, &[]);
     result.map_err(Into::into).and(given.map_err(CliError::from))
 }
 

@@ -1,6 +1,6 @@
 //! Where a new node has its files and listens: the arguments that `init` and `join` share.
 
-use std::net::{Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::ops::Range;
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use clap::Args;
 use super::{print, say};
 use crate::address::{authority, reachable};
 use crate::config::{DEFAULT_CLUSTER_PORT, DEFAULT_PORT};
-use crate::sockets::bind_udp;
+use crate::sockets::{bind_tcp, bind_udp};
 use crate::tls::Identity;
 
 pub(super) const CONFIG: &str = "rove.toml";
@@ -53,6 +53,13 @@ pub(super) fn host(text: &str) -> Result<String, &'static str> {
     Err("give a name or an address without a port, such as chat1.example; --listen sets the port")
 }
 
+/// Returns an address whose port is free for UDP and TCP, and is not `taken`.
+pub(super) fn free_port(ip: IpAddr, taken: u16) -> SocketAddr {
+    let any = || SocketAddr::new(ip, rand::random_range(FREE_PORTS));
+    let is_free = |at: &SocketAddr| at.port() != taken && bind_udp(*at).is_ok() && bind_tcp(*at).is_ok();
+    std::iter::repeat_with(any).take(PORT_ATTEMPTS).find(is_free).unwrap_or_else(any)
+}
+
 impl Place {
     /// Returns the name of this machine among `--host`.
     pub(super) fn host(&self) -> Option<&str> {
@@ -80,16 +87,8 @@ impl Place {
             DEFAULT_PORT => DEFAULT_CLUSTER_PORT,
             port => port.checked_add(PORT_DISTANCE).unwrap_or(0),
         };
-        let mut listen = self.cluster_listen.unwrap_or(SocketAddr::new(self.listen.ip(), port));
-        if listen.port() == 0 {
-            for _ in 0..PORT_ATTEMPTS {
-                listen.set_port(rand::random_range(FREE_PORTS));
-                if bind_udp(listen).is_ok() {
-                    break;
-                }
-            }
-        }
-        listen
+        let listen = self.cluster_listen.unwrap_or(SocketAddr::new(self.listen.ip(), port));
+        if listen.port() == 0 { free_port(listen.ip(), 0) } else { listen }
     }
 
     /// Returns `host:port` at which other nodes reach the cluster port `listen`.

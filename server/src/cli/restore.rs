@@ -1,26 +1,27 @@
 //! `rove-server restore`: makes a cluster of one node from a backup.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use tokio_util::sync::CancellationToken;
 
-use super::backup::{BackupCliError, BucketArgs, show_progress};
-use super::place::host;
+use super::backup::{BackupCliError, BucketArgs, patience, show_progress};
+use super::place::{free_port, host};
 use super::{installed, print, say};
 use crate::backup::{BackupError, Key, Placement, Repository, Restored, restore, time};
+use crate::config::Environment;
 use crate::output::word;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   rove-server restore /mnt/backups/rove --key backup.key --dir /etc/rove --host chat1.example
-  rove-server restore s3://my-bucket/rove --key backup.key --dir trial --host localhost \\
-      --listen 127.0.0.1:8683 --backup 42 --secrets-file s3.toml
+  rove-server restore s3://my-bucket/rove --key backup.key --dir trial --rehearsal \\
+      --backup 42 --secrets-file s3.toml
 
 The directory gets the data, the configuration and the certificate of the old cluster, so clients
 keep their pin. The node is a cluster of one, and the command prints how to add others. It never
-changes the backups. After an error, the directory is as it was; after a kill, run it again.")]
+changes the backups. After a kill or a failure of the store, run it again: it continues. After any
+other error, the directory is as it was.")]
 pub(super) struct RestoreArgs {
     /// Directory or bucket with the backups
     #[arg(value_name = "URL")]
@@ -31,6 +32,13 @@ pub(super) struct RestoreArgs {
     /// Directory for the node; it must be new or empty
     #[arg(long, value_name = "DIR")]
     dir: PathBuf,
+    /// Directory for the data, such as a disk of its own [default: ROVE_DATA_DIR; /var/lib/rove
+    /// with the package; otherwise `data` in --dir]
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<PathBuf>,
+    /// Make a copy for a trial: it calls nobody, has another pin, and takes free ports of localhost
+    #[arg(long, conflicts_with = "take_bucket")]
+    rehearsal: bool,
     /// Name or address at which clients and other nodes reach this machine [default: its name]
     #[arg(long, value_name = "NAME", value_parser = host)]
     host: Option<String>,
@@ -52,24 +60,62 @@ pub(super) struct RestoreArgs {
 }
 
 pub(super) fn command(args: &RestoreArgs) -> Result<(), BackupCliError> {
-    let repository = Repository::open(&args.bucket.place(&args.url)?, Key::read(&args.key)?, CancellationToken::new())?;
-    let RestoreArgs { listen, cluster_listen, take_bucket, .. } = *args;
-    let placement = Placement { dir: args.dir.clone(), host: args.host.clone(), listen, cluster_listen, take_bucket };
-    let restored =
-        restore(&repository, args.backup, &placement, &mut show_progress()).map_err(|error| match error {
-            BackupError::Damaged { .. } | BackupError::Missing { .. } => BackupCliError::Failed(format!(
-                "{error}. Nothing was restored. `rove-server backup verify --read URL --key FILE` shows the \
+    let (patience, mut placement) = (patience(), placement(args)?);
+    let repository = Repository::open(&args.bucket.place(&args.url)?, Key::read(&args.key)?, patience.clone())?;
+    let run = |placement: &Placement| restore(&repository, args.backup, (placement, &patience), &mut show_progress());
+    let restored = match run(&placement) {
+        // The package's directory may still have the data of the old node.
+        Err(BackupError::TargetNotEmpty(path))
+            if path == Path::new(installed::DATA) && path != args.dir && named_data_dir(args)?.is_none() =>
+        {
+            placement.data_dir = installed::OWN_DATA.into();
+            say(&format!(
+                "warning: {} is not empty, so the data goes to {}",
+                path.display(),
+                args.dir.join(&placement.data_dir).display()
+            ));
+            run(&placement)
+        }
+        restored => restored,
+    };
+    let restored = restored.map_err(|error| match error {
+        BackupError::Damaged { .. } | BackupError::Missing { .. } => BackupCliError::Failed(format!(
+            "{error}. Nothing was restored. `rove-server backup verify --read URL --key FILE` shows the \
              backups that are intact; choose one with --backup"
-            )),
-            error => error.into(),
-        })?;
-    installed::move_restored_data(&args.dir);
-    installed::hand_over(&args.dir).map_err(|error| BackupCliError::Failed(error.to_string()))?;
-    say(&next_steps(&restored, &args.dir, &repository.url()));
+        )),
+        error => error.into(),
+    })?;
+    let data = [&placement.data_dir, &placement.media_dir].map(|place| args.dir.join(place));
+    installed::hand_over(&args.dir, &data).map_err(|error| BackupCliError::Failed(error.to_string()))?;
+    say(&next_steps(&restored, &args.dir, &args.bucket.words(&args.url)?));
     if !restored.config.advertise.is_empty() {
         print(&format!("rove://{}?pin={}", restored.config.advertise, restored.pin));
     }
     Ok(())
+}
+
+/// Returns the path in the variable of a key, as the node will read it.
+fn variable(args: &RestoreArgs, key: &str) -> Result<Option<PathBuf>, BackupCliError> {
+    let environment = Environment::of_process();
+    let value = environment.value(key).filter(|value| !args.rehearsal && !value.is_empty());
+    let path = value.map(|value| rove_input::path_from(&args.dir, Path::new(value))).transpose();
+    path.map_err(|error| BackupCliError::Usage(format!("the variable of {key}: {error}")))
+}
+
+fn named_data_dir(args: &RestoreArgs) -> Result<Option<PathBuf>, BackupCliError> {
+    let Some(dir) = &args.data_dir else { return variable(args, "data_dir") };
+    Ok(Some(std::path::absolute(dir).map_err(BackupError::file(dir))?.components().collect()))
+}
+
+fn placement(args: &RestoreArgs) -> Result<Placement, BackupCliError> {
+    let RestoreArgs { mut listen, mut cluster_listen, take_bucket, rehearsal, .. } = *args;
+    if rehearsal {
+        let clients = *listen.get_or_insert_with(|| free_port(Ipv4Addr::LOCALHOST.into(), 0));
+        cluster_listen.get_or_insert_with(|| free_port(clients.ip(), clients.port()));
+    }
+    let data_dir = named_data_dir(args)?.unwrap_or_else(|| installed::data_dir(&args.dir).into());
+    let (dir, media_dir) = (args.dir.clone(), variable(args, "media.dir")?.unwrap_or_default());
+    Ok(Placement { dir, data_dir, media_dir, rehearsal, host: args.host.clone(), listen, cluster_listen, take_bucket })
 }
 
 fn next_steps(restored: &Restored, dir: &Path, url: &str) -> String {
@@ -78,7 +124,16 @@ fn next_steps(restored: &Restored, dir: &Path, url: &str) -> String {
     let notes: Vec<_> = restored.notes.iter().map(|note| format!("note: {note}\n")).collect();
     let notes = notes.concat();
     let config = dir.join("rove.toml");
-    let (config, url, dir) = (word(config.display()), word(url), dir.display());
+    let (config, dir) = (word(config.display()), dir.display());
+    if restored.config.rehearsal {
+        return format!(
+            "restored backup {number} of {began} to {dir}, as a rehearsal
+{notes}
+The copy calls nobody, writes no backups, and has its own pin. Start it, and log in at the address below:
+  {start}
+It has all messages of your users: delete {dir} after the trial."
+        );
+    }
     format!(
         "restored backup {number} of {began} to {dir}
 Everything after that time is undone, also revocations, suspensions and deletions. Tell your users.
@@ -87,7 +142,7 @@ Stop the nodes of the old cluster, then start this one:
   {start}
 To add two nodes, run `rove-server join` on each new machine with a token from:
   rove-server cluster invite 2 --config {config}
-The node writes no backups yet. To continue the old ones:
+The node writes no backups yet. To continue the old ones, with their schedule:
   rove-server backup init {url} --config {config}"
     )
 }

@@ -145,6 +145,7 @@ impl Waiting {
         tracing::warn!(
             ?nodes,
             "waiting for one of these nodes, to confirm that the data directory is not an old copy. \
+             If they have moved, put their addresses into cluster.peers, and restart. \
              If they are lost, run on this machine: rove-server cluster trust --config rove.toml"
         );
     }

@@ -47,10 +47,13 @@ pub(crate) async fn watch(
         let free = space().inspect_err(|error| tracing::error!(%error, "the free space of data_dir cannot be read"));
         let free = free.ok().map(|space| space.free);
         let disk = free.map(|free| (free, reserve.load(Ordering::Relaxed)));
+        if let Some((free, reserve)) = disk {
+            nodes.node().set_disk_spare(free.saturating_sub(2 * reserve));
+        }
         let now_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        let wall_ms = nodes.node().wall_ms();
-        let others = nodes.clocks(wall_ms);
-        nodes.node().correct_time(wall_ms, &others);
+        let wall_ms = nodes.node().clock().wall_ms();
+        let (others, sure_ahead_ms) = nodes.clocks(wall_ms);
+        nodes.node().clock().look(wall_ms, &others, &sure_ahead_ms);
         let view = view(&nodes, disk, others.ahead_ms);
         let decision = duties.decide(&view, now_ms);
         show_stalled(&stalled, &view.stalled);

@@ -17,7 +17,9 @@
 //! - `leaving` limits how fast sessions are asked to reconnect to other nodes.
 //! - `opening` keeps a new cluster closed until it has raised its apply version.
 //! - `raising` raises the apply version after an upgrade of all nodes.
+//! - `addresses` remembers the nodes that have moved, and `time` the time of this one.
 
+pub(crate) mod addresses;
 mod admission;
 pub mod change;
 pub mod confirmation;
@@ -31,6 +33,7 @@ mod raising;
 pub mod report;
 mod roster;
 pub mod status;
+pub(crate) mod time;
 mod waiting;
 
 pub use drain::{DrainError, DrainPhase, DrainProgress, Drainer};

@@ -21,6 +21,7 @@ use futures::StreamExt as _;
 use futures::future::{BoxFuture, join_all};
 use futures::stream::FuturesUnordered;
 use parking_lot::{Mutex, RwLock};
+use rove_core::backup::Memory;
 use rove_core::cluster::discovery::{NodeState, rank};
 use rove_core::cluster::steady_clock::Others;
 use rove_core::partition::HandoverError;
@@ -127,7 +128,7 @@ pub enum TransferError {
 }
 
 pub type CountSessions = Arc<dyn Fn() -> usize + Send + Sync>;
-type ListProblems = Box<dyn Fn() -> Vec<String> + Send + Sync>;
+type OtherNotes = Box<dyn Fn() -> Notes + Send + Sync>;
 
 /// The nodes of the cluster.
 pub struct Nodes {
@@ -140,7 +141,7 @@ pub struct Nodes {
     /// See [`More::about_to_drain`].
     pub(super) about_to_drain: AtomicBool,
     settings: Mutex<BTreeMap<String, String>>,
-    problems: OnceLock<ListProblems>,
+    other_notes: OnceLock<OtherNotes>,
 }
 
 impl fmt::Debug for Nodes {
@@ -168,7 +169,7 @@ impl Nodes {
             reports: Mutex::default(),
             about_to_drain: AtomicBool::new(false),
             settings: Mutex::default(),
-            problems: OnceLock::new(),
+            other_notes: OnceLock::new(),
         })
     }
 
@@ -190,9 +191,9 @@ impl Nodes {
         *self.settings.lock() = notes::shared(settings);
     }
 
-    /// Sets the source of [`Notes::problems`]. Only the first call counts.
-    pub fn set_problems(&self, problems: impl Fn() -> Vec<String> + Send + Sync + 'static) {
-        let _ = self.problems.set(Box::new(problems));
+    /// Sets the source of [`Notes::problems`] and [`Notes::backups`]. Only the first call counts.
+    pub fn set_notes(&self, notes: impl Fn() -> Notes + Send + Sync + 'static) {
+        let _ = self.other_notes.set(Box::new(notes));
     }
 
     pub fn leaving(&self) -> &Arc<Leaving> {
@@ -266,7 +267,8 @@ impl Nodes {
         // The peer has read its clocks after about half of the round trip. If that took long,
         // because one of the processes was suspended, nothing follows for the clocks.
         let prompt = took < PROMPT;
-        let then = self.node.monotonic_ms().saturating_sub(u64::try_from((took / 2).as_millis()).unwrap_or(u64::MAX));
+        let then =
+            self.node.clock().monotonic_ms().saturating_sub(u64::try_from((took / 2).as_millis()).unwrap_or(u64::MAX));
         let [clock_ahead_ms, time_ahead_ms] = [report.more.clock_ms, report.more.time_ms]
             .map(|there| there.filter(|_| prompt).map(|there| difference(there, then)));
         let received = ReceivedReport { report, notes, asked, at: Instant::now(), clock_ahead_ms, time_ahead_ms };
@@ -292,17 +294,34 @@ impl Nodes {
                 let done = self.node.hand_over(partition, to).await.map_err(|error| error.to_string());
                 report::answer(&done)
             }),
+            Some(Question::News(from)) => Box::pin(async move {
+                join_all(self.cluster.iter().map(|cluster| self.ask(cluster, from))).await;
+                report::answer(&())
+            }),
             // `confirmation` answers this one, also before the replicas start.
             Some(Question::Confirm(_)) | None => Box::pin(std::future::ready(Bytes::new())),
         }
     }
 
+    /// Returns when the connected peers have the notes of this node. Takes up to 5 s.
+    pub(crate) async fn share_notes(&self) {
+        let Some(cluster) = &self.cluster else { return };
+        let news = Question::News(self.node.id()).encode();
+        join_all(cluster.peers().into_iter().map(|peer| cluster.call(peer.node, news.clone()))).await;
+    }
+
     fn own_notes(&self) -> Notes {
-        Notes {
-            not_ready: notes::why_not_ready(&self.node),
-            problems: self.problems.get().map(|problems| problems()).unwrap_or_default(),
-            settings: self.settings.lock().clone(),
+        let mut other = self.other_notes.get().map(|notes| notes()).unwrap_or_default();
+        // The node stores the news of its peers only a moment later.
+        for theirs in self.backups() {
+            other.backups.iter_mut().for_each(|own| own.merge(&theirs));
         }
+        Notes { not_ready: notes::why_not_ready(&self.node), settings: self.settings.lock().clone(), ..other }
+    }
+
+    /// Returns what the peers remember of the backups. Stale reports count too.
+    pub(crate) fn backups(&self) -> Vec<Memory> {
+        self.reports.lock().values().filter_map(|last| last.notes.backups.clone()).collect()
     }
 
     /// Returns the notes of this node, and of the nodes whose reports are not stale.
@@ -316,6 +335,7 @@ impl Nodes {
     pub fn own(&self) -> Report {
         // Before `draining`, which is set before this flag is cleared. So no report has neither.
         let about_to_drain = self.about_to_drain.load(Ordering::SeqCst);
+        let (time_ms, doubts_time) = self.node.clock().steady_ms();
         let sessions = self.sessions();
         let about = self.about();
         let load = sessions.saturating_mul(1_000) / about.full_sessions.max(1);
@@ -344,9 +364,10 @@ impl Nodes {
             boot: self.node.boot(),
             partitions: replicas.collect(),
             more: More {
-                clock_ms: Some(self.node.wall_ms()),
+                clock_ms: Some(self.node.clock().wall_ms()),
                 may_lead: !self.node.is_clock_far() && !stalled && !self.node.is_restoring(),
-                time_ms: self.node.known_ms(),
+                time_ms,
+                doubts_time,
                 about_to_drain,
             },
             run: self.node.runs().present(),
@@ -354,19 +375,21 @@ impl Nodes {
     }
 
     /// Compares the clocks of the other nodes with `wall_ms`, this node's wall clock. Stale reports
-    /// and disconnected nodes are left out.
-    pub fn clocks(&self, wall_ms: u64) -> Others {
-        let own = difference(wall_ms, self.node.monotonic_ms());
+    /// and disconnected nodes are left out. Also returns the times that their nodes are sure of.
+    pub fn clocks(&self, wall_ms: u64) -> (Others, Vec<i64>) {
+        let own = difference(wall_ms, self.node.clock().monotonic_ms());
         let peers: Vec<_> = self.cluster.iter().flat_map(Interconnect::peers).collect();
         let received = self.reports.lock();
         let connected = peers.iter().filter(|peer| peer.connected).filter_map(|peer| received.get(&peer.node));
         let lately: Vec<_> = connected.filter(|received| received.at.elapsed() <= STALE).collect();
         let ahead = |clock: Option<i64>| Some(clock?.saturating_sub(own));
-        Others {
+        let others = Others {
             nodes: peers.len() + 1,
             ahead_ms: lately.iter().filter_map(|received| ahead(received.clock_ahead_ms)).collect(),
             time_ahead_ms: lately.iter().filter_map(|received| ahead(received.time_ahead_ms)).max(),
-        }
+        };
+        let sure = lately.iter().filter(|received| !received.report.more.doubts_time);
+        (others, sure.filter_map(|received| ahead(received.time_ahead_ms)).collect())
     }
 
     /// Returns all nodes, including this one, ordered by id.

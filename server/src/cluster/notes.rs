@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rove_core::backup::Memory;
 use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +30,8 @@ const SHARED: [&str; 15] = [
     "oidc.issuer",
     "push",
 ];
+/// The beginning of a problem that the doctor takes for a fault.
+pub(crate) const FOREIGN_NODE: &str = "is dialled by a node with another authority";
 /// Limit of a value in characters. Nodes send their notes every second, and one packet should do.
 const VALUE_CHARS: usize = 200;
 
@@ -40,6 +43,9 @@ pub struct Notes {
     pub problems: Vec<String>,
     /// The values in force of the `SHARED` keys.
     pub settings: BTreeMap<String, String>,
+    /// What the node remembers of the backups. Sent after the other fields, because it is newer.
+    #[serde(skip)]
+    pub backups: Option<Memory>,
 }
 
 /// Returns why a node is not ready. `None` if it is ready, or stops.

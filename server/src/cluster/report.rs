@@ -25,12 +25,15 @@ const HAND_OVER: u8 = b'H';
 /// Asks whether the data directory of the sender is an old copy. The body is its [`Runs`], and the
 /// response a `Testimony`. Nodes answer this also before their replicas start.
 const CONFIRM: u8 = b'C';
+/// Makes the receiver ask the sender for its report now.
+const NEWS: u8 = b'N';
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Question {
     Report,
     HandOver(HandOver),
     Confirm(Runs),
+    News(NodeId),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,21 +82,27 @@ pub struct More {
     /// other fields, because it is newer.
     #[serde(skip)]
     pub time_ms: Option<u64>,
-    /// Whether the node is checking that it may drain. Sent last, with the [`Notes`].
+    /// Whether the node is checking that it may drain. Sent with the [`Notes`].
     #[serde(skip)]
     pub about_to_drain: bool,
+    /// Whether `time_ms` follows a gap. Sent last, with [`Notes::backups`].
+    #[serde(skip)]
+    pub doubts_time: bool,
 }
 
 impl Default for More {
     fn default() -> Self {
-        Self { clock_ms: None, may_lead: true, time_ms: None, about_to_drain: false }
+        Self { clock_ms: None, may_lead: true, time_ms: None, about_to_drain: false, doubts_time: false }
     }
 }
 
 impl Report {
     pub(super) fn encode(&self, notes: &Notes) -> Bytes {
         let more = framed(answer(self).into(), &self.more);
-        framed(more.into(), &(self.more.time_ms, self.run, self.more.about_to_drain, notes))
+        framed(
+            more.into(),
+            &(self.more.time_ms, self.run, self.more.about_to_drain, notes, self.more.doubts_time, &notes.backups),
+        )
     }
 
     /// Decodes a response. `None` if this program does not know its version.
@@ -102,8 +111,10 @@ impl Report {
         let (report, rest) = postcard::take_from_bytes::<Self>(body).ok()?;
         let (more, rest) = postcard::take_from_bytes::<More>(rest).unwrap_or_default();
         let ((time_ms, run), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let ((about_to_drain, notes), _) = postcard::take_from_bytes(rest).unwrap_or_default();
-        Some((Self { more: More { time_ms, about_to_drain, ..more }, run, ..report }, notes))
+        let ((about_to_drain, notes), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let ((doubts_time, backups), _) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let more = More { time_ms, about_to_drain, doubts_time, ..more };
+        Some((Self { more, run, ..report }, Notes { backups, ..notes }))
     }
 }
 
@@ -149,6 +160,7 @@ impl Question {
             Self::Report => vec![REPORT, VERSION].into(),
             Self::HandOver(body) => framed(vec![HAND_OVER, VERSION], body),
             Self::Confirm(runs) => framed(vec![CONFIRM, VERSION], runs),
+            Self::News(node) => framed(vec![NEWS, VERSION], node),
         }
     }
 
@@ -157,6 +169,7 @@ impl Question {
         match bytes {
             [REPORT, VERSION, ..] => Some(Self::Report),
             [CONFIRM, VERSION, body @ ..] => postcard::take_from_bytes(body).ok().map(|(runs, _)| Self::Confirm(runs)),
+            [NEWS, VERSION, body @ ..] => postcard::take_from_bytes(body).ok().map(|(node, _)| Self::News(node)),
             [HAND_OVER, VERSION, body @ ..] => {
                 postcard::take_from_bytes(body).ok().map(|(body, _)| Self::HandOver(body))
             }
@@ -215,6 +228,7 @@ mod tests {
                 may_lead: false,
                 time_ms: Some(1_700_000_000_001),
                 about_to_drain: true,
+                doubts_time: false,
             },
             run: Some(Run { boot: Boot { store: StoreId([1; 16]), number: 4, nonce: 5 }, seconds: 6, stopped: false }),
         }

@@ -32,6 +32,7 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use super::Nodes;
+use super::addresses::Addresses;
 use super::notes::listed;
 use super::report::Report;
 use crate::cluster::Drainer;
@@ -50,9 +51,7 @@ const DOWN_AFTER: Duration = Duration::from_secs(10);
 /// Keeps the member map.
 pub struct Roster {
     pub(super) me: NodeId,
-    /// The addresses of nodes in the configuration, and of members that have dialled this node
-    /// while it waits to be added.
-    configured: Mutex<BTreeMap<NodeId, String>>,
+    pub(super) addresses: Mutex<Addresses>,
     file: FormationFile,
     pub(super) formation: Mutex<Formation>,
     /// The invitations in the directory, and the time at which they were read.
@@ -87,9 +86,11 @@ impl Roster {
         formation: Formation,
     ) -> Arc<Self> {
         let rebuild = watch::Sender::new(formation.rebuild());
+        let mut addresses = Addresses::read(file.data_dir(), configured);
+        addresses.hear(me, file.store(), &formation.introduction().address);
         Arc::new(Self {
             me,
-            configured: Mutex::new(configured),
+            addresses: Mutex::new(addresses),
             invitations: Mutex::default(),
             file,
             formation: Mutex::new(formation),
@@ -123,18 +124,7 @@ impl Roster {
     /// formed.
     pub fn peers(&self) -> Vec<PeerAddress> {
         let formation = self.formation.lock();
-        let configured = self.configured.lock();
-        let address = |node: &NodeId| configured.get(node).cloned().unwrap_or_default();
-        match formation.map() {
-            Some(map) => map
-                .all_present()
-                .map(|(node, member)| {
-                    let address = if member.address.is_empty() { address(&node) } else { member.address.clone() };
-                    PeerAddress { node, address }
-                })
-                .collect(),
-            None => configured.keys().map(|node| PeerAddress { node: *node, address: address(node) }).collect(),
-        }
+        self.addresses.lock().peers(formation.map())
     }
 
     /// Sets the transport, which has just started.
@@ -198,9 +188,10 @@ impl Roster {
             Some(format!("to be admitted to the cluster: {why}"))
         } else if self.map().is_none() && !self.formation.lock().may_found() {
             let first = format!(
-                "to be added to its cluster, because its data directory is empty and cluster.may_found is false. \
-                 The cluster adds a node from `rove-server join` by itself. If this node has lost its data, run on \
-                 another node: rove-server cluster replace {}",
+                "to be added to its cluster, because its data directory is empty, and cluster.may_found is false or \
+                 the file rove.founded exists. The cluster adds a node from `rove-server join` by itself. If the disk \
+                 of data_dir is not mounted, mount it and restart. If this node has lost its data, run on another \
+                 node: rove-server cluster replace {}",
                 self.me
             );
             Some(std::iter::once(first).chain(errors).collect::<Vec<_>>().join("\n  "))
@@ -209,8 +200,9 @@ impl Roster {
             Some(std::iter::once(first).chain(errors).collect::<Vec<_>>().join("\n  "))
         } else if !could_confirm.is_empty() {
             Some(format!(
-                "for a confirmation that its data directory is not an old copy, from {}. If no such node can be \
-                 started, run: rove-server cluster trust --config rove.toml",
+                "for a confirmation that its data directory is not an old copy, from {}. If such a node has \
+                 moved, put its address into cluster.peers, and restart. If no such node can be started, \
+                 run: rove-server cluster trust --config rove.toml",
                 listed("node", &could_confirm)
             ))
         } else {
@@ -223,8 +215,12 @@ impl Roster {
     /// # Errors
     /// As [`Roster::hear`].
     pub fn greet(&self, from: NodeId, introduction: &[u8]) -> Result<(), NotAllowed> {
-        self.admit(from, introduction, true)?;
+        let peer = self.admit(from, introduction, true)?;
         self.formation.lock().connected(from);
+        let has_moved = self.addresses.lock().hear(from, peer.boot.store, &peer.address);
+        if has_moved {
+            self.act();
+        }
         Ok(())
     }
 
@@ -234,10 +230,10 @@ impl Roster {
     /// # Errors
     /// The peer is not admitted. Both nodes log the reason.
     pub fn hear(&self, from: NodeId, introduction: &[u8]) -> Result<(), NotAllowed> {
-        self.admit(from, introduction, false)
+        self.admit(from, introduction, false).map(drop)
     }
 
-    fn admit(&self, from: NodeId, introduction: &[u8], connects: bool) -> Result<(), NotAllowed> {
+    fn admit(&self, from: NodeId, introduction: &[u8], connects: bool) -> Result<Introduction, NotAllowed> {
         let peer: Introduction =
             postcard::from_bytes(introduction).map_err(|error| format!("invalid introduction: {error}"))?;
         let mut formation = self.formation.lock();
@@ -279,14 +275,14 @@ impl Roster {
                 return Err(NotAllowed { why: error.to_string(), removed, invited });
             }
         }
-        Ok(())
+        Ok(peer)
     }
 
     /// Dials a member that this node knows only from its connection. The member can replace this
     /// node's data directory only after it has seen the new one.
     fn dial_back(&self, node: NodeId, address: &str) {
-        if !address.is_empty() && !self.configured.lock().contains_key(&node) {
-            self.configured.lock().insert(node, address.to_owned());
+        if !address.is_empty() && !self.addresses.lock().configured.contains_key(&node) {
+            self.addresses.lock().configured.insert(node, address.to_owned());
             self.act();
         }
     }

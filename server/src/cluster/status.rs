@@ -93,9 +93,13 @@ impl MembersStatus {
                 },
             }
         });
+        let mut present = map.clone();
+        for (node, member) in &mut present.nodes {
+            member.address = roster.addresses.lock().moved(*node, member).unwrap_or(&member.address).clone();
+        }
         Self {
             version: map.version,
-            nodes: members(&formation, map),
+            nodes: members(&formation, &present),
             waiting: waiting.collect(),
             lost,
             groups: (0..)

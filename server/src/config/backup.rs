@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
+use rove_core::backup::Policy;
 use serde::{Deserialize, Serialize};
 use toml_edit::DocumentMut;
 
@@ -27,12 +28,21 @@ pub struct BackupSection {
     pub every_s: u64,
     /// Seconds after which a backup is deleted. The newest backup is never deleted.
     pub keep_s: u64,
+    /// Also keeps the last backup of this many hours that have one, however old it is.
+    pub keep_hourly: u64,
+    /// Also keeps the last backup of this many days that have one, in UTC.
+    pub keep_daily: u64,
+    /// Also keeps the last backup of this many months that have one. Deleted texts stay as long.
+    pub keep_monthly: u64,
     /// Limit of the data that a backup reads, in MB a second.
     pub mb_per_s: u64,
     /// For a bucket: a TOML file with the options that are secret.
     pub secrets_file: PathBuf,
     /// For a bucket: options of the crate `object_store`, such as `endpoint` and `region`.
     pub options: BTreeMap<String, String>,
+    /// The keys of the policy that neither the file nor the environment has. It is not a key.
+    #[serde(skip)]
+    pub unset: Vec<&'static str>,
 }
 
 impl Default for BackupSection {
@@ -44,10 +54,14 @@ impl Default for BackupSection {
             owner: String::new(),
             every_s: 3_600,
             keep_s: 7 * 86_400,
+            keep_hourly: 0,
+            keep_daily: 0,
+            keep_monthly: 0,
             // As for files: the syncs of the Raft log on the same disk stay fast.
             mb_per_s: 50,
             secrets_file: PathBuf::new(),
             options: BTreeMap::new(),
+            unset: Vec::new(),
         }
     }
 }
@@ -57,7 +71,28 @@ pub(crate) fn directory_of(url: &str) -> Option<PathBuf> {
     url.strip_prefix("file://").or((!url.contains("://")).then_some(url)).map(PathBuf::from)
 }
 
+/// Returns the keys of the policy that a configuration lacks.
+pub(super) fn unset(config: &toml::Table) -> Vec<&'static str> {
+    let keys = Policy::default().keys().map(|(key, _)| key);
+    keys.into_iter().filter(|key| config.get("backup").and_then(|table| table.get(key)).is_none()).collect()
+}
+
 impl BackupSection {
+    pub fn policy(&self) -> Policy {
+        let Self { every_s, mb_per_s, keep_s, keep_hourly, keep_daily, keep_monthly, .. } = *self;
+        Policy { every_s, mb_per_s, keep_s, keep_hourly, keep_daily, keep_monthly }
+    }
+
+    /// Takes the values of the keys that are not set from an earlier policy.
+    pub(crate) fn continue_with(&mut self, mut earlier: Policy) {
+        let mut policy = self.policy();
+        for ((key, own), (_, earlier)) in policy.keys().into_iter().zip(earlier.keys()) {
+            *own = if self.unset.contains(&key) { *earlier } else { *own };
+        }
+        let Policy { every_s, mb_per_s, keep_s, keep_hourly, keep_daily, keep_monthly } = policy;
+        *self = Self { every_s, keep_s, keep_hourly, keep_daily, keep_monthly, mb_per_s, ..self.clone() };
+    }
+
     pub fn place(&self) -> BucketSection {
         BucketSection { url: self.url.clone(), secrets_file: self.secrets_file.clone(), options: self.options.clone() }
     }
@@ -108,17 +143,24 @@ impl Config {
 pub(crate) struct BackupEdit {
     file: PathBuf,
     text: String,
-    /// The table with the paths as the file has them. The defaults if the file has no table.
+    /// The table as the node reads it, but with relative paths. The defaults if there is none.
     pub(crate) section: BackupSection,
 }
 
 impl BackupEdit {
-    pub(crate) fn read(file: &Path) -> Result<Self, Box<dyn Error>> {
+    pub(crate) fn read(file: &Path, source: &Source) -> Result<Self, Box<dyn Error>> {
         let text = super::read(file)?;
         let mut table: toml::Table = toml::from_str(&text)?;
+        source.environment.merge(&mut table)?;
+        let unset = unset(&table);
         super::spelling::clean(&mut table, file.parent().unwrap_or(Path::new("")))?;
         let section = table.remove("backup").map(toml::Value::try_into).transpose()?;
-        Ok(Self { file: file.canonicalize()?, text, section: section.unwrap_or_default() })
+        Ok(Self { file: file.canonicalize()?, text, section: BackupSection { unset, ..section.unwrap_or_default() } })
+    }
+
+    /// Returns the table that the node will use. Variables override the file.
+    pub(crate) fn in_force(&self, source: &Source) -> Result<BackupSection, Box<dyn Error>> {
+        Ok(source.parse(&self.changed()?)?.backup.ok_or("a rehearsal writes no backups")?)
     }
 
     /// Writes the table, and keeps the rest of the file. The file changes at once or not at all.
@@ -136,7 +178,9 @@ impl BackupEdit {
         }
         let table = document["backup"].as_table_like_mut().ok_or("`backup` is not a table")?;
         for (key, value) in toml::Table::try_from(&self.section)? {
-            if value.as_str() == Some("") || value.as_table().is_some_and(toml::Table::is_empty) {
+            // Release 0.1.0 refuses the keys that are off by default.
+            let is_off = value.as_integer() == Some(0) && self.section.unset.contains(&key.as_str());
+            if is_off || value.as_str() == Some("") || value.as_table().is_some_and(toml::Table::is_empty) {
                 table.remove(&key);
             } else {
                 *table.entry(&key).or_insert(toml_edit::Item::None) =

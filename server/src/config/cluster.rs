@@ -9,7 +9,7 @@ use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::{ConfigError, wrong};
-use crate::engine::KEPT_FOR_PEERS;
+use crate::engine::{KEPT_FOR_PEERS, KEPT_LOG_MIB};
 use crate::interconnect::{Files, Signer, pki, registry};
 
 /// The default port between nodes: one above the port for clients.
@@ -46,13 +46,18 @@ pub struct ClusterSection {
     /// false, it waits until an existing cluster adds it.
     #[serde(default = "yes")]
     pub may_found: bool,
-    /// Entries of each log that are kept for a node that lags, and at most 16 MiB of each. A node
-    /// that needs older entries gets a snapshot.
+    /// Entries of each log that are kept in memory for a node that lags, and at most 16 MiB of
+    /// each.
     #[serde(default = "keep_log")]
     pub keep_log: u64,
+    /// MiB of older entries, of all logs together, that stay on disk while an absent node needs
+    /// them. A node that needs more gets snapshots.
+    #[serde(default = "keep_log_mib")]
+    pub keep_log_mib: u64,
     /// The nodes that form the cluster, or that a new node dials, including this one. Each entry
     /// has `node`, the node's id, and `address`, the `host:port` at which the others reach it. The
-    /// cluster itself knows the addresses of nodes that were added later.
+    /// cluster itself knows the addresses of nodes that were added later or have moved. A node
+    /// dials both addresses if they differ.
     #[serde(default)]
     pub peers: Vec<PeerEntry>,
     /// Whether the table comes from the file of `rove-server init`. It is not a key.
@@ -83,6 +88,10 @@ fn keep_log() -> u64 {
     KEPT_FOR_PEERS
 }
 
+fn keep_log_mib() -> u64 {
+    KEPT_LOG_MIB
+}
+
 impl ClusterSection {
     /// Returns a section with the defaults of all optional keys.
     pub fn new(name: String, ca: PathBuf) -> Self {
@@ -96,6 +105,7 @@ impl ClusterSection {
             key: None,
             may_found: yes(),
             keep_log: keep_log(),
+            keep_log_mib: keep_log_mib(),
             peers: Vec::new(),
             is_prepared: false,
             data_dir: PathBuf::new(),
@@ -158,6 +168,9 @@ impl ClusterSection {
         if self.keep_log == 0 {
             let advice = "use 1 or more: every follower lags by the entries in flight";
             return Err(wrong("cluster.keep_log", &0, advice));
+        }
+        if self.keep_log_mib > 1 << 20 {
+            return Err(wrong("cluster.keep_log_mib", &self.keep_log_mib, "the unit is MiB: use at most 1048576"));
         }
         let (mut nodes, mut addresses) = (BTreeSet::new(), BTreeSet::new());
         for PeerEntry { node, address } in &self.peers {

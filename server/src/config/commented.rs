@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use super::{Accounts, Config, DEFAULT_CLUSTER_PORT, MediaSection};
-use crate::engine::KEPT_FOR_PEERS;
+use crate::engine::{KEPT_FOR_PEERS, KEPT_LOG_MIB};
 
 const ACME: &str = r#"# A certificate from Let's Encrypt or another ACME authority, for the key in tls_key and the name in
 # advertise of every node. It renews itself. See docs/operating/certificates.md.
@@ -265,9 +265,10 @@ tls_key = "key.pem"
 #   ca = "ca.pem"
 #   certificate = "node-1.pem"
 #   key = "node-1.key"
-# Log entries of each partition to keep for a node that lags. A node that needs older ones gets a
-# snapshot.
+# For a node that lags: log entries of each partition in memory, and MiB of older ones on disk. A
+# node that needs more gets snapshots.
 #   keep_log = {keep_log}
+#   keep_log_mib = {KEPT_LOG_MIB}
 # All nodes, including this one:
 #   [[cluster.peers]]
 #   node = 1

@@ -20,6 +20,15 @@ pub(crate) fn set_value(source: &Source, key: &str, value: &toml::Value) -> Resu
     Ok(replace(&file, &text).map_err(|error| format!("{} cannot be written: {error}", file.display()))?)
 }
 
+/// Changes a configuration file at once or not at all, and only if the result is valid.
+pub(crate) fn change_file(source: &Source, change: impl FnOnce(&mut DocumentMut)) -> Result<(), Box<dyn Error>> {
+    let file = source.file.as_ref().ok_or("this node has no configuration file")?.canonicalize()?;
+    let mut document: DocumentMut = super::read(&file)?.parse()?;
+    change(&mut document);
+    source.parse(&document.to_string())?;
+    Ok(replace(&file, &document.to_string())?)
+}
+
 pub(super) fn with_value(text: &str, key: &str, value: &toml::Value) -> Result<String, Box<dyn Error>> {
     let has = |text: &str, key: &str| {
         text.parse::<DocumentMut>()

@@ -100,7 +100,7 @@ impl Environment {
     }
 
     /// Returns the value of the variable of a key.
-    pub(super) fn value(&self, key: &str) -> Option<&str> {
+    pub(crate) fn value(&self, key: &str) -> Option<&str> {
         self.0.get(&variable(key)).map(String::as_str)
     }
 

@@ -13,6 +13,7 @@ mod commented;
 mod data_dir;
 mod edit;
 mod environment;
+mod founded;
 mod media;
 pub(crate) mod portable;
 pub(crate) mod prepared;
@@ -43,7 +44,7 @@ pub use backup::BackupSection;
 pub(crate) use backup::{BackupEdit, directory_of};
 pub use cluster::{ClusterSection, DEFAULT_CLUSTER_PORT, PeerEntry};
 pub use commented::commented;
-pub(crate) use edit::set_value;
+pub(crate) use edit::{change_file, set_value};
 pub use environment::{Environment, keys};
 pub use media::{BucketSection, MediaSection};
 pub(crate) use spelling::bare_authority;
@@ -180,6 +181,9 @@ pub struct Config {
     pub drain_s: u64,
     pub log_format: LogFormat,
     pub log_level: String,
+    /// Whether this is a copy from `restore --rehearsal`. The node then ignores the environment,
+    /// `[push]`, `[acme]`, `[oidc]`, `[backup]` and the buckets.
+    pub rehearsal: bool,
     pub accounts: Accounts,
     pub media: MediaSection,
     /// The certificate for clients from an ACME authority; `None` disables it.
@@ -247,6 +251,7 @@ impl Default for Config {
             drain_s: 5,
             log_format: LogFormat::Text,
             log_level: "info".to_owned(),
+            rehearsal: false,
             accounts: Accounts::default(),
             media: MediaSection::default(),
             acme: None,
@@ -305,11 +310,18 @@ impl Source {
         };
         let mut table: toml::Table = spelling::parse(text).map_err(wrong)?;
         let has_push = table.contains_key("push");
-        self.environment.merge(&mut table)?;
+        let has_backup = table.contains_key("backup");
+        // The variables may be those of the cluster that the rehearsal has copied.
+        if table.get("rehearsal") != Some(&true.into()) {
+            self.environment.merge(&mut table)?;
+        }
+        // Containers have variables such as ROVE_BACKUP_KEY_FILE before `backup init`.
+        table.retain(|key, value| key != "backup" || has_backup || value.get("url").is_some());
+        let unset = backup::unset(&table);
         let is_prepared = self.add_prepared(&mut table)?;
         spelling::clean(&mut table, self.dir()).map_err(|error| self.environment.blamed(error))?;
         if let Some(dir) = self.file.as_deref().and_then(Path::parent).filter(|_| !has_push) {
-            web_push::add_default(&mut table, dir);
+            web_push::add_default(&mut table, dir, is_prepared);
         }
         let mut config: Config = table.try_into().map_err(|error: toml::de::Error| {
             // If parsing the file alone gives the same error, use that one: it has the line.
@@ -317,6 +329,10 @@ impl Source {
             wrong((toml::from_str::<Config>(text).err().filter(same).unwrap_or(error), ""))
         })?;
         config.cluster.iter_mut().for_each(|cluster| cluster.is_prepared = is_prepared);
+        config.backup.iter_mut().for_each(|backup| backup.unset.clone_from(&unset));
+        if config.rehearsal {
+            config.cut_off();
+        }
         config.check().map_err(|error| self.environment.blamed(error))?;
         config.resolve(self.dir());
         Ok(config)
@@ -342,6 +358,12 @@ impl Config {
             media: MediaSection { bucket: bucket.clone(), old_bucket: bucket, ..MediaSection::default() },
             ..Self::default()
         }
+    }
+
+    /// Removes all settings with which a node calls others.
+    pub(crate) fn cut_off(&mut self) {
+        (self.push, self.acme, self.oidc, self.backup) = (None, None, None, None);
+        (self.media.bucket, self.media.old_bucket) = (None, None);
     }
 
     /// Makes relative paths relative to `dir`.

@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use toml::{Table, Value};
 
 use super::Config;
+use crate::engine::KEPT_LOG_MIB;
 
 /// The keys that name files, and the names of these files in the new directory.
 pub(crate) const FILES: [(&str, &str); 14] = [
@@ -41,6 +42,8 @@ pub(crate) fn pack(config: &Config) -> Result<(String, BTreeMap<String, String>)
     if let Value::Table(keys) = &mut table {
         // An earlier release refuses a key that it does not know.
         keys.retain(|key, value| key != "web_languages_dir" || value.as_str() != Some(""));
+        keys.retain(|key, _| key != "rehearsal" || config.rehearsal);
+        drop_new_defaults(keys);
     }
     let mut files = BTreeMap::new();
     for (key, name) in FILES {
@@ -54,6 +57,13 @@ pub(crate) fn pack(config: &Config) -> Result<(String, BTreeMap<String, String>)
         }
     }
     Ok((toml::to_string(&table).map_err(|error| error.to_string())?, files))
+}
+
+/// Leaves out the default of a key in `[cluster]` that release 0.1.0 would refuse.
+fn drop_new_defaults(table: &mut Table) {
+    if let Some(Value::Table(cluster)) = table.get_mut("cluster") {
+        cluster.retain(|key, value| key != "keep_log_mib" || value.as_integer() != KEPT_LOG_MIB.try_into().ok());
+    }
 }
 
 /// Returns the contents of the packed files, by their names.
@@ -74,6 +84,7 @@ pub(crate) fn text(config: &Config) -> Result<String, String> {
     }
     let mut table = Table::try_from(config).map_err(|error| error.to_string())?;
     drop_defaults(&mut table, &Table::try_from(Config::default()).map_err(|error| error.to_string())?);
+    drop_new_defaults(&mut table);
     Ok(format!("{INTRODUCTION}{}", toml::to_string(&table).map_err(|error| error.to_string())?))
 }
 

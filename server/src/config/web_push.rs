@@ -13,15 +13,16 @@ use super::environment::set;
 pub const WEB_PUSH_KEY: &str = "web-push.pem";
 
 /// Adds the settings of Web Push to those of a file without `[push]`, if `dir` has the key. `table`
-/// has the variables of the environment already, which keep their values.
-pub(super) fn add_default(table: &mut Table, dir: &Path) {
+/// has the variables of the environment already, which keep their values. `is_prepared` means that
+/// the node has the authority of its `init`, so its peers have joined it.
+pub(super) fn add_default(table: &mut Table, dir: &Path, is_prepared: bool) {
     let get = |key: &str| {
         let (first, rest) = key.split_once('.').unwrap_or((key, ""));
         rest.split_terminator('.').try_fold(table.get(first)?, |outer, name| outer.get(name))
     };
     // Fixed peers have each run `init`, so their keys differ. `join` copies the first node's key.
     let has_fixed_peers = get("cluster.peers").and_then(Value::as_array).is_some_and(|peers| peers.len() > 1);
-    if has_fixed_peers || get("push.key_file").is_some() || !dir.join(WEB_PUSH_KEY).exists() {
+    if (has_fixed_peers && !is_prepared) || get("push.key_file").is_some() || !dir.join(WEB_PUSH_KEY).exists() {
         return;
     }
     let own = || rove_push::Web::default_contact(get("advertise").and_then(Value::as_str).unwrap_or_default()).into();

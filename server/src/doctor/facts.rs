@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rove_core::cluster::time_gap::Doubt;
+
 use crate::admin::status::Status;
 use crate::config::Config;
 use crate::storage::space::Space;
@@ -30,6 +32,12 @@ pub(super) struct Facts {
     pub(super) quarantine: Option<String>,
     /// When the node has last written to its data directory. `None` if it has never run.
     pub(super) last_write: Option<u64>,
+    /// The difference between the clock and the time that the node has stored.
+    pub(super) gap: Option<Doubt>,
+    /// The file that says that the node has had data, if the data directory is empty.
+    pub(super) lost_data: Option<PathBuf>,
+    /// The backups of the cluster that have stopped, and what to do.
+    pub(super) stopped_backups: Vec<(String, String)>,
     pub(super) clients_certificate: Result<Certificate, String>,
     /// The certificates for other nodes that the operator must renew, by key.
     pub(super) cluster_certificates: Result<Vec<(&'static str, Validity)>, String>,

@@ -5,11 +5,12 @@ use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use nix::unistd::{self, AccessFlags, Gid, Uid};
+use nix::unistd::{self, AccessFlags, Uid};
 
 use super::facts::{FileFacts, FileKind, User};
 use crate::config::{Config, keys};
 use crate::storage::private::NODE_FILES;
+use crate::user::{become_owner, owner};
 
 /// The ends of the keys that name a file, and what the file is.
 const FILE_KEYS: [(&str, FileKind); 11] = [
@@ -32,31 +33,12 @@ const FILE_KEYS: [(&str, FileKind); 11] = [
 /// A stopped node is expected to run as the owner of its data directory, or else of its
 /// configuration.
 pub(super) fn become_user(running: Option<(u32, u32)>, config: &Config, file: Option<&Path>) -> User {
-    let owner = |path: &Path| fs::metadata(path).ok().map(|found| (found.uid(), found.gid()));
-    let node = running.or_else(|| owner(&config.data_dir)).or_else(|| owner(file?));
-    let account = |id| unistd::User::from_uid(id).ok().flatten();
-    if let Some((user, group)) = node.filter(|(user, _)| *user != 0 && Uid::effective().is_root()) {
-        let (user, group) = (Uid::from_raw(user), Gid::from_raw(group));
-        // Without the right to do so, the process stays root, and the report names root.
-        let _ =
-            set_groups(account(user), group).and_then(|()| unistd::setgid(group)).and_then(|()| unistd::setuid(user));
-    }
+    become_owner(running.or_else(|| owner(&config.data_dir)).or_else(|| owner(file?)));
     let id = Uid::effective();
-    User { id: id.as_raw(), name: account(id).map_or_else(|| id.to_string(), |it| it.name) }
-}
-
-/// Gives this process the supplementary groups of a user.
-#[cfg(not(target_vendor = "apple"))]
-fn set_groups(user: Option<unistd::User>, group: Gid) -> nix::Result<()> {
-    let groups = user.and_then(|it| unistd::getgrouplist(&std::ffi::CString::new(it.name).ok()?, group).ok());
-    unistd::setgroups(&groups.unwrap_or_default())
-}
-
-/// Keeps the supplementary groups. On macOS a service manages them, and nix has no call for it.
-#[cfg(target_vendor = "apple")]
-#[allow(clippy::unnecessary_wraps, reason = "the same signature on all systems")]
-fn set_groups(_: Option<unistd::User>, _: Gid) -> nix::Result<()> {
-    Ok(())
+    User {
+        id: id.as_raw(),
+        name: unistd::User::from_uid(id).ok().flatten().map_or_else(|| id.to_string(), |it| it.name),
+    }
 }
 
 /// Looks at the configuration file, the files that it names, and the data.

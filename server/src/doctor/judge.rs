@@ -3,14 +3,16 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
+use rove_core::backup::MISSED;
 use rove_core::media::kept_from_uploads;
 use rove_quic::config::UDP_BUFFER;
 
 use super::facts::{Backups, Certificate, Facts, FileFacts, FileKind, NodeState, Peer, User};
 use super::{Finding, Level};
 use crate::backup::{size, time};
+use crate::cluster::notes::FOREIGN_NODE;
 use crate::config::ClusterSection;
-use crate::output::word;
+use crate::output::{span, word};
 use crate::storage::space::Space;
 use crate::tls::Validity;
 
@@ -29,8 +31,6 @@ const SYNC_ADVICE: Duration = Duration::from_millis(10);
 const SYNC_FAULT: Duration = Duration::from_millis(250);
 /// The stores get less than a quarter of the open files, and need several hundred.
 const FILES_FAULT: u64 = 2_048;
-/// The intervals without a backup after which the alerts fire too.
-const MISSED_BACKUPS: u64 = 3;
 
 /// The findings so far, and the check that adds the next ones.
 struct Findings {
@@ -121,6 +121,10 @@ fn node(facts: &Facts, found: &mut Findings) {
     }
     if facts.metric("rove_state_damaged") == Some(1) {
         found.fault("stored data is damaged, and no other node has a copy", "check the disk, and restore a backup");
+    }
+    if let Some(mark) = &facts.lost_data {
+        let action = format!("mount its disk, or restore a backup; for a new, empty server, delete {}", mark.display());
+        found.fault("data_dir is empty, but this node has had data", action);
     }
     let id = facts.config.node_id;
     match &facts.node {
@@ -258,6 +262,21 @@ fn clock(facts: &Facts, found: &mut Findings) {
     if let Some(written) = facts.last_write.filter(|written| *written > facts.now + CLOCK_BACK_FAULT) {
         found.fault(format!("the clock is {} behind the last write to data_dir", span(written - facts.now)), SET);
     }
+    let is_running = matches!(facts.node, NodeState::Running(_));
+    let action = format!("if it is wrong, {SET}; otherwise run `rove-server cluster accept-time` while the node runs");
+    if facts.metric("rove_clock_doubted") == Some(1) {
+        found.fault("the node doubts its clock, which is far from its last known time", action);
+    } else if let Some(doubt) = facts.gap.filter(|doubt| doubt.is_long() && !is_running) {
+        let length = span(doubt.ahead_ms.unsigned_abs() / 1_000);
+        // A node that has been off for long is no fault.
+        let (level, side) = if doubt.ahead_ms > 0 { (Level::Advice, "after") } else { (Level::Fault, "before") };
+        found.add(level, format!("the clock is {length} {side} the node's last known time"), Some(action));
+    }
+    if let Some(ahead) = facts.metric("rove_log_ahead_seconds").filter(|ahead| *ahead > CLOCK_BACK_FAULT) {
+        let action =
+            format!("{SET}. If it is right, an earlier clock was wrong: restore a backup from before, or wait");
+        found.fault(format!("the log is {} ahead of the clock, and new messages get its time", span(ahead)), action);
+    }
     // Two nodes cannot tell which of their clocks is wrong.
     let is_compared = matches!(&facts.node, NodeState::Running(status)
         if status.nodes.iter().filter(|node| node.state != "unreachable").count() >= 3);
@@ -361,7 +380,8 @@ fn peers(facts: &Facts, found: &mut Findings) {
             found.fault(outage, format!("start the node, or open its UDP port for the others. {STATUS}"));
         }
         for problem in status.problems().into_iter().filter(|problem| !outages.contains(problem)) {
-            found.advice(problem, STATUS);
+            let level = if problem.contains(FOREIGN_NODE) { Level::Fault } else { Level::Advice };
+            found.add(level, problem, Some(STATUS.to_owned()));
         }
         return found.otherwise_ok(match status.member_ids().len() {
             1 => "this node is alone, and ready".to_owned(),
@@ -374,7 +394,8 @@ fn peers(facts: &Facts, found: &mut Findings) {
             Ok(false) => {
                 // Before the first start, the other nodes may not run yet.
                 let level = if facts.last_write.is_some() { Level::Fault } else { Level::Advice };
-                let action = "start that node, open its UDP port in the firewall, or correct its address";
+                let action =
+                    "start that node, open its UDP port in the firewall, or correct its address in cluster.peers";
                 found.add(level, format!("node {node} does not answer at {address}"), Some(action.to_owned()));
             }
             Err(error) => {
@@ -390,6 +411,13 @@ fn peers(facts: &Facts, found: &mut Findings) {
 
 fn backup(facts: &Facts, found: &mut Findings) {
     const RUN: &str = "run `rove-server backup run`; if it fails, it prints the reason";
+    // The writer itself knows more, from the repository.
+    if facts.backups.is_none() && !facts.stopped_backups.is_empty() {
+        return facts.stopped_backups.iter().for_each(|(what, action)| found.fault(what, action));
+    }
+    if facts.config.rehearsal {
+        return found.add(Level::Skipped, "a rehearsal writes no backups", None);
+    }
     let Some(section) = &facts.config.backup else {
         let action = "run `rove-server backup init URL`, unless another node writes them";
         return found.advice("this node writes no backups", action);
@@ -410,7 +438,7 @@ fn backup(facts: &Facts, found: &mut Findings) {
                 Some(_) => format!("the newest backup is {} old", span(age)),
                 None => format!("there is no backup, {} after `backup init`", span(age)),
             };
-            if age > MISSED_BACKUPS * section.every_s {
+            if age > MISSED * section.every_s {
                 found.fault(format!("{what}; backup.every_s is {}", section.every_s), RUN);
             } else if newest.is_none() {
                 found.advice(what, RUN);
@@ -423,13 +451,6 @@ fn backup(facts: &Facts, found: &mut Findings) {
 
 fn date(seconds: u64) -> String {
     time(seconds.saturating_mul(1_000))
-}
-
-/// Formats seconds in the largest unit of which they have at least two.
-fn span(seconds: u64) -> String {
-    let units = [(DAY, "days"), (3_600, "hours"), (60, "minutes")];
-    let (unit, name) = units.into_iter().find(|(unit, _)| seconds >= 2 * unit).unwrap_or((1, "s"));
-    format!("{} {name}", seconds / unit)
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant, SystemTime};
 use http::Method;
 use nix::sys::resource::{Resource, getrlimit};
 use nix::sys::statfs::statfs;
+use rove_core::cluster::time_gap::TimeGap;
 use rove_quic::config::UDP_BUFFER;
 use rustls::server::ParsedCertificate;
 use rustls_pki_types::ServerName;
@@ -24,11 +25,12 @@ use super::{files, peers};
 use crate::address::reachable;
 use crate::admin::SOCKET;
 use crate::admin::client::{AdminError, ask, ask_for_bytes};
-use crate::backup::{BackupError, Owner, Repository};
+use crate::backup::{BackupError, Claimant, Patience, Remembered, Repository, now_ms};
 use crate::config::{BackupSection, Config, Source, read_token};
 use crate::http::Languages;
 use crate::media::connect_to_bucket;
 use crate::output::say;
+use crate::storage::notes::{has_data, last_time};
 use crate::storage::quarantine::Quarantine;
 use crate::storage::space::space_of;
 use crate::tls::{Identity, Validity};
@@ -59,7 +61,7 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
     let (data, media) = (files::nearest(&config.data_dir), files::nearest(&config.media.directory(&config.data_dir)));
     let space = |dir: &Path| space_of(dir).map_err(|error| format!("{}: {error}", dir.display()));
     let probed = data.clone();
-    let backups = config.own_backup().ok().cloned();
+    let (backups, data_dir) = (config.own_backup().ok().cloned(), config.data_dir.clone());
     Ok(Ok(Facts {
         file: source.file.clone(),
         has_file_nearby: std::path::Path::new("rove.toml").exists(),
@@ -69,6 +71,14 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
         files: files::all(&config, file),
         quarantine: Quarantine::of(&config.data_dir).reason().ok().flatten(),
         last_write: last_write(&config.data_dir),
+        gap: TimeGap::new(last_time(&config.data_dir), now_ms()).doubt(0),
+        lost_data: source.founded().filter(|_| !has_data(&config.data_dir)),
+        // A stopped node does not hear of the backups of the others.
+        stopped_backups: if is_joined || peers.is_empty() {
+            Remembered::read(&config.data_dir).stopped(now_ms())
+        } else {
+            Vec::new()
+        },
         clients_certificate: clients_certificate(&config),
         cluster_certificates: cluster_certificates(&config),
         sync: unless_hanging("the disk", move || sync_time(&probed)),
@@ -77,7 +87,8 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
         media_space: space(&media),
         own_max_files: getrlimit(Resource::RLIMIT_NOFILE).map_or(u64::MAX, |(_, highest)| highest),
         udp_buffer: udp_buffer().map_err(|error| error.to_string()),
-        backups: backups.map(|section| unless_hanging("the place of the backups", move || list_backups(&section))),
+        backups: backups
+            .map(|section| unless_hanging("the place of the backups", move || list_backups(&section, &data_dir))),
         now: SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_secs()),
         config,
         node,
@@ -234,8 +245,10 @@ fn udp_buffer() -> io::Result<usize> {
     Ok(socket.recv_buffer_size()?.min(socket.send_buffer_size()?) / factor)
 }
 
-fn list_backups(section: &BackupSection) -> Result<Backups, BackupError> {
-    let repository = Repository::of(section, CancellationToken::new())?;
-    let since = repository.check_owner(&Owner::of(section))? / 1_000;
-    Ok(Backups { since, newest: repository.backups()?.pop().map(|newest| newest.time_ms / 1_000) })
+fn list_backups(section: &BackupSection, data_dir: &Path) -> Result<Backups, BackupError> {
+    let repository = Repository::of(section, Patience::short(CancellationToken::new()))?;
+    let check = || Claimant::new(section, data_dir, &Remembered::read(data_dir)).check(&repository);
+    // The node may begin a backup between the two reads of a check.
+    let since = check().or_else(|_| check())? / 1_000;
+    Ok(Backups { since, newest: repository.listed()?.last().map(|newest| newest.time_ms / 1_000) })
 }

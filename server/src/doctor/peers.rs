@@ -4,17 +4,18 @@
 //! section 6). This needs no certificate, and the peer does not take it for a connection of this
 //! node.
 
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use futures::future::join_all;
-use rove_core::cluster::membership::Standing;
+use rove_protocol::ids::NodeId;
 use tokio::net::{UdpSocket, lookup_host};
 use tokio::time::timeout;
 
 use super::facts::Peer;
+use crate::cluster::addresses::Addresses;
 use crate::config::Config;
+use crate::interconnect::PeerAddress;
 use crate::storage::formation::FormationFile;
 
 /// The time for the look-up of a name. Resolvers try a second server after 5 s.
@@ -31,30 +32,27 @@ const PACKET: usize = 1_200;
 
 /// Returns the addresses of the other nodes. The data directory knows the members better than the
 /// configuration, which may list removed nodes and lack joined ones.
-fn addresses(config: &Config) -> BTreeMap<u64, String> {
-    let Some(cluster) = &config.cluster else { return BTreeMap::new() };
-    let mut all: BTreeMap<_, _> = cluster.peers.iter().map(|peer| (peer.node, peer.address.clone())).collect();
+fn addresses(config: &Config) -> Vec<PeerAddress> {
+    let Some(cluster) = &config.cluster else { return Vec::new() };
+    let configured = cluster.peers.iter().map(|peer| (NodeId(peer.node), peer.address.clone())).collect();
     // `open` writes only if the file is missing.
     let formation = FormationFile::exists(&config.data_dir).then(|| FormationFile::open(&config.data_dir).ok());
-    for (node, member) in formation.flatten().and_then(|(_, record)| record.map).into_iter().flat_map(|map| map.nodes) {
-        if member.standing == Standing::Removed {
-            all.remove(&node.0);
-        } else if !member.address.is_empty() {
-            all.insert(node.0, member.address);
-        }
-    }
-    all.remove(&config.node_id);
+    let map = formation.flatten().and_then(|(_, record)| record.map);
+    let mut all = Addresses::read(&config.data_dir, configured).peers(map.as_ref());
+    all.retain(|peer| peer.node != config.node() && !peer.address.is_empty());
     all
 }
 
 pub(super) async fn probe(config: &Config) -> Vec<Peer> {
-    let probe = async |(node, address): (u64, String)| {
-        let answers = match timeout(LOOK_UP_WITHIN, lookup_host(address.as_str())).await {
-            Ok(Ok(found)) => Ok(join_all(found.map(answers)).await.contains(&Some(()))),
-            Ok(Err(error)) => Err(error.to_string()),
-            Err(_) => Err("the name server does not answer".to_owned()),
-        };
-        Peer { node, address, answers }
+    let at = async |address: &String| match timeout(LOOK_UP_WITHIN, lookup_host(address.as_str())).await {
+        Ok(Ok(found)) => Ok(join_all(found.map(answers)).await.contains(&Some(()))),
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(_) => Err("the name server does not answer".to_owned()),
+    };
+    let probe = async |peer: PeerAddress| {
+        let best = join_all(peer.all().map(&at)).await.into_iter().max_by_key(|answers| answers.clone().ok());
+        let address = peer.all().cloned().collect::<Vec<_>>().join(" or ");
+        Peer { node: peer.node.0, address, answers: best.unwrap_or(Ok(false)) }
     };
     join_all(addresses(config).into_iter().map(probe)).await
 }

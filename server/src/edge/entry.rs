@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use rove_core::directory::{AccountState, DeviceRow, Digest, DirectoryError, DirectoryRead};
 use rove_protocol::error::Violation;
 use rove_protocol::ids::AccountId;
-use rove_protocol::message::{Hello, Restore};
+use rove_protocol::message::{DeviceTimes, Hello, Restore};
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::transport::{ReadError, TransportError};
 use subtle::ConstantTimeEq as _;
@@ -19,10 +19,28 @@ use crate::engine::CallError;
 #[derive(Clone, Copy)]
 pub(super) struct Authenticated {
     pub(super) account: AccountId,
+    pub(super) is_bot: bool,
     /// The last restore of the cluster, for `Welcome`.
     pub(super) restore: Option<Restore>,
     /// The value of [`crate::engine::Node::revocations`] before the device was looked up.
     revocations: u64,
+}
+
+fn last_restore(directory: &dyn DirectoryRead) -> Result<Option<Restore>, DirectoryError> {
+    Ok(directory.restore()?.map(|row| Restore::new(row.restored_ms, row.backup_ms)))
+}
+
+/// Refuses a device that knows a later restore than this cluster (ROVE-6.2-12). The device may be
+/// unknown here, and `Unauthenticated` would make it give up.
+pub(super) async fn check_restore(edge: &Shared, times: DeviceTimes) -> Result<(), Failed> {
+    if times.restored_ms > 0
+        && let Ok(Ok(restore)) = edge.node.read_directory(last_restore).await
+        && times.outdates(restore, edge.node.now_ms())
+    {
+        edge.node.stats().devices_refused_outdated.inc();
+        return Err(Failed::Code(ErrorCode::Unavailable, "the device knows a later restore of the cluster"));
+    }
+    Ok(())
 }
 
 /// Checks the device's secret. Returns the account, or the code to close the connection with. An
@@ -32,9 +50,8 @@ pub(super) async fn authenticate(edge: &Shared, hello: &Hello) -> Result<Authent
     let revocations = edge.node.revocations();
     let read = move |directory: &dyn DirectoryRead| -> Result<_, DirectoryError> {
         let Some(row) = directory.device(device)? else { return Ok(None) };
-        let state = directory.account(row.account)?.map(|account| account.state);
-        let restore = directory.restore()?.map(|row| Restore::new(row.restored_ms, row.backup_ms));
-        Ok(Some((row, state, restore)))
+        let state = directory.account(row.account)?.map(|account| (account.state, account.is_bot()));
+        Ok(Some((row, state, last_restore(directory)?)))
     };
     let unknown = |found: &Result<Option<_>, DirectoryError>| matches!(found, Ok(None));
     let found = edge.node.read_directory_linearizable(unknown, read).await.map_err(CallError::code)?;
@@ -46,8 +63,10 @@ pub(super) async fn authenticate(edge: &Shared, hello: &Hello) -> Result<Authent
     let expected = found.as_ref().map_or(Digest([0; 32]), |(row, ..)| row.secret);
     let matches = bool::from(presented.0.ct_eq(&expected.0));
     match found {
-        Some((DeviceRow { revoked_ms: None, account, .. }, Some(AccountState::Active), restore)) if matches => {
-            Ok(Authenticated { account, restore, revocations })
+        Some((DeviceRow { revoked_ms: None, account, .. }, Some((AccountState::Active, is_bot)), restore))
+            if matches =>
+        {
+            Ok(Authenticated { account, is_bot, restore, revocations })
         }
         Some((DeviceRow { revoked_ms: None, .. }, None, _)) if matches => Err(ErrorCode::Internal),
         Some(_) if matches => Err(ErrorCode::Revoked),

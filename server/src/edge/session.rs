@@ -24,7 +24,7 @@ use rove_protocol::error::Violation;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
-use rove_protocol::message::{ControlUp, GoAway, Hello, Limits, Message as _, Response, Suspend, Welcome};
+use rove_protocol::message::{ControlUp, DeviceTimes, GoAway, Hello, Limits, Message as _, Response, Suspend, Welcome};
 use rove_protocol::registry::{ClientState, ErrorCode, MINOR, StreamType};
 use rove_protocol::session::server::{Admission, Control, Streams};
 use rove_protocol::transport::{self, Connection as _, ReadError, TransportError};
@@ -35,7 +35,7 @@ use tracing::debug;
 
 use super::datagrams::Datagrams;
 use super::early::{Begun, Confirm, Confirmed, Passage, confirmation};
-use super::entry::{Entry, Failed, authenticate, control_stream_error, enter, entered, timed_out};
+use super::entry::{Entry, Failed, authenticate, check_restore, control_stream_error, enter, entered, timed_out};
 use super::frames::{Duplex, Incoming, Outgoing};
 use super::hub::{Link, Subscriber};
 use super::stall::Writes;
@@ -181,8 +181,9 @@ async fn greet(
     if let Admission::Stop(code) = streams.accept(stream_type)? {
         return Err(Failed::Code(code, "the first stream is not the control stream"));
     }
-    let hello = hello(incoming, &mut control).await?;
+    let (hello, times) = hello(incoming, &mut control).await?;
     incoming.set_passage(confirmed.passage());
+    check_restore(edge, times).await?;
     let authenticated = match authenticate(edge, &hello).await {
         Ok(authenticated) => authenticated,
         Err(code) => {
@@ -192,6 +193,10 @@ async fn greet(
     };
     let id = edge.hub.next_session();
     let account = authenticated.account;
+    // A bot often has the clock of this machine.
+    if times.clock_ms > 0 && !authenticated.is_bot {
+        edge.node.clock().hear_device(account, times.clock_ms);
+    }
     let subscriber = Arc::new(Subscriber::new(id, account, hello.device, Box::new(closer.clone())));
     debug!(session = %id, %account, device = %hello.device, early, client = hello.client, "session");
     let (state, minor) = (hello.state, hello.minor);
@@ -232,12 +237,13 @@ async fn greet(
     Ok(Greeted { session: Arc::new(session), entry, confirm, control, incoming, outgoing, state })
 }
 
-async fn hello(incoming: &mut Incoming, control: &mut Control) -> Result<Hello, Failed> {
+async fn hello(incoming: &mut Incoming, control: &mut Control) -> Result<(Hello, DeviceTimes), Failed> {
     loop {
         let Some(frame) = incoming.next().await? else { return Err(ended()) };
+        let body = frame.body.clone();
         let Some(frame) = ControlUp::decode(frame).map_err(Violation::from)? else { continue };
         match control.on_frame(frame)? {
-            ControlUp::Hello(hello) => return Ok(hello),
+            ControlUp::Hello(hello) => return Ok((hello, DeviceTimes::of_hello(body).unwrap_or_default())),
             // The protocol machine rejects all other frames here.
             ControlUp::Request(_) | ControlUp::Suspend(_) => {
                 return Err(Failed::Code(ErrorCode::Internal, "unexpected frame"));
@@ -257,7 +263,7 @@ fn welcome(edge: &Shared, subscriber: &Subscriber, minor: u16, limits: &Limits) 
         account: subscriber.account,
         node: edge.node.id(),
         minor: minor.min(MINOR),
-        server_time_ms: edge.hub.now_ms(),
+        server_time_ms: edge.node.now_ms(),
         heartbeat_ms: u32::try_from(edge.hub.heartbeat().as_millis()).unwrap_or(u32::MAX),
         limits: limits.clone(),
         alternatives: edge.alternatives(),

@@ -19,6 +19,10 @@ pub const MAX_PARTITIONS: u16 = 256;
 /// for a minute catches up from the log. The bytes of these entries are limited too.
 pub const KEPT_FOR_PEERS: u64 = 6_000;
 
+/// The default of [`NodeConfig::keep_log_bytes`], in MiB: 8 million short posts, which a million
+/// accounts write in ten hours.
+pub const KEPT_LOG_MIB: u64 = 4_096;
+
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
     /// Contains `raft/` (the log), `raft-synced` (how far the log is synced), `state/` (RocksDB),
@@ -47,9 +51,12 @@ pub struct NodeConfig {
     pub flush_every: Duration,
     /// Bytes of log above the durable state that start a flush earlier.
     pub flush_log_bytes: u64,
-    /// Log entries kept for lagging peers after the state has them durably. A peer that needs older
-    /// ones is sent a snapshot.
+    /// Log entries kept in memory for lagging peers, after the state has them durably.
     pub keep_for_peers: u64,
+    /// Bytes of older entries that stay on disk while a peer needs them.
+    pub keep_log_bytes: u64,
+    /// Whether the node accepts any time that its clock shows at the start.
+    pub trusts_clock: bool,
     /// The time after which a deleted text is in no file.
     pub erase_within: EraseWithin,
     /// How long a graceful stop waits for accepted commands.
@@ -82,6 +89,8 @@ impl NodeConfig {
             // The log above the durable state is also held in memory.
             flush_log_bytes: 64 * 1024 * 1024,
             keep_for_peers: KEPT_FOR_PEERS,
+            keep_log_bytes: KEPT_LOG_MIB << 20,
+            trusts_clock: false,
             erase_within: EraseWithin::default(),
             // Long enough to finish any queue on a working disk, and short enough for the time-out
             // of a service manager.

@@ -151,6 +151,7 @@ impl Driver {
             self.core.handle(Event::Members(map), self.now());
         }
         self.core.handle(Event::DiskLow(self.shared.stats.disk_low.get() != 0), self.now());
+        self.core.handle(Event::DiskSpare(self.shared.disk_spare.load(Ordering::Relaxed)), self.now());
         self.core.handle(Event::Tick, self.now());
         self.shared.stats.replica_ticks.inc();
         self.show_status();
@@ -329,6 +330,7 @@ impl Driver {
         self.shared.members.set_groups(self.core.groups().map(|(_, group)| group).collect());
         let stats = &self.shared.stats;
         stats.proposals_queued.set(self.shared.admissions.iter().map(Admission::queued).sum::<usize>() as u64);
+        stats.log_kept_bytes.set(self.core.statuses().map(|(_, status)| status.replica.kept_bytes).sum());
         stats.tickets.set(self.shared.tickets.waiting() as u64);
         stats.gates_done.inner().store(self.core.gates_delivered(), Ordering::Relaxed);
     }

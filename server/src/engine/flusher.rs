@@ -38,6 +38,10 @@ impl Flusher {
         let mut measure_at = Instant::now();
         loop {
             if Instant::now() >= measure_at {
+                // A node that takes no messages has no flush, which would free the space.
+                if self.shared.stats.disk_low.get() != 0 {
+                    self.log.purge()?;
+                }
                 self.measure_stores();
                 measure_at = Instant::now() + MEASURE_EVERY;
             }

@@ -10,7 +10,6 @@ use rove_core::apply_version::ApplyVersions;
 use rove_core::cluster::formation::StoreId;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::cluster::placement::{DIRECTORY, ShardMap};
-use rove_core::cluster::steady_clock::Others;
 use rove_core::command::{ConversationCommand, ConversationOutcome, Envelope};
 use rove_core::directory::{DirectoryCommand, DirectoryOutcome, DirectoryRead};
 use rove_core::inbox::SharedRows;
@@ -87,6 +86,8 @@ pub(super) struct Shared {
     pub(super) open: watch::Sender<bool>,
     /// See [`Node::revocations`].
     pub(super) revocations: AtomicU64,
+    /// See [`Event::DiskSpare`].
+    pub(super) disk_spare: AtomicU64,
     pub(super) retention: Retention,
     /// Set when a purge has erased messages. The scrubber clears it.
     pub(super) purged: AtomicBool,
@@ -329,6 +330,11 @@ impl Node {
         self.stats().disk_low.get() != 0
     }
 
+    /// See [`Event::DiskSpare`].
+    pub(crate) fn set_disk_spare(&self, bytes: u64) {
+        self.0.shared.disk_spare.store(bytes, Ordering::Relaxed);
+    }
+
     /// Returns whether this node's clock differs too much from the clocks of the other nodes. The
     /// node must not lead then.
     pub fn is_clock_far(&self) -> bool {
@@ -350,26 +356,8 @@ impl Node {
         self.0.shared.clock.now_ms()
     }
 
-    /// Returns [`Node::now_ms`], or `None` if the node has just started and does not know the time
-    /// yet.
-    pub fn known_ms(&self) -> Option<u64> {
-        self.0.shared.clock.known_ms()
-    }
-
-    /// Returns the milliseconds since the start, by a clock that nobody can set.
-    pub fn monotonic_ms(&self) -> u64 {
-        self.0.shared.clock.monotonic_ms()
-    }
-
-    /// Returns the system's wall clock, which may jump.
-    pub fn wall_ms(&self) -> u64 {
-        self.0.shared.clock.wall_ms()
-    }
-
-    /// Corrects the time of the node. See
-    /// [`SteadyClock::look`](rove_core::cluster::steady_clock::SteadyClock::look).
-    pub fn correct_time(&self, wall_ms: u64, others: &Others) {
-        self.0.shared.clock.look(wall_ms, others);
+    pub fn clock(&self) -> &Clock {
+        &self.0.shared.clock
     }
 
     /// Returns the partitions whose leader cannot be reached from this node. Their commands are

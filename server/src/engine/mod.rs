@@ -70,7 +70,8 @@ mod tests;
 mod tickets;
 mod watermark_writer;
 
-pub use config::{DEFAULT_PARTITIONS, EraseWithin, KEPT_FOR_PEERS, MAX_PARTITIONS, NodeConfig};
+pub use clock::Clock;
+pub use config::{DEFAULT_PARTITIONS, EraseWithin, KEPT_FOR_PEERS, KEPT_LOG_MIB, MAX_PARTITIONS, NodeConfig};
 pub use error::{CallError, FatalError, ProposeError, StartError};
 pub use handle::{Node, NodeRunner};
 pub use handover::MoveError;

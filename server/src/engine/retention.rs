@@ -29,7 +29,8 @@ impl Node {
     /// Returns the command with the limit, or `None` if no limit applies to it.
     pub(super) fn limited(&self, command: &ConversationCommand) -> Option<ConversationCommand> {
         let Retention { keep_s, has_warned } = &self.0.shared.retention;
-        let limited = command.limited(keep_s.load(Ordering::Relaxed))?;
+        let keep_s = Some(keep_s.load(Ordering::Relaxed)).filter(|keep_s| *keep_s > 0)?;
+        let limited = command.limited(keep_s + self.clock().margin_ms() / 1_000)?;
         if self.apply_version() >= WITH_RETENTION {
             return Some(limited);
         }

@@ -50,6 +50,7 @@ use super::tickets::TicketTable;
 use super::{log_reader, log_writer, raft_logger, read_pool, scrubber, watermark_writer};
 use crate::storage::damaged::{Damage, Store, StoreFiles};
 use crate::storage::directory::{DirectoryFiles, DirectoryReader};
+use crate::storage::notes::{last_time, time_file};
 use crate::storage::quarantine::Quarantine;
 use crate::storage::raft_log::{Identity, RaftLog};
 use crate::storage::runs::RunRecord;
@@ -164,6 +165,10 @@ fn open(config: NodeConfig) -> Result<Opened, StartError> {
     check(&config)?;
     let lock = lock(&config.data_dir)?;
     trusted(&config.data_dir)?;
+    // A start changes the times of the files, which are all that an earlier release has left.
+    if let (None, Some(last)) = (time_file(&config.data_dir).read(), last_time(&config.data_dir)) {
+        time_file(&config.data_dir).write(&last).map_err(|source| StartError::data_dir(&config.data_dir, source))?;
+    }
     let log = RaftLog::open(&config.data_dir.join("raft"))?;
     // This write also syncs the log. So everything found in the log is on disk from here on.
     let identity = identify(&log, &config)?;
@@ -356,9 +361,10 @@ fn shared(
         apply_version: watch::Sender::new(apply_version),
         open: watch::Sender::new(true),
         revocations: AtomicU64::new(0),
+        disk_spare: AtomicU64::new(u64::MAX),
         retention: Retention::default(),
         purged: AtomicBool::new(false),
-        clock: Clock::from_environment(map.all_present().count())?,
+        clock: Clock::start(config, map.all_present().count())?,
         runs: Arc::clone(runs),
         quarantine: Quarantine::of(&config.data_dir),
         stores,
@@ -454,6 +460,7 @@ fn core(
         flush_every: config.flush_every,
         flush_log_bytes: config.flush_log_bytes,
         keep_log_for: config.erase_within.keep_log_for(),
+        keep_log_bytes: config.keep_log_bytes,
         stop_within: config.drain,
     };
     let tune = |replica: &mut ReplicaConfig| replica.keep_for_peers = config.keep_for_peers;

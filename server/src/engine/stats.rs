@@ -29,6 +29,10 @@ metrics! {
         state_damaged: Gauge,
         /// 1 while this node leads no partition because its clock is too far off.
         clock_far: Gauge,
+        /// Time by which the newest entry of a partition is ahead of the node, after a wrong clock.
+        log_ahead_seconds: Gauge,
+        /// 1 while the node doubts its clock after a long gap, and erases nothing by it.
+        clock_doubted: Gauge,
         /// Time by which this node's clock is ahead of the median of all nodes; 0 if unknown.
         clock_ahead_milliseconds: SignedGauge,
         /// Difference between this node's clock and the median of all nodes, ahead or behind.
@@ -41,6 +45,10 @@ metrics! {
         backup_last_success: Gauge,
         /// Time between two backups; 0 if this node writes none.
         backup_interval_seconds: Gauge,
+        /// 1 if the cluster has had backups, and they have stopped or are overdue.
+        backup_stopped: Gauge,
+        /// Connections of devices that know a later restore than this cluster has.
+        devices_refused_outdated: Counter,
         /// Attempts in a row that have failed to get the certificate for clients by ACME.
         acme_failures: Gauge,
         /// Start of the validity of the certificate for clients, in seconds of the Unix epoch.
@@ -62,6 +70,8 @@ metrics! {
         log_entries_applied: Counter,
         /// Log entries applied to the directory.
         directory_entries_applied: Counter,
+        /// Size of the log entries that wait on disk for a node that is absent or lags.
+        log_kept_bytes: Gauge,
         /// Writes to the Raft log.
         log_writes: Counter,
         /// Writes to the Raft log that were synced to disk.

@@ -130,7 +130,7 @@ impl Api {
 
     /// Returns when an account that is deleted now is to be erased.
     pub(crate) fn erase_at_ms(&self) -> u64 {
-        self.node().now_ms() + self.0.config.read().erase_after_days * DAY_MS
+        self.node().now_ms() + self.node().clock().margin_ms() + self.0.config.read().erase_after_days * DAY_MS
     }
 
     pub(super) fn sign_ups(&self) -> SignUps {

@@ -1,6 +1,8 @@
 //! Accepts connections on the cluster port and gives them to the tasks of the peers.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use quinn::Incoming;
 use rove_protocol::ids::NodeId;
@@ -11,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::Shared;
 use super::hello::{self, GreetError};
 use super::io::LinkError;
-use super::refusal::{FailureSource, Refusal};
+use super::refusal::{FailureSource, Refusal, has_other_authority};
 use super::{joining, registry};
 
 pub(super) async fn listen(shared: Arc<Shared>, endpoint: quinn::Endpoint, stop: CancellationToken) {
@@ -46,7 +48,8 @@ fn admit(shared: &Arc<Shared>, incoming: Incoming, greetings: &mut JoinSet<()>) 
 }
 
 async fn greet(shared: Arc<Shared>, incoming: Incoming) {
-    let source = FailureSource::Address(incoming.remote_address().ip().to_canonical());
+    let remote = SocketAddr::new(incoming.remote_address().ip().to_canonical(), incoming.remote_address().port());
+    let source = FailureSource::Address(remote.ip());
     let connected = async {
         // Uses the present certificate, which may have changed since the start.
         let connecting = incoming.accept_with(shared.trust.configs().server)?;
@@ -54,7 +57,12 @@ async fn greet(shared: Arc<Shared>, incoming: Incoming) {
     };
     let connection = match connected.await {
         Ok(connection) => connection,
-        Err(error) => return shared.failures.log(source, &(&LinkError::from(error)).into()),
+        Err(error) => {
+            if has_other_authority(&error) {
+                *shared.foreign.lock() = Some((remote, Instant::now()));
+            }
+            return shared.failures.log(source, &(&LinkError::from(error)).into());
+        }
     };
     let candidate = match hello::answer(&shared, connection).await {
         Ok(candidate) => candidate,

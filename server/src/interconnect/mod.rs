@@ -85,6 +85,18 @@ pub struct PeerAddress {
     pub node: NodeId,
     /// `host:port` of the node's cluster port. The name is resolved at every dial.
     pub address: String,
+    /// Addresses to try if the first one does not answer at once.
+    pub others: Vec<String>,
+}
+
+impl PeerAddress {
+    pub fn new(node: NodeId, address: String) -> Self {
+        Self { node, address, others: Vec::new() }
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.address).chain(&self.others)
+    }
 }
 
 /// The reason why a connection to a peer is not allowed. Both nodes log it.
@@ -279,6 +291,8 @@ struct Shared {
     stop: CancellationToken,
     formation: watch::Sender<Bytes>,
     failures: FailureLog,
+    /// The last machine that has dialled this node with another authority, and when.
+    foreign: parking_lot::Mutex<Option<(SocketAddr, std::time::Instant)>>,
 }
 
 /// The open cluster port.
@@ -304,8 +318,8 @@ impl Shared {
         self.peers.read().get(&node).cloned()
     }
 
-    fn begin(self: &Arc<Self>, node: NodeId, address: String) -> Arc<Peer> {
-        let (peer, candidates) = Peer::new(node, address, self.stop.child_token());
+    fn begin(self: &Arc<Self>, at: PeerAddress) -> Arc<Peer> {
+        let (peer, candidates) = Peer::new(at, self.stop.child_token());
         let peer = Arc::new(peer);
         self.tasks.spawn_on(PeerTask::new(self.clone(), peer.clone(), candidates).run(), &self.runtime);
         peer
@@ -372,6 +386,7 @@ impl Interconnect {
             stop: stop.clone(),
             formation: watch::Sender::new(config.formation),
             failures: FailureLog::default(),
+            foreign: parking_lot::Mutex::default(),
         });
         let cluster = Self(shared);
         if let Some(socket) = config.socket {
@@ -399,6 +414,11 @@ impl Interconnect {
 
     pub fn is_open(&self) -> bool {
         self.0.port.get().is_some()
+    }
+
+    /// Returns a node with another authority that has dialled this one within the given time.
+    pub fn foreign_node(&self, within: Duration) -> Option<SocketAddr> {
+        self.0.foreign.lock().filter(|(_, at)| at.elapsed() <= within).map(|(address, _)| address)
     }
 
     pub fn has_peers(&self) -> bool {
@@ -430,17 +450,17 @@ impl Interconnect {
     /// [`PeerSink::link_allowed`] rejects.
     pub fn set_peers(&self, peers: Vec<PeerAddress>) {
         let shared = &self.0;
-        let wanted: BTreeMap<NodeId, String> =
-            peers.into_iter().map(|peer| (peer.node, peer.address)).filter(|(node, _)| *node != self.node()).collect();
+        let wanted: BTreeMap<NodeId, PeerAddress> =
+            peers.into_iter().map(|peer| (peer.node, peer)).filter(|(node, _)| *node != self.node()).collect();
         let mut kept = shared.peers.write();
         // A stopping transport starts no task.
         if shared.stop.is_cancelled() {
             return;
         }
         let before: Vec<_> = kept.values().cloned().collect();
-        kept.retain(|node, peer| wanted.get(node) == Some(&peer.address));
+        kept.retain(|node, peer| wanted.get(node) == Some(&peer.at));
         for (node, address) in &wanted {
-            kept.entry(*node).or_insert_with(|| shared.begin(*node, address.clone()));
+            kept.entry(*node).or_insert_with(|| shared.begin(address.clone()));
         }
         // `link_allowed` is called without the lock.
         drop(kept);
@@ -448,7 +468,7 @@ impl Interconnect {
             if let Some(reason) = peer.link().and_then(|link| shared.sink.link_allowed(&link.hello).err()) {
                 peer.cut_off(reason);
             }
-            if wanted.get(&peer.node) != Some(&peer.address) {
+            if wanted.get(&peer.node) != Some(&peer.at) {
                 peer.gone.cancel();
             }
         }

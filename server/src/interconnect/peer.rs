@@ -24,16 +24,18 @@ use super::link::{Link, Running};
 use super::queue::{Class, Counters};
 use super::refusal::{Failure, FailureSource, Refusal};
 use super::registry::{self, CloseCode};
-use super::{NotAllowed, PeerStatus, Shared};
+use super::{NotAllowed, PeerAddress, PeerStatus, Shared};
 
 /// Limit of incoming connections from one peer that are not examined yet. A peer dials at most
 /// twice.
 pub(super) const CANDIDATES: usize = 2;
+/// The wait before the next address of a peer is dialled too, as in RFC 8305.
+const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
 pub(super) struct Peer {
     pub(super) node: NodeId,
-    pub(super) address: String,
+    pub(super) at: PeerAddress,
     pub(super) candidates: mpsc::Sender<Candidate>,
     counters: [Arc<Counters>; Class::ALL.len()],
     link: Mutex<Option<Arc<Link>>>,
@@ -47,11 +49,11 @@ pub(super) struct Peer {
 }
 
 impl Peer {
-    pub(super) fn new(node: NodeId, address: String, gone: CancellationToken) -> (Self, mpsc::Receiver<Candidate>) {
+    pub(super) fn new(at: PeerAddress, gone: CancellationToken) -> (Self, mpsc::Receiver<Candidate>) {
         let (candidates, waiting) = mpsc::channel(CANDIDATES);
         let peer = Self {
-            node,
-            address,
+            node: at.node,
+            at,
             candidates,
             counters: Default::default(),
             link: Mutex::default(),
@@ -120,7 +122,7 @@ impl Peer {
         let link = link.as_ref();
         PeerStatus {
             node: self.node,
-            address: self.address.clone(),
+            address: self.at.address.clone(),
             connected: link.is_some(),
             remote: link.map(|link| link.connection.remote_address()),
             since: link.map(|link| link.since.1),
@@ -172,10 +174,10 @@ impl Dial {
         let done = Box::pin(async move {
             tokio::time::sleep(wait).await;
             begun.store(true, Ordering::Relaxed);
-            let connecting = connect(&shared, &peer);
+            let connecting = connect_to_any(&shared, &peer.at);
             let connection = match tokio::time::timeout(registry::CONNECT_TIMEOUT, connecting).await {
                 Err(_) | Ok(Err(LinkError::Lost(ConnectionError::TimedOut))) => {
-                    return Err(LinkError::NoAnswer(peer.address.clone()).into());
+                    return Err(LinkError::NoAnswer(peer.at.all().cloned().collect::<Vec<_>>().join(" or ")).into());
                 }
                 Ok(connected) => connected?,
             };
@@ -185,19 +187,27 @@ impl Dial {
     }
 }
 
-async fn connect(shared: &Shared, peer: &Peer) -> Result<quinn::Connection, LinkError> {
+async fn connect_to_any(shared: &Shared, peer: &PeerAddress) -> Result<quinn::Connection, LinkError> {
+    let mut attempts = Vec::new();
+    for (address, turn) in peer.all().zip(0..) {
+        attempts.push(Box::pin(async move {
+            tokio::time::sleep(NEXT_ADDRESS_AFTER * turn).await;
+            connect(shared, peer.node, address).await
+        }));
+    }
+    futures::future::select_ok(attempts).await.map(|(connection, _)| connection)
+}
+
+async fn connect(shared: &Shared, node: NodeId, host: &str) -> Result<quinn::Connection, LinkError> {
     let failed = |what: String| LinkError::Unreachable(what);
     let port = shared.port.get().ok_or_else(|| failed("the cluster port is closed".to_owned()))?;
-    let found = tokio::net::lookup_host(&peer.address).await;
-    let found = found.map_err(|error| failed(format!("{}: {error}; check cluster.peers", peer.address)))?;
+    let found = tokio::net::lookup_host(host).await;
+    let found = found.map_err(|error| failed(format!("{host}: {error}; check cluster.peers")))?;
     let address = found.into_iter().find(|address| port.dual_stack || address.is_ipv4() == port.local.is_ipv4());
     let address = address.ok_or_else(|| {
-        failed(format!(
-            "{} has no address of the IP version that cluster.listen uses; check cluster.peers",
-            peer.address
-        ))
+        failed(format!("{host} has no address of the IP version that cluster.listen uses; check cluster.peers"))
     })?;
-    let name = super::pki::node_name(&shared.config.name, peer.node);
+    let name = super::pki::node_name(&shared.config.name, node);
     let client = shared.trust.configs().client;
     let connecting = port.endpoint.connect_with(client, address, &name);
     Ok(connecting.map_err(|error| failed(error.to_string()))?.await?)

@@ -28,7 +28,7 @@ const CA_DAYS: u32 = 3_650;
 pub const NODE_DAYS: u32 = 730;
 /// Certificates are valid from one hour before their creation, because the clocks of other nodes
 /// may be slow.
-const CLOCKS: Duration = Duration::from_secs(3_600);
+pub(super) const CLOCKS: Duration = Duration::from_secs(3_600);
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
 
 #[derive(Debug, thiserror::Error)]

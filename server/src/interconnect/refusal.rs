@@ -104,6 +104,13 @@ impl From<&LinkError> for Failure {
     }
 }
 
+/// Returns whether the other end does not know the authority of this node's certificate: the TLS
+/// alerts 48 and 51.
+pub(super) fn has_other_authority(error: &ConnectionError) -> bool {
+    let alerts = [48, 51].map(TransportErrorCode::crypto);
+    matches!(error, ConnectionError::ConnectionClosed(close) if alerts.contains(&close.error_code))
+}
+
 impl From<&ConnectionError> for Failure {
     fn from(error: &ConnectionError) -> Self {
         let quiet = |kind, text: String| Self { kind, text, alarming: false };

@@ -122,8 +122,9 @@ impl Signer {
         if is_new {
             write_atomically(key_path, key.serialize_pem().as_bytes()).map_err(wrong("cluster.key", key_path))?;
         }
-        let now = SystemTime::now();
-        let signed = pki::sign(&self.cluster, ca_key, self.node, &key, now..now + DAY * NODE_DAYS).map_err(&failed)?;
+        // The beginning depends on no clock. One that is ahead now would lock the node out later.
+        let valid = SystemTime::UNIX_EPOCH + pki::CLOCKS..SystemTime::now() + DAY * NODE_DAYS;
+        let signed = pki::sign(&self.cluster, ca_key, self.node, &key, valid).map_err(&failed)?;
         write_atomically(path, signed.as_bytes()).map_err(wrong("cluster.certificate", path))?;
         tracing::info!(certificate = %path.display(), days = NODE_DAYS, "the node has signed its own certificate");
         Ok(())

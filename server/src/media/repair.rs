@@ -207,7 +207,10 @@ impl Media {
         *self.0.settled.lock() = (failed == 0).then_some(voters);
         let is_swept = self.sweep().await?;
         self.sweep_copies().await?;
-        let keep = self.config().keep_unposted();
+        // The age of a file follows from the wall clock, which may be ahead.
+        let clock = self.0.node.clock();
+        let ahead = std::time::Duration::from_millis(clock.wall_ms().saturating_sub(clock.earliest_ms()));
+        let keep = self.config().keep_unposted() + ahead;
         self.on_disk(move |disk| disk.expire_uploads(keep)).await?;
         Ok(match files.len() {
             0 if is_swept => Left::Nothing,

@@ -64,6 +64,14 @@ impl StoredFiles {
         bucket.has(conversation, file).await.map_err(|error| format!("the bucket of the files: {error}"))
     }
 
+    /// Returns whether the disk has the whole file, with the right hash.
+    pub(crate) fn is_on_disk(&self, scope: Scope, file: FileRef) -> bool {
+        let Ok(Some(on_disk)) = self.disk.open(scope, file.sha256) else { return false };
+        let mut hasher = Hasher::default();
+        while hasher.read_from(&on_disk).is_ok_and(|has_more| has_more) {}
+        hasher.finish() == file.sha256 && on_disk.sync_all().is_ok()
+    }
+
     /// Creates a posted file. It has its name at once, so no node may use the directory before
     /// [`NewFile::finish`].
     pub(crate) fn create(&self, scope: Scope, file: FileRef) -> io::Result<NewFile> {

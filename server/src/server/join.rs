@@ -14,6 +14,7 @@ use super::RunError;
 use super::peers::{self, Members, Transport};
 use crate::address::{authority, reachable};
 use crate::admin;
+use crate::backup::Remembered;
 use crate::cluster::{Nodes, Roster, confirmation};
 use crate::config::{ClusterSection, Config, ConfigError, Source};
 use crate::edge::{Hub, HubConfig, Refusals};
@@ -23,6 +24,7 @@ use crate::invitations::Inviter;
 use crate::media::Changes;
 use crate::push::News;
 use crate::storage::formation::FormationFile;
+use crate::storage::notes::has_data;
 use crate::storage::private::make_private;
 use crate::storage::quarantine::Quarantine;
 use crate::storage::space::space_of;
@@ -58,14 +60,23 @@ pub(super) struct JoinedCluster {
 /// its nodes are connected. Meanwhile, `admin` tells the operator what the node waits for.
 pub(super) async fn join(
     config: &Config,
+    source: &Source,
     refusals: Arc<Refusals>,
     admin: &mut admin::Starting,
 ) -> Result<Joined, RunError> {
+    let (is_empty, mark) = (!has_data(&config.data_dir), source.founded());
+    let founds_alone = config.cluster.as_ref().is_none_or(|section| section.may_found && section.peers.len() < 2);
+    if let Some(mark) = mark.clone().filter(|_| is_empty && founds_alone) {
+        return Err(RunError::DataGone { data_dir: config.data_dir.clone(), mark });
+    }
     // Only this user may read the data. An existing directory keeps its mode, which is the
     // operator's choice.
     let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&config.data_dir);
     made.map_err(|source| StartError::data_dir(&config.data_dir, source))?;
     check_space(config)?;
+    if is_empty {
+        Remembered::read(&config.data_dir).save().map_err(|source| StartError::data_dir(&config.data_dir, source))?;
+    }
     match make_private(&config.data_dir) {
         Ok(0) => {}
         Ok(closed) => {
@@ -95,20 +106,24 @@ pub(super) async fn join(
         cache_bytes: crate::storage::memory::cache_bytes(config.cache_mib),
         erase_within: config.erase_within(),
         applies: config.release.applies,
+        trusts_clock: config.development,
         ..NodeConfig::new(&config.data_dir, config.node())
     };
     let Some(section) = &config.cluster else {
         check_alone(config)?;
         let (node, runner) = Node::start(node_config, sinks)?;
+        source.mark_founded();
         return Ok(Joined { hub, news, changes, node, runner, cluster: None });
     };
-    let (node, runner, cluster) = join_cluster(config, section, node_config, sinks, &hub, admin).await?;
+    let (node, runner, cluster) =
+        join_cluster(config, (section, mark.is_some()), node_config, sinks, &hub, admin).await?;
+    source.mark_founded();
     Ok(Joined { hub, news, changes, node, runner, cluster: Some(cluster) })
 }
 
 async fn join_cluster(
     config: &Config,
-    section: &ClusterSection,
+    (section, has_had_data): (&ClusterSection, bool),
     node_config: NodeConfig,
     sinks: Sinks,
     hub: &Arc<Hub>,
@@ -116,7 +131,8 @@ async fn join_cluster(
 ) -> Result<(Node, NodeRunner, JoinedCluster), RunError> {
     let (me, configured) = (config.node(), configured(config, section));
     let members = configured.keys().copied().collect();
-    let mut opened = Opened::open(NodeConfig { members, keep_for_peers: section.keep_log, ..node_config })?;
+    let (keep_for_peers, keep_log_bytes) = (section.keep_log, section.keep_log_mib << 20);
+    let mut opened = Opened::open(NodeConfig { members, keep_for_peers, keep_log_bytes, ..node_config })?;
     if section.is_alone() {
         check_alone(config)?;
         opened = opened.alone()?;
@@ -133,7 +149,8 @@ async fn join_cluster(
     let address = configured.get(&me).cloned().unwrap_or_default();
     let identity = Identity { node: me, boot, address, partitions: config.partitions, applies: config.release.applies };
     let had_map = record.map.is_some();
-    let mut formation = if section.may_found {
+    // A node that has run alone has data, but no map. Several founders mean an empty directory.
+    let mut formation = if section.may_found && !(has_had_data && nodes.len() > 1) {
         Formation::new(identity, nodes, record)
     } else {
         Formation::joining(identity, nodes, record)

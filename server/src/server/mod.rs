@@ -12,6 +12,7 @@
 mod join;
 mod listen;
 pub(crate) mod logging;
+mod notes;
 mod notify;
 mod open_files;
 mod peers;
@@ -39,7 +40,7 @@ use crate::admin::{self, Admin, AdminServer, Remote};
 use crate::backup::Backups;
 use crate::cluster::{About, Nodes, Waiting};
 use crate::cluster::{Drainer, carry_out_duties, leads_nothing};
-use crate::cluster::{Roster, opening, raise};
+use crate::cluster::{Roster, opening, raise, time};
 use crate::config::NotificationLimits;
 use crate::config::{AdminSection, Config, Source};
 use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
@@ -61,6 +62,7 @@ pub(crate) use listen::Announce;
 use join::{Joined, join};
 use listen::{Listening, bind};
 use logging::LogLevel;
+use notes::notes;
 use reload::{Changeable, ReadConfig, Reloader};
 
 /// How long the announcement waits for the log. A node that still replays it after that time
@@ -96,6 +98,11 @@ pub(crate) enum RunError {
     Interconnect(#[from] InterconnectError),
     #[error("this node is not admitted to the cluster: {0}")]
     NotAdmitted(FormationError),
+    #[error(
+        "data_dir {data_dir} is empty, but this node has had data. Check that its disk is mounted, and the \
+         setting. If the data is lost, restore a backup. To begin a new, empty server, delete {mark}"
+    )]
+    DataGone { data_dir: PathBuf, mark: PathBuf },
     #[error("the node must stop: {0}; {advice}", advice = .0.advice())]
     Fatal(#[from] FatalError),
     /// The node can continue, but only with a new process.
@@ -149,6 +156,9 @@ pub(crate) struct Start {
 pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
     tracing::info!(node = config.node_id, version = config.release.version, data_dir = %config.data_dir.display(), "starting");
     open_files::raise(config.notification_streams);
+    if config.rehearsal {
+        tracing::info!("this is a rehearsal: the node calls nobody, and ignores the settings of the environment");
+    }
     let served = Served::new(Identity::load(&config.tls_cert, &config.tls_key)?);
     if config.development {
         served.shorten_for_browsers();
@@ -179,7 +189,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
         let https = Https::start(tcp, api, proxies, tcp_tls, shutdown.clone())?;
         let mut interface = admin::Starting::new(config.data_dir.clone(), remote, waiting.clone());
         let joined = tokio::select! {
-            joined = join(config, https.refusals.clone(), &mut interface) => joined?,
+            joined = join(config, &start.source, https.refusals.clone(), &mut interface) => joined?,
             never = notify::while_joining(&waiting) => match never {},
             // Nothing is started that needs a drain.
             () = signals.next() => return Ok(()),
@@ -388,9 +398,7 @@ impl Running {
         let nodes = Nodes::new(node.clone(), about, hub.stats().counts_sessions(), Arc::default(), transport.clone());
         nodes.set_settings(&crate::config::keys(config));
         let backups = Backups::new(node.clone(), media.clone(), config);
-        let (files, copies, orders) = (media.clone(), backups.clone(), acme.clone());
-        let ordering = move || orders.iter().filter_map(|acme| acme.problem()).collect();
-        nodes.set_problems(move || [files.problems(), copies.problems(), ordering()].concat());
+        nodes.set_notes(notes(node.clone(), media.clone(), backups.clone(), acme.clone(), transport.clone()));
         let (push, pushing) = push
             .zip(config.push.as_ref())
             .map(|((gateways, news), config)| {
@@ -426,7 +434,8 @@ impl Running {
         let raising = raise(node.clone(), roster.clone(), shutdown.clone());
         let raising = futures::future::join(raising, opening::open(node.clone(), roster.clone(), shutdown.clone()));
         let erasing = erasure::watch(node.clone(), config.erase_within(), shutdown.clone());
-        let backing_up = backups.clone().watch(shutdown.clone());
+        let erasing = futures::future::join(erasing, time::watch(node.clone(), shutdown.clone()));
+        let backing_up = backups.clone().watch(nodes.clone(), shutdown.clone());
         let repairing = media.clone().watch(shutdown.clone());
         let members =
             roster.clone().map(|roster| roster.watch(nodes.clone(), media.clone(), drainer.clone(), shutdown.clone()));
@@ -444,7 +453,7 @@ impl Running {
         });
         let changeable = Changeable {
             served,
-            acme,
+            acme: acme.clone(),
             cluster: transport,
             api: api.clone(),
             edge: edge.limits(),
@@ -470,6 +479,7 @@ impl Running {
             push,
             media,
             backups,
+            acme,
             reload: reloader,
             api,
         };

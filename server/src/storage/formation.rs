@@ -71,6 +71,10 @@ impl FormationFile {
         }
     }
 
+    pub fn data_dir(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new(""))
+    }
+
     pub fn store(&self) -> StoreId {
         self.store
     }

@@ -7,6 +7,7 @@ pub mod directory;
 pub mod formation;
 mod installed;
 pub mod memory;
+pub(crate) mod notes;
 pub mod private;
 pub mod quarantine;
 pub mod raft_log;

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use protobuf::Message as _;
 use raft_engine::internals::LogQueue;
 use raft_engine::{Command, Config, Engine, LogBatch, MessageExt, ReadableSize, RecoveryMode};
-use rove_core::raft::{ConfState, HardState, LogEntry, Persist, Recovered, Truncated, Truncation};
+use rove_core::raft::{ConfState, HardState, Kept, LogEntry, Persist, Recovered, Truncated, Truncation};
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use crate::panics::panic_text;
@@ -47,6 +47,8 @@ const HARD_STATE: &[u8] = b"hard-state";
 const CONF_STATE: &[u8] = b"conf-state";
 const CONF_INDEX: &[u8] = b"conf-index";
 const TRUNCATED: &[u8] = b"truncated";
+/// The last deleted entry. Those between it and `TRUNCATED` wait for other replicas.
+const DELETED: &[u8] = b"deleted";
 /// The start of the log after a snapshot. It is separate from `TRUNCATED`, because a truncation of
 /// the old log may be written later and must not undo it. The higher of the two is valid.
 const RESET: &[u8] = b"reset";
@@ -152,6 +154,8 @@ impl LogWrite {
     pub fn truncate(&mut self, partition: PartitionId, truncation: Truncation) -> Result<(), RaftLogError> {
         let region = region(partition);
         self.begins(region, TRUNCATED, truncation.begins)?;
+        let deleted = truncation.delete_to.to_be_bytes().to_vec();
+        self.batch.put(region, DELETED.to_vec(), deleted).map_err(|error| write_error(&error))?;
         self.batch.add_command(region, Command::Compact { index: truncation.delete_to });
         self.sync = true;
         Ok(())
@@ -290,7 +294,20 @@ impl RaftLog {
                     .map_err(|cause| error("entries", cause.to_string()))?;
             }
         }
-        Ok(Recovered { hard_state, conf_state, conf_index, truncated, entries, applied, installed: None })
+        let kept = self.kept(region, reset, truncated);
+        Ok(Recovered { hard_state, conf_state, conf_index, truncated, kept, entries, applied, installed: None })
+    }
+
+    /// Describes the entries up to `truncated` that wait for other replicas. If they cannot be
+    /// read, these replicas get a snapshot.
+    fn kept(&self, region: u64, reset: Truncated, truncated: Truncated) -> Option<Kept> {
+        let deleted = u64::from_be_bytes(field(&self.engine.get(region, DELETED)?, 0)?);
+        Kept::survey(deleted.max(reset.index), truncated, |index| {
+            if index == reset.index {
+                return Some(LogEntry { index, term: reset.term, ..LogEntry::default() });
+            }
+            self.engine.get_entry::<Entries>(region, index).ok()?
+        })
     }
 
     /// Returns some of these entries: the first one, and as many others as fit into `max_bytes`.

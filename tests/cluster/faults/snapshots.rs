@@ -33,7 +33,10 @@ const LEADERLESS: &str = "no leader of the partition can be reached";
 /// Makes the nodes keep short logs and flush often, so that a node needs a snapshot after a few
 /// seconds.
 pub(super) fn keep_little(nodes: &mut Nodes) -> Result<(), String> {
-    nodes.configure(&[("\n# flush_s = 30\n", "\nflush_s = 1\n"), ("\n[cluster]\n", "\n[cluster]\nkeep_log = 20\n")])
+    nodes.configure(&[
+        ("\n# flush_s = 30\n", "\nflush_s = 1\n"),
+        ("\n[cluster]\n", "\n[cluster]\nkeep_log = 20\nkeep_log_mib = 0\n"),
+    ])
 }
 
 /// Kills a node that leads few partitions, and waits. Returns the node and the length of its log

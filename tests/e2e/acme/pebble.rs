@@ -5,17 +5,19 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 
-use quinn::rustls::pki_types::CertificateDer;
 use quinn::rustls::pki_types::pem::PemObject as _;
-use quinn::rustls::{ClientConfig, RootCertStore};
+use quinn::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use quinn::rustls::{ClientConfig, RootCertStore, ServerConfig};
 use rove_tests::daemons::{Daemon, find};
+use rove_tests::http1;
 use rove_tests::ports::reserve;
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
 use tokio_rustls::client::TlsStream;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 /// The ports, counted from the first one.
 const DIRECTORY: u16 = 0;
@@ -80,6 +82,41 @@ impl Pebble {
         let own = std::fs::read_to_string(self.ca_file()).unwrap();
         let stream = connect(self.at(MANAGEMENT), &self.first.ip().to_string(), &own).await.unwrap();
         self.root = request(stream, "GET /roots/0", "").await;
+    }
+
+    /// Serves Pebble's directory with renewal information (RFC 9773), which Pebble 2.4 lacks.
+    /// Returns the URL. `is_revoked` gets the id of each certificate that a node asks about.
+    pub(super) async fn with_renewal_information(
+        &self,
+        tasks: &mut JoinSet<()>,
+        is_revoked: impl Fn(&str) -> bool + Send + 'static,
+    ) -> String {
+        let (own, listener) =
+            (std::fs::read_to_string(self.ca_file()).unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let url = format!("https://{}", listener.local_addr().unwrap());
+        let at = |path| format!("https://{}/{path}", self.at(DIRECTORY));
+        let directory = json!({
+            "newNonce": at("nonce-plz"), "newAccount": at("sign-me-up"), "newOrder": at("order-plz"),
+            "renewalInfo": format!("{url}/info"),
+        });
+        let chain = vec![CertificateDer::from_pem_slice(own.as_bytes()).unwrap()];
+        let key = PrivateKeyDer::from_pem_file(self.dir.path().join("key.pem")).unwrap();
+        let config = ServerConfig::builder_with_provider(rove_quic::provider()).with_safe_default_protocol_versions();
+        let tls =
+            TlsAcceptor::from(Arc::new(config.unwrap().with_no_client_auth().with_single_cert(chain, key).unwrap()));
+        tasks.spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let Ok(mut stream) = tls.accept(stream).await else { continue };
+                let Some(request) = http1::read(&mut stream).await else { continue };
+                let body = request.target.strip_prefix("/info/").map_or(directory.to_string(), |id| {
+                    let day = |day| format!("{}-01-0{day}T00:00:00Z", if is_revoked(id) { 2_001 } else { 2_099 });
+                    json!({ "suggestedWindow": { "start": day(1), "end": day(2) } }).to_string()
+                });
+                _ = stream.write_all(&[http1::head(200, body.len(), "retry-after: 1"), body.into()].concat()).await;
+                _ = stream.shutdown().await;
+            }
+        });
+        url
     }
 
     pub(super) fn stop(&mut self) {

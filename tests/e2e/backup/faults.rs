@@ -66,6 +66,9 @@ async fn a_restore_that_is_killed_at_any_step_can_be_repeated() {
             break;
         }
         assert!(!new.join("rove.toml").exists(), "no node can start from half a restore");
+        world.restore("new", &[], &[]).succeeded();
+        world.history.check(&serve(&new), &world.alice).await;
+        fs::remove_dir_all(&new).unwrap();
     }
     assert!(tree(&world.backups) == before);
     world.history.check(&serve(&new), &world.alice).await;
@@ -74,7 +77,9 @@ async fn a_restore_that_is_killed_at_any_step_can_be_repeated() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flipped_bit_or_a_missing_object_is_named_and_repaired() {
     let mut world = BackedUp::start().await;
-    let intact = tree(&world.backups);
+    let mut intact = tree(&world.backups);
+    // No restore needs the catalog.
+    intact.remove(&world.backups.join("catalog")).unwrap();
     assert!(intact.len() > 6, "{:?}", intact.keys());
     for (path, content) in &intact {
         let name = path.file_name().unwrap().to_str().unwrap();
@@ -84,8 +89,7 @@ async fn a_flipped_bit_or_a_missing_object_is_named_and_repaired() {
         at(&world.home, &["backup", "verify", "--read"]).failed_with(&[name, "is damaged"]);
         world.restore("deep/new", &[], &[]).failed_with(&[name, "is damaged"]);
         fs::remove_file(path).unwrap();
-        let is_manifest = path.parent().unwrap() == world.backups.join("backups");
-        let words = if is_manifest { ["no backup"; 2] } else { [name, "is missing"] };
+        let words = [name, "is missing"];
         at(&world.home, &["backup", "verify"]).failed_with(&words);
         world.restore("deep/new", &[], &[]).failed_with(&words);
         assert!(!world.dir.path().join("deep").exists(), "{name}");
@@ -145,12 +149,54 @@ async fn a_full_disk_is_named_and_changes_nothing() {
 
     at(&world.home, &["backup", "init", "../small"]).succeeded();
     at(&world.home, &["backup", "run"]).succeeded();
-    let before = tree(&small);
+    // Each attempt writes its turn to the header.
+    let contents = || ["backups", "objects"].map(|name| tree(&small.join(name)));
+    let before = contents();
     History::write(&world.server, &world.alice, 2, 2 << 20).await;
     at(&world.home, &["backup", "run"]).failed_with(&["the disk is full"]);
-    assert!(tree(&small) == before);
+    assert!(contents() == before);
     let warnings = at(&world.home, &["cluster", "status", "--json"]).json()["warnings"].to_string();
     assert!(warnings.contains("the last backup has failed"), "{warnings}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn expired_backups_leave_a_disk_without_a_free_byte() {
+    let world = BackedUp::start().await;
+    let (home, small) = (&world.home, world.dir.path().join("small"));
+    let Some(_mounted) = Mounted::at(&small, "size=1m") else {
+        return skipped("expired_backups_leave_a_disk_without_a_free_byte", "it may not mount a file system");
+    };
+    at(home, &["backup", "init", "../small"]).succeeded();
+    let doomed = History::write(&world.server, &world.alice, 2, 300_000).await;
+    at(home, &["backup", "run"]).succeeded();
+    world.alice.connect(&world.server).await.delete(doomed.group, doomed.files[0].0).await;
+    at(home, &["backup", "run"]).succeeded();
+    fs::write(small.join("filler"), vec![0; 1 << 20]).unwrap_err();
+    world.set("keep_s", 1);
+    at(home, &["reload"]).succeeded();
+    until("a backup in the freed space", async || at(home, &["backup", "run"]).code == Some(0)).await;
+    at(home, &["backup", "verify", "--read"]).succeeded();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn root_backs_up_a_stopped_node_as_its_user() {
+    use std::os::unix::fs::MetadataExt as _;
+
+    let mut world = BackedUp::start().await;
+    world.server.kill();
+    if !std::process::Command::new("chown")
+        .args(["-R", "65534"])
+        .arg(world.dir.path())
+        .output()
+        .unwrap()
+        .status
+        .success()
+    {
+        return skipped("root_backs_up_a_stopped_node_as_its_user", "it needs root");
+    }
+    at(&world.home, &["backup", "run", "--alone"]).succeeded();
+    at(&world.home, &["backup", "init", "../other"]).succeeded();
+    assert_eq!(tree(world.dir.path()).keys().find(|path| path.metadata().unwrap().uid() != 65_534), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -14,7 +14,7 @@ use rove_tests::people::logged_in;
 use rove_tests::raw::{Credentials, Raw};
 use serde_json::{Value, json};
 
-use super::world::{BackedUp, History, at, run, serve};
+use super::world::{BackedUp, History, at, intact, run, serve};
 use crate::files::File;
 use crate::push::people::Person;
 
@@ -71,6 +71,15 @@ async fn restore(fixture: &Path) {
             .await;
     }
     History::write(&server, &alice, 3, 10).await;
+
+    // The repository goes on, and loses no backup although it does not know its policy.
+    copy(&fixture.join("backups"), &dir.path().join("backups"));
+    at(dir.path(), &["cluster", "accept-time"]).succeeded();
+    at(dir.path(), &["backup", "init", "backups"]).succeeded();
+    for _ in 0..2 {
+        assert_eq!(at(dir.path(), &["backup", "run", "--json"]).json()["prune_error"], Value::Null);
+    }
+    assert_eq!(intact(dir.path()), json!([1, 2, 3, 4, 5]));
 }
 
 #[tokio::test(flavor = "multi_thread")]

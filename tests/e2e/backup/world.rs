@@ -17,32 +17,32 @@ use crate::push::people::Person;
 
 /// The result of `rove-server`. The code is `None` after a kill.
 #[derive(Debug)]
-pub(super) struct Ran {
-    pub(super) code: Option<i32>,
-    pub(super) out: String,
-    pub(super) error: String,
+pub(crate) struct Ran {
+    pub(crate) code: Option<i32>,
+    pub(crate) out: String,
+    pub(crate) error: String,
 }
 
 impl Ran {
     #[track_caller]
-    pub(super) fn succeeded(self) -> Self {
+    pub(crate) fn succeeded(self) -> Self {
         assert_eq!(self.code, Some(0), "{self:?}");
         self
     }
 
     #[track_caller]
-    pub(super) fn json(self) -> Value {
+    pub(crate) fn json(self) -> Value {
         serde_json::from_str(&self.succeeded().out).unwrap()
     }
 
     #[track_caller]
-    pub(super) fn failed_with(self, words: &[&str]) {
+    pub(crate) fn failed_with(self, words: &[&str]) {
         assert!(self.code == Some(1) && words.iter().all(|word| self.error.contains(word)), "{words:?}: {self:?}");
     }
 }
 
 /// Runs `rove-server` in `dir`.
-pub(super) fn run_with(dir: &Path, arguments: &[&str], variables: &[(&str, &str)]) -> Ran {
+pub(crate) fn run_with(dir: &Path, arguments: &[&str], variables: &[(&str, &str)]) -> Ran {
     let mut command = Command::new(binary("rove-server"));
     command.current_dir(dir).args(arguments).envs(variables.iter().copied());
     let output = block_in_place(|| command.output()).unwrap();
@@ -50,22 +50,52 @@ pub(super) fn run_with(dir: &Path, arguments: &[&str], variables: &[(&str, &str)
     Ran { code: output.status.code(), out: text(&output.stdout), error: text(&output.stderr) }
 }
 
-pub(super) fn run(dir: &Path, arguments: &[&str]) -> Ran {
+pub(crate) fn run(dir: &Path, arguments: &[&str]) -> Ran {
     run_with(dir, arguments, &[])
 }
 
 /// Runs a command for the node whose configuration is in `home`.
-pub(super) fn at(home: &Path, arguments: &[&str]) -> Ran {
+pub(crate) fn at(home: &Path, arguments: &[&str]) -> Ran {
     run(home, &[arguments, &["--config", "rove.toml"]].concat())
 }
 
+/// Runs the command that a page of the manual shows with these words. `changes` replace its paths.
+pub(crate) fn from_manual(dir: &Path, page: &str, words: &str, changes: &[(&str, &str)]) -> Ran {
+    let page = std::fs::read_to_string(rove_tests::folder().join(format!("../docs/operating/{page}.md"))).unwrap();
+    let line = page.lines().find_map(|line| line.strip_prefix("rove-server ").filter(|line| line.contains(words)));
+    let line = line.expect(words).split(" #").next().unwrap();
+    let line = changes.iter().fold(line.to_owned(), |line, (from, to)| line.replace(from, to));
+    run(dir, &line.split_whitespace().collect::<Vec<_>>())
+}
+
+/// Waits until `cluster status --check` fails with these words.
+pub(crate) async fn warns(home: &Path, words: &str) {
+    rove_tests::until(words, async || {
+        let ran = at(home, &["cluster", "status", "--check"]);
+        ran.code == Some(1) && ran.out.contains(words)
+    })
+    .await;
+}
+
+pub(crate) async fn is_healthy(home: &Path) {
+    rove_tests::until("a status without warnings", async || {
+        at(home, &["cluster", "status", "--check"]).code == Some(0)
+    })
+    .await;
+}
+
+/// Returns the numbers of the backups, which must all be whole.
+pub(crate) fn intact(home: &Path) -> Value {
+    at(home, &["backup", "verify", "--read", "--json"]).json()["intact"].take()
+}
+
 /// Starts the node whose configuration is in `home`.
-pub(super) fn serve(home: &Path) -> Server {
+pub(crate) fn serve(home: &Path) -> Server {
     block_in_place(|| Server::start_in_environment(home, &[]))
 }
 
 /// Returns the contents of all files below `dir`.
-pub(super) fn tree(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+pub(crate) fn tree(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let of_entry = |path: PathBuf| match std::fs::read(&path) {
         Ok(content) => [(path, content)].into(),
         Err(_) => tree(&path),
@@ -74,7 +104,7 @@ pub(super) fn tree(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 /// Returns the events of a conversation from its beginning to `last`.
-pub(super) async fn events(server: &Server, device: &Credentials, id: ConversationId, last: Seq) -> Vec<Event> {
+pub(crate) async fn events(server: &Server, device: &Credentials, id: ConversationId, last: Seq) -> Vec<Event> {
     let (raw, _control) = Raw::welcomed(server, device).await;
     let (mut stream, mut events) = (raw.open(id, WriterId([9; 16])).await, Vec::<Event>::new());
     while events.last().is_none_or(|event| event.seq < last) {
@@ -86,15 +116,15 @@ pub(super) async fn events(server: &Server, device: &Credentials, id: Conversati
 }
 
 /// A group, as a server has returned it.
-pub(super) struct History {
-    pub(super) group: ConversationId,
-    pub(super) events: Vec<Vec<u8>>,
-    pub(super) files: Vec<(Seq, File)>,
+pub(crate) struct History {
+    pub(crate) group: ConversationId,
+    pub(crate) events: Vec<Vec<u8>>,
+    pub(crate) files: Vec<(Seq, File)>,
 }
 
 impl History {
     /// Creates a group with a message, a deleted one and a file. `number` distinguishes the groups.
-    pub(super) async fn write(server: &Server, author: &Person, number: u16, file_size: usize) -> Self {
+    pub(crate) async fn write(server: &Server, author: &Person, number: u16, file_size: usize) -> Self {
         let mut session = author.connect(server).await;
         let (group, http) = (session.group(number, "History", &[]).await, Http::new(server, &author.token));
         assert_eq!(http.progress(group, &File::random(1)).await.status, 404);
@@ -106,7 +136,7 @@ impl History {
         Self::read(server, author, group, seq, vec![(seq, file)]).await
     }
 
-    pub(super) async fn read(
+    pub(crate) async fn read(
         server: &Server,
         member: &Person,
         group: ConversationId,
@@ -119,7 +149,7 @@ impl History {
     }
 
     /// Checks that a server has the same events and files, byte for byte.
-    pub(super) async fn check(&self, server: &Server, member: &Person) {
+    pub(crate) async fn check(&self, server: &Server, member: &Person) {
         let found = Self::read(server, member, self.group, Seq(self.events.len() as u64), Vec::new()).await;
         assert!(found.events == self.events, "the events of {} differ", self.group);
         let http = Http::new(server, &member.token);
@@ -131,17 +161,17 @@ impl History {
 }
 
 /// A single node in `node`, with a history and one backup in `backups`.
-pub(super) struct BackedUp {
-    pub(super) server: Server,
-    pub(super) alice: Person,
-    pub(super) history: History,
-    pub(super) home: PathBuf,
-    pub(super) backups: PathBuf,
-    pub(super) dir: tempfile::TempDir,
+pub(crate) struct BackedUp {
+    pub(crate) server: Server,
+    pub(crate) alice: Person,
+    pub(crate) history: History,
+    pub(crate) home: PathBuf,
+    pub(crate) backups: PathBuf,
+    pub(crate) dir: tempfile::TempDir,
 }
 
 impl BackedUp {
-    pub(super) async fn start() -> Self {
+    pub(crate) async fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let (home, backups) = (dir.path().join("node"), dir.path().join("backups"));
         let server = block_in_place(|| Server::start_with(&home, "partitions = 2\n"));
@@ -153,7 +183,7 @@ impl BackedUp {
     }
 
     /// Restores into `to`, which is relative to the test's directory.
-    pub(super) fn restore(&self, to: &str, more: &[&str], variables: &[(&str, &str)]) -> Ran {
+    pub(crate) fn restore(&self, to: &str, more: &[&str], variables: &[(&str, &str)]) -> Ran {
         let arguments = ["restore", "backups", "--key", "node/backup.key", "--dir", to, "--host", "localhost"];
         // The old node may still have its ports. The second one is for other nodes.
         let listen = rove_tests::ports::reserve(2).to_string();
@@ -161,7 +191,7 @@ impl BackedUp {
     }
 
     /// Changes a number in `[backup]`.
-    pub(super) fn set(&self, key: &str, value: u64) {
+    pub(crate) fn set(&self, key: &str, value: u64) {
         let start = format!("{key} = ");
         let line =
             |line: &str| if line.starts_with(&start) { format!("{start}{value}\n") } else { format!("{line}\n") };

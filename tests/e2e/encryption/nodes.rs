@@ -23,7 +23,9 @@ const KEEP_LOG: usize = 10;
 
 /// Starts three nodes, and returns them with the encrypted conversation of Alice and Bob.
 async fn three_nodes(dir: &std::path::Path, before: impl FnOnce(&mut Cluster)) -> (Cluster, [Conversation; 2]) {
-    let short_logs = |text: String| text.replace("\n[cluster]\n", &format!("\n[cluster]\nkeep_log = {KEEP_LOG}\n"));
+    let short_logs = |text: String| {
+        text.replace("\n[cluster]\n", &format!("\n[cluster]\nkeep_log = {KEEP_LOG}\nkeep_log_mib = 0\n"))
+    };
     let keys = "partitions = 1\nflush_s = 1\n";
     let mut cluster = block_in_place(|| Cluster::start_after(dir, 3, keys, |home| edit(home, short_logs)));
     before(&mut cluster);

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use rove_tests::http3::metric;
-use rove_tests::until;
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use rove_tests::{http1, until};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
@@ -39,18 +39,10 @@ impl Bucket {
     }
 }
 
-async fn serve(bucket: Arc<Mutex<Bucket>>, stream: TcpStream) -> Option<()> {
-    let (mut stream, mut head) = (BufReader::new(stream), String::new());
-    while !head.ends_with("\r\n\r\n") {
-        stream.read_line(&mut head).await.ok().filter(|read| *read > 0)?;
-    }
-    let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok()).unwrap_or(0);
-    stream.read_exact(&mut vec![0; length]).await.ok()?;
-    let mut words = head.split(' ');
-    let (method, hash) = (words.next()?, words.next()?.rsplit('/').next()?);
-    let (status, length) = bucket.lock().unwrap().answer(method, hash, length);
-    let answer = format!("HTTP/1.1 {status} \r\ncontent-length: {length}\r\netag: \"1\"\r\nconnection: close\r\n\r\n");
-    stream.write_all(answer.as_bytes()).await.ok()
+async fn serve(bucket: Arc<Mutex<Bucket>>, mut stream: TcpStream) -> Option<()> {
+    let http1::Request { method, target, body, .. } = http1::read(&mut stream).await?;
+    let (status, length) = bucket.lock().unwrap().answer(&method, target.rsplit('/').next()?, body.len());
+    stream.write_all(&http1::head(status, length, "etag: \"1\"")).await.ok()
 }
 
 #[tokio::test(flavor = "multi_thread")]

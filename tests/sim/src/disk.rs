@@ -252,7 +252,10 @@ impl LogDisk {
                      it has {has:?}"
                 ));
             }
+            let read = |index| kept.entries.iter().find(|entry| entry.index == index).cloned();
+            let first = kept.entries.front().map(|first| first.index);
             let recovered = Recovered {
+                kept: first.and_then(|first| rove_core::raft::Kept::survey(first, kept.truncated, read)),
                 hard_state: kept.hard_state,
                 conf_state: kept.conf_state.0,
                 conf_index: kept.conf_state.1,

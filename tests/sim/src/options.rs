@@ -114,6 +114,8 @@ pub struct Plan {
     /// Entries that a log keeps for lagging replicas, although the state contains them. Either more
     /// than a node misses during an absence, or so few that the node then needs a snapshot.
     pub keep_for_peers: u64,
+    /// Bytes of older entries that a node keeps on disk: none, too few for a long absence, or all.
+    pub keep_log_bytes: u64,
 }
 
 impl Plan {
@@ -158,6 +160,11 @@ impl Plan {
             sync_us: rng.between(200, 5_000),
             flush_every_us: rng.between(300, 3_000) * 1_000,
             keep_for_peers: short.unwrap_or(rng.between(400, 1_200)),
+            keep_log_bytes: match few % 4 {
+                0 => u64::MAX,
+                1 => 20_000,
+                _ => 0,
+            },
         }
     }
 }

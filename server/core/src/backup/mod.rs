@@ -4,16 +4,21 @@
 //!   hash of its content, so it writes only the chunks that have changed.
 //! - [`Unapplied`] adds the end of the log to the state of a node that has lost its cluster.
 //! - [`reconcile`] makes a restored directory agree with the restored partitions.
-//! - [`expired`] and [`due_ms`] are the schedule.
+//! - [`Policy`] and [`due_ms`] are the schedule.
+//! - [`Memory`] is what a cluster remembers of its backups.
 
 mod chunks;
 mod keys;
+mod memory;
+mod policy;
 mod reconcile;
 #[cfg(test)]
 mod tests;
 mod unapplied;
 
 pub use chunks::{Layer, cut_partition, ends_chunk};
+pub use memory::{MISSED, Memory, Standing, Writer};
+pub use policy::Policy;
 pub use reconcile::{Blocked, ReconcileError, reconcile};
 pub use unapplied::Unapplied;
 
@@ -21,16 +26,12 @@ pub use unapplied::Unapplied;
 /// a lasting one does not keep the node busy.
 const RETRY_MS: u64 = 5 * 60 * 1_000;
 
-/// Returns the positions of the expired backups. `times_ms` has the order in which the backups were
-/// written. The last one never expires.
-pub fn expired(times_ms: &[u64], now_ms: u64, keep_ms: u64) -> Vec<usize> {
-    (0..times_ms.len().saturating_sub(1)).filter(|at| times_ms[*at].saturating_add(keep_ms) < now_ms).collect()
-}
-
 /// Returns the time of the next backup. `last_ms` is the time of the newest backup, or of the
 /// setup. `failed_ms` is the end of the last attempt, if it has failed.
 pub fn due_ms(last_ms: u64, failed_ms: Option<u64>, every_ms: u64, now_ms: u64) -> u64 {
     // A backup from the future means that a clock was wrong. It must not stop the schedule.
     let regular = if last_ms > now_ms.saturating_add(every_ms) { now_ms } else { last_ms.saturating_add(every_ms) };
-    failed_ms.map_or(regular, |failed_ms| regular.max(failed_ms.saturating_add(every_ms.min(RETRY_MS))))
+    failed_ms
+        .filter(|failed_ms| *failed_ms <= now_ms)
+        .map_or(regular, |failed_ms| regular.max(failed_ms.saturating_add(every_ms.min(RETRY_MS))))
 }

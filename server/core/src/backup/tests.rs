@@ -322,15 +322,10 @@ fn the_highest_apply_version_reaches_all_partitions() {
 }
 
 #[test]
-fn old_backups_expire_but_never_the_last_one() {
-    assert_eq!(expired(&[10, 500, 20, 95, 30], 100, 50), [0, 2]);
-    assert!(expired(&[10], 100, 50).is_empty() && expired(&[], 100, 50).is_empty());
-}
-
-#[test]
 fn a_failed_backup_is_repeated_soon_but_not_at_once() {
     const HOUR: u64 = 3_600_000;
     assert_eq!(due_ms(HOUR, None, HOUR, HOUR), 2 * HOUR);
     assert_eq!(due_ms(HOUR, Some(2 * HOUR), HOUR, 2 * HOUR), 2 * HOUR + RETRY_MS);
     assert_eq!(due_ms(100 * HOUR, None, HOUR, HOUR), HOUR, "the clock was wrong");
+    assert_eq!(due_ms(0, Some(100 * HOUR), HOUR, HOUR), HOUR, "it was wrong during a failure");
 }

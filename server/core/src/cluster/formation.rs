@@ -138,7 +138,7 @@ pub enum FormationError {
     #[error(
         "this node and node {node} do not agree which data directory node {of} had when the \
          cluster was formed, so they cannot be one cluster; if the cluster has no data yet, start \
-         all nodes with empty data directories"
+         all nodes with empty data directories, and without their files rove.founded"
     )]
     OtherFounding {
         node: NodeId,

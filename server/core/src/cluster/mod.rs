@@ -11,3 +11,4 @@ pub mod opening;
 pub mod placement;
 pub mod runs;
 pub mod steady_clock;
+pub mod time_gap;

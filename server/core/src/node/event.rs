@@ -89,6 +89,8 @@ pub enum Event {
     },
     /// The disk has less free space than its reserve (true), or enough again.
     DiskLow(bool),
+    /// The free bytes of the disk that messages and files do not need soon.
+    DiskSpare(u64),
     /// A writer has applied entries, and readers see them.
     Applied {
         writer: usize,

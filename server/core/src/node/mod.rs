@@ -45,7 +45,6 @@ pub use snapshots::SENT_AT_ONCE;
 use crate::cluster::life::Life;
 use crate::cluster::membership::MemberMap;
 use crate::cluster::placement::DIRECTORY;
-use crate::command::Batch;
 use crate::directory::OutboxRow;
 use crate::partition::{Partition, PartitionOutputs};
 use crate::raft::{
@@ -83,6 +82,8 @@ pub struct Config {
     /// The longest time that a log keeps an entry for peers. Entries contain the texts of messages
     /// that were deleted since.
     pub keep_log_for: Duration,
+    /// The most bytes that all logs together keep on disk for absent members.
+    pub keep_log_bytes: u64,
     /// How long a stop waits for accepted commands.
     pub stop_within: Duration,
 }
@@ -146,6 +147,8 @@ pub struct Node {
     stop_at: Option<Duration>,
     ended: bool,
     disk_low: bool,
+    /// See [`Event::DiskSpare`].
+    disk_spare: u64,
 }
 
 struct Slot {
@@ -202,6 +205,7 @@ impl Node {
             let is_founder = config.rebuild == 0 && first.has(partition, config.node);
             let founders = first.of(partition).filter(|_| is_founder).map(|node| member_of(node, 0)).collect();
             let mut replica = ReplicaConfig::new(partition, member_of(config.node, config.rebuild), founders);
+            replica.keeps_for_absent = config.keep_log_bytes > 0;
             tune(&mut replica);
             let replica = Replica::recover(replica, log, &logger(partition));
             let mut replica = replica.map_err(|reason| (partition, reason))?;
@@ -228,6 +232,7 @@ impl Node {
             stop_at: None,
             ended: false,
             disk_low: false,
+            disk_spare: u64::MAX,
             config,
         })
     }
@@ -254,6 +259,7 @@ impl Node {
                 self.truncating(partition, |one| one.replica().fetched(entries));
             }
             Event::DiskLow(low) => self.disk_low = low,
+            Event::DiskSpare(bytes) => self.disk_spare = bytes,
             Event::Applied { writer, rounds, partitions } => {
                 self.rounds.applied(writer, rounds, now.clock);
                 for (partition, applied) in partitions {
@@ -454,9 +460,8 @@ impl Node {
     fn durable(&mut self, partition: PartitionId, index: u64) {
         self.truncating(partition, |one| one.state_durable(index));
         let Some(now) = self.now.time_ms.map(Duration::from_millis) else { return };
-        let oldest = now.saturating_sub(self.config.keep_log_for);
-        let is_old = |data: &[u8]| Batch::time_of(data).map(|time_ms| Duration::from_millis(time_ms) < oldest);
-        self.truncating(partition, |one| one.replica().expire(is_old));
+        let before_ms = now.saturating_sub(self.config.keep_log_for).as_millis().try_into().unwrap_or(0);
+        self.truncating(partition, |one| one.replica().expire(before_ms));
     }
 
     /// Calls `work` with a partition, and writes the new start of its log if there is one.

@@ -102,13 +102,22 @@ impl Node {
         }
     }
 
-    /// Frees the disk space of log entries that wait for the receivers of snapshots: when these
-    /// have caught up, or when the space is needed.
+    /// Frees the disk space of log entries that wait for other replicas: when these have caught up,
+    /// or when the space is needed.
     pub(super) fn release_logs(&mut self) {
         for (partition, one) in &mut self.partitions {
             let replica = one.partition.replica();
             let truncation = replica.release_log(self.disk_low && replica.has_log_on_disk());
             self.log.truncations.extend(truncation.map(|truncation| (*partition, truncation)));
+        }
+        // To remove deleted texts, the store copies its entries. The copy needs room too.
+        let mut room = self.config.keep_log_bytes.min(self.disk_spare / 2);
+        for (partition, one) in &mut self.partitions {
+            let replica = one.partition.replica();
+            if replica.kept_bytes() > room {
+                self.log.truncations.extend(replica.forget_absent().map(|truncation| (*partition, truncation)));
+            }
+            room = room.saturating_sub(replica.kept_bytes());
         }
     }
 

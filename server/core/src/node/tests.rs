@@ -42,6 +42,7 @@ impl Alone {
             flush_every: Duration::from_secs(3_600),
             flush_log_bytes: u64::MAX,
             keep_log_for: Duration::MAX,
+            keep_log_bytes: 0,
             stop_within: STOP_WITHIN,
         };
         let map = MemberMap::founded(&[(ME, StoreId([0; 16]))].into(), 1);

@@ -73,6 +73,8 @@ pub struct ReplicaConfig {
     /// The most bytes of these entries, as counted by
     /// [`ReplicaStatus::log_bytes`](super::ReplicaStatus::log_bytes).
     pub keep_bytes_for_peers: u64,
+    /// Whether older entries stay on disk while a member needs them. The node limits their size.
+    pub keeps_for_absent: bool,
 }
 
 impl ReplicaConfig {
@@ -87,9 +89,9 @@ impl ReplicaConfig {
             // A follower that was offline for a minute, at 100 entries a second, catches up from
             // the log.
             keep_for_peers: 6_000,
-            // The log is in memory, and a node has several of them. A follower that lags further
-            // gets a snapshot, which is no larger than a few such logs.
+            // The log is in memory, and a node has several of them.
             keep_bytes_for_peers: 16 * 1024 * 1024,
+            keeps_for_absent: false,
         }
     }
 

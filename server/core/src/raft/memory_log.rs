@@ -2,7 +2,7 @@
 //!
 //! The newest entries are in memory. How many there are depends on how far the durable state lags
 //! behind the log, and the node limits that by flushing the state. Older entries are only on disk,
-//! if a replica that gets a snapshot needs them later. Of these, only the terms are in memory.
+//! if a replica needs them later: one that is absent, or that gets a snapshot.
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, VecDeque};
@@ -12,7 +12,9 @@ use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 
 use super::config::GroupMember;
 use super::error::ReplicaError;
+use super::kept::Kept;
 use super::outputs::{Committed, Install};
+use crate::command::Batch;
 
 /// Bytes counted for an entry in addition to its data: the struct and its headers.
 const ENTRY_OVERHEAD: u64 = 64;
@@ -28,10 +30,9 @@ pub struct Truncated {
 /// A write that truncates a log on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Truncation {
-    /// Where the log begins after a restart.
+    /// Where the log in memory begins after a restart.
     pub begins: Truncated,
-    /// The last entry to delete. Until a restart, replicas may still need the entries between this
-    /// one and `begins`.
+    /// The last entry to delete. Replicas may still need the entries between this one and `begins`.
     pub delete_to: u64,
 }
 
@@ -44,6 +45,8 @@ pub struct Recovered {
     /// The entry of the last change in `conf_state`. Later changes are taken from the log.
     pub conf_index: u64,
     pub truncated: Truncated,
+    /// The entries up to `truncated` that are still on disk.
+    pub kept: Option<Kept>,
     /// The entries after `truncated`, without gaps.
     pub entries: Vec<Entry>,
     /// The last index whose effects are durable in the state.
@@ -80,6 +83,7 @@ impl Recovered {
             return false;
         }
         self.truncated = Truncated { index: install.index, term: install.term };
+        self.kept = None;
         self.entries.clear();
         (self.conf_state, self.conf_index) = (install.conf_state, install.index);
         if self.hard_state.term < install.term {
@@ -156,9 +160,8 @@ impl Recovered {
 pub(super) struct MemoryLog {
     hard_state: HardState,
     conf_state: ConfState,
-    truncated: Truncated,
-    /// The last entry of each term among those that are only on disk. `entries` follow them.
-    on_disk: VecDeque<Truncated>,
+    /// `entries` follow these.
+    kept: Kept,
     entries: VecDeque<Entry>,
     bytes: u64,
     /// Entries that were read from the disk, while they are being sent.
@@ -174,8 +177,7 @@ impl MemoryLog {
         Self {
             hard_state: recovered.hard_state,
             conf_state: recovered.conf_state,
-            truncated: recovered.truncated,
-            on_disk: VecDeque::new(),
+            kept: recovered.kept.unwrap_or_else(|| Kept::none(recovered.truncated)),
             entries: recovered.entries.into(),
             bytes,
             fetched: Vec::new(),
@@ -207,23 +209,15 @@ impl MemoryLog {
         if index > self.last() {
             return None;
         }
-        let before = (self.truncated, self.memory_begins());
+        let before = (self.truncated(), self.memory_begins());
         while self.entries.front().is_some_and(|entry| entry.index <= index) {
             let Some(entry) = self.entries.pop_front() else { break };
             self.bytes -= size(&entry);
-            let (index, term) = (entry.index, entry.term);
-            match self.on_disk.back_mut().filter(|last| last.term == term) {
-                Some(last) => last.index = index,
-                None => self.on_disk.push_back(Truncated { index, term }),
-            }
+            self.kept.push(&entry, 1);
         }
         let begins = self.memory_begins();
-        let delete_to = keep_after.unwrap_or(begins.index).clamp(self.truncated.index, begins.index);
-        self.truncated = Truncated { index: delete_to, term: self.term(delete_to).ok()? };
-        while self.on_disk.front().is_some_and(|last| last.index <= delete_to) {
-            self.on_disk.pop_front();
-        }
-        (before != (self.truncated, begins)).then_some(Truncation { begins, delete_to })
+        self.kept.delete_to(keep_after.unwrap_or(begins.index));
+        (before != (self.truncated(), begins)).then_some(Truncation { begins, delete_to: self.truncated().index })
     }
 
     /// Returns the index to truncate at, so that at most `entries` entries and `bytes` bytes are
@@ -243,29 +237,27 @@ impl MemoryLog {
         index
     }
 
-    /// Returns the last of the old entries at the front of the memory. `is_old` returns `None` for
-    /// an entry without a time.
-    pub(super) fn last_old(&self, is_old: impl Fn(&[u8]) -> Option<bool>) -> Option<u64> {
-        let dated = self.entries.iter().filter_map(|entry| Some((entry.index, is_old(&entry.data)?)));
-        dated.take_while(|(_, old)| *old).last().map(|(index, _)| index)
+    /// Returns the last of the entries at the front of the memory that are from before a time.
+    pub(super) fn last_before(&self, before_ms: u64) -> Option<u64> {
+        let dated = self.entries.iter().filter_map(|entry| Some((entry.index, Batch::time_of(&entry.data)?)));
+        dated.take_while(|(_, time_ms)| *time_ms < before_ms).last().map(|(index, _)| index)
     }
 
     /// Removes all entries. The log continues after `begins`.
     pub(super) fn restart(&mut self, begins: Truncated) {
         self.entries.clear();
-        self.on_disk.clear();
+        self.kept = Kept::none(begins);
         self.bytes = 0;
-        self.truncated = begins;
     }
 
     /// Returns the last entry that is not in memory.
     pub(super) fn memory_begins(&self) -> Truncated {
-        self.on_disk.back().copied().unwrap_or(self.truncated)
+        self.kept.last()
     }
 
     /// Returns whether the entry at `index` is only on disk.
     pub(super) fn is_on_disk(&self, index: u64) -> bool {
-        self.truncated.index < index && index <= self.memory_begins().index
+        self.truncated().index < index && index <= self.memory_begins().index
     }
 
     /// Makes entries that were read from the disk available, until the next call.
@@ -284,7 +276,11 @@ impl MemoryLog {
     }
 
     pub(super) fn truncated(&self) -> Truncated {
-        self.truncated
+        self.kept.begins()
+    }
+
+    pub(super) fn kept(&self) -> &Kept {
+        &self.kept
     }
 
     pub(super) fn last(&self) -> u64 {
@@ -319,7 +315,7 @@ impl Storage for MemoryLog {
         max_size: impl Into<Option<u64>>,
         _context: GetEntriesContext,
     ) -> Result<Vec<Entry>> {
-        if low <= self.truncated.index {
+        if low <= self.truncated().index {
             return Err(Error::Store(StorageError::Compacted));
         }
         if high > self.last() + 1 {
@@ -351,21 +347,14 @@ impl Storage for MemoryLog {
     }
 
     fn term(&self, index: u64) -> Result<u64> {
-        if index == self.truncated.index {
-            return Ok(self.truncated.term);
-        }
-        if index < self.truncated.index {
-            return Err(Error::Store(StorageError::Compacted));
-        }
-        if self.is_on_disk(index) {
-            let term = self.on_disk.partition_point(|last| last.index < index);
-            return Ok(self.on_disk[term].term);
+        if index <= self.memory_begins().index {
+            return self.kept.term(index).ok_or(Error::Store(StorageError::Compacted));
         }
         self.get(index).map(|entry| entry.term).ok_or(Error::Store(StorageError::Unavailable))
     }
 
     fn first_index(&self) -> Result<u64> {
-        Ok(self.truncated.index + 1)
+        Ok(self.truncated().index + 1)
     }
 
     fn last_index(&self) -> Result<u64> {

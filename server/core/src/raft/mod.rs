@@ -36,6 +36,7 @@
 
 mod config;
 mod error;
+mod kept;
 mod memory_log;
 mod message;
 mod outputs;
@@ -46,6 +47,7 @@ mod tests;
 pub(crate) use config::HEARTBEAT_TICKS;
 pub use config::{GroupMember, MAX_MESSAGE_BYTES, ReplicaConfig, member_of, node_of, rebuild_of};
 pub use error::{MembersError, MessageError, ProposeError, ReplicaError, SnapshotError, StepError};
+pub use kept::Kept;
 pub use memory_log::{Recovered, Truncated, Truncation};
 pub use message::PeerMessage;
 pub use outputs::{Committed, Group, Install, Membership, Outputs, Persist, Progress, ReplicaRole, ReplicaStatus};

@@ -160,4 +160,6 @@ pub struct ReplicaStatus {
     pub log_entries: u64,
     /// Bytes of these entries.
     pub log_bytes: u64,
+    /// Bytes of the entries that are only on disk.
+    pub kept_bytes: u64,
 }

@@ -12,6 +12,7 @@ use super::memory_log::{MemoryLog, Recovered, Truncated, Truncation};
 use super::message::PeerMessage;
 use super::outputs::{Committed, Outputs, Persist, ReplicaRole, ReplicaStatus};
 
+mod absent;
 mod leadership;
 pub(super) mod members;
 mod paused;
@@ -67,6 +68,10 @@ pub struct Replica {
     /// The replicas that were sent a snapshot and have not caught up yet, with its last entry. The
     /// log on disk keeps the entries after it.
     receivers: BTreeMap<GroupMember, u64>,
+    /// The last entry that all members have, as far as a leader has said. See [`absent`].
+    all_have: Option<u64>,
+    /// Where the log in memory began at the start.
+    loaded_after: u64,
     /// The first entry that is being read from the log on disk, for a follower.
     fetching: Option<u64>,
     /// Whether the log on disk must be reset before anything else is written.
@@ -117,6 +122,8 @@ impl Replica {
         let raw = RawNode::new(&raft, MemoryLog::new(recovered), logger)
             .map_err(|error| ReplicaError::Raft(error.to_string()))?;
         let mut replica = Self {
+            all_have: Some(raw.store().truncated().index),
+            loaded_after: raw.store().memory_begins().index,
             config,
             raw,
             outstanding: VecDeque::new(),
@@ -150,6 +157,7 @@ impl Replica {
 
     pub fn tick(&mut self) {
         self.ticks += 1;
+        self.note_progress();
         // Not even an election may start: Raft would look for entries that do not exist yet.
         if self.installing.is_none() {
             if self.paused.is_some() {
@@ -190,6 +198,7 @@ impl Replica {
             MessageType::MsgHeartbeat if current && message.commit > last => {
                 return Err(ReplicaError::LogLost { last, needed: message.commit }.into());
             }
+            MessageType::MsgHeartbeat if current => self.hear_need(&mut message),
             // Raft would look for a match below the commit index. No correct leader causes that.
             MessageType::MsgAppend if current && self.contradicts(&message) => {
                 return Err(ReplicaError::Contradicted { index: message.index }.into());
@@ -243,7 +252,10 @@ impl Replica {
             outputs.snapshots_wanted = wanted;
         }
         outputs.fetch = self.next_fetch();
-        outputs.messages.iter_mut().for_each(|message| self.ask_for_copy(&mut message.0));
+        for PeerMessage(message) in &mut outputs.messages {
+            self.ask_for_copy(message);
+            self.announce_need(message);
+        }
         Ok((outputs != Outputs::default()).then_some(outputs))
     }
 
@@ -394,26 +406,22 @@ impl Replica {
         self.truncate(up_to)
     }
 
-    /// Stops keeping old entries for peers, as far as the state is durable. A peer that still needs
-    /// them gets a snapshot.
-    pub fn expire(&mut self, is_old: impl Fn(&[u8]) -> Option<bool>) -> Option<Truncation> {
-        let up_to = self.raw.store().last_old(is_old)?;
-        self.truncate(up_to.min(self.durable))
-    }
-
     /// Removes all entries up to `up_to` from memory, and from the disk if no replica needs them
     /// there.
-    pub(super) fn truncate(&mut self, mut up_to: u64) -> Option<Truncation> {
+    pub(super) fn truncate(&mut self, up_to: u64) -> Option<Truncation> {
+        self.truncate_keeping(up_to, self.keep_after().into_iter().chain(self.kept_for_absent()).min())
+    }
+
+    fn truncate_keeping(&mut self, mut up_to: u64, keep_after: Option<u64>) -> Option<Truncation> {
         if self.members.index > self.members.saved {
             // After a restart, changes that are not in the stored membership are taken from the
             // log.
             up_to = up_to.min(self.members.saved);
         }
-        let keep_after = self.keep_after();
         let mut truncation = self.raw.mut_store().truncate(up_to, keep_after)?;
         // After a restart, the log must have all entries that the state on disk lacks. If the state
         // was lost, no other replica may have them.
-        let begins = truncation.begins.index.min(self.durable.max(truncation.delete_to));
+        let begins = truncation.begins.index.min(self.durable.max(self.loaded_after).max(truncation.delete_to));
         truncation.begins = Truncated { index: begins, term: self.raw.store().term(begins).ok()? };
         Some(truncation)
     }
@@ -445,6 +453,7 @@ impl Replica {
             truncated: store.truncated(),
             log_entries: store.len(),
             log_bytes: store.bytes(),
+            kept_bytes: self.kept_bytes(),
         }
     }
 

@@ -9,13 +9,14 @@ use std::path::Path;
 use clap::Args;
 use http::Method;
 
-use super::{BackupCliError, BucketArgs, block_on};
-use crate::admin::Reloaded;
+use super::{BackupCliError, BucketArgs, block_on, little_patience};
 use crate::admin::client::{AdminError, ask};
-use crate::backup::{BackupError, Key, Owner, Repository};
+use crate::admin::{Reloaded, Settings};
+use crate::backup::{BackupError, Claimant, Key, Remembered, Repository, now_ms};
 use crate::cli::{ConfigArgs, installed, say};
 use crate::config::{BackupEdit, BackupSection, directory_of};
-use crate::output::word;
+use crate::output::{span, word};
+use crate::user;
 
 /// The file for the access key from the environment of the command.
 const SECRETS: &str = "backup-secrets.toml";
@@ -40,11 +41,15 @@ environment of this command, so the endpoint, the region and the access key of A
 saved with the configuration.
 
 URL must be empty. If backup.key exists beside the configuration, URL may also have the backups of
-this key: the node then continues them, and the node that wrote them before can no longer do so.")]
+this key: the node then continues them, with their schedule, in place of their last writer. The
+command refuses backups of other data, and those that a node of another cluster still writes.")]
 pub(super) struct InitArgs {
     /// A directory, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX
     #[arg(value_name = "URL")]
     url: String,
+    /// Take the backups also if another cluster still writes them, or if they are of other data
+    #[arg(long)]
+    take_over: bool,
     #[command(flatten)]
     bucket: BucketArgs,
     #[command(flatten)]
@@ -58,8 +63,14 @@ pub(super) fn run(args: &InitArgs) -> Result<(), BackupCliError> {
         || BackupCliError::Usage("this command changes a configuration file; name it with --config".to_owned());
     let file = source.file.clone().ok_or_else(no_file)?;
     let (config, home) = (source.read()?, file.parent().unwrap_or(Path::new("")));
+    if config.rehearsal {
+        return Err(BackupCliError::Failed("this node is a rehearsal, which writes no backups".to_owned()));
+    }
+    user::become_owner(
+        user::owner(&file).filter(|owner| user::owner(&config.data_dir).is_none_or(|data| data.0 == owner.0)),
+    );
     let unchanged = |error| BackupCliError::Failed(format!("{} cannot be changed: {error}", file.display()));
-    let mut edit = BackupEdit::read(&file).map_err(unchanged)?;
+    let mut edit = BackupEdit::read(&file, &source).map_err(unchanged)?;
     let old_url = edit.section.url.clone();
     let section = &mut edit.section;
     let place = args.bucket.place(&args.url)?;
@@ -72,23 +83,19 @@ pub(super) fn run(args: &InitArgs) -> Result<(), BackupCliError> {
         section.owner = format!("{:032x}", rand::random::<u128>());
     }
     section.node = config.node_id;
-    let mut resolved = section.clone();
-    resolved.resolve(home);
+    let resolved = edit.in_force(&source).map_err(unchanged)?;
+    check_variables(&edit.section, &resolved, args)?;
     let (url, key_file) = (resolved.url.clone(), &resolved.key_file);
-
-    let has_key = key_file.exists();
-    let key = if has_key { Key::read(key_file)? } else { Key::generate() };
-    let repository = Repository::prepare(&resolved.place(), key.clone())?;
-    if !has_key {
-        key.write(key_file)?;
-    }
-    if let Err(error) = repository.set_owner(Owner::of(&resolved)) {
-        // The write may have arrived although it has failed. The key must stay then.
-        if !has_key && Repository::prepare(&resolved.place(), Key::generate()).is_ok() {
-            _ = fs::remove_file(key_file);
+    let repository = match take(&resolved, &config.data_dir, args.take_over) {
+        Err(BackupError::NeedsChecksum { .. }) => {
+            say("the bucket wants checksums, as with Object Lock: adding the option checksum_algorithm=sha256");
+            edit.section.options.insert("checksum_algorithm".to_owned(), "sha256".to_owned());
+            take(&edit.in_force(&source).map_err(unchanged)?, &config.data_dir, args.take_over)?
         }
-        return Err(error.into());
-    }
+        taken => taken?,
+    };
+    let section = &mut edit.section;
+    continue_policy(section, &repository)?;
     if let Some(secrets) = secrets {
         let path = home.join(SECRETS);
         let written =
@@ -99,7 +106,12 @@ pub(super) fn run(args: &InitArgs) -> Result<(), BackupCliError> {
     }
     edit.write(&source).map_err(unchanged)?;
 
-    say(&format!("node {} writes a backup to {url} every {} s", config.node_id, resolved.every_s));
+    let BackupSection { every_s, keep_s, .. } = edit.section;
+    say(&format!(
+        "node {} writes a backup to {url} every {every_s} s, and keeps each for {}",
+        config.node_id,
+        span(keep_s)
+    ));
     say(&format!("copy {} to a safe place away from the nodes: no backup can be read without it", key_file.display()));
     if !old_url.is_empty() && old_url != edit.section.url {
         say(&format!("the backups in {old_url} no longer expire: delete them when you do not need them"));
@@ -109,11 +121,83 @@ pub(super) fn run(args: &InitArgs) -> Result<(), BackupCliError> {
         say("warning: the backups are on the disk of data_dir, and would be lost with it");
     }
     match block_on(ask::<Reloaded>(&config.data_dir, Method::POST, "/v1/reload", None::<&()>))? {
-        Ok(_) => say(&format!("write the first backup now: rove-server backup run --config {}", word(file.display()))),
+        Ok(_) => {
+            check_node(&block_on(ask(&config.data_dir, Method::GET, "/v1/settings", None::<&()>))??, &resolved)?;
+            say(&format!("write the first backup now: rove-server backup run --config {}", word(file.display())));
+        }
         Err(AdminError::NotRunning { .. }) => say("the node does not run: the schedule begins when it starts"),
         Err(error) => {
             say(&format!("warning: the node does not use the new settings before a reload or a restart: {error}"));
         }
+    }
+    Ok(())
+}
+
+/// Refuses a variable that would override what this command writes.
+fn check_variables(written: &BackupSection, in_force: &BackupSection, args: &InitArgs) -> Result<(), BackupCliError> {
+    let url = BucketArgs::default().place(&in_force.url)?.url;
+    let (variable, value) = if url != args.bucket.place(&args.url)?.url {
+        ("ROVE_BACKUP_URL", url)
+    } else if in_force.node != written.node {
+        ("ROVE_BACKUP_NODE", in_force.node.to_string())
+    } else {
+        return Ok(());
+    };
+    Err(BackupCliError::Usage(format!(
+        "{variable} = {value} would override this command; change or remove the variable"
+    )))
+}
+
+/// Checks that the running node has no variables that this command lacks.
+fn check_node(settings: &Settings, section: &BackupSection) -> Result<(), BackupCliError> {
+    let text = |key: &str| settings.get(key).and_then(toml::Value::as_str).unwrap_or_default();
+    // A relative path depends on the node's working directory.
+    let is_other = |theirs: &str, own: &Path| {
+        let theirs = Path::new(theirs);
+        let is_relative = theirs.is_relative() && directory_of(&theirs.to_string_lossy()).is_some();
+        !is_relative
+            && theirs != own
+            && theirs.canonicalize().ok().is_none_or(|real| Some(real) != own.canonicalize().ok())
+    };
+    let own = [("backup.url", Path::new(&section.url)), ("backup.key_file", &section.key_file)];
+    own.into_iter().find(|(key, own)| is_other(text(key), own)).map_or(Ok(()), |(key, _)| {
+        Err(BackupCliError::Failed(format!(
+            "the node uses {key} = {}, from its environment. Run this command with the node's ROVE_… variables, \
+             and with an empty place for the backups",
+            text(key)
+        )))
+    })
+}
+
+/// Makes the node the owner of its repository. Creates the key if there is none.
+fn take(section: &BackupSection, data_dir: &Path, force: bool) -> Result<Repository, BackupError> {
+    let (key_file, memory) = (&section.key_file, Remembered::read(data_dir));
+    let has_key = key_file.exists();
+    let key = if has_key { Key::read(key_file)? } else { Key::generate() };
+    let repository = Repository::prepare(&section.place(), key.clone(), little_patience())?;
+    if !has_key {
+        key.write(key_file)?;
+    } else if !force && !repository.listed()?.is_empty() {
+        say("the place has backups: checking that no other cluster writes them");
+    }
+    let taken = Claimant::new(section, data_dir, &memory).take(&repository, force, now_ms());
+    // The write may have arrived although it has failed. The key must stay then.
+    if taken.is_err() && !has_key && Repository::prepare(&section.place(), Key::generate(), little_patience()).is_ok() {
+        _ = fs::remove_file(key_file);
+    }
+    taken.map(|()| repository)
+}
+
+/// Gives the keys that are not set the values with which the backups were written.
+fn continue_policy(section: &mut BackupSection, repository: &Repository) -> Result<(), BackupError> {
+    const DAY_S: u64 = 86_400;
+    if let Some(policy) = repository.policy()? {
+        section.continue_with(policy);
+    } else if let Some(oldest) = repository.backups()?.first().filter(|_| section.unset.contains(&"keep_s")) {
+        // Release 0.1.0 stores no policy. A day more gives the operator time to decide.
+        let days = (now_ms().saturating_sub(oldest.time_ms) / 1_000).div_ceil(DAY_S) + 1;
+        section.keep_s = section.keep_s.max(days.min(3_650) * DAY_S);
+        say("warning: the backups do not say how long they were kept. backup.keep_s covers the oldest one: check it");
     }
     Ok(())
 }
@@ -128,7 +212,12 @@ fn adopt_environment(section: &mut BackupSection) -> Option<String> {
     for (option, value) in VARIABLES.into_iter().filter_map(|(name, option)| Some((option, variable(name)?))) {
         section.options.entry(option.to_owned()).or_insert(value);
     }
-    if !section.secrets_file.as_os_str().is_empty() || variable("AWS_SESSION_TOKEN").is_some() {
+    if !section.secrets_file.as_os_str().is_empty() {
+        return None;
+    }
+    if variable("AWS_SESSION_TOKEN").is_some() {
+        say("warning: the access key is temporary (AWS_SESSION_TOKEN), and is not saved. The node writes no \
+             backups unless its machine has a role for the bucket; otherwise give --secrets-file");
         return None;
     }
     let secrets =

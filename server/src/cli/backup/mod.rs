@@ -15,8 +15,11 @@ use tokio_util::sync::CancellationToken;
 pub(super) use self::place::BucketArgs;
 use super::{ConfigArgs, print, say};
 use crate::admin::client::{AdminError, ask};
-use crate::backup::{self, BackupError, BackupStatus, Key, Progress, Repository, Request, Summary, size, time};
+use crate::backup::{
+    self, BackupError, BackupStatus, Key, Patience, Progress, Repository, Request, Summary, size, time,
+};
 use crate::config::ConfigError;
+use crate::user;
 
 /// How often the command asks whether the backup has ended.
 const ASK_EVERY: Duration = Duration::from_millis(100);
@@ -47,9 +50,14 @@ enum BackupCommand {
     List(ReadArgs),
     /// Check that all backups are complete
     Verify(VerifyArgs),
+    /// Print the key of the backups, to save it from a container
+    Key(ConfigArgs),
+    /// End the warnings about backups that have stopped, because you want none
+    Off(ConfigArgs),
 }
 
 #[derive(Debug, Args)]
+#[allow(clippy::struct_excessive_bools, reason = "each is a flag")]
 #[command(after_help = "Examples:
   rove-server backup run --config rove.toml
   rove-server backup run --alone --config rove.toml    the other nodes have lost their disks
@@ -65,6 +73,9 @@ struct RunArgs {
     /// Also read the objects that earlier backups have written, and replace damaged ones
     #[arg(long)]
     repair: bool,
+    /// Give up the backups whose manifests are missing, and delete their objects
+    #[arg(long)]
+    forget_missing: bool,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -131,6 +142,15 @@ pub(super) fn command(args: &BackupArgs) -> Result<(), BackupCliError> {
         BackupCommand::Run(args) => run(args),
         BackupCommand::List(args) => list(args),
         BackupCommand::Verify(args) => verify(args),
+        BackupCommand::Key(config) => {
+            print(&Key::read(&config.source().read()?.own_backup().map_err(BackupCliError::Usage)?.key_file)?.text());
+            Ok(())
+        }
+        BackupCommand::Off(config) => {
+            let () = block_on(ask(&config.data_dir()?, Method::POST, "/v1/backup/off", None::<&()>))??;
+            print("the cluster expects none of the backups that have stopped; the existing ones do not expire");
+            Ok(())
+        }
     }
 }
 
@@ -145,6 +165,18 @@ pub(super) fn show_progress() -> impl FnMut(&Progress) {
     }
 }
 
+/// Returns the patience for long work. It shows on standard error why the work waits.
+pub(super) fn patience() -> Patience {
+    let progress = parking_lot::Mutex::new(crate::output::Progress::new());
+    Patience::long(CancellationToken::new(), move |why| {
+        progress.lock().show(format_args!("waiting for the store: {why}"));
+    })
+}
+
+fn little_patience() -> Patience {
+    Patience::short(CancellationToken::new())
+}
+
 fn block_on<T>(work: impl Future<Output = T>) -> Result<T, BackupCliError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     Ok(runtime.map_err(|error| BackupCliError::Failed(format!("the runtime cannot start: {error}")))?.block_on(work))
@@ -153,11 +185,13 @@ fn block_on<T>(work: impl Future<Output = T>) -> Result<T, BackupCliError> {
 fn run(args: &RunArgs) -> Result<(), BackupCliError> {
     let config = args.config.source().read()?;
     let section = config.own_backup().map_err(BackupCliError::Usage)?;
-    let (dir, request) = (&config.data_dir, Request { alone: args.alone, repair: args.repair });
+    let (dir, request) =
+        (&config.data_dir, Request { alone: args.alone, repair: args.repair, forget_missing: args.forget_missing });
     let summary = match block_on(ask::<BackupStatus>(dir, Method::POST, "/v1/backup/run", Some(&request)))? {
         Ok(status) => block_on(wait(dir, status.requested))??,
         Err(AdminError::NotRunning { .. }) if args.alone => {
-            backup::back_up_stopped(&config, section, args.repair, &mut show_progress())?
+            user::become_owner(user::owner(dir));
+            backup::back_up_stopped(&config, section, (request, patience()), &mut show_progress())?
         }
         Err(error @ AdminError::NotRunning { .. }) => {
             return Err(BackupCliError::Failed(format!("{error}. To back up a stopped node, add --alone")));
@@ -199,17 +233,17 @@ async fn wait(data_dir: &Path, number: u64) -> Result<Summary, BackupCliError> {
     }
 }
 
-fn open(args: &ReadArgs) -> Result<Repository, BackupCliError> {
+fn open(args: &ReadArgs, patience: Patience) -> Result<Repository, BackupCliError> {
     if let (Some(url), Some(key)) = (&args.url, &args.key) {
-        return Ok(Repository::open(&args.bucket.place(url)?, Key::read(key)?, CancellationToken::new())?);
+        return Ok(Repository::open(&args.bucket.place(url)?, Key::read(key)?, patience)?);
     }
     let advice = "the configuration has no [backup]: give --config of the node that writes backups, or URL and --key";
     let section = args.config.source().read()?.backup.ok_or_else(|| BackupCliError::Usage(advice.to_owned()))?;
-    Ok(Repository::of(&section, CancellationToken::new())?)
+    Ok(Repository::of(&section, patience)?)
 }
 
 fn list(args: &ReadArgs) -> Result<(), BackupCliError> {
-    let repository = open(args)?;
+    let repository = open(args, little_patience())?;
     let (mut rows, mut failed) = (Vec::new(), None);
     let mut table =
         format!("{:>6}  {:<20}  {:>10}  {:>7}  {:>10}  release", "backup", "time", "state", "files", "size");
@@ -244,7 +278,7 @@ fn list(args: &ReadArgs) -> Result<(), BackupCliError> {
 }
 
 fn verify(args: &VerifyArgs) -> Result<(), BackupCliError> {
-    let verified = backup::verify(&open(&args.from)?, args.read, &mut show_progress())?;
+    let verified = backup::verify(&open(&args.from, patience())?, args.read, &mut show_progress())?;
     let (intact, objects) = (verified.intact.len(), verified.objects);
     if args.from.json {
         print(&json!(verified).to_string());

@@ -6,8 +6,9 @@ use clap::Args;
 
 use super::BackupCliError;
 use crate::config::{BucketSection, directory_of};
+use crate::output::word;
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(in crate::cli) struct BucketArgs {
     /// For a bucket: an option such as endpoint=https://s3.example or region=eu-central-1; may be
     /// repeated. The usual variables, such as AWS_ENDPOINT, work too
@@ -24,6 +25,18 @@ fn option(text: &str) -> Result<(String, String), &'static str> {
 }
 
 impl BucketArgs {
+    /// Returns `url` and these arguments, for a command that the operator may paste into a shell.
+    pub(in crate::cli) fn words(&self, url: &str) -> Result<String, BackupCliError> {
+        let place = self.place(url)?;
+        let is_secret = |key: &str| ["secret", "key", "token"].iter().any(|part| key.contains(part));
+        let option = |(key, value): (&String, &String)| {
+            format!(" --option {}", word(format!("{key}={}", if is_secret(key) { "…" } else { value })))
+        };
+        let secrets =
+            self.secrets_file.as_ref().map(|_| format!(" --secrets-file {}", word(place.secrets_file.display())));
+        Ok([word(&place.url)].into_iter().chain(place.options.iter().map(option)).chain(secrets).collect())
+    }
+
     /// Returns the place of `url`, with absolute paths: the node has another working directory.
     pub(in crate::cli) fn place(&self, url: &str) -> Result<BucketSection, BackupCliError> {
         let absolute = |path: &PathBuf| {

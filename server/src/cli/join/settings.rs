@@ -74,6 +74,7 @@ pub(super) fn joined(welcome: &Welcome, own: Own<'_>) -> Result<(Config, Vec<Str
         ca_key: Some([AUTHORITY, pki::CA_KEY].iter().collect()),
         may_found: false,
         keep_log: theirs.keep_log,
+        keep_log_mib: theirs.keep_log_mib,
         peers: peers.into_iter().map(|(node, address)| PeerEntry { node: node.0, address }).collect(),
         ..ClusterSection::new(theirs.name, [AUTHORITY, pki::CA_CERTIFICATE].iter().collect())
     });

@@ -170,6 +170,7 @@ impl World {
             cores: 1,
             members: (1..=3).map(NodeId).collect(),
             keep_for_peers: 5,
+            keep_log_bytes: 0,
             flush_every: Duration::ZERO,
             flush_log_bytes: 64 * 1024,
             applies: self.applies,
@@ -199,7 +200,7 @@ impl World {
         let mut started = opened.start(&map, sinks, Arc::new(side), mail, runtime.handle()).unwrap();
         started.1.runtime = Some(runtime);
         // No reports are exchanged here, so the node cannot wait for the clocks of the others.
-        started.0.correct_time(started.0.wall_ms(), &Others { nodes: 1, ..Others::default() });
+        started.0.clock().look(started.0.clock().wall_ms(), &Others { nodes: 1, ..Others::default() }, &[]);
         // Set before the node can receive a message.
         started.0.stats().disk_low.set(disk_low.into());
         self.hubs.insert(id, hub);

@@ -98,7 +98,7 @@ impl Fixture {
             incarnation: 1,
             formation: Bytes::new(),
             files: self.files(node),
-            peers: peers.map(|(node, address)| PeerAddress { node, address }).collect(),
+            peers: peers.map(|(node, address)| PeerAddress::new(node, address)).collect(),
             socket: Some(self.socket(node)),
             program: "0.1",
             versions: VERSIONS,

@@ -9,7 +9,7 @@ fn without(fixture: &Fixture, node: u64, other: u64) -> InterconnectConfig {
 }
 
 fn peers(fixture: &Fixture, nodes: &[u64]) -> Vec<PeerAddress> {
-    let address = |node: &u64| PeerAddress { node: NodeId(*node), address: fixture.addresses[node].to_string() };
+    let address = |node: &u64| PeerAddress::new(NodeId(*node), fixture.addresses[node].to_string());
     nodes.iter().map(address).collect()
 }
 

@@ -172,6 +172,7 @@ fn entries_before_the_start_of_the_log_can_be_read_until_deleted() {
     let log = open_small(dir.path());
     let found = log.load(ONE, 100).unwrap();
     assert_eq!((found.truncated.index, found.entries.len()), (100, 0), "a restart does not load them");
+    assert_eq!(found.kept.unwrap().bytes(), 90 * 4_096);
     let mut changes = LogWrite::default();
     changes.truncate(ONE, truncation(100)).unwrap();
     log.write(changes).unwrap();

@@ -330,6 +330,7 @@ impl Node {
             flush_log_bytes: context.plan.keep_for_peers * ENTRY_BYTES,
             // Short, so that entries expire in a run.
             keep_log_for: Duration::from_secs(5),
+            keep_log_bytes: context.plan.keep_log_bytes,
             stop_within: Duration::ZERO,
         };
         let ticks = usize::try_from(self.id.0 - 1).ok().and_then(|at| context.plan.election_ticks.get(at));

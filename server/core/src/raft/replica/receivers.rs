@@ -80,11 +80,14 @@ impl Replica {
         let mut receivers = std::mem::take(&mut self.receivers);
         receivers.retain(|to, _| !give_up && self.needs_log(*to));
         self.receivers = receivers;
-        if give_up || self.keep_after().is_none() { self.truncate(0) } else { None }
+        if give_up {
+            return self.forget_absent();
+        }
+        if self.has_log_on_disk() && self.keep_after().is_none() { self.truncate(0) } else { None }
     }
 
     /// Returns the entry after which the log on disk must keep all entries, if a replica needs
-    /// them.
+    /// them after a snapshot.
     pub(super) fn keep_after(&self) -> Option<u64> {
         self.receivers.values().copied().chain(self.withheld_after()).min()
     }

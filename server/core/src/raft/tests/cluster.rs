@@ -19,6 +19,8 @@ pub(super) struct Disk {
     pub(super) conf_state: (ConfState, u64),
     pub(super) truncated: Truncated,
     pub(super) entries: Vec<Entry>,
+    /// The entry before `entries`, which the real store keeps too.
+    pub(super) deleted: Entry,
     pub(super) pending: VecDeque<Persist>,
     /// Whether writes stay pending until the test syncs them.
     pub(super) slow: bool,
@@ -50,7 +52,12 @@ impl Disk {
 
     pub(super) fn truncate(&mut self, truncation: Truncation) {
         self.truncated = truncation.begins;
+        self.deleted = self.entry(truncation.delete_to).unwrap_or_default();
         self.entries.retain(|entry| entry.index > truncation.delete_to);
+    }
+
+    fn entry(&self, index: u64) -> Option<Entry> {
+        self.entries.iter().chain([&self.deleted]).find(|entry| entry.index == index).cloned()
     }
 }
 
@@ -121,6 +128,8 @@ pub(super) struct Cluster {
     pub(super) wanted: BTreeSet<(GroupMember, GroupMember)>,
     /// Whether wanted snapshots are sent at once.
     pub(super) ships: bool,
+    /// For replicas that start from now on.
+    pub(super) keeps_for_absent: bool,
     /// How many messages are still delivered. The others wait and are not lost.
     pub(super) deliveries: Option<usize>,
     /// Ordered pairs of replicas that cannot communicate.
@@ -155,6 +164,7 @@ impl Cluster {
             founders: size,
             wanted: BTreeSet::new(),
             ships: false,
+            keeps_for_absent: false,
             deliveries: None,
             network: VecDeque::new(),
             cut: BTreeSet::new(),
@@ -184,13 +194,17 @@ impl Cluster {
         let recovered = Recovered {
             hard_state: member.disk.hard_state.clone(),
             truncated: member.disk.truncated,
+            kept: crate::raft::Kept::survey(member.disk.deleted.index, member.disk.truncated, |at| {
+                member.disk.entry(at)
+            }),
             entries: member.disk.entries.iter().filter(|entry| entry.index > begins).cloned().collect(),
             conf_state: member.disk.conf_state.0.clone(),
             conf_index: member.disk.conf_state.1,
             applied: member.machine.applied(),
             installed: member.machine.installed.clone(),
         };
-        member.replica = Some(Replica::recover(config(id, founders), recovered, &logger())?);
+        let config = ReplicaConfig { keeps_for_absent: self.keeps_for_absent, ..config(id, founders) };
+        member.replica = Some(Replica::recover(config, recovered, &logger())?);
         Ok(())
     }
 

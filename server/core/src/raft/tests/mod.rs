@@ -1,5 +1,6 @@
 //! Tests of a group of replicas on a faulty network with faulty disks.
 
+mod absent;
 mod cluster;
 mod everything;
 mod follow;

@@ -151,6 +151,7 @@ fn after_a_crash_in_an_install_a_log_without_the_snapshot_is_reset() {
         assert!(persist.must_sync && persist.entries.is_empty());
     }
     let holds = Recovered {
+        kept: None,
         hard_state: HardState { term: 3, commit: 8, ..HardState::default() },
         truncated: Truncated { index: 8, term: 3 },
         entries: entries(9..=12, 3),

@@ -1,0 +1,36 @@
+//! Collects what the parts of a node tell the operators of all nodes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::acme::Acme;
+use crate::backup::Backups;
+use crate::cluster::notes::{FOREIGN_NODE, Notes};
+use crate::cluster::time;
+use crate::engine::Node;
+use crate::interconnect::Interconnect;
+use crate::media::Media;
+
+/// How long a node of another cluster counts as running: longer than the pause between two dials.
+const FOREIGN_FOR: Duration = Duration::from_secs(15);
+
+pub(super) fn notes(
+    node: Node,
+    media: Media,
+    backups: Arc<Backups>,
+    acme: Option<Arc<Acme>>,
+    transport: Option<Interconnect>,
+) -> impl Fn() -> Notes {
+    move || {
+        let foreign = transport.as_ref().and_then(|transport| transport.foreign_node(FOREIGN_FOR)).map(|address| {
+            format!(
+                "{FOREIGN_NODE}, at {address}. If that node is from before a restore, stop it: its messages are lost"
+            )
+        });
+        let mut problems = [media.problems(), backups.problems()].concat();
+        problems.extend(
+            [acme.as_ref().and_then(|acme| acme.problem()), time::problem(&node), foreign].into_iter().flatten(),
+        );
+        Notes { problems, backups: Some(backups.memory()), ..Notes::default() }
+    }
+}
