@@ -166,7 +166,7 @@ build_deb() {
 # The image has the programs, their libraries from this machine and the public authorities: no
 # base image and no shell. The file has the format of `docker save`.
 build_image() {
-    local root=$work/root image=$work/image library package layer config own=(etc/rove var/lib/rove)
+    local root=$work/root image=$work/image library package layer config own=(etc/rove var/lib/rove backups)
     mkdir -p "$image" "$root"/{usr/share/doc/rove,etc/ssl/certs,var/lib/dpkg/status.d}
     mkdir -m 1777 "$root/tmp"
     cp -R "$tree/bin" "$root/usr"

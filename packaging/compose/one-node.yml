@@ -8,7 +8,7 @@ services:
     environment:
       ROVE_ADVERTISE: ${ROVE_HOST:-localhost}:7683
     ports: ["7683:7683/tcp", "7683:7683/udp"]
-    volumes: ["data:/var/lib/rove"]
+    volumes: ["data:/var/lib/rove", "${ROVE_BACKUPS:-backups}:/backups"]
     restart: unless-stopped
     stop_grace_period: 60s
     read_only: true
@@ -17,3 +17,4 @@ services:
 
 volumes:
   data:
+  backups:

@@ -26,7 +26,7 @@ services:
   shared:
     <<: *container
     command: [pki, shared, --out, /etc/rove, --host, "${ROVE_HOST:-localhost}"]
-    volumes: ["shared:/etc/rove"]
+    volumes: ["shared:/etc/rove", "${ROVE_BACKUPS:-backups}:/backups:ro"]
     healthcheck: { disable: true }
 
   rove-1:
@@ -36,7 +36,7 @@ services:
       <<: *peers
       ROVE_ADVERTISE: ${ROVE_HOST:-localhost}:7683
     ports: ["7683:7683/tcp", "7683:7683/udp"]
-    volumes: ["shared:/etc/rove:ro", "data-1:/var/lib/rove"]
+    volumes: ["shared:/etc/rove:ro", "data-1:/var/lib/rove", "${ROVE_BACKUPS:-backups}:/backups"]
 
   rove-2:
     <<: *node
@@ -61,3 +61,4 @@ volumes:
   data-1:
   data-2:
   data-3:
+  backups:

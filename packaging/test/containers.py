@@ -1,4 +1,6 @@
-"""Runs the containers of a compose file or of the Helm chart as plain processes, until people chat.
+"""Runs the containers of a compose file or of the Helm chart as plain processes.
+
+People chat, all volumes but that of the backups are lost, and the steps of the manual restore them.
 
 Usage: containers.py BIN (one-node | three-nodes | chart)
 
@@ -11,11 +13,13 @@ import json
 import os
 import random
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
 import time
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 PACKAGING = Path(__file__).resolve().parent.parent
@@ -73,18 +77,38 @@ def compose(name):
     return jobs, nodes
 
 
-def chart():
+def rendered(*values: str) -> list[dict]:
     import yaml
 
-    rendered = output("helm", "template", "chat", PACKAGING / "helm/rove", "--namespace=team", "--set=domain=a.test")
-    objects = list(yaml.safe_load_all(rendered))
+    flags = [f"--set={value}" for value in ("domain=a.test", "backup.claim=backups", *values)]
+    text = output("helm", "template", "chat", PACKAGING / "helm/rove", "--namespace=team", *flags)
+    return list(yaml.safe_load_all(text))
+
+
+def sources(pod: dict) -> dict[str, str]:
+    """Returns the name of the secret or the claim behind each volume."""
+    claims = {it["name"]: it["persistentVolumeClaim"]["claimName"] for it in pod["volumes"] if "secret" not in it}
+    return claims | {it["name"]: it["secret"]["secretName"] for it in pod["volumes"] if "secret" in it}
+
+
+def restore_job() -> Container:
+    objects = {it["kind"]: it for it in rendered("restore.url=/backups")}
+    assert objects["StatefulSet"]["spec"]["replicas"] == 0
+    pod = objects["Job"]["spec"]["template"]["spec"]
+    (spec,) = pod["containers"]
+    assert sources(pod)["data"] == objects["PersistentVolumeClaim"]["metadata"]["name"]
+    return Container("job", spec["args"], {}, {it["mountPath"]: sources(pod)[it["name"]] for it in spec["volumeMounts"]})
+
+
+def chart():
+    objects = rendered()
     services = {it["metadata"]["name"]: it["spec"] for it in objects if it["kind"] == "Service"}
     (pods,) = [it["spec"] for it in objects if it["kind"] == "StatefulSet"]
     (spec,) = pods["template"]["spec"]["containers"]
     # Without these two, the first start would wait for ever.
     assert pods["podManagementPolicy"] == "Parallel" and services[pods["serviceName"]]["publishNotReadyAddresses"]
     ports = {port["name"]: port["containerPort"] for port in spec["ports"]}
-    secrets = {it["name"]: it["secret"]["secretName"] for it in pods["template"]["spec"]["volumes"]}
+    secrets = sources(pods["template"]["spec"])
     nodes = []
     for ordinal in range(pods["replicas"]):
         pod = f"chat-{pods['ordinals']['start'] + ordinal}"
@@ -102,7 +126,7 @@ def chart():
         nodes.append(Container(pod, spec["args"], variables, volumes, addresses, check, spec["image"]))
     # The operator's command from the manual, which makes the files of the secret.
     hosts = [word for node in nodes for word in ("--host", f"{node.host}.a.test")]
-    job = Container("operator", ["pki", "shared", "--out", "/out", *hosts], {}, {"/out": "rove-shared"})
+    job = Container("operator", ["pki", "shared", "--out", "/out", *hosts], {}, {"/out": "rove-shared", "/backups": "backups"})
     return [job], nodes
 
 
@@ -139,13 +163,14 @@ class Engine:
         arguments, options = self.command(container, words)
         return output(*arguments, **options)
 
-    def up(self, jobs, nodes):
+    def up(self, jobs, nodes, meanwhile=lambda: None):
         for job in jobs:
             self.run(job, *IMAGE["Entrypoint"], *job.arguments)
         for node in nodes:
             arguments, options = self.command(node, IMAGE["Entrypoint"] + node.arguments)
             with open(self.folder / f"{node.host}.log", "a") as log:
                 self.processes.append(subprocess.Popen(arguments, stdout=log, **options))
+        meanwhile()
         for node in nodes:
             until(f"{node.host} is healthy", lambda node=node: self.check(node))
 
@@ -162,7 +187,41 @@ class Engine:
         self.processes.clear()
 
 
-def chat(engine, jobs, nodes):
+def restore(engine: Engine, jobs: list[Container], nodes: list[Container], is_chart: bool) -> None:
+    """Follows "Back up and restore" in docs/operating/containers.md."""
+    manual = (PACKAGING.parent / "docs/operating/containers.md").read_text()
+
+    def run(container: Container, command: str) -> str:
+        assert command in manual, f"the manual lacks {command}"
+        return engine.run(container, "rove-server", *command.replace("/key", "saved.key").split())
+
+    def add_nodes() -> None:
+        for number in range(2, len(nodes) + 1):
+            until(f"node {number} is added", partial(run, nodes[0], f"cluster add {number}"))
+
+    run(nodes[0], "backup init /backups")
+    run(nodes[0], "backup run")
+    (engine.folder / "saved.key").write_text(run(nodes[0], "backup key"))
+    engine.down()
+    for volume in {volume for node in nodes for volume in node.volumes.values()} - {"backups"}:
+        shutil.rmtree(engine.folder / volume)
+
+    if is_chart:
+        engine.run(jobs[0], "rove-server", *jobs[0].arguments, "--from-backup", "/backups", "--key", "saved.key")
+        shutil.copy(engine.folder / "saved.key", engine.folder / "rove-shared/backup.key")
+        engine.containers.append(job := restore_job())
+        engine.run(job, *IMAGE["Entrypoint"], *job.arguments)
+    else:
+        for job in jobs:
+            run(job, "pki shared --out /etc/rove --from-backup /backups --key /key")
+        run(nodes[0], "restore /backups --key /key --dir /var/lib/rove")
+    engine.up(jobs, nodes, add_nodes)
+    run(nodes[0], "backup init /backups")
+    assert run(nodes[0], "backup run").startswith("backup 2 ")
+    until("a whole cluster", lambda: engine.run(nodes[-1], "rove-server", "cluster", "status", "--check"))
+
+
+def chat(engine, jobs, nodes, is_chart):
     def rove(person, *words):
         variables = {"ROVE_PASSWORD": "correct horse battery", "ROVE_PROFILE": engine.folder / person}
         return output(engine.programs / "rove", *words, env=variables)
@@ -188,6 +247,7 @@ def chat(engine, jobs, nodes):
     # The second start finds its files, and changes none.
     engine.down()
     engine.up(jobs, nodes)
+    restore(engine, jobs, nodes, is_chart)
     rove("bob", "send", "alice", "Hello Alice")
     for person, other in (("alice", "bob"), ("bob", "alice")):
         for text in ("Hello Bob", "Hello Alice"):
@@ -195,7 +255,7 @@ def chat(engine, jobs, nodes):
 
 
 def main(programs, name):
-    for variable in ("ROVE_IMAGE", "ROVE_HOST"):
+    for variable in ("ROVE_IMAGE", "ROVE_HOST", "ROVE_BACKUPS"):
         os.environ.pop(variable, None)
     jobs, nodes = chart() if name == "chart" else compose(name)
     version = output(Path(programs, "rove-server"), "--version").split()[1]
@@ -203,7 +263,7 @@ def main(programs, name):
     with tempfile.TemporaryDirectory() as folder:
         engine = Engine(Path(programs).resolve(), Path(folder), jobs + nodes)
         try:
-            chat(engine, jobs, nodes)
+            chat(engine, jobs, nodes, name == "chart")
         finally:
             for process in engine.processes:
                 process.kill()

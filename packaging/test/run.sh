@@ -263,6 +263,7 @@ test_removal() {
     on 3 apt-get install --yes "/$(echo packages/2/*.deb)" >/dev/null
     if on 3 systemctl start rove 2>/dev/null; then fail "a node starts before init"; fi
     cp -R chat1/srv/backups chat1/etc/rove/backup.key chat3/srv
+    on 3 mount -t tmpfs data /var/lib/rove
     on 3 rove-server restore /srv/backups --key /srv/backup.key --dir /etc/rove --host chat3.test >/dev/null
     on 3 systemctl enable --now rove
     on 3 test -d /var/lib/rove/state

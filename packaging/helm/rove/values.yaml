@@ -24,6 +24,17 @@ storage:
   # If empty: the default class of the cluster.
   className: ""
 
+backup:
+  # An existing claim, which all nodes mount at /backups. It needs ReadWriteMany. A bucket needs none.
+  claim: ""
+
+restore:
+  # If set, no node runs, and a job restores the newest of these backups into the volume of node 1.
+  # The secret must have backup.key.
+  url: ""
+  # Further arguments of `rove-server restore`, such as [--secrets-file, /etc/rove/s3.toml].
+  args: []
+
 # Whether each node needs its own machine. Switch this off only for trials.
 spread: true
 

@@ -12,3 +12,68 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 [{{ join ", " $peers }}]
 {{- end }}
+
+{{/* What the pods of the nodes and of a restore share. It ends with the list of volumes. */}}
+{{- define "rove.pod" -}}
+automountServiceAccountToken: false
+# The variables for services named rove would look like settings.
+enableServiceLinks: false
+terminationGracePeriodSeconds: 60
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 7683
+  runAsGroup: 7683
+  fsGroup: 7683
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+volumes:
+  - name: shared
+    secret:
+      secretName: {{ .Values.sharedSecret }}
+      defaultMode: 288 # 0440
+  {{- with .Values.backup.claim }}
+  - name: backups
+    persistentVolumeClaim:
+      claimName: {{ . }}
+  {{- end }}
+{{- end }}
+
+{{/* The same for their containers. */}}
+{{- define "rove.container" -}}
+image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion | toString) | quote }}
+resources: {{- toYaml .Values.resources | nindent 2 }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+volumeMounts:
+  - { name: data, mountPath: /var/lib/rove }
+  - { name: shared, mountPath: /etc/rove, readOnly: true }
+  {{- if .Values.backup.claim }}
+  - { name: backups, mountPath: /backups }
+  {{- end }}
+{{- end }}
+
+{{/* The claim for the data of a node. */}}
+{{- define "rove.storage" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.storage.className }}
+storageClassName: {{ . }}
+{{- end }}
+resources:
+  requests:
+    storage: {{ .Values.storage.size }}
+{{- end }}
+
+{{/* The variables of `env`. */}}
+{{- define "rove.env" -}}
+{{- range $name, $value := .Values.env }}
+- name: {{ $name }}
+  value: {{ ternary $value (toJson $value) (kindIs "string" $value) | quote }}
+{{- end }}
+{{- end }}

@@ -5,7 +5,7 @@ metadata:
   labels: {{- include "rove.labels" . | nindent 4 }}
 spec:
   serviceName: {{ .Release.Name }}-peers
-  replicas: {{ .Values.nodes }}
+  replicas: {{ if .Values.restore.url }}0{{ else }}{{ .Values.nodes }}{{ end }}
   # The number in the name of a pod is its node_id.
   ordinals:
     start: 1
@@ -17,21 +17,7 @@ spec:
     metadata:
       labels: {{- include "rove.labels" . | nindent 8 }}
     spec:
-      automountServiceAccountToken: false
-      # The variables for services named rove would look like settings.
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 7683
-        runAsGroup: 7683
-        fsGroup: 7683
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
+      {{- include "rove.pod" . | nindent 6 }}
       {{- if .Values.spread }}
       affinity:
         podAntiAffinity:
@@ -42,7 +28,6 @@ spec:
       {{- end }}
       containers:
         - name: rove
-          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion | toString) | quote }}
           args: [serve, --init, --shared, /etc/rove]
           env:
             - name: POD
@@ -53,10 +38,7 @@ spec:
               value: "$(POD).{{ required "set domain: clients reach node N at RELEASE-N.DOMAIN" .Values.domain }}:{{ .Values.service.port }}"
             - name: ROVE_CLUSTER_PEERS
               value: {{ include "rove.peers" . | quote }}
-            {{- range $name, $value := .Values.env }}
-            - name: {{ $name }}
-              value: {{ ternary $value (toJson $value) (kindIs "string" $value) | quote }}
-            {{- end }}
+            {{- include "rove.env" . | nindent 12 }}
           ports:
             - { name: https, containerPort: 7683, protocol: TCP }
             - { name: quic, containerPort: 7683, protocol: UDP }
@@ -67,28 +49,9 @@ spec:
               command: [rove-server, health]
             periodSeconds: 5
             timeoutSeconds: 5
-          resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
-          volumeMounts:
-            - { name: data, mountPath: /var/lib/rove }
-            - { name: shared, mountPath: /etc/rove, readOnly: true }
-      volumes:
-        - name: shared
-          secret:
-            secretName: {{ .Values.sharedSecret }}
-            defaultMode: 288 # 0440
+          {{- include "rove.container" . | nindent 10 }}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ .Values.storage.size }}
+        {{- include "rove.storage" . | nindent 8 }}

@@ -1,0 +1,30 @@
+{{- if .Values.restore.url }}
+# Node 1 takes this claim, because it has the name that the StatefulSet would give it.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: data-{{ .Release.Name }}-1
+  labels: {{- include "rove.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep
+spec: {{- include "rove.storage" . | nindent 2 }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ .Release.Name }}-restore
+spec:
+  template:
+    spec:
+      # A further attempt continues the work of the last one.
+      restartPolicy: Never
+      {{- include "rove.pod" . | nindent 6 }}
+        - name: data
+          persistentVolumeClaim:
+            claimName: data-{{ .Release.Name }}-1
+      containers:
+        - name: restore
+          args: {{ concat (list "restore" .Values.restore.url "--key" "/etc/rove/backup.key" "--dir" "/var/lib/rove") (toStrings .Values.restore.args) | toJson }}
+          env: {{- include "rove.env" . | nindent 12 }}
+          {{- include "rove.container" . | nindent 10 }}
+{{- end }}
