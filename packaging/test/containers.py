@@ -97,7 +97,9 @@ def restore_job() -> Container:
     pod = objects["Job"]["spec"]["template"]["spec"]
     (spec,) = pod["containers"]
     assert sources(pod)["data"] == objects["PersistentVolumeClaim"]["metadata"]["name"]
-    return Container("job", spec["args"], {}, {it["mountPath"]: sources(pod)[it["name"]] for it in spec["volumeMounts"]})
+    return Container(
+        "job", spec["args"], {}, {it["mountPath"]: sources(pod)[it["name"]] for it in spec["volumeMounts"]}
+    )
 
 
 def chart():
@@ -126,7 +128,9 @@ def chart():
         nodes.append(Container(pod, spec["args"], variables, volumes, addresses, check, spec["image"]))
     # The operator's command from the manual, which makes the files of the secret.
     hosts = [word for node in nodes for word in ("--host", f"{node.host}.a.test")]
-    job = Container("operator", ["pki", "shared", "--out", "/out", *hosts], {}, {"/out": "rove-shared", "/backups": "backups"})
+    job = Container(
+        "operator", ["pki", "shared", "--out", "/out", *hosts], {}, {"/out": "rove-shared", "/backups": "backups"}
+    )
     return [job], nodes
 
 

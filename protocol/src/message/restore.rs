@@ -65,7 +65,7 @@ impl DeviceTimes {
     /// Returns whether a server with this restore and this time is from before the restore that
     /// the device knows (ROVE-6.2-11).
     pub fn outdates(self, restore: Option<Restore>, server_time_ms: u64) -> bool {
-        // A known restore in the server's future shows that a clock was wrong, so it gives no order.
+        // A known restore in the server's future comes from a wrong clock, so it gives no order.
         let is_earlier =
             |restore: Restore| restore.restored_ms < self.restored_ms && self.restored_ms <= server_time_ms;
         self.restored_ms > 0 && restore.is_none_or(is_earlier)

@@ -77,7 +77,7 @@ pub(super) fn decide(
         return Step::Follow;
     }
     let part_of_life = |part: u64| held.map_or(u64::MAX, |held| (held.validity.life() / part).max(1));
-    // A revoked certificate locks apps out, so its renewal waits only for a node that has just started.
+    // A revoked certificate locks apps out, so its renewal waits only for a node that is starting.
     let grace = if held.is_some_and(|held| held.is_replaced) { FIRST_PAUSE } else { GRACE.min(part_of_life(12)) };
     let (mut wanted, mut awaited, mut is_complete) = (Names::new(), None, true);
     for (node, member) in members {

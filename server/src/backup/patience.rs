@@ -62,7 +62,7 @@ impl Patience {
     }
 }
 
-/// Returns whether the error of a bucket may pass. The library has the HTTP status only in its text.
+/// Returns whether a bucket's error may pass. The library has the HTTP status only in its text.
 pub(super) fn may_pass(error: &str) -> bool {
     let status = error.split_once("status code: ").and_then(|(_, rest)| rest.get(..3)?.parse::<u16>().ok());
     // S3 answers a body that came too slowly with 400.

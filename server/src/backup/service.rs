@@ -305,7 +305,7 @@ impl Backups {
     }
 }
 
-/// Runs work on a thread. After `stop`, it has a moment to end: a dead file server holds it for ever.
+/// Runs work on a thread. After `stop`, it has a moment to end: a dead file server may hold it.
 async fn blocking<T: Send + 'static>(
     stop: &CancellationToken,
     work: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
