@@ -86,7 +86,7 @@ async fn a_node_that_waits_for_its_cluster_answers_health_checks() {
     cluster.kill_all();
     // With empty data directories, the nodes form a new cluster.
     for node in cluster.ids() {
-        std::fs::remove_dir_all(cluster.node(node).dir().join("data")).unwrap();
+        crate::opening::erase(cluster.node_mut(node));
     }
     let first = cluster.node(1).begin();
     let ask = |path: &str| tokio::task::block_in_place(|| curl_get(cluster.node(1), path));

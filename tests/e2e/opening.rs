@@ -29,9 +29,11 @@ async fn is_ready_with(server: &Server, version: u16) {
     assert_eq!(apply_version(server), version);
 }
 
-fn erase(server: &mut Server) {
+/// Makes a node a new one.
+pub(crate) fn erase(server: &mut Server) {
     server.kill();
     std::fs::remove_dir_all(server.dir().join("data")).unwrap();
+    std::fs::remove_file(server.dir().join("rove.founded")).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -182,6 +182,7 @@ fn a_full_or_read_only_disk_is_explained_at_the_start() {
     let dir = tempfile::tempdir().unwrap();
     let mut server = Server::start(dir.path());
     assert!(server.terminate().success());
+    std::fs::remove_file(dir.path().join("rove.founded")).unwrap();
     let check_last_line = |words: &[&str]| {
         let ended = server.begin().ended();
         let log = server.log();

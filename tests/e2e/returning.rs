@@ -58,8 +58,9 @@ async fn nodes_get_new_addresses_one_by_one_or_all_at_once() {
     }
     block_in_place(|| cluster.restart_all());
     is_healthy(&cluster.home(1)).await;
-    let invited = at(&cluster.home(1), &["cluster", "invite", "--json"]).json();
-    assert_eq!(invited["addresses"], serde_json::json!(second.map(|(_, address)| address)));
+    assert!(cluster.join(&cluster.invite(1, &["1"])[0], 4).output().unwrap().status.success());
+    let joined = fs::read_to_string(cluster.home(4).join("rove.toml")).unwrap();
+    assert!(second.iter().all(|(_, address)| joined.contains(address)), "{joined}");
 }
 
 fn with_short_logs(dir: &std::path::Path, keys: &str) -> Cluster {

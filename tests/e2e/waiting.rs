@@ -32,7 +32,7 @@ async fn a_waiting_node_names_the_nodes_that_it_waits_for() {
 
     cluster.kill_all();
     for node in cluster.ids() {
-        std::fs::remove_dir_all(cluster.node(node).dir().join("data")).unwrap();
+        crate::opening::erase(cluster.node_mut(node));
     }
     let (one, first) = (cluster.node(1), cluster.node(1).begin());
     waits(one.dir(), "waits for nodes 2, 3 to form the cluster").await;

@@ -11,7 +11,7 @@ use std::path::Path;
 
 /// The files and directories that a node creates in its data directory. Nothing else is changed: a
 /// misspelt path may name a directory with other data.
-pub(crate) const NODE_FILES: [&str; 11] = [
+pub(crate) const NODE_FILES: [&str; 14] = [
     "acme",
     "node.key",
     "node.pem",
@@ -20,6 +20,9 @@ pub(crate) const NODE_FILES: [&str; 11] = [
     "state",
     "directory",
     "cluster.json",
+    "addresses.json",
+    "backups.json",
+    "time.json",
     "quic.secret",
     "quarantined",
     "lock",
