@@ -37,11 +37,15 @@ async fn nodes_get_new_addresses_one_by_one_or_all_at_once() {
         |cluster: &Cluster| at(&cluster.home(1), &["cluster", "wait", "--nodes", "3", "--timeout", "60"]).succeeded();
     wait(&cluster);
     let [first, second] = [(); 2].map(|()| [1, 2, 3].map(|node| (node, reserve(1).to_string())));
-    for (node, address) in first.iter().rev() {
-        assert!(block_in_place(|| cluster.node_mut(*node).terminate()).success());
+    // Node 3 misses the move of node 2, and returns at a new address itself.
+    cluster.node_mut(3).kill();
+    for (node, address) in [&first[1], &first[2], &first[0]] {
+        assert!(*node == 3 || block_in_place(|| cluster.node_mut(*node).terminate()).success());
         move_node(&cluster, *node, &cluster.peer_address(*node), address);
         block_in_place(|| cluster.node_mut(*node).restart());
-        is_healthy(&cluster.home(*node)).await;
+        if *node != 2 {
+            is_healthy(&cluster.home(*node)).await;
+        }
     }
     cluster.kill_all();
     block_in_place(|| cluster.restart_all());

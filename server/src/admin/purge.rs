@@ -67,7 +67,8 @@ pub(super) fn router(node: Node) -> Router {
 
 async fn work(node: &Node, Purge { before_ms, from }: Purge, mode: Mode) -> Result<Purged, Response> {
     // A date such as "90 days ago" comes from the clock of this machine.
-    if mode == Mode::Erase && node.clock().wall_ms() > node.clock().earliest_ms() + AGREE_MS {
+    let is_ahead = node.clock().wall_ms() > node.clock().earliest_ms() + AGREE_MS;
+    if is_ahead && (mode == Mode::Erase || before_ms > node.now_ms()) {
         let text = "the clock of this machine is ahead of the last known time; nothing was erased. Set the \
                     clock, or run `rove-server cluster accept-time` if it is right";
         return Err(failure(StatusCode::CONFLICT, text));

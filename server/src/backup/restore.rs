@@ -91,7 +91,7 @@ pub(crate) fn restore(
     }
     filled?;
     found_cluster(dir, &data_dir, &config)?;
-    let last = LastTime { sure_ms: newest_ms, used_ms: now_ms() };
+    let last = LastTime { sure_ms: newest_ms, used_ms: newest_ms };
     let noted = time_file(&data_dir).write(&last).and_then(|()| NoteFile::new(&data_dir, MEMORY).write(&memory));
     noted.map_err(BackupError::restore)?;
     target.finish(&portable::text(&config).map_err(BackupError::Restore)?)?;

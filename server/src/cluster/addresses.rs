@@ -5,6 +5,7 @@
 //! on. Until then it does not: the operator may have given a better address to `cluster add`.
 //!
 //! The address in `cluster.peers` is always tried too, so nodes that move together find each other.
+//! So is the address at which a third node reaches a missing one.
 //! A wrong address does no harm, because certificates identify the nodes.
 
 use std::collections::BTreeMap;
@@ -27,9 +28,9 @@ struct Announced {
 
 #[derive(Debug)]
 pub(crate) struct Addresses {
-    /// The addresses of nodes in the configuration, and of members that have dialled this node
-    /// while it waits to be added.
-    pub(super) configured: BTreeMap<NodeId, String>,
+    configured: BTreeMap<NodeId, String>,
+    /// Further addresses of nodes that this one does not reach.
+    hints: BTreeMap<NodeId, String>,
     announced: BTreeMap<NodeId, Announced>,
     file: NoteFile<BTreeMap<NodeId, Announced>>,
 }
@@ -37,7 +38,7 @@ pub(crate) struct Addresses {
 impl Addresses {
     pub(crate) fn read(data_dir: &Path, configured: BTreeMap<NodeId, String>) -> Self {
         let file = NoteFile::new(data_dir, "addresses.json");
-        Self { configured, announced: file.read().unwrap_or_default(), file }
+        Self { configured, hints: BTreeMap::new(), announced: file.read().unwrap_or_default(), file }
     }
 
     /// Stores the address that a node announces. Returns whether the node has just moved.
@@ -63,22 +64,29 @@ impl Addresses {
         known.map(|known| &known.address)
     }
 
-    /// Returns the nodes to connect to: the members, or the configured nodes before the cluster is
-    /// formed.
+    /// Adds an address to try. Returns whether it is new.
+    pub(super) fn hint(&mut self, map: Option<&MemberMap>, node: NodeId, address: &str) -> bool {
+        let is_known = |peer: &PeerAddress| peer.node == node && peer.all().any(|known| known == address);
+        let is_new = !address.is_empty() && !self.peers(map).iter().any(is_known);
+        is_new && self.hints.insert(node, address.to_owned()).is_none_or(|before| before != address)
+    }
+
+    /// Returns the nodes to connect to: the members, or all known ones before there is a map.
     pub(crate) fn peers(&self, map: Option<&MemberMap>) -> Vec<PeerAddress> {
-        let Some(map) = map else {
-            return self.configured.iter().map(|(node, address)| PeerAddress::new(*node, address.clone())).collect();
+        let nodes: BTreeMap<NodeId, Option<&Member>> = match map {
+            Some(map) => map.all_present().map(|(node, member)| (node, Some(member))).collect(),
+            None => self.configured.keys().chain(self.hints.keys()).map(|node| (*node, None)).collect(),
         };
-        let of_member = |(node, member): (NodeId, &Member)| {
-            let mut all = [self.moved(node, member), Some(&member.address), self.configured.get(&node)]
-                .into_iter()
-                .flatten()
-                .filter(|address| !address.is_empty());
+        let of_node = |(node, member): (NodeId, Option<&Member>)| {
+            let own =
+                member.into_iter().flat_map(|member| self.moved(node, member).into_iter().chain([&member.address]));
+            let all = own.chain(self.configured.get(&node)).chain(self.hints.get(&node));
+            let mut all = all.filter(|address| !address.is_empty());
             let address = all.next().cloned().unwrap_or_default();
             let mut others: Vec<_> = all.filter(|other| **other != address).cloned().collect();
             others.dedup();
             PeerAddress { node, address, others }
         };
-        map.all_present().map(of_member).collect()
+        nodes.into_iter().map(of_node).collect()
     }
 }

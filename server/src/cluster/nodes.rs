@@ -263,6 +263,9 @@ impl Nodes {
         if reports.get(&peer).is_some_and(|last| last.asked > asked) {
             return;
         }
+        if let Some(time_ms) = report.more.time_ms {
+            self.node.clock().hear_votes(peer, time_ms, report.more.votes);
+        }
         let (pins, run) = (report.pins.clone(), report.run);
         // The peer has read its clocks after about half of the round trip. If that took long,
         // because one of the processes was suspended, nothing follows for the clocks.
@@ -294,6 +297,7 @@ impl Nodes {
                 let done = self.node.hand_over(partition, to).await.map_err(|error| error.to_string());
                 report::answer(&done)
             }),
+            Some(Question::Time) => Box::pin(std::future::ready(super::time::answer(&self.node))),
             Some(Question::News(from)) => Box::pin(async move {
                 join_all(self.cluster.iter().map(|cluster| self.ask(cluster, from))).await;
                 report::answer(&())
@@ -303,11 +307,12 @@ impl Nodes {
         }
     }
 
-    /// Returns when the connected peers have the notes of this node. Takes up to 5 s.
+    /// Returns when the connected peers have the report of this node, at the latest after 2 s.
     pub(crate) async fn share_notes(&self) {
         let Some(cluster) = &self.cluster else { return };
         let news = Question::News(self.node.id()).encode();
-        join_all(cluster.peers().into_iter().map(|peer| cluster.call(peer.node, news.clone()))).await;
+        let told = join_all(cluster.peers().into_iter().map(|peer| cluster.call(peer.node, news.clone())));
+        _ = tokio::time::timeout(2 * PROMPT, told).await;
     }
 
     fn own_notes(&self) -> Notes {
@@ -368,6 +373,7 @@ impl Nodes {
                 may_lead: !self.node.is_clock_far() && !stalled && !self.node.is_restoring(),
                 time_ms,
                 doubts_time,
+                votes: self.node.clock().votes(),
                 about_to_drain,
             },
             run: self.node.runs().present(),

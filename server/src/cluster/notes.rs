@@ -46,6 +46,9 @@ pub struct Notes {
     /// What the node remembers of the backups. Sent after the other fields, because it is newer.
     #[serde(skip)]
     pub backups: Option<Memory>,
+    /// The addresses of the peers that the node is connected to. Sent with `backups`.
+    #[serde(skip)]
+    pub addresses: BTreeMap<NodeId, String>,
 }
 
 /// Returns why a node is not ready. `None` if it is ready, or stops.

@@ -27,6 +27,8 @@ const HAND_OVER: u8 = b'H';
 const CONFIRM: u8 = b'C';
 /// Makes the receiver ask the sender for its report now.
 const NEWS: u8 = b'N';
+/// Asks for the time that the receiver is sure of.
+const TIME: u8 = b'T';
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Question {
@@ -34,6 +36,7 @@ pub(super) enum Question {
     HandOver(HandOver),
     Confirm(Runs),
     News(NodeId),
+    Time,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,21 +91,22 @@ pub struct More {
     /// Whether `time_ms` follows a gap. Sent last, with [`Notes::backups`].
     #[serde(skip)]
     pub doubts_time: bool,
+    /// What the devices at the node say about `time_ms`. Sent with `doubts_time`.
+    #[serde(skip)]
+    pub votes: i32,
 }
 
 impl Default for More {
     fn default() -> Self {
-        Self { clock_ms: None, may_lead: true, time_ms: None, about_to_drain: false, doubts_time: false }
+        Self { clock_ms: None, may_lead: true, time_ms: None, about_to_drain: false, doubts_time: false, votes: 0 }
     }
 }
 
 impl Report {
     pub(super) fn encode(&self, notes: &Notes) -> Bytes {
         let more = framed(answer(self).into(), &self.more);
-        framed(
-            more.into(),
-            &(self.more.time_ms, self.run, self.more.about_to_drain, notes, self.more.doubts_time, &notes.backups),
-        )
+        let last = (self.more.doubts_time, self.more.votes, &notes.backups, &notes.addresses);
+        framed(more.into(), &(self.more.time_ms, self.run, self.more.about_to_drain, notes, last))
     }
 
     /// Decodes a response. `None` if this program does not know its version.
@@ -112,9 +116,9 @@ impl Report {
         let (more, rest) = postcard::take_from_bytes::<More>(rest).unwrap_or_default();
         let ((time_ms, run), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((about_to_drain, notes), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let ((doubts_time, backups), _) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let more = More { time_ms, about_to_drain, doubts_time, ..more };
-        Some((Self { more, run, ..report }, Notes { backups, ..notes }))
+        let ((doubts_time, votes, backups, addresses), _) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let more = More { time_ms, about_to_drain, doubts_time, votes, ..more };
+        Some((Self { more, run, ..report }, Notes { backups, addresses, ..notes }))
     }
 }
 
@@ -158,6 +162,7 @@ impl Question {
     pub(super) fn encode(&self) -> Bytes {
         match self {
             Self::Report => vec![REPORT, VERSION].into(),
+            Self::Time => vec![TIME, VERSION].into(),
             Self::HandOver(body) => framed(vec![HAND_OVER, VERSION], body),
             Self::Confirm(runs) => framed(vec![CONFIRM, VERSION], runs),
             Self::News(node) => framed(vec![NEWS, VERSION], node),
@@ -168,6 +173,7 @@ impl Question {
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         match bytes {
             [REPORT, VERSION, ..] => Some(Self::Report),
+            [TIME, VERSION, ..] => Some(Self::Time),
             [CONFIRM, VERSION, body @ ..] => postcard::take_from_bytes(body).ok().map(|(runs, _)| Self::Confirm(runs)),
             [NEWS, VERSION, body @ ..] => postcard::take_from_bytes(body).ok().map(|(node, _)| Self::News(node)),
             [HAND_OVER, VERSION, body @ ..] => {
@@ -229,6 +235,7 @@ mod tests {
                 time_ms: Some(1_700_000_000_001),
                 about_to_drain: true,
                 doubts_time: false,
+                votes: 0,
             },
             run: Some(Run { boot: Boot { store: StoreId([1; 16]), number: 4, nonce: 5 }, seconds: 6, stopped: false }),
         }

@@ -265,7 +265,8 @@ impl Roster {
                 }
                 self.refused(&error);
                 if waits && peer.map.as_ref().is_some_and(|map| map.present(self.me).is_some()) {
-                    self.dial_back(from, &peer.address);
+                    // The member can replace this node's data directory only after it has seen it.
+                    self.dial_too(from, &peer.address);
                 }
                 // Only a node whose own map still contains it as a member is notified that it was
                 // removed. Any other node waits to be added.
@@ -278,11 +279,19 @@ impl Roster {
         Ok(peer)
     }
 
-    /// Dials a member that this node knows only from its connection. The member can replace this
-    /// node's data directory only after it has seen the new one.
-    fn dial_back(&self, node: NodeId, address: &str) {
-        if !address.is_empty() && !self.addresses.lock().configured.contains_key(&node) {
-            self.addresses.lock().configured.insert(node, address.to_owned());
+    /// Dials the missing members at the addresses at which other nodes reach them.
+    fn find_missing(&self, nodes: &Nodes) {
+        for peer in self.transport().into_iter().flat_map(Interconnect::peers).filter(|peer| !peer.connected) {
+            if let Some(address) = nodes.notes().values().find_map(|notes| notes.addresses.get(&peer.node)) {
+                self.dial_too(peer.node, address);
+            }
+        }
+    }
+
+    fn dial_too(&self, node: NodeId, address: &str) {
+        let map = self.map();
+        let is_new = self.addresses.lock().hint(map.as_ref(), node, address);
+        if is_new {
             self.act();
         }
     }
@@ -467,6 +476,7 @@ impl Roster {
                     }
                 }
                 _ = check.tick() => {
+                    self.find_missing(&nodes);
                     self.drain_if_leaving(&nodes, &drainer);
                     self.end_leaving(&nodes, &media, &mut left_at).await;
                 }

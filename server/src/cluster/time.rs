@@ -1,18 +1,46 @@
 //! Stores the time of the node, and tells the operator of a [gap](rove_core::cluster::time_gap).
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-use rove_core::cluster::time_gap::Doubt;
+use bytes::Bytes;
+use futures::future::join_all;
+use rove_core::cluster::time_gap::{AGREE_MS, Doubt, LastTime};
 use rove_core::conversation::read;
 use rove_protocol::ids::PartitionId;
 use tokio_util::sync::CancellationToken;
 
+use super::report::{self, Question};
 use crate::engine::Node;
+use crate::interconnect::Interconnect;
 use crate::output::span;
+use crate::storage::notes::time_file;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// The pause of a new node whose question has reached no other one.
+const ASK_EVERY: Duration = Duration::from_millis(50);
 /// A restart loses up to this much of the time that the node has counted.
 const SAVE_EVERY: Duration = Duration::from_secs(60);
+
+/// Answers the question of [`inherit`].
+pub(super) fn answer(node: &Node) -> Bytes {
+    report::answer(&node.clock().steady_ms().0.map(|_| node.clock().last()))
+}
+
+/// Gives a new member the last time of its cluster, before its replicas start. Otherwise it would
+/// be sure of any clock. Nodes that form a cluster together, and those of 0.1.0, have no time.
+pub(crate) async fn inherit(cluster: &Interconnect, data_dir: &Path) -> std::io::Result<()> {
+    while cluster.has_peers() {
+        let calls = cluster.peers().into_iter().map(|peer| cluster.call(peer.node, Question::Time.encode()));
+        let answers: Vec<_> = join_all(calls).await.into_iter().flatten().collect();
+        if !answers.is_empty() {
+            let times = answers.iter().filter_map(|answer| report::decode_answer::<Option<LastTime>>(answer)?);
+            return times.min_by_key(|last| last.sure_ms).map_or(Ok(()), |last| time_file(data_dir).write(&last));
+        }
+        tokio::time::sleep(ASK_EVERY).await;
+    }
+    Ok(())
+}
 
 /// Describes a gap. The text continues a sentence that begins with "node 3".
 fn describe(doubt: Doubt) -> String {
@@ -20,7 +48,7 @@ fn describe(doubt: Doubt) -> String {
     let side = if doubt.ahead_ms > 0 { "ahead of" } else { "behind" };
     let held = if doubt.is_held { ", and dates new messages from that last time on" } else { "" };
     let end = doubt.ends_in_ms.map_or_else(
-        || "The clocks of devices disagree with it".to_owned(),
+        || "Devices or other nodes disagree with it".to_owned(),
         |ms| format!("It accepts the clock in {}", span(ms / 1_000)),
     );
     format!(
@@ -29,11 +57,26 @@ fn describe(doubt: Doubt) -> String {
     )
 }
 
-/// Returns the problem for `cluster status`.
-pub(crate) fn problem(node: &Node) -> Option<String> {
-    let (steady_ms, _) = node.clock().steady_ms();
+/// Describes a gap that the operator should look at, or a jump that will cause one.
+fn problem(node: &Node) -> Option<String> {
+    let jump_ms = node.clock().steady_ms().0?.abs_diff(node.clock().wall_ms());
     let doubt = node.clock().doubt().filter(|doubt| doubt.is_long() || doubt.ends_in_ms.is_none());
-    steady_ms.and(doubt).map(describe)
+    doubt.map(describe).or_else(|| {
+        let length = (jump_ms > AGREE_MS && !node.is_clock_far()).then(|| span(jump_ms / 1_000))?;
+        Some(format!("doubts its clock, which has jumped by {length}. It keeps its own time for at least a minute"))
+    })
+}
+
+/// Returns the problems for `cluster status`.
+pub(crate) fn problems(node: &Node) -> Vec<String> {
+    let ahead_s = Some(node.stats().log_ahead_seconds.get()).filter(|ahead_s| *ahead_s > AGREE_MS / 1_000);
+    let ahead = ahead_s.map(|ahead_s| {
+        format!(
+            "has a log that is {} ahead of its time, and so are new messages: run `rove-server doctor`",
+            span(ahead_s)
+        )
+    });
+    problem(node).into_iter().chain(ahead).collect()
 }
 
 /// Compares the time of the partitions, which never goes back, with that of the node.
@@ -58,9 +101,12 @@ pub(crate) async fn watch(node: Node, stop: CancellationToken) {
             _ => {}
         }
         let state = node.clock().doubt().map(|doubt| doubt.is_held);
-        if saved.is_none_or(|(at, before)| at.elapsed() >= SAVE_EVERY || before != state) {
-            saved = Some((Instant::now(), state));
+        let is_due = saved.is_none_or(|(at, before)| at.elapsed() >= SAVE_EVERY || before != state);
+        if is_due || node.stats().log_ahead_seconds.get() > 0 {
             measure_log(&node).await;
+        }
+        if is_due {
+            saved = Some((Instant::now(), state));
             let node = node.clone();
             if let Ok(Err(error)) = tokio::task::spawn_blocking(move || node.clock().save()).await {
                 tracing::warn!(%error, "the time cannot be stored");

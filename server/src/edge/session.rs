@@ -194,8 +194,13 @@ async fn greet(
     let id = edge.hub.next_session();
     let account = authenticated.account;
     // A bot often has the clock of this machine.
-    if times.clock_ms > 0 && !authenticated.is_bot {
-        edge.node.clock().hear_device(account, times.clock_ms);
+    if times.clock_ms > 0
+        && !authenticated.is_bot
+        && edge.node.clock().hear_device(account, times.clock_ms)
+        && let Some(nodes) = &edge.config.nodes
+    {
+        // Another node may date the first post of this device.
+        Box::pin(nodes.share_notes()).await;
     }
     let subscriber = Arc::new(Subscriber::new(id, account, hello.device, Box::new(closer.clone())));
     debug!(session = %id, %account, device = %hello.device, early, client = hello.client, "session");

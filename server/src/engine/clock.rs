@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use parking_lot::Mutex;
 use rove_core::cluster::steady_clock::{Others, SteadyClock};
 use rove_core::cluster::time_gap::{AGREE_MS, Doubt, LastTime, Support, TimeGap};
-use rove_protocol::ids::AccountId;
+use rove_protocol::ids::{AccountId, NodeId};
 
 use super::config::NodeConfig;
 use super::error::StartError;
@@ -124,8 +124,26 @@ impl Clock {
         self.times.lock().gap.doubt(self.monotonic_ms())
     }
 
-    pub fn hear_device(&self, account: AccountId, clock_ms: u64) {
-        self.times.lock().gap.hear_device(account, clock_ms, self.monotonic_ms());
+    /// Returns whether the device has changed the verdict of the devices at this node.
+    pub fn hear_device(&self, account: AccountId, clock_ms: u64) -> bool {
+        let gap = &mut self.times.lock().gap;
+        let before = gap.votes().signum();
+        gap.hear_device(account, clock_ms, self.monotonic_ms());
+        gap.votes().signum() != before
+    }
+
+    /// See [`TimeGap::votes`].
+    pub fn votes(&self) -> i32 {
+        self.times.lock().gap.votes()
+    }
+
+    /// See [`TimeGap::hear_votes`].
+    pub fn hear_votes(&self, node: NodeId, steady_ms: u64, votes: i32) {
+        self.times.lock().gap.hear_votes(node, (steady_ms, votes), self.monotonic_ms());
+    }
+
+    pub fn last(&self) -> LastTime {
+        self.times.lock().gap.last(self.monotonic_ms())
     }
 
     /// Accepts the time, unless the wall clock shows another one: the operator has checked only
@@ -149,6 +167,7 @@ impl Clock {
         let agrees = |ahead: &i64| wall_ms.saturating_add_signed(*ahead).abs_diff(steady_ms) <= AGREE_MS;
         let support = match others.ahead_ms.iter().copied().chain([0]).filter(agrees).count() {
             _ if sure_ahead_ms.iter().any(agrees) => Support::Sure,
+            _ if !sure_ahead_ms.is_empty() => Support::Denied,
             0 | 1 => Support::None,
             _ => Support::Clocks,
         };
@@ -158,7 +177,6 @@ impl Clock {
     /// Stores the time for the next start. Blocks on the disk.
     pub fn save(&self) -> std::io::Result<()> {
         let file = self.file.lock();
-        let last = self.times.lock().gap.last(self.monotonic_ms());
-        file.write(&last)
+        file.write(&self.last())
     }
 }

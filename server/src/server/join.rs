@@ -6,16 +6,19 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::{FutureExt as _, OptionFuture};
 use rove_core::cluster::formation::{Formation, FormationError, Identity};
 use rove_core::cluster::membership::MemberMap;
+use rove_core::cluster::runs::Runs;
 use rove_protocol::ids::NodeId;
+use tokio_util::sync::CancellationToken;
 
 use super::RunError;
 use super::peers::{self, Members, Transport};
 use crate::address::{authority, reachable};
 use crate::admin;
 use crate::backup::Remembered;
-use crate::cluster::{Nodes, Roster, confirmation};
+use crate::cluster::{Nodes, Roster, confirmation, time};
 use crate::config::{ClusterSection, Config, ConfigError, Source};
 use crate::edge::{Hub, HubConfig, Refusals};
 use crate::engine::{EffectSink, Node, NodeConfig, NodeRunner, Opened, ReplicaRuntime, Sinks, StartError, inbox};
@@ -185,21 +188,39 @@ async fn join_cluster(
     roster.started(transport.clone());
     admin.waiting().with_roster(roster.clone());
     admin.open();
-    let joining = async {
-        let map = roster.formed().await;
-        confirmation::confirmed(&transport, &roster, &runs.own(), &config.data_dir).await?;
-        Ok(map)
-    };
-    let joined = tokio::select! {
-        joined = joining => joined,
-        why = roster.permanently_excluded() => Err(why),
-    };
-    let map = joined.map_err(|why| exclude(&config.data_dir, why))?;
+    let map = admitted(config, &transport, &roster, &runs.own(), had_map).await?;
     let peers = Arc::new(Transport(transport.clone()));
     hub.join_peers(peers.clone());
     let (node, node_runner) = opened.start(&map, sinks, peers, mail, replicas.handle())?;
     roster.running(node.clone());
     Ok((node, node_runner, JoinedCluster { transport, members, runner, replicas }))
+}
+
+/// Waits until the node may start its replicas.
+async fn admitted(
+    config: &Config,
+    transport: &Interconnect,
+    roster: &Roster,
+    runs: &Runs,
+    had_map: bool,
+) -> Result<MemberMap, RunError> {
+    let dir = &config.data_dir;
+    let joining = async {
+        let map = roster.formed().await;
+        if !had_map {
+            time::inherit(transport, dir).await.map_err(|source| StartError::data_dir(dir, source))?;
+        }
+        confirmation::confirmed(transport, roster, runs, dir).await.map_err(|why| exclude(dir, why))?;
+        Ok(map)
+    };
+    // The operator may correct the clock meanwhile, and so end the certificate.
+    let signer = config.cluster.as_ref().and_then(|section| section.signer(config.node()));
+    let renewing = OptionFuture::from(signer.map(|signer| signer.watch(transport.clone(), CancellationToken::new())));
+    tokio::select! {
+        joined = joining => joined,
+        why = roster.permanently_excluded() => Err(exclude(dir, why)),
+        never = renewing.then(|_| std::future::pending()) => never,
+    }
 }
 
 /// Returns the addresses of the nodes in the configuration. This node is always among them.

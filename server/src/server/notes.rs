@@ -27,10 +27,10 @@ pub(super) fn notes(
                 "{FOREIGN_NODE}, at {address}. If that node is from before a restore, stop it: its messages are lost"
             )
         });
-        let mut problems = [media.problems(), backups.problems()].concat();
-        problems.extend(
-            [acme.as_ref().and_then(|acme| acme.problem()), time::problem(&node), foreign].into_iter().flatten(),
-        );
-        Notes { problems, backups: Some(backups.memory()), ..Notes::default() }
+        let mut problems = [media.problems(), backups.problems(), time::problems(&node)].concat();
+        problems.extend([acme.as_ref().and_then(|acme| acme.problem()), foreign].into_iter().flatten());
+        let peers = transport.iter().flat_map(Interconnect::peers).filter(|peer| peer.connected);
+        let addresses = peers.map(|peer| (peer.node, peer.address)).collect();
+        Notes { problems, backups: Some(backups.memory()), addresses, ..Notes::default() }
     }
 }

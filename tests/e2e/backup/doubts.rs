@@ -109,6 +109,31 @@ async fn a_machine_that_was_off_for_a_year_comes_back() {
     is_healthy(home).await;
 }
 
+/// Starts a node for the first time, with a clock that is a year ahead.
+fn start_ahead(home: &std::path::Path) -> Server {
+    fs::write(home.join("ahead"), (365 * DAY_MS).to_string()).unwrap();
+    block_in_place(|| Server::start_in_environment(home, &[("ROVE_CLOCK_AHEAD_MS", "@ahead")]))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_joins_with_a_wrong_clock_takes_the_time_of_the_cluster() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = block_in_place(|| Cluster::found(dir.path(), "partitions = 1\n", ""));
+    let (home, alice) = (&cluster.home(1), crate::push::people::Person::sign_up(cluster.node(1), "alice").await);
+    assert!(cluster.join(&cluster.invite(1, &["1"])[0], 2).output().unwrap().status.success());
+    let _second = start_ahead(&cluster.home(2));
+    warns(home, "other nodes disagree").await;
+    until("node 2 leading", async || {
+        at(home, &["cluster", "transfer-leader", "1", "2"]);
+        at(home, &["cluster", "status", "--json"]).json()["partitions"][1]["leader"] == 2
+    })
+    .await;
+    let mut session = alice.connect(cluster.node(1)).await;
+    let group = session.group(1, "", &[]).await;
+    let seq = session.say(group, "today", &[]).await;
+    assert_eq!(days_ahead(events(cluster.node(1), &alice.credentials, group, seq).await.pop().unwrap().time_ms), 0);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn backups_have_the_time_of_the_cluster() {
     let dir = tempfile::tempdir().unwrap();

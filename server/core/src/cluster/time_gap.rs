@@ -7,12 +7,13 @@
 //! - During a gap, the node erases only what has expired by both times.
 //! - During a long gap, it also dates messages with the time that it has counted, until a second
 //!   clock agrees with its own: that of another node, or those of most devices that connect.
+//!   So it does during any gap in which most devices, or a sure node, contradict its clock.
 //! - The gap ends when the clock returns, when another node is sure of this time, or when the
-//!   operator accepts it. It also ends after an hour for each of its days, unless devices disagree.
+//!   operator accepts it. It also ends after an hour for each of its days, unless others disagree.
 
 use std::collections::BTreeMap;
 
-use rove_protocol::ids::AccountId;
+use rove_protocol::ids::{AccountId, NodeId};
 use serde::{Deserialize, Serialize};
 
 /// The largest difference at which two times agree. 10 min: longer than a reboot.
@@ -35,6 +36,8 @@ pub struct LastTime {
 /// What the other nodes say about the time of this one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Support {
+    /// Another node has another time without a gap.
+    Denied,
     None,
     /// The wall clocks of two nodes show it.
     Clocks,
@@ -49,7 +52,7 @@ pub struct Doubt {
     pub ahead_ms: i64,
     /// Whether the node dates messages with the time that it has counted.
     pub is_held: bool,
-    /// When the gap ends by itself. `None` while devices disagree with the clock.
+    /// When the gap ends by itself. `None` while devices or nodes disagree with the clock.
     pub ends_in_ms: Option<u64>,
 }
 
@@ -71,6 +74,9 @@ pub struct TimeGap {
     since_ms: u64,
     /// The clocks of the devices that have connected during the gap.
     devices: BTreeMap<AccountId, i64>,
+    /// The [votes](Self::votes) of the devices at the other nodes.
+    peers: BTreeMap<NodeId, i32>,
+    is_denied: bool,
 }
 
 impl TimeGap {
@@ -78,7 +84,8 @@ impl TimeGap {
     pub fn new(last: Option<LastTime>, steady_ms: u64) -> Self {
         let LastTime { sure_ms, used_ms } = last.unwrap_or(LastTime { sure_ms: steady_ms, used_ms: steady_ms });
         let [sure, steady, seconded] = [sure_ms, steady_ms, used_ms].map(|ms| offset(ms, 0));
-        let mut gap = Self { sure, steady, seconded, since_ms: 0, devices: BTreeMap::new() };
+        let (devices, peers) = Default::default();
+        let mut gap = Self { sure, steady, seconded, since_ms: 0, devices, peers, is_denied: false };
         gap.look(steady_ms, 0, Support::None);
         gap
     }
@@ -89,6 +96,7 @@ impl TimeGap {
         if !agree(std::mem::replace(&mut self.steady, steady), steady) {
             self.since_ms = at_ms;
         }
+        self.is_denied = support == Support::Denied;
         if support == Support::Clocks {
             self.seconded = steady;
         }
@@ -104,10 +112,27 @@ impl TimeGap {
         }
     }
 
+    /// Returns how many more devices at this node agree with its clock than contradict it.
+    pub fn votes(&self) -> i32 {
+        let vote = |clock: &i64| match clock.abs_diff(self.steady) {
+            ..=AGREE_MS => 1,
+            // Perhaps only its time zone is wrong.
+            apart if apart < LONG_MS && apart < clock.abs_diff(self.sure) => 0,
+            _ => -1,
+        };
+        self.devices.values().map(vote).sum()
+    }
+
+    /// Notes the votes at another node, which are about its `steady_ms`.
+    pub fn hear_votes(&mut self, node: NodeId, (steady_ms, votes): (u64, i32), at_ms: u64) {
+        self.peers.insert(node, if agree(offset(steady_ms, at_ms), self.steady) { votes } else { 0 });
+    }
+
     /// Ends the gap: the steady time is right.
     pub fn accept(&mut self) {
         (self.sure, self.seconded) = (self.steady, self.steady);
         self.devices.clear();
+        self.peers.clear();
     }
 
     pub fn doubt(&self, at_ms: u64) -> Option<Doubt> {
@@ -115,12 +140,13 @@ impl TimeGap {
             return None;
         }
         let length_ms = self.steady.abs_diff(self.sure);
-        let votes: i32 = self.devices.values().map(|clock| if agree(*clock, self.steady) { 1 } else { -1 }).sum();
-        let is_seconded = votes > 0 || (votes == 0 && self.seconded.abs_diff(self.steady) < LONG_MS);
+        let votes = self.peers.values().fold(self.votes(), |sum, votes| sum.saturating_add(*votes));
+        let is_contradicted = votes < 0 || self.is_denied;
+        let is_seconded = votes > 0 || self.seconded.abs_diff(self.steady) < LONG_MS;
         Some(Doubt {
             ahead_ms: self.steady.saturating_sub(self.sure),
-            is_held: length_ms >= LONG_MS && !is_seconded,
-            ends_in_ms: (votes >= 0).then(|| (self.since_ms + length_ms / WAIT_PART).saturating_sub(at_ms)),
+            is_held: is_contradicted || (length_ms >= LONG_MS && !is_seconded),
+            ends_in_ms: (!is_contradicted).then(|| (self.since_ms + length_ms / WAIT_PART).saturating_sub(at_ms)),
         })
     }
 
@@ -199,6 +225,21 @@ mod tests {
         }
         gap.look(THEN + 2 * YEAR, YEAR, Support::Clocks);
         assert_eq!((gap.now_ms(YEAR), gap.earliest_ms(YEAR)), (THEN + YEAR, THEN + YEAR));
+    }
+
+    #[test]
+    fn each_kind_of_witness_holds_the_time_of_any_gap() {
+        for (gap_ms, witness) in [HOUR, 15 * HOUR, YEAR].into_iter().flat_map(|gap_ms| [0, 1, 2].map(|of| (gap_ms, of)))
+        {
+            let (mut gap, mut support) = (after(gap_ms), Support::Clocks);
+            match witness {
+                0 => gap.hear_device(AccountId(1), THEN, 0),
+                1 => gap.hear_votes(NodeId(2), (THEN + gap_ms, -1), 0),
+                _ => support = Support::Denied,
+            }
+            gap.look(THEN + gap_ms + YEAR, YEAR, support);
+            assert_eq!((gap.now_ms(YEAR), gap.earliest_ms(YEAR)), (THEN + YEAR, THEN + YEAR), "{gap_ms} {witness}");
+        }
     }
 
     proptest! {
