@@ -117,9 +117,8 @@ impl Status {
         }
         if nodes.node().is_clock_far() {
             let ahead = nodes.node().stats().clock_ahead_milliseconds.get();
-            let (length, side) =
-                (crate::output::span(ahead.unsigned_abs() / 1_000), if ahead > 0 { "ahead of" } else { "behind" });
-            warnings.insert(0, format!("this node's clock is {length} {side} the others: it cannot lead"));
+            let (length, side) = (ahead.unsigned_abs(), if ahead > 0 { "ahead of" } else { "behind" });
+            warnings.insert(0, format!("this node's clock is {length} ms {side} the others: it cannot lead"));
         }
         warnings.extend(members.iter().flat_map(MembersStatus::warnings));
         if nodes.node().is_open() && nodes.node().apply_version() == FIRST {

@@ -14,7 +14,7 @@ pub(crate) enum BackupError {
     WrongKey(String),
     #[error(
         "{0} has no backups: rove-backup.json is missing there. Check the address, and that its disk is \
-         mounted. `rove-server backup init` writes the file"
+         mounted. If only this file is lost, `rove-server backup init` on any node with the key writes it"
     )]
     NoRepository(String),
     #[error(
@@ -31,7 +31,7 @@ pub(crate) enum BackupError {
     Taken(String),
     #[error(
         "another node (node {node} of its cluster) writes the backups in {url}. To take them over, \
-         run `rove-server backup init` here"
+         run `rove-server backup init` here. Otherwise remove [backup] here, and reload"
     )]
     OtherOwner { url: String, node: u64 },
     #[error(
@@ -39,6 +39,11 @@ pub(crate) enum BackupError {
          or restore them. To let them expire and back up this data there, run `rove-server backup init --take-over`"
     )]
     OtherData(String),
+    #[error(
+        "{0} had backups of this cluster, and has none now. Check that its disk is mounted. To begin again there, \
+         add --take-over"
+    )]
+    Gone(String),
     #[error(
         "a copy of this node has written to {0} since this one did, or data_dir went back in time. Stop the \
          copy, then run `rove-server backup init` on the machine that serves your users"

@@ -50,7 +50,7 @@ pub(crate) use settings::{Placement, RESTORED_CA_KEY};
 pub(crate) use source::back_up_stopped;
 pub use status::{BackupStatus, Progress, Summary};
 pub(crate) use status::{size, time};
-pub(crate) use target::UNFINISHED;
+pub(crate) use target::{HALF_DATA, UNFINISHED};
 pub(crate) use verify::verify;
 pub use write::Request;
 

@@ -58,12 +58,19 @@ impl Turn<'_> {
         Ok(expired.len() as u64)
     }
 
-    /// Returns the times from which the backups age. One from the future ages from now on.
+    /// Returns the times from which the backups age. One from the future ages from now on, and
+    /// one that is written during a doubt from the end of that.
     fn times(&mut self, time: Time) -> Result<Vec<u64>, BackupError> {
         let Catalog { backups, redated, .. } = &mut self.catalog;
         let mut known: BTreeMap<_, _> = redated.iter().copied().filter(|(entry, _)| backups.contains(entry)).collect();
-        for entry in backups.iter().filter(|entry| time.is_sure && entry.time_ms > time.now_ms + AGREE_MS) {
-            known.entry(*entry).or_insert(time.now_ms);
+        if time.is_sure {
+            for entry in backups.iter() {
+                if *known.get(entry).unwrap_or(&entry.time_ms) > time.now_ms + AGREE_MS {
+                    known.insert(*entry, time.now_ms);
+                }
+            }
+        } else {
+            known.extend(backups.last().map(|newest| (*newest, u64::MAX)));
         }
         let times = backups.iter().map(|entry| *known.get(entry).unwrap_or(&entry.time_ms)).collect();
         if std::mem::replace(redated, known.into_iter().collect()) != *redated {

@@ -62,10 +62,12 @@ pub(super) struct Header {
 #[serde(default)]
 pub(super) struct Catalog {
     pub(super) backups: BTreeSet<Entry>,
-    /// Backups with a date in the future, and the time at which a node has first noticed that.
+    /// Backups with a doubtful date, and the first sure time after them.
     pub(super) redated: Vec<(Entry, u64)>,
     /// The policy of the last backup.
     pub(super) policy: Option<Policy>,
+    /// Its values in the configuration file, which variables may have overridden.
+    pub(super) lines: std::collections::BTreeMap<String, String>,
     /// Whether the catalog began with an empty listing, so objects may belong to unknown backups.
     pub(super) began_blind: bool,
 }

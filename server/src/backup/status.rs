@@ -84,7 +84,7 @@ impl Summary {
                  run `rove-server backup verify --read`"
             )
         });
-        let unpruned = self.prune_error.as_ref().map(|error| format!("expired data is still in the backups: {error}"));
+        let unpruned = self.prune_error.as_ref().map(|error| format!("old backups stay: {error}"));
         [missing, repaired, unpruned].into_iter().flatten().collect()
     }
 }

@@ -17,6 +17,8 @@ use crate::config::{Config, Source};
 
 const CONFIG: &str = "rove.toml";
 pub(crate) const UNFINISHED: &str = "rove.toml.restoring";
+/// Marks the data directory too, which another configuration may name.
+pub(crate) const HALF_DATA: &str = "restoring";
 /// The entries that each attempt writes again, besides [`FILES`].
 const QUICK: [&str; 9] = [
     "ca",
@@ -52,7 +54,7 @@ fn quick_names() -> impl Iterator<Item = String> {
 }
 
 fn own_names() -> impl Iterator<Item = String> {
-    quick_names().chain(MEDIA.into_iter().chain([STATE]).map(str::to_owned))
+    quick_names().chain(MEDIA.into_iter().chain([STATE, HALF_DATA]).map(str::to_owned))
 }
 
 impl Target {
@@ -117,9 +119,11 @@ impl Target {
         self.continues = earlier.is_some_and(|earlier| earlier <= backup);
         let is_kept =
             |name: &str| if name == STATE { earlier == Some(backup) } else { self.continues && MEDIA.contains(&name) };
-        self.clear(own_names().filter(|name| !is_kept(name))).map_err(&failed)?;
+        self.clear(own_names().filter(|name| name != HALF_DATA && !is_kept(name))).map_err(&failed)?;
         self.first_line = format!("{start}{backup}\n");
-        self.write_unfinished("").and_then(|()| sync(&dir)).map_err(&failed)
+        self.write_unfinished("").and_then(|()| sync(&dir)).map_err(&failed)?;
+        let data = &self.places[1];
+        fs::write(data.join(HALF_DATA), "").and_then(|()| sync(data)).map_err(BackupError::file(data))
     }
 
     /// Never empties the file, so that a kill leaves its first line.
@@ -147,6 +151,7 @@ impl Target {
         self.write_unfinished(config).map_err(BackupError::file(&path))?;
         Source { file: Some(path.clone()), ..Source::default() }.load().map_err(BackupError::restore)?;
         kill::step();
+        fs::remove_file(self.places[1].join(HALF_DATA)).map_err(BackupError::file(&self.places[1]))?;
         let parents = self.created.iter().map(|created| created.join(".."));
         let mut dirs = self.places.iter().cloned().chain([dir.join("ca")]).chain(parents);
         let renamed = dirs.try_for_each(|dir| sync(&dir)).and_then(|()| fs::rename(&path, dir.join(CONFIG)));

@@ -72,7 +72,9 @@ pub(super) fn back_up(
 ) -> Result<Summary, BackupError> {
     let began = Instant::now();
     let mut turn = Turn::begin(repository, &Claimant::new(section, &config.data_dir, memory))?;
-    let (time_ms, unset) = (source.time().now_ms, turn.set_policy(section.policy(), &section.unset));
+    let earlier = std::mem::replace(&mut turn.catalog.lines, section.lines.values.clone());
+    let unset = turn.set_policy(section.policy(), &[section.lines.unchanged(&earlier), section.unset.clone()].concat());
+    let time_ms = source.time().now_ms;
     if request.forget_missing {
         turn.forget_missing()?;
     }

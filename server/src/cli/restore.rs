@@ -131,7 +131,7 @@ fn next_steps(restored: &Restored, dir: &Path, url: &str) -> String {
 {notes}
 The copy calls nobody, writes no backups, and has its own pin. Start it, and log in at the address below:
   {start}
-It has all messages of your users: delete {dir} after the trial."
+It has all messages of your users: delete {dir} and its data_dir after the trial."
         );
     }
     format!(

@@ -257,11 +257,17 @@ impl Nodes {
         (peer, false)
     }
 
-    fn record(&self, peer: NodeId, report: Report, notes: Notes, asked: Instant) {
+    fn record(&self, peer: NodeId, report: Report, mut notes: Notes, asked: Instant) {
         let (took, mut reports) = (asked.elapsed(), self.reports.lock());
         // The query of an operator may overtake a regular one.
         if reports.get(&peer).is_some_and(|last| last.asked > asked) {
             return;
+        }
+        // The peer may have lost its disk before this node has stored its last news.
+        if let Some((new, old)) =
+            notes.backups.as_mut().zip(reports.get(&peer).and_then(|last| last.notes.backups.as_ref()))
+        {
+            new.merge(old);
         }
         if let Some(time_ms) = report.more.time_ms {
             self.node.clock().hear_votes(peer, time_ms, report.more.votes);

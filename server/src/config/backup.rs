@@ -43,6 +43,8 @@ pub struct BackupSection {
     /// The keys of the policy that neither the file nor the environment has. It is not a key.
     #[serde(skip)]
     pub unset: Vec<&'static str>,
+    #[serde(skip)]
+    pub lines: Lines,
 }
 
 impl Default for BackupSection {
@@ -62,6 +64,7 @@ impl Default for BackupSection {
             secrets_file: PathBuf::new(),
             options: BTreeMap::new(),
             unset: Vec::new(),
+            lines: Lines::default(),
         }
     }
 }
@@ -69,6 +72,28 @@ impl Default for BackupSection {
 /// Returns the directory that a URL names, or `None` for a bucket.
 pub(crate) fn directory_of(url: &str) -> Option<PathBuf> {
     url.strip_prefix("file://").or((!url.contains("://")).then_some(url)).map(PathBuf::from)
+}
+
+/// The values of the policy in the configuration file.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Lines {
+    pub(crate) values: BTreeMap<String, String>,
+    /// The keys that no variable overrides.
+    in_force: Vec<&'static str>,
+}
+
+impl Lines {
+    pub(super) fn of(file: &toml::Table, environment: &super::Environment) -> Self {
+        let keys = Policy::default().keys().map(|(key, _)| key).into_iter();
+        let line = |key: &str| Some((key.to_owned(), file.get("backup")?.get(key)?.to_string()));
+        let values = keys.clone().filter_map(line).collect();
+        Self { values, in_force: keys.filter(|key| environment.value(&format!("backup.{key}")).is_none()).collect() }
+    }
+
+    /// Returns the keys that nobody has changed. If one is lower now, its variable is missing.
+    pub(crate) fn unchanged(&self, earlier: &BTreeMap<String, String>) -> Vec<&'static str> {
+        self.in_force.iter().copied().filter(|key| self.values.get(*key) == earlier.get(*key)).collect()
+    }
 }
 
 /// Returns the keys of the policy that a configuration lacks.

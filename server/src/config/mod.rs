@@ -310,7 +310,7 @@ impl Source {
         };
         let mut table: toml::Table = spelling::parse(text).map_err(wrong)?;
         let has_push = table.contains_key("push");
-        let has_backup = table.contains_key("backup");
+        let (has_backup, lines) = (table.contains_key("backup"), backup::Lines::of(&table, &self.environment));
         // The variables may be those of the cluster that the rehearsal has copied.
         if table.get("rehearsal") != Some(&true.into()) {
             self.environment.merge(&mut table)?;
@@ -329,7 +329,9 @@ impl Source {
             wrong((toml::from_str::<Config>(text).err().filter(same).unwrap_or(error), ""))
         })?;
         config.cluster.iter_mut().for_each(|cluster| cluster.is_prepared = is_prepared);
-        config.backup.iter_mut().for_each(|backup| backup.unset.clone_from(&unset));
+        if let Some(backup) = &mut config.backup {
+            (backup.unset, backup.lines) = (unset, lines);
+        }
         if config.rehearsal {
             config.cut_off();
         }

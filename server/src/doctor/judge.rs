@@ -427,6 +427,11 @@ fn backup(facts: &Facts, found: &mut Findings) {
     {
         found.fault(format!("the last backup has failed: {error}"), RUN);
     }
+    if let NodeState::Running(status) = &facts.node
+        && let Some(error) = status.backup.as_ref().and_then(|backup| backup.last.as_ref()?.prune_error.as_ref())
+    {
+        found.fault(error, RUN);
+    }
     match &facts.backups {
         None => found.add(Level::Skipped, format!("node {} writes the backups", section.node), None),
         Some(Err(error)) => {

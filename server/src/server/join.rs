@@ -17,7 +17,7 @@ use super::RunError;
 use super::peers::{self, Members, Transport};
 use crate::address::{authority, reachable};
 use crate::admin;
-use crate::backup::Remembered;
+use crate::backup::{HALF_DATA, Remembered};
 use crate::cluster::{Nodes, Roster, confirmation, time};
 use crate::config::{ClusterSection, Config, ConfigError, Source};
 use crate::edge::{Hub, HubConfig, Refusals};
@@ -67,6 +67,9 @@ pub(super) async fn join(
     refusals: Arc<Refusals>,
     admin: &mut admin::Starting,
 ) -> Result<Joined, RunError> {
+    if config.data_dir.join(HALF_DATA).exists() {
+        return Err(RunError::HalfRestored(config.data_dir.clone()));
+    }
     let (is_empty, mark) = (!has_data(&config.data_dir), source.founded());
     let founds_alone = config.cluster.as_ref().is_none_or(|section| section.may_found && section.peers.len() < 2);
     if let Some(mark) = mark.clone().filter(|_| is_empty && founds_alone) {

@@ -103,6 +103,8 @@ pub(crate) enum RunError {
          setting. If the data is lost, restore a backup. To begin a new, empty server, delete {mark}"
     )]
     DataGone { data_dir: PathBuf, mark: PathBuf },
+    #[error("a restore to data_dir {0} is not finished; run the same `rove-server restore` again")]
+    HalfRestored(PathBuf),
     #[error("the node must stop: {0}; {advice}", advice = .0.advice())]
     Fatal(#[from] FatalError),
     /// The node can continue, but only with a new process.

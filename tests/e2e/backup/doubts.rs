@@ -109,6 +109,34 @@ async fn a_machine_that_was_off_for_a_year_comes_back() {
     is_healthy(home).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_device_outvotes_the_wrong_clocks_of_all_nodes() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = block_in_place(|| Cluster::found(dir.path(), "partitions = 1\n", ""));
+    assert!(cluster.join(&cluster.invite(1, &["1"])[0], 2).output().unwrap().status.success());
+    let starting = cluster.start_in(cluster.home(2));
+    block_in_place(|| cluster.joined(starting));
+    let (home, alice) = (&cluster.home(1), crate::push::people::Person::sign_up(cluster.node(1), "alice").await);
+    at(home, &["cluster", "wait", "--nodes", "2"]).succeeded();
+    let group = alice.connect(cluster.node(1)).await.group(1, "", &[]).await;
+    cluster.kill_all();
+    fs::write(home.join("ahead"), (365 * DAY_MS).to_string()).unwrap();
+    let file = format!("@{}", home.join("ahead").display());
+    for (node, starting) in
+        [1, 2].map(|node| (node, cluster.node(node).begin_with_variable("ROVE_CLOCK_AHEAD_MS", &file)))
+    {
+        cluster.wait_for_node(node, starting);
+    }
+    at(home, &["cluster", "wait"]).succeeded();
+    let (raw, mut hello) = (Raw::connect(cluster.node(1)).await, Vec::new());
+    alice.credentials.hello().put_frame_with(DeviceTimes::new(now_ms().cast_unsigned(), 0), &mut hello);
+    raw.stream(StreamType::Control, &hello).await.next().await.unwrap();
+    until("the doubt of both nodes", async || at(home, &["cluster", "status"]).out.matches("disagree").count() == 2)
+        .await;
+    let seq = alice.connect(cluster.node(2)).await.say(group, "today", &[]).await;
+    assert_eq!(days_ahead(events(cluster.node(1), &alice.credentials, group, seq).await.pop().unwrap().time_ms), 0);
+}
+
 /// Starts a node for the first time, with a clock that is a year ahead.
 fn start_ahead(home: &std::path::Path) -> Server {
     fs::write(home.join("ahead"), (365 * DAY_MS).to_string()).unwrap();

@@ -75,6 +75,17 @@ async fn a_restore_that_is_killed_at_any_step_can_be_repeated() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_old_configuration_serves_no_half_of_a_restore() {
+    let mut world = BackedUp::start().await;
+    world.server.kill();
+    fs::remove_dir_all(world.home.join("data")).unwrap();
+    let data = world.home.join("data").display().to_string();
+    assert_eq!(world.restore("new", &["--data-dir", &data], &[(KILL, "7")]).code, None);
+    assert!(!world.server.begin().ended().success() && world.server.log().contains("is not finished"));
+    world.restore("new", &["--data-dir", &data], &[]).succeeded();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_flipped_bit_or_a_missing_object_is_named_and_repaired() {
     let mut world = BackedUp::start().await;
     let mut intact = tree(&world.backups);

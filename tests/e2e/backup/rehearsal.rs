@@ -85,7 +85,17 @@ async fn rove_6_2_12_old_nodes_take_no_post_after_a_restore() {
     let carol = Person::sign_up(&new, "carol").await;
 
     // Two old machines get their power back.
-    for (node, starting) in [2, 3].map(|node| (node, old.node(node).begin())) {
+    let starting = [2, 3].map(|node| (node, old.node(node).begin()));
+    until("the start of both", async || {
+        // Perhaps only node 1 could confirm their disks.
+        let homes = [2, 3].map(|node| old.home(node));
+        for home in &homes {
+            at(home, &["cluster", "trust"]);
+        }
+        homes.iter().all(|home| at(home, &["health"]).code == Some(0))
+    })
+    .await;
+    for (node, starting) in starting {
         old.wait_for_node(node, starting);
     }
     warns(new.dir(), "from before a restore").await;

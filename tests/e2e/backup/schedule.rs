@@ -70,6 +70,11 @@ async fn the_policy_outlives_a_restore_and_a_missing_line() {
     let printed = world.restore("new", &[], &[]).succeeded().error;
     let (new, init) = (world.dir.path().join("new"), printed.lines().last().unwrap().split_whitespace().skip(1));
     let _server = serve(&new);
+    // The disk of the backups is away at first.
+    let away = world.dir.path().join("away");
+    std::fs::rename(&world.backups, &away).unwrap();
+    run(world.dir.path(), &init.clone().collect::<Vec<_>>()).failed_with(&["mounted", "--take-over"]);
+    std::fs::rename(&away, &world.backups).unwrap();
     run(world.dir.path(), &init.collect::<Vec<_>>()).succeeded();
     let settings = at(&new, &["admin", "settings", "--json"]).json();
     let policy = ["every_s", "keep_s", "keep_monthly"].map(|key| settings[format!("backup.{key}")].clone());
@@ -80,6 +85,21 @@ async fn the_policy_outlives_a_restore_and_a_missing_line() {
     at(&new, &["backup", "run"]).succeeded();
     warns(&new, "backup.keep_s is not set, so it stays 7776000").await;
     assert_eq!(intact(&new), json!([1, 2, 3]));
+
+    at(&new, &["backup", "init", "../interim"]).succeeded();
+    assert!(at(&new, &["backup", "init", "../backups"]).succeeded().error.contains("90 days"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_variable_shortens_no_policy() {
+    let mut world = BackedUp::start().await;
+    world.server.kill();
+    let is_kept = |variables: &[(&str, &str)]| {
+        let ran = run_with(&world.home, &["backup", "run", "--alone", "--config", "rove.toml"], variables);
+        ran.succeeded().error.contains("it stays 31536000")
+    };
+    let [year, week] = ["31536000", "604800"].map(|value| [("ROVE_BACKUP_KEEP_S", value)]);
+    assert_eq!([&year[..], &[], &[], &week, &[]].map(is_kept), [false, true, true, false, false]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 
 /// The intervals without a backup after which backups count as stopped.
 pub const MISSED: u64 = 3;
+/// The time in which the operator should continue the backups after a restore.
+const CONTINUE_WITHIN_S: u64 = 600;
 /// The turns that a writer remembers. A write that has failed may arrive later.
 const TURNS: usize = 8;
 
@@ -79,7 +81,9 @@ impl Memory {
     /// another node, replace them.
     pub fn stopped(&self, now_ms: u64) -> impl Iterator<Item = (NodeId, &Writer)> {
         let has_stopped = move |writer: &Writer| {
-            let is_late = now_ms.abs_diff(writer.last_ms()) / 1_000 >= MISSED.saturating_mul(writer.every_s);
+            let most_s = if writer.standing == Standing::Restored { CONTINUE_WITHIN_S } else { u64::MAX };
+            let is_late =
+                now_ms.abs_diff(writer.last_ms()) / 1_000 >= MISSED.saturating_mul(writer.every_s).min(most_s);
             let is_replaced = self.writers.values().any(|other| other.since_ms > writer.last_ms());
             writer.standing != Standing::Off && (is_late || writer.standing == Standing::Ended) && !is_replaced
         };

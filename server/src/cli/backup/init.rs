@@ -47,7 +47,8 @@ pub(super) struct InitArgs {
     /// A directory, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX
     #[arg(value_name = "URL")]
     url: String,
-    /// Take the backups also if another cluster still writes them, or if they are of other data
+    /// Take the backups also if another cluster still writes them, if they are of other data, or
+    /// if they are gone
     #[arg(long)]
     take_over: bool,
     #[command(flatten)]
@@ -106,12 +107,16 @@ pub(super) fn run(args: &InitArgs) -> Result<(), BackupCliError> {
     }
     edit.write(&source).map_err(unchanged)?;
 
-    let BackupSection { every_s, keep_s, .. } = edit.section;
+    let BackupSection { every_s, keep_s, keep_hourly, keep_daily, keep_monthly, .. } =
+        edit.in_force(&source).map_err(unchanged)?;
     say(&format!(
         "node {} writes a backup to {url} every {every_s} s, and keeps each for {}",
         config.node_id,
         span(keep_s)
     ));
+    if [keep_hourly, keep_daily, keep_monthly] != [0; 3] {
+        say(&format!("it also keeps {keep_hourly} hourly, {keep_daily} daily and {keep_monthly} monthly backups"));
+    }
     say(&format!("copy {} to a safe place away from the nodes: no backup can be read without it", key_file.display()));
     if !old_url.is_empty() && old_url != edit.section.url {
         say(&format!("the backups in {old_url} no longer expire: delete them when you do not need them"));
@@ -175,6 +180,10 @@ fn take(section: &BackupSection, data_dir: &Path, force: bool) -> Result<Reposit
     let has_key = key_file.exists();
     let key = if has_key { Key::read(key_file)? } else { Key::generate() };
     let repository = Repository::prepare(&section.place(), key.clone(), little_patience())?;
+    let had_backups = memory.get().writers.values().any(|writer| writer.url == section.url && writer.newest_ms > 0);
+    if had_backups && !force && repository.backups()?.is_empty() {
+        return Err(BackupError::Gone(section.url.clone()));
+    }
     if !has_key {
         key.write(key_file)?;
     } else if !force && !repository.listed()?.is_empty() {
@@ -191,11 +200,17 @@ fn take(section: &BackupSection, data_dir: &Path, force: bool) -> Result<Reposit
 /// Gives the keys that are not set the values with which the backups were written.
 fn continue_policy(section: &mut BackupSection, repository: &Repository) -> Result<(), BackupError> {
     const DAY_S: u64 = 86_400;
-    if let Some(policy) = repository.policy()? {
+    let stored = repository.policy()?;
+    // An earlier `backup init` may have written the default, for another place.
+    if section.keep_s == BackupSection::default().keep_s && stored.is_none_or(|policy| policy.keep_s > section.keep_s) {
+        section.unset.push("keep_s");
+    }
+    if let Some(policy) = stored {
         section.continue_with(policy);
     } else if let Some(oldest) = repository.backups()?.first().filter(|_| section.unset.contains(&"keep_s")) {
-        // Release 0.1.0 stores no policy. A day more gives the operator time to decide.
-        let days = (now_ms().saturating_sub(oldest.time_ms) / 1_000).div_ceil(DAY_S) + 1;
+        // Release 0.1.0 stores no policy. The margin gives the operator time to decide.
+        let days = (now_ms().saturating_sub(oldest.time_ms) / 1_000).div_ceil(DAY_S);
+        let days = days + if days > 8 { 30 } else { 1 };
         section.keep_s = section.keep_s.max(days.min(3_650) * DAY_S);
         say("warning: the backups do not say how long they were kept. backup.keep_s covers the oldest one: check it");
     }

@@ -3,23 +3,24 @@
 //! A node knows that it leads before it has applied these entries. With older settled ids, it would
 //! repeat pushes that were sent already.
 
-use rove_core::command::ConversationCommand;
 use rove_core::conversation::read;
 use rove_protocol::ids::PartitionId;
 
 use super::{Done, Leader, RETRY};
 
 impl Leader {
-    /// Proposes a command without effect, and starts with the partition when it is applied.
+    /// Starts with the partition when its state has caught up. It proposes nothing: directly after
+    /// a start, an entry could date the log by a clock that no device has checked.
     pub(super) fn take_over(&mut self, partition: PartitionId) {
-        let proposed = self.repetition(partition).map(|same| self.push.node.propose_conversation(partition, &same));
-        let Some(Ok(answer)) = proposed else { return self.lead(partition) };
+        if !self.has_settled_ids(partition) {
+            return self.lead(partition);
+        }
         self.epoch += 1;
-        let epoch = self.epoch;
+        let (epoch, node) = (self.epoch, self.push.node.clone());
         self.taking_over.insert(partition, epoch);
         self.tasks.spawn(async move {
             // Without an answer the leader starts too: a repeated push is better than none.
-            _ = tokio::time::timeout(RETRY, answer).await;
+            _ = tokio::time::timeout(RETRY, node.catch_up(partition)).await;
             Done::TookOver { partition, epoch }
         });
     }
@@ -31,12 +32,11 @@ impl Leader {
         }
     }
 
-    /// Returns a command that repeats a settled id. `None` if a service has no settled id yet: such
-    /// a service begins with the next message, and would miss those that arrive during a wait.
-    fn repetition(&self, partition: PartitionId) -> Option<ConversationCommand> {
-        let known = read::push_settled(self.push.node.state(), partition).ok()?;
-        let settled = self.services().into_iter().map(|service| known.iter().find(|(id, _)| *id == service));
-        let (service, up_to) = *settled.collect::<Option<Vec<_>>>()?.pop()?;
-        Some(ConversationCommand::PushSettled { service, up_to })
+    /// A service without a settled id begins with the next message, and would miss those that
+    /// arrive during a wait.
+    fn has_settled_ids(&self, partition: PartitionId) -> bool {
+        let (known, services) =
+            (read::push_settled(self.push.node.state(), partition).unwrap_or_default(), self.services());
+        !services.is_empty() && services.iter().all(|service| known.iter().any(|(id, _)| id == service))
     }
 }
