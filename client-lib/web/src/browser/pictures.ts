@@ -84,8 +84,14 @@ async function withPoster(file: Prepared): Promise<Prepared> {
     const { videoWidth: width, videoHeight: height } = video;
     if (width === 0) return { ...file, kind: "audio", durationMs };
     // The first frame is often black.
-    video.currentTime = Math.max(0.001, Math.min(0.5, durationMs / 2000));
-    await next("seeked");
+    const time = Math.max(0.001, Math.min(0.5, durationMs / 2000));
+    video.currentTime = time;
+    // In a recording without an index, Firefox ignores a seek until it has read the frames.
+    if (!video.seeking && video.readyState < video.HAVE_CURRENT_DATA) {
+      await next("loadeddata");
+      video.currentTime = time;
+    }
+    if (video.seeking) await next("seeked");
     const { preview, sketch } = await previewOf({ image: video, width, height }, POSTER_SIDE);
     return { ...file, preview, sketch, width, height, durationMs };
   } finally {

@@ -107,6 +107,19 @@ for (const name of BROWSERS) {
       });
     });
 
+    it("a video in which the browser cannot seek gets a poster", async (t) => {
+      const page = await newTab(t);
+      await meet(t, page);
+      const poster = await page.evaluate(async () => {
+        // A browser ignores a seek while it knows no seekable range.
+        Object.defineProperty(HTMLMediaElement.prototype, "currentTime", { set: () => undefined });
+        await app.chat.sendFiles([await app.film()], { caption: "lake" });
+        const [video] = (await app.postedItem(app.chat, "lake")).files;
+        return app.look(await app.client.preview(video!));
+      });
+      assert.deepEqual(poster, [160, 120, true]);
+    });
+
     it("animations, long and huge pictures keep their content, and lose their location", async (t) => {
       const page = await newTab(t);
       await meet(t, page);
