@@ -91,8 +91,18 @@ impl World {
         self.crash(id, Crash::Kill, false);
         copy.log.crash(Crash::Power, false, &mut self.rng);
         copy.is_old = true;
+        self.stop_only_witness(id, &copy);
         self.node(id).data = copy;
         self.restart_later(id);
+    }
+
+    /// Makes the hardest case likely: if only one node can recognise the copy, it is absent.
+    fn stop_only_witness(&mut self, id: NodeId, copy: &DataDir) {
+        let knows_more = |node: &&Node| node.remembered(id).0.is_some_and(|pulse| pulse.contacts > copy.contacts);
+        let witnesses: Vec<NodeId> = self.all_present().filter(knows_more).map(|node| node.id).collect();
+        if let [witness] = witnesses[..] {
+            self.keep_away(witness);
+        }
     }
 
     /// Returns whether the other nodes know enough to recognise an old copy, whichever of them are

@@ -69,9 +69,13 @@ impl World {
 
     /// Stops a node long enough for it to need a snapshot, if all nodes run.
     pub(super) fn leave(&mut self, id: NodeId) {
-        if !self.all_present().all(Node::is_running) {
-            return;
+        if self.all_present().all(Node::is_running) {
+            self.keep_away(id);
         }
+    }
+
+    /// Stops a node for some seconds, even if others are down.
+    pub(super) fn keep_away(&mut self, id: NodeId) {
         self.crash(id, Crash::Kill, false);
         let away_us = AWAY_US + self.rng.below(2 * AWAY_US);
         self.node(id).away_until_us = self.queue.now_us() + away_us;
