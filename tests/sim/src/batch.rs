@@ -10,6 +10,11 @@ pub fn run(options: Options) -> Report {
     World::new(options).run().0
 }
 
+/// Runs a seed, and returns the [actions](crate::actions) of its client cores.
+pub fn actions(options: Options) -> String {
+    World::new(options).keeping_actions().run().0.actions
+}
+
 #[derive(Debug, Clone, Default)]
 pub struct Batch {
     pub runs: u64,

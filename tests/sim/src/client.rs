@@ -17,6 +17,7 @@ use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::ErrorCode;
 
+use crate::actions::ActionLog;
 use crate::bugs::Bug;
 use crate::history::{ClientId, Listed, Message, Record};
 use crate::rng::Rng;
@@ -77,6 +78,7 @@ pub struct ClientContext<'a> {
     /// Whether the connection may break right after the inbox cursors have moved.
     pub cuts_inbox: bool,
     pub bug: Option<Bug>,
+    pub log: &'a mut ActionLog,
     pub actions: Vec<ClientAction>,
 }
 

@@ -11,9 +11,11 @@
 //! - A [`history`] records what happened. The [`checker`] examines it with the [`invariants`]. They
 //!   do not depend on the simulation: the tests with real nodes use them too.
 //! - [`bugs`] are planted to test the checker.
+//! - [`actions`] lists what the client cores do, to compare two builds.
 //! - [`batch`] runs many seeds and shrinks a run that fails.
 //! - [`encrypted`] is a second, smaller world for end-to-end encryption.
 
+pub mod actions;
 pub mod batch;
 pub mod bugs;
 pub mod checker;

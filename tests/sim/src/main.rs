@@ -1,11 +1,15 @@
 //! Runs a simulation and prints the result: `rove-sim [--encrypted] SEED=1 RUNS=100 STEPS=12000
 //! FAULTS=all BUG=…`.
+//!
+//! `--hashes` prints only a hash of the actions of the client cores, one line for each seed.
+//! `--actions` prints these actions.
 
 use std::io::{self, Write};
 use std::process::ExitCode;
 use std::time::Instant;
 
-use rove_sim::batch::{Batch, describe, run, shrink};
+use rove_sim::actions::hash;
+use rove_sim::batch::{Batch, actions, describe, run, shrink};
 use rove_sim::encrypted::{self, Encrypted};
 use rove_sim::kinds::Kind as _;
 use rove_sim::options::{OptionsOf, Replicated, Simulation};
@@ -14,8 +18,16 @@ use rove_sim::world::World;
 /// The number of runs if neither `RUNS` nor `SEED` is given. They take about a minute.
 const DEFAULT_RUNS: u64 = 300;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Output {
+    Result,
+    Hashes,
+    Actions,
+}
+
 struct Arguments<S: Simulation> {
     options: OptionsOf<S>,
+    output: Output,
     runs: u64,
     history: Option<String>,
 }
@@ -35,7 +47,7 @@ fn main() -> ExitCode {
         Err(problem) => {
             let _ = writeln!(
                 io::stderr(),
-                "{problem}\nusage: rove-sim [--encrypted] [SEED=number] [RUNS=number] [STEPS=number] \
+                "{problem}\nusage: rove-sim [--encrypted] [--hashes|--actions] [SEED=number] [RUNS=number] [STEPS=number] \
                  [FAULTS=all|none|name,…|-name,…] [BUG=name] [HISTORY=file]"
             );
             ExitCode::from(2)
@@ -44,10 +56,19 @@ fn main() -> ExitCode {
 }
 
 fn parse<S: Simulation>(arguments: impl Iterator<Item = String>) -> Result<Arguments<S>, String> {
-    let mut parsed = Arguments { options: OptionsOf::new(1), runs: DEFAULT_RUNS, history: None };
+    let mut parsed =
+        Arguments { options: OptionsOf::new(1), output: Output::Result, runs: DEFAULT_RUNS, history: None };
     let mut seeded = false;
     let mut counted = false;
     for argument in arguments {
+        if let Some(flag) = argument.strip_prefix("--") {
+            parsed.output = match flag {
+                "hashes" => Output::Hashes,
+                "actions" => Output::Actions,
+                _ => return Err(format!("unknown flag {argument}")),
+            };
+            continue;
+        }
         let (name, value) =
             argument.split_once('=').ok_or_else(|| format!("{argument} does not have the form NAME=value"))?;
         seeded |= name == "SEED" && !value.is_empty();
@@ -63,7 +84,7 @@ fn parse<S: Simulation>(arguments: impl Iterator<Item = String>) -> Result<Argum
             _ => return Err(format!("unknown option {name}")),
         }
     }
-    if seeded && !counted {
+    if (seeded || parsed.output == Output::Actions) && !counted {
         parsed.runs = 1;
     }
     Ok(parsed)
@@ -95,6 +116,19 @@ impl<S: Simulation> Arguments<S> {
         Ok(begun.elapsed().as_secs_f64())
     }
 
+    /// Prints the actions of each seed, or their hash.
+    fn print_actions(&self, out: &mut impl Write, actions: fn(OptionsOf<S>) -> String) -> io::Result<bool> {
+        for seed in self.options.seed..self.options.seed + self.runs {
+            let actions = actions(OptionsOf { seed, ..self.options });
+            if self.output == Output::Hashes {
+                writeln!(out, "seed {seed}: {:016x}, {} lines", hash(&actions), actions.lines().count())?;
+            } else {
+                out.write_all(actions.as_bytes())?;
+            }
+        }
+        Ok(true)
+    }
+
     fn write_history(&self, out: &mut impl Write, lines: impl FnOnce() -> Vec<String>) -> io::Result<()> {
         let Some(path) = &self.history else { return Ok(()) };
         std::fs::write(path, lines().join("\n") + "\n")?;
@@ -112,6 +146,9 @@ impl<S: Simulation> Arguments<S> {
 }
 
 fn simulate(arguments: &Arguments<Replicated>, out: &mut impl Write) -> io::Result<bool> {
+    if arguments.output != Output::Result {
+        return arguments.print_actions(out, actions);
+    }
     let mut batch = Batch::default();
     let seconds = arguments.run_seeds(out, |options| {
         batch.add(run(options));
@@ -142,6 +179,9 @@ fn simulate(arguments: &Arguments<Replicated>, out: &mut impl Write) -> io::Resu
 }
 
 fn simulate_encrypted(arguments: &Arguments<Encrypted>, out: &mut impl Write) -> io::Result<bool> {
+    if arguments.output != Output::Result {
+        return arguments.print_actions(out, encrypted::actions);
+    }
     let mut batch = encrypted::Batch::default();
     let seconds = arguments.run_seeds(out, |options| {
         batch.add(encrypted::run(options));

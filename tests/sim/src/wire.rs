@@ -3,9 +3,12 @@
 
 use bytes::Bytes;
 use rove_core::command::{Actor, ConversationCommand};
+use rove_protocol::error::DecodeError;
+use rove_protocol::frame::{FrameDecoder, RawFrame};
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, RequestId, Seq, WriterId};
+use rove_protocol::limits;
 use rove_protocol::message::{Fence, InboxDown, InboxOpen, Posted, Refused};
-use rove_protocol::registry::{ErrorCode, Role};
+use rove_protocol::registry::{ErrorCode, Role, StreamType};
 
 /// Identifies a connection between a client and a node. Never reused.
 pub type SessionId = u64;
@@ -66,4 +69,29 @@ pub enum ToClient {
     Response(RequestId, ErrorCode),
     Inbox(Vec<InboxDown>),
     Closed(ErrorCode),
+}
+
+/// Splits the bytes that a client sends on a stream into its type and its frames.
+#[derive(Debug)]
+pub struct StreamDecoder {
+    decoder: FrameDecoder,
+    kind: Option<StreamType>,
+}
+
+impl Default for StreamDecoder {
+    fn default() -> Self {
+        Self { decoder: FrameDecoder::new(limits::FRAME), kind: None }
+    }
+}
+
+impl StreamDecoder {
+    /// Returns the type of the stream, and the frames that these bytes complete.
+    pub fn feed(&mut self, bytes: &Bytes) -> Result<(StreamType, Vec<RawFrame>), DecodeError> {
+        self.decoder.feed(bytes);
+        if self.kind.is_none() {
+            self.kind = self.decoder.next_varint()?.and_then(|kind| u32::try_from(kind).ok()).map(StreamType);
+        }
+        let frames = std::iter::from_fn(|| self.decoder.next_frame().transpose()).collect::<Result<_, _>>()?;
+        Ok((self.kind.ok_or(DecodeError::Truncated)?, frames))
+    }
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use rove_sim::batch::{Batch, run};
+use rove_sim::actions::hash;
+use rove_sim::batch::{Batch, actions, run};
 use rove_sim::faults::{Fault, Faults};
 use rove_sim::history::{CallEnd, Record};
 use rove_sim::options::{DEFAULT_STEPS, Options};
@@ -206,6 +207,14 @@ fn the_same_options_give_the_same_run() {
     assert_eq!((first.trace, first.events, first.virtual_us), (again.trace, again.events, again.virtual_us));
     assert_eq!(first.fired, again.fired);
     assert_ne!(first.trace, run(Options::new(4)).trace);
+}
+
+#[test]
+fn the_same_seed_gives_the_same_hash_of_actions() {
+    let of = |seed| hash(&actions(Options { steps: 2_000, ..Options::new(seed) }));
+    let first = of(3);
+    assert_eq!(first, of(3));
+    assert_ne!(first, of(4));
 }
 
 #[test]

@@ -2,7 +2,8 @@
 //! be found.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may panic")]
 
-use rove_sim::encrypted::{Batch, Bug, Case, Faults, Options, run};
+use rove_sim::actions::hash;
+use rove_sim::encrypted::{Batch, Bug, Case, Faults, Options, actions, run};
 
 /// Runs of the first batch with all faults.
 const RUNS: u64 = 30;
@@ -40,6 +41,14 @@ fn a_seed_repeats_although_mls_is_random() {
     let (first, second) = (run(Options::new(7)), run(Options::new(7)));
     assert_eq!(first.history, second.history);
     assert_ne!(first.history, run(Options::new(8)).history);
+}
+
+#[test]
+fn the_hash_of_actions_repeats_although_mls_is_random() {
+    let of = |seed| hash(&actions(Options::new(seed)));
+    let first = of(7);
+    assert_eq!(first, of(7));
+    assert_ne!(first, of(8));
 }
 
 /// Asserts that one of the first seeds violates `invariant` with the bug, and none without it.

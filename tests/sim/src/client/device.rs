@@ -253,6 +253,7 @@ impl Device {
     }
 
     fn carry_out(&mut self, action: Action, events: &mut VecDeque<Event>, context: &mut ClientContext<'_>) {
+        context.log.add(context.now_us, self.id.0, &action);
         match action {
             Action::Connect { connection, place, .. } => {
                 let node = context.nodes.iter().find(|node| self::place(**node) == place).copied();

@@ -238,6 +238,7 @@ impl World {
             program.core.handle(event, now);
             let actions: Vec<Action> = std::iter::from_fn(|| program.core.poll_action()).collect();
             for action in actions {
+                self.log.add(self.queue.now_us(), at as u64, &action);
                 self.carry_out(at, action, &mut events)?;
             }
         }

@@ -32,6 +32,7 @@ mod world;
 
 pub use self::kinds::{Bug, Case, Fault};
 use self::world::World;
+use crate::actions::ActionLog;
 use crate::batch::{describe_failure, smallest};
 use crate::checker::Violation;
 use crate::kinds::{Counts, Set};
@@ -79,7 +80,12 @@ impl Report {
 }
 
 pub fn run(options: Options) -> Report {
-    World::run(options)
+    World::run(options, ActionLog::default()).0
+}
+
+/// Runs a seed, and returns the [actions](crate::actions) of its client cores.
+pub fn actions(options: Options) -> String {
+    World::run(options, ActionLog::without_random_bytes()).1
 }
 
 #[derive(Debug, Clone, Default)]

@@ -15,6 +15,7 @@ use super::edge::{Call, Edge, RosterRead};
 use super::ledger::Ledger;
 use super::mls::{Backstage, Shared};
 use super::{Broken, Case, Checked, Fault, Faults, Options, Report};
+use crate::actions::ActionLog;
 use crate::checker::Violation;
 use crate::queue::Queue;
 use crate::rng::Rng;
@@ -55,7 +56,7 @@ pub(super) struct World {
     /// A random part of the allowed faults, so that each also happens without the others.
     pub(super) faults: Faults,
     pub(super) rng: Rng,
-    queue: Queue<Event>,
+    pub(super) queue: Queue<Event>,
     /// The time that has passed in jumps.
     pub(super) skipped_ms: u64,
     /// Whether faults happen.
@@ -70,22 +71,24 @@ pub(super) struct World {
     gates: BTreeMap<PartitionId, bool>,
     events: u64,
     history: Vec<String>,
+    pub(super) log: ActionLog,
 }
 
 impl World {
-    pub(super) fn run(options: Options) -> Report {
-        let (shared, mut history, mut at_us) = (Shared::default(), Vec::new(), 0);
-        let result = Self::new(options, shared.clone()).and_then(|mut world| {
+    /// Returns the report, and the text of the log.
+    pub(super) fn run(options: Options, log: ActionLog) -> (Report, String) {
+        let (shared, mut history, mut actions, mut at_us) = (Shared::default(), Vec::new(), String::new(), 0);
+        let result = Self::new(options, shared.clone(), log).and_then(|mut world| {
             let result = world.course();
-            (at_us, history) = (world.queue.now_us(), world.history);
+            (at_us, history, actions) = (world.queue.now_us(), world.history, world.log.into_text());
             result
         });
         let violation = result.err().map(|Broken(invariant, what)| Violation { invariant, at_us, what });
         let Backstage { fired, cases, .. } = std::mem::take(&mut *shared.get());
-        Report { options, violations: Vec::from_iter(violation), fired, cases, history }
+        (Report { options, violations: Vec::from_iter(violation), fired, cases, history }, actions)
     }
 
-    fn new(options: Options, shared: Shared) -> Checked<Self> {
+    fn new(options: Options, shared: Shared, log: ActionLog) -> Checked<Self> {
         let mut rng = Rng::new(options.seed);
         let chosen = Fault::ALL.iter().filter(|_| rng.chance(600)).fold(Faults::NONE, |set, fault| set.with(*fault));
         Ok(Self {
@@ -104,6 +107,7 @@ impl World {
             gates: BTreeMap::new(),
             events: 0,
             history: Vec::new(),
+            log,
         })
     }
 

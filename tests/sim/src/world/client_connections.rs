@@ -43,6 +43,7 @@ impl World {
             lively: !self.healed,
             cuts_inbox: has_side_groups && self.plan.faults.has(Fault::ClientCut) && !self.healed,
             bug: self.options.bug,
+            log: &mut self.log,
             actions: Vec::new(),
         };
         if let Some(client) = self.clients.get_mut(at) {

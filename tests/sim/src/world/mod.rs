@@ -20,6 +20,7 @@ use rove_core::partition::forwarding::{Forward, ForwardAck};
 use rove_protocol::ids::{NodeId, PartitionId, Seq};
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::actions::ActionLog;
 use crate::checker::{Checker, Violation};
 use crate::client::Client;
 use crate::disk::Crash;
@@ -90,6 +91,8 @@ pub struct Report {
     pub elections: u64,
     /// A description of the final state.
     pub end: String,
+    /// The actions of the client cores, after [`World::keeping_actions`].
+    pub actions: String,
 }
 
 pub struct World {
@@ -122,6 +125,7 @@ pub struct World {
     fired: Fired,
     checker: Checker,
     history: Option<History>,
+    log: ActionLog,
     trace: Xxh3,
     next_name: u64,
     applied_anywhere: BTreeMap<PartitionId, u64>,
@@ -160,6 +164,7 @@ impl World {
             fired: Fired::default(),
             checker: Checker::default(),
             history: None,
+            log: ActionLog::default(),
             trace: Xxh3::new(),
             next_name: 0,
             applied_anywhere: BTreeMap::new(),
@@ -197,6 +202,13 @@ impl World {
     pub fn keeping_history(mut self) -> Self {
         let records = self.first_records().into_iter().map(|record| Stamped { at_us: 0, record }).collect();
         self.history = Some(History { records });
+        self
+    }
+
+    /// Keeps the actions of the client cores for the report.
+    #[must_use]
+    pub fn keeping_actions(mut self) -> Self {
+        self.log = ActionLog::exact();
         self
     }
 
@@ -238,6 +250,7 @@ impl World {
         let end = self.describe();
         let report = Report {
             end,
+            actions: self.log.into_text(),
             options: self.options,
             violations: self.checker.finish(),
             fired: self.fired,
