@@ -16,6 +16,7 @@
 //!   decides which nodes lead and serve.
 //! - [`fanout`] decides which sessions receive an event, [`presence`] which accounts are online,
 //!   and [`push`] which members get a push notification.
+//! - [`streams`] decides what the conversation streams and the fetch streams of a session send.
 //! - [`marks`] gathers read positions and receipts.
 //! - [`inbox`] decides when a session gets an entry for its list of conversations, and reads it.
 //! - [`media`] decides where files are kept.
@@ -37,4 +38,5 @@ pub mod presence;
 pub mod push;
 pub mod raft;
 pub mod store;
+pub mod streams;
 pub mod versioned;

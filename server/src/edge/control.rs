@@ -7,8 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use rove_core::apply_version::WITH_MESSAGE_COUNTS;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
-use rove_core::conversation::{ReadError, read};
+use rove_core::conversation::{ReadError, View, read};
 use rove_core::directory::{AccountRow, AccountState, DirectoryError, DirectoryRead, HandleLookup};
+pub(super) use rove_core::streams::Refusal;
 use rove_core::versioned::RowField;
 use rove_protocol::error::DecodeError;
 use rove_protocol::ids::{AccountId, ConversationId, RequestId};
@@ -16,8 +17,8 @@ use rove_protocol::limits;
 use rove_protocol::message::{
     AccountInfo, Accounts, AnswerRequest, Block, Body, ChangeMembers, ConversationInfo, CreateDirect, CreateGroup,
     CreateGroupWith, Event, FindAccounts, GetAccounts, GetConversation, GetPrivacy, GetProfiles, MemberChange,
-    MemberInfo, MembersChanged, NewTokens, PushRegistered, RegisterPush, Report, Request, Response, SetPreferences,
-    SetPrivacy, SetProfile, Watch,
+    MembersChanged, NewTokens, PushRegistered, RegisterPush, Report, Request, Response, SetPreferences, SetPrivacy,
+    SetProfile, Watch,
 };
 use rove_protocol::registry::{ErrorCode, Method, Role};
 use rove_protocol::wire::List;
@@ -31,34 +32,14 @@ use super::people;
 use super::profiles;
 use super::session::Session;
 use super::tokens;
-use super::view::View;
 use crate::engine::{CallError, ProposeError};
 use crate::limits::TooOften;
 use crate::limits::table::CALL_BYTES;
 
 /// Time limit for a command. Normally the node answers or fails much sooner.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-/// Retry delay in milliseconds, sent with `Busy` and `Unavailable`. An election usually takes less
-/// than 1 s.
-pub(super) const RETRY_AFTER_MS: u32 = 250;
-/// Members in one [`ConversationInfo`]: about 6 KB.
-const MEMBERS_PAGE: usize = 500;
 /// Size limit of a response body: a frame without the fields around the body.
 const ANSWER_BYTES: usize = limits::FRAME - 64;
-
-/// Why a request or a post has failed, and when it may succeed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Refusal {
-    pub(super) code: ErrorCode,
-    pub(super) retry_after_ms: u32,
-}
-
-impl From<ErrorCode> for Refusal {
-    fn from(code: ErrorCode) -> Self {
-        let again = matches!(code, ErrorCode::Busy | ErrorCode::Unavailable | ErrorCode::GoingAway);
-        Self { code, retry_after_ms: if again { RETRY_AFTER_MS } else { 0 } }
-    }
-}
 
 impl From<TooOften> for Refusal {
     fn from(TooOften(wait_ms): TooOften) -> Self {
@@ -282,28 +263,15 @@ async fn get_conversation(session: &Session, get: GetConversation) -> Reply {
     describe(session, get.conversation, get.after).await
 }
 
-/// Returns a conversation with a page of its members. An account that has left gets the
-/// conversation as it was then, with only itself as a member.
+/// Returns a conversation with a page of its members.
 async fn describe(session: &Session, id: ConversationId, after: AccountId) -> Reply {
     let partition = session.node.partition_of(id);
     let account = session.account();
     let absent = |found: &Result<Option<ConversationInfo>, ReadError>| matches!(found, Ok(None));
     let described = session.node.read_linearizable(partition, absent, move |state| {
-        let Some(view) = View::read(state, partition, id, account)? else { return Ok(None) };
-        let (head, title) = (view.end(), view.row.title_for(&view.member));
-        let (member_count, members) = if view.member.is_member() {
-            (view.row.member_count, read::members(state, partition, id, after, MEMBERS_PAGE)?)
-        } else {
-            (0, vec![(account, view.member)])
-        };
-        Ok(Some(ConversationInfo {
-            conversation: id,
-            kind: view.row.kind,
-            title,
-            head,
-            member_count,
-            members: members.into_iter().map(|(account, row)| MemberInfo { account, role: row.role }).collect(),
-        }))
+        View::read(state, partition, id, account)?
+            .map(|view| view.describe(state, (partition, id), account, after))
+            .transpose()
     });
     state(described.await)?.map(|info| info.encode_body()).ok_or(ErrorCode::NotFound.into())
 }

@@ -7,13 +7,12 @@ use bytes::Bytes;
 use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
-use rove_core::apply_version::WITH_FILES;
 use rove_core::command::FileCheck;
 use rove_core::conversation::read;
 use rove_protocol::file::{FileRef, GroupPicture, segments};
 use rove_protocol::ids::{AccountId, ConversationId};
-use rove_protocol::message::{Body as _, Field, Post};
-use rove_protocol::registry::{ErrorCode, EventKind, Setting};
+use rove_protocol::message::{Body as _, Field};
+use rove_protocol::registry::{ErrorCode, Setting};
 use rove_protocol::wire::List;
 
 use super::control::ANSWER_WITHIN;
@@ -46,14 +45,6 @@ impl Uploads for Media {
             Some(chunks.try_collect::<Vec<Bytes>>().await.ok()?.concat())
         })
     }
-}
-
-/// Returns the files that must be checked for a post. Apply rejects an invalid list, and every list
-/// in an earlier apply version.
-pub(super) fn of_post(session: &Session, post: &Post) -> Vec<FileRef> {
-    let files = post.extensions.files().unwrap_or_default();
-    let is_checked = !files.is_empty() && post.kind == EventKind::Message && session.node.apply_version() >= WITH_FILES;
-    if is_checked { files } else { Vec::new() }
 }
 
 /// Returns the picture that a group has after these changes, if they set one.

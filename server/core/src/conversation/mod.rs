@@ -36,7 +36,7 @@ pub mod search;
 mod services;
 mod settings;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod threads;
 mod unread;
 mod vaults;

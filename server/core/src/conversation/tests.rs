@@ -30,7 +30,7 @@ mod receipts;
 mod retention;
 mod search;
 mod settings;
-mod support;
+pub(crate) mod support;
 mod threads;
 mod unread;
 mod vaults;

@@ -1,11 +1,14 @@
 //! What an account may see of a conversation.
 
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
-use rove_protocol::message::LineStanding;
+use rove_protocol::message::{ConversationInfo, LineStanding, MemberInfo};
 use rove_protocol::registry::{ConversationKind, Standing};
 
 use super::{ConversationRow, MemberRow, ReadError, Standing as MemberStanding, read};
 use crate::store::StateRead;
+
+/// Members in one [`ConversationInfo`]: about 6 KB.
+const MEMBERS_PAGE: usize = 500;
 
 /// The rows of a conversation and of one of its present or former members.
 #[derive(Debug, Clone)]
@@ -54,6 +57,25 @@ impl View {
             MemberStanding::Joined => return None,
         };
         Some(LineStanding { standing, by })
+    }
+
+    /// Returns the conversation with a page of its members. An account that has left gets the
+    /// conversation as it was then, with only itself as a member.
+    pub fn describe(
+        self,
+        store: &impl StateRead,
+        (partition, id): (PartitionId, ConversationId),
+        account: AccountId,
+        after: AccountId,
+    ) -> Result<ConversationInfo, ReadError> {
+        let (head, title) = (self.end(), self.row.title_for(&self.member));
+        let (member_count, members) = if self.member.is_member() {
+            (self.row.member_count, read::members(store, partition, id, after, MEMBERS_PAGE)?)
+        } else {
+            (0, vec![(account, self.member)])
+        };
+        let members = members.into_iter().map(|(account, row)| MemberInfo { account, role: row.role }).collect();
+        Ok(ConversationInfo { conversation: id, kind: self.row.kind, title, head, member_count, members })
     }
 
     /// Returns the id of the last change without an event that concerns this account.

@@ -31,7 +31,7 @@ mod presence;
 mod registry;
 mod subscriber;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
@@ -43,14 +43,15 @@ use rove_core::conversation::PrivacyRow;
 use rove_core::fanout::{PullThreshold, audience};
 use rove_core::inbox::{Changes, Published, SearchLimits};
 use rove_core::presence::{Deliveries, PresenceTable};
-use rove_protocol::frame::put_frame;
+use rove_core::streams::Publication;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, Seq, SessionId};
-use rove_protocol::registry::{ErrorCode, FrameType, StreamMode};
+use rove_protocol::registry::{ErrorCode, StreamMode};
 use tokio::sync::Notify;
 
 use super::stats::EdgeStats;
 use crate::engine::{DirectorySink, EffectSink};
 use crate::limits::{AccountLimits, Refusals};
+use live::WatchedLive;
 use members::MemberCache;
 use notified::Notified;
 use people::People;
@@ -58,7 +59,6 @@ use registry::Registry;
 
 pub use presence::PresencePeers;
 
-pub(super) use live::Live;
 pub(super) use members::{Group, Members};
 pub(crate) use notified::Full;
 pub(super) use people::PeopleRows;
@@ -83,7 +83,7 @@ pub struct HubConfig {
 }
 
 struct Slot {
-    live: Arc<Live>,
+    live: Arc<WatchedLive>,
     streams: usize,
 }
 
@@ -230,7 +230,7 @@ impl Hub {
 
     pub(super) fn open(self: &Arc<Self>, conversation: ConversationId) -> OpenLive {
         let mut lives = self.lives.lock();
-        let slot = lives.entry(conversation).or_insert_with(|| Slot { live: Arc::new(Live::new()), streams: 0 });
+        let slot = lives.entry(conversation).or_insert_with(|| Slot { live: Arc::default(), streams: 0 });
         slot.streams += 1;
         OpenLive { hub: self.clone(), conversation, live: slot.live.clone() }
     }
@@ -268,24 +268,8 @@ impl Hub {
         pull.mode(member_count, active)
     }
 
-    fn live(&self, conversation: ConversationId) -> Option<Arc<Live>> {
+    fn live(&self, conversation: ConversationId) -> Option<Arc<WatchedLive>> {
         self.lives.lock().get(&conversation).map(|slot| slot.live.clone())
-    }
-}
-
-#[derive(Default)]
-struct Publication {
-    lives: BTreeMap<ConversationId, Arc<Live>>,
-    /// The last event of each conversation. A change of members that follows belongs to it.
-    seqs: BTreeMap<ConversationId, Seq>,
-}
-
-impl Publication {
-    fn live(&mut self, hub: &Hub, conversation: ConversationId) -> Option<&Arc<Live>> {
-        if let std::collections::btree_map::Entry::Vacant(vacant) = self.lives.entry(conversation) {
-            vacant.insert(hub.live(conversation)?);
-        }
-        self.lives.get(&conversation)
     }
 }
 
@@ -321,53 +305,18 @@ impl Hub {
 impl EffectSink for Hub {
     fn publish(&self, partition: PartitionId, effects: &[Effect]) {
         let registry = self.registry.read();
-        let (mut publication, now) = (Publication::default(), Instant::now());
+        let mut publication = Publication::new(Instant::now());
         for effect in effects {
             match effect {
-                Effect::Answer { .. }
-                | Effect::Shared { .. }
-                | Effect::FilesAttached { .. }
-                | Effect::FilesFreed { .. }
-                | Effect::Purged => {}
-                Effect::Event { conversation, seq, body, .. } => {
-                    publication.seqs.insert(*conversation, *seq);
-                    if let Some(live) = publication.live(self, *conversation) {
-                        let mut frame = Vec::with_capacity(body.len() + 8);
-                        put_frame(FrameType::Event, body, &mut frame);
-                        live.push(*seq, frame.into(), now);
-                    }
-                }
                 Effect::Members { conversation, changes } => {
                     self.members.lock().change(*conversation, changes);
-                    let seq = publication.seqs.get(conversation).copied().unwrap_or_default();
-                    if let Some(live) = publication.live(self, *conversation) {
-                        live.members(seq, changes);
-                    }
                     for (account, _) in changes {
                         self.presence_depends_on(*account, &registry);
-                    }
-                }
-                Effect::Erased { conversation } => {
-                    if let Some(live) = publication.live(self, *conversation) {
-                        live.forget();
-                    }
-                }
-                Effect::Read { conversation, account, read, .. } => {
-                    if let Some(live) = publication.live(self, *conversation) {
-                        live.mark(*account, *read, *read);
-                    }
-                }
-                Effect::Own { conversation, account, hidden, .. } => {
-                    if let Some(live) = publication.live(self, *conversation) {
-                        live.hide(*account, hidden);
                     }
                 }
                 Effect::Consent { conversation, peers, consent } => {
                     self.people.write().set_consent(partition, *peers, *consent);
                     self.members.lock().set_mutual(*conversation, consent.is_mutual());
-                    if let Some(live) = publication.live(self, *conversation) {
-                        live.set_mutual(consent.is_mutual());
-                    }
                     for account in peers {
                         self.presence_depends_on(*account, &registry);
                     }
@@ -376,14 +325,16 @@ impl EffectSink for Hub {
                     self.people.write().set_privacy(partition, *account, *privacy);
                     self.presence_depends_on(*account, &registry);
                 }
+                _ => {}
             }
+            publication.add(effect, |conversation| self.live(conversation));
         }
         // The order matters: see the module's documentation.
         let changes = Changes::of(effects);
         let woken = self.mark(partition, &changes, &registry);
         drop(registry);
         self.published.raise(partition, changes.newest);
-        publication.lives.values().for_each(|live| live.wake());
+        publication.changed().values().for_each(|live| live.wake());
         for subscriber in woken {
             subscriber.inbox_wake.notify_one();
         }
@@ -393,7 +344,7 @@ impl EffectSink for Hub {
         // The new state may have other members than the cache.
         self.members.lock().clear();
         self.load_people(partition);
-        let lives: Vec<Arc<Live>> = {
+        let lives: Vec<Arc<WatchedLive>> = {
             let mut lives = self.lives.lock();
             let jumped =
                 |id: &ConversationId| self.shards.get().is_some_and(|shards| shards.of_conversation(*id) == partition);
@@ -402,6 +353,7 @@ impl EffectSink for Hub {
         // Conversations that are opened from here on use the new state.
         for live in lives {
             live.end();
+            live.wake();
         }
         // The order matters: see the module's documentation.
         self.published.reset(partition);
@@ -446,7 +398,7 @@ impl DirectorySink for Hub {
 pub(super) struct OpenLive {
     hub: Arc<Hub>,
     conversation: ConversationId,
-    live: Arc<Live>,
+    live: Arc<WatchedLive>,
 }
 
 impl OpenLive {
@@ -461,8 +413,8 @@ impl OpenLive {
 }
 
 impl std::ops::Deref for OpenLive {
-    type Target = Live;
-    fn deref(&self) -> &Live {
+    type Target = WatchedLive;
+    fn deref(&self) -> &WatchedLive {
         &self.live
     }
 }

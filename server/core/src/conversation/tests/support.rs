@@ -16,36 +16,36 @@ use crate::conversation::{ConversationRow, MemberRow, PartitionMachine, read};
 use crate::push::look::People;
 use crate::store::{MemoryStore, StateStore};
 
-pub(super) const PARTITION: PartitionId = PartitionId(2);
+pub(crate) const PARTITION: PartitionId = PartitionId(2);
 
-pub(super) fn person(number: u64) -> Actor {
+pub(crate) fn person(number: u64) -> Actor {
     Actor { account: AccountId(number), device: DeviceId(number * 10) }
 }
 
-pub(super) fn alice() -> Actor {
+pub(crate) fn alice() -> Actor {
     person(1)
 }
 
-pub(super) fn bob() -> Actor {
+pub(crate) fn bob() -> Actor {
     person(2)
 }
 
-pub(super) fn carol() -> Actor {
+pub(crate) fn carol() -> Actor {
     person(3)
 }
 
-pub(super) fn dave() -> Actor {
+pub(crate) fn dave() -> Actor {
     person(4)
 }
 
 /// Returns the first writer of a device.
-pub(super) fn writer_of(actor: Actor) -> WriterId {
+pub(crate) fn writer_of(actor: Actor) -> WriterId {
     let mut id = [0; 16];
     id[..8].copy_from_slice(&actor.device.0.to_be_bytes());
     WriterId(id)
 }
 
-pub(super) fn message(no: u64, text: &str) -> Post {
+pub(crate) fn message(no: u64, text: &str) -> Post {
     Post {
         post_no: PostNo(no),
         kind: EventKind::Message,
@@ -58,22 +58,22 @@ pub(super) fn message(no: u64, text: &str) -> Post {
     }
 }
 
-pub(super) fn about(no: u64, kind: EventKind, seq: u64) -> Post {
+pub(crate) fn about(no: u64, kind: EventKind, seq: u64) -> Post {
     Post { kind, refers_to: Seq(seq), ..message(no, "about it") }
 }
 
 /// A partition with its store and its log.
-pub(super) struct World {
-    pub(super) store: MemoryStore,
-    pub(super) machine: PartitionMachine,
-    pub(super) log: Vec<Vec<u8>>,
-    pub(super) now_ms: u64,
+pub(crate) struct World {
+    pub(crate) store: MemoryStore,
+    pub(crate) machine: PartitionMachine,
+    pub(crate) log: Vec<Vec<u8>>,
+    pub(crate) now_ms: u64,
     /// The effects of the last entry, without answers.
-    pub(super) effects: Vec<Effect>,
+    pub(crate) effects: Vec<Effect>,
 }
 
 impl World {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let store = MemoryStore::new();
         let machine = PartitionMachine::load(&store, PARTITION).unwrap();
         Self { store, machine, log: Vec::new(), now_ms: 1_700_000_000_000, effects: Vec::new() }
@@ -81,7 +81,7 @@ impl World {
 
     /// Applies the commands as one entry, and writes the result. Returns one outcome for each
     /// command.
-    pub(super) fn entry(&mut self, commands: &[ConversationCommand]) -> Vec<ConversationOutcome> {
+    pub(crate) fn entry(&mut self, commands: &[ConversationCommand]) -> Vec<ConversationOutcome> {
         let envelope = |(ticket, command): (usize, &ConversationCommand)| Envelope {
             origin: Origin { node: NodeId(1), ticket: ticket as u64 + 1 },
             command: command.encode().into(),
@@ -107,41 +107,41 @@ impl World {
     }
 
     /// Like [`World::new`], at the newest apply version.
-    pub(super) fn raised() -> Self {
+    pub(crate) fn raised() -> Self {
         Self::raised_to(ApplyVersions::THIS.highest)
     }
 
-    pub(super) fn raised_to(version: u16) -> Self {
+    pub(crate) fn raised_to(version: u16) -> Self {
         let mut world = Self::new();
         world.raise_to(version);
         world
     }
 
-    pub(super) fn raise(&mut self) {
+    pub(crate) fn raise(&mut self) {
         self.raise_to(ApplyVersions::THIS.highest);
     }
 
-    pub(super) fn raise_to(&mut self, version: u16) {
+    pub(crate) fn raise_to(&mut self, version: u16) {
         let gate = Gate::ApplyVersion(version);
         assert_eq!(self.run(ConversationCommand::Gate { number: 1, gate }), ConversationOutcome::Done);
     }
 
-    pub(super) fn run(&mut self, command: ConversationCommand) -> ConversationOutcome {
+    pub(crate) fn run(&mut self, command: ConversationCommand) -> ConversationOutcome {
         self.entry(&[command]).remove(0)
     }
 
-    pub(super) fn direct(&mut self, actor: Actor, peer: Actor) -> ConversationId {
+    pub(crate) fn direct(&mut self, actor: Actor, peer: Actor) -> ConversationId {
         found(&self.run(ConversationCommand::CreateDirect { actor, peer: peer.account }))
     }
 
-    pub(super) fn group(&mut self, owner: Actor, members: &[(Actor, Role)]) -> ConversationId {
+    pub(crate) fn group(&mut self, owner: Actor, members: &[(Actor, Role)]) -> ConversationId {
         let members = members.iter().map(|(actor, role)| (actor.account, *role)).collect();
         let create =
             ConversationCommand::CreateGroup { actor: owner, nonce: [5; 16], title: "ours".to_owned(), members };
         found(&self.run(create))
     }
 
-    pub(super) fn change(
+    pub(crate) fn change(
         &mut self,
         actor: Actor,
         conversation: ConversationId,
@@ -150,16 +150,16 @@ impl World {
         self.run(change_command(actor, conversation, changes))
     }
 
-    pub(super) fn set(&mut self, actor: Actor, conversation: ConversationId, changes: &[Field]) -> ConversationOutcome {
+    pub(crate) fn set(&mut self, actor: Actor, conversation: ConversationId, changes: &[Field]) -> ConversationOutcome {
         let changes = changes.iter().map(Into::into).collect();
         self.run(ConversationCommand::ChangeSettings { actor, conversation, changes })
     }
 
-    pub(super) fn post(&mut self, conversation: ConversationId, actor: Actor, post: &Post) -> ConversationOutcome {
+    pub(crate) fn post(&mut self, conversation: ConversationId, actor: Actor, post: &Post) -> ConversationOutcome {
         self.post_as(conversation, actor, writer_of(actor), post)
     }
 
-    pub(super) fn post_as(
+    pub(crate) fn post_as(
         &mut self,
         conversation: ConversationId,
         actor: Actor,
@@ -169,32 +169,32 @@ impl World {
         self.run(post_command(conversation, actor, writer, post))
     }
 
-    pub(super) fn say(&mut self, conversation: ConversationId, actor: Actor, no: u64, text: &str) -> PostedOutcome {
+    pub(crate) fn say(&mut self, conversation: ConversationId, actor: Actor, no: u64, text: &str) -> PostedOutcome {
         posted(self.post(conversation, actor, &message(no, text)))
     }
 
-    pub(super) fn conversation(&self, id: ConversationId) -> ConversationRow {
+    pub(crate) fn conversation(&self, id: ConversationId) -> ConversationRow {
         read::conversation(&self.store, PARTITION, id).unwrap().unwrap()
     }
 
-    pub(super) fn member(&self, id: ConversationId, actor: Actor) -> Option<MemberRow> {
+    pub(crate) fn member(&self, id: ConversationId, actor: Actor) -> Option<MemberRow> {
         read::member(&self.store, PARTITION, id, actor.account).unwrap()
     }
 
     /// Returns the number of unread messages of an account that blocks nobody.
-    pub(super) fn unread(&self, id: ConversationId, actor: Actor) -> u64 {
+    pub(crate) fn unread(&self, id: ConversationId, actor: Actor) -> u64 {
         let (row, member) = (self.conversation(id), self.member(id, actor).unwrap());
         read::unread(&self.store, (PARTITION, id), &row, (actor.account, &member), &[]).unwrap()
     }
 
     /// Returns all events of a conversation, decoded.
-    pub(super) fn events(&self, id: ConversationId) -> Vec<Event> {
+    pub(crate) fn events(&self, id: ConversationId) -> Vec<Event> {
         let stored = read::events(&self.store, PARTITION, id, Seq(1), Seq(u64::MAX), usize::MAX).unwrap();
         stored.into_iter().map(|event| Event::decode_body(event.body).unwrap()).collect()
     }
 
     /// Applies the log again, on a new store which is written after every `round` entries.
-    pub(super) fn replay(&self, round: usize) -> (MemoryStore, PartitionMachine) {
+    pub(crate) fn replay(&self, round: usize) -> (MemoryStore, PartitionMachine) {
         let store = MemoryStore::new();
         let mut machine = PartitionMachine::load(&store, PARTITION).unwrap();
         for (index, data) in self.log.iter().enumerate() {
@@ -208,7 +208,7 @@ impl World {
     }
 }
 
-pub(super) fn change_command(
+pub(crate) fn change_command(
     actor: Actor,
     conversation: ConversationId,
     changes: &[(Actor, Role)],
@@ -217,7 +217,7 @@ pub(super) fn change_command(
     ConversationCommand::ChangeMembers { actor, conversation, changes }
 }
 
-pub(super) fn post_command(
+pub(crate) fn post_command(
     conversation: ConversationId,
     actor: Actor,
     writer: WriterId,
@@ -226,14 +226,14 @@ pub(super) fn post_command(
     ConversationCommand::Post { conversation, actor, writer, post: post.encode_body().into() }
 }
 
-pub(super) fn found(outcome: &ConversationOutcome) -> ConversationId {
+pub(crate) fn found(outcome: &ConversationOutcome) -> ConversationId {
     match outcome {
         ConversationOutcome::Conversation(id) => *id,
         other => panic!("{other:?}"),
     }
 }
 
-pub(super) fn posted(outcome: ConversationOutcome) -> PostedOutcome {
+pub(crate) fn posted(outcome: ConversationOutcome) -> PostedOutcome {
     match outcome {
         ConversationOutcome::Posted(posted) => posted,
         other => panic!("{other:?}"),
@@ -241,21 +241,21 @@ pub(super) fn posted(outcome: ConversationOutcome) -> PostedOutcome {
 }
 
 /// Returns a rejection that uses up the post number.
-pub(super) fn refused_permanently(no: u64, code: ErrorCode) -> ConversationOutcome {
+pub(crate) fn refused_permanently(no: u64, code: ErrorCode) -> ConversationOutcome {
     refusal(no, code, true, no + 1)
 }
 
-pub(super) fn refusal(no: u64, code: ErrorCode, consumed: bool, expected: u64) -> ConversationOutcome {
+pub(crate) fn refusal(no: u64, code: ErrorCode, consumed: bool, expected: u64) -> ConversationOutcome {
     let (post_no, expected) = (PostNo(no), PostNo(expected));
     ConversationOutcome::Refused(RefusedOutcome { post_no, code, consumed, expected })
 }
 
-pub(super) fn failed(code: ErrorCode) -> ConversationOutcome {
+pub(crate) fn failed(code: ErrorCode) -> ConversationOutcome {
     ConversationOutcome::Failed(code)
 }
 
 /// Nobody is online, and nobody is blocked.
-pub(super) struct Offline;
+pub(crate) struct Offline;
 
 impl People for Offline {
     fn is_attentive(&self, _: AccountId) -> bool {

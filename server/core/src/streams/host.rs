@@ -1,0 +1,83 @@
+//! What a conversation stream needs of its shell.
+
+use bytes::Bytes;
+use rove_protocol::file::FileRef;
+use rove_protocol::ids::{AccountId, Seq};
+use rove_protocol::registry::ErrorCode;
+
+use super::{Confirmation, EventRange, Live};
+use crate::command::ConversationCommand;
+use crate::marks::Marks;
+
+/// Retry delay in milliseconds, sent with `Busy` and `Unavailable`. An election usually takes less
+/// than 1 s.
+pub const RETRY_AFTER_MS: u32 = 250;
+
+/// Why a request or a post has failed, and when it may succeed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Refusal {
+    pub code: ErrorCode,
+    pub retry_after_ms: u32,
+}
+
+impl From<ErrorCode> for Refusal {
+    fn from(code: ErrorCode) -> Self {
+        let again = matches!(code, ErrorCode::Busy | ErrorCode::Unavailable | ErrorCode::GoingAway);
+        Self { code, retry_after_ms: if again { RETRY_AFTER_MS } else { 0 } }
+    }
+}
+
+/// The shell of one [`ConversationStream`](super::ConversationStream). No method waits.
+///
+/// The actions of the stream are calls and not values, so that an event passes no second queue.
+pub trait Host {
+    /// The time at which an event was published. The stream only passes it on.
+    type Time: Copy;
+    /// The shell's handle for the outcome of a command.
+    type Ticket;
+
+    fn live(&self) -> &Live<Self::Time>;
+
+    fn apply_version(&self) -> u16;
+
+    /// Returns how many bytes of events may still be queued (D6).
+    fn room(&self) -> usize;
+
+    /// Queues a frame that goes before all queued events.
+    fn send_answer(&mut self, frame: Bytes);
+
+    /// Queues frames after all others.
+    fn send(&mut self, frames: Bytes);
+
+    /// Like [`Host::send`], for events from the ring.
+    fn send_recent(&mut self, frames: Vec<(Bytes, Self::Time)>);
+
+    /// Starts a read, whose result goes to `events_read`.
+    fn read_events(&mut self, range: EventRange);
+
+    /// Starts a confirmation, whose result goes to `confirmed`. Drops the one in progress.
+    fn confirm(&mut self, confirmation: Confirmation);
+
+    /// Asks the voters for files. The result goes to `files_checked`.
+    fn check_files(&mut self, files: Vec<FileRef>);
+
+    fn propose(&mut self, command: &ConversationCommand) -> Result<Self::Ticket, ErrorCode>;
+
+    /// Sets a timer for [`Marks::next_turn_ms`], unless one is set. The timer calls `take_turn`.
+    fn await_turn(&mut self, marks: &Marks);
+
+    /// Tells the other members how far this device has received the conversation.
+    fn show_delivered(&mut self, delivered: Seq);
+
+    /// Returns whether another member shows its receipts to this account.
+    fn shows_activity(&self, member: AccountId) -> bool;
+
+    /// Notes the arrival of a post, for the metrics.
+    fn post_arrived(&mut self) {}
+
+    /// Counts a post against the rate limits. `follows_refused`: a limit has refused an earlier
+    /// post, so this one must wait too. By default there are no limits.
+    fn admit_post(&mut self, _bytes: usize, _mentions: usize, _follows_refused: bool) -> Result<(), Refusal> {
+        Ok(())
+    }
+}

@@ -1,0 +1,173 @@
+//! The posts of a conversation stream that wait for their outcomes, and the answers to them.
+//!
+//! Posts must reach the log in the order of their numbers. So while the voters are asked for the
+//! files of a post, the later posts of its stream are held back. Other streams are not affected.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use rove_protocol::file::FileRef;
+use rove_protocol::ids::{ConversationId, PostNo, WriterId};
+use rove_protocol::message::{Fence, Message as _, Open, Post, Posted, Refused};
+use rove_protocol::registry::{ErrorCode, EventKind};
+
+use super::{Host, Refusal};
+use crate::apply_version::{WITH_FENCES, WITH_FILES};
+use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck};
+
+/// The outcome of a post in the log, or why it has none.
+pub type Outcome = Result<ConversationOutcome, Refusal>;
+
+/// The unanswered posts of a stream. The protocol limits their number.
+#[derive(Debug)]
+pub(super) struct Posts<T> {
+    conversation: ConversationId,
+    actor: Actor,
+    pub(super) writer: WriterId,
+    /// The fence of the next posts, as the client has named it.
+    pub(super) fence: Option<u64>,
+    /// The post that was refused by a rate limit. Later ones are refused until it comes again:
+    /// the log would reject them as a gap.
+    limited: Option<PostNo>,
+    /// The posts that were proposed or refused, oldest first.
+    decided: VecDeque<(PostNo, Result<T, Refusal>)>,
+    /// The posts after them, oldest first. The files of the first one are being checked.
+    held: VecDeque<(PostNo, Result<Proposal, Refusal>)>,
+}
+
+#[derive(Debug)]
+struct Proposal {
+    command: ConversationCommand,
+    /// The files that must be checked first.
+    files: Vec<FileRef>,
+}
+
+impl<T> Posts<T> {
+    pub(super) fn new(actor: Actor, open: &Open) -> Self {
+        Self {
+            conversation: open.conversation,
+            actor,
+            writer: open.writer,
+            fence: open.fence(),
+            limited: None,
+            decided: VecDeque::new(),
+            held: VecDeque::new(),
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.decided.is_empty() && self.held.is_empty()
+    }
+
+    pub(super) fn oldest(&mut self) -> Option<Result<&mut T, Refusal>> {
+        self.decided.front_mut().map(|(_, ticket)| ticket.as_mut().map_err(|refusal| *refusal))
+    }
+
+    pub(super) fn pop(&mut self) -> Option<PostNo> {
+        self.decided.pop_front().map(|(post_no, _)| post_no)
+    }
+
+    /// Adds a post, and proposes it as soon as its turn has come. A refusal leaves its number
+    /// unused.
+    pub(super) fn push(&mut self, post: &Post, body: Bytes, host: &mut impl Host<Ticket = T>) {
+        host.post_arrived();
+        let proposal = self.command(post, body, host).map(|command| Proposal { command, files: files_of(post, host) });
+        if self.held.is_empty() {
+            self.start(post.post_no, proposal, host);
+        } else {
+            self.held.push_back((post.post_no, proposal));
+        }
+    }
+
+    /// Returns the command for a post, unless a limit refuses it.
+    fn command(&mut self, post: &Post, body: Bytes, host: &mut impl Host) -> Result<ConversationCommand, Refusal> {
+        if self.writer.is_derived() {
+            return Err(ErrorCode::WriterTaken.into());
+        }
+        let follows_refused = self.limited.is_some_and(|first| post.post_no > first);
+        if let Err(refusal) = host.admit_post(body.len(), post.mentions.len(), follows_refused) {
+            self.limited.get_or_insert(post.post_no);
+            return Err(refusal);
+        }
+        self.limited = None;
+        let (conversation, actor, writer) = (self.conversation, self.actor, self.writer);
+        Ok(match self.fence.filter(|_| host.apply_version() >= WITH_FENCES) {
+            Some(fence) => ConversationCommand::FencedPost { conversation, actor, writer, post: body, fence },
+            None => ConversationCommand::Post { conversation, actor, writer, post: body },
+        })
+    }
+
+    /// Proposes the first held post, and the later ones up to the next one with files.
+    pub(super) fn checked(&mut self, check: Result<FileCheck, ErrorCode>, host: &mut impl Host<Ticket = T>) {
+        if let Some((post_no, Ok(Proposal { command, .. }))) = self.held.pop_front() {
+            let command = check.map(|check| ConversationCommand::WithFiles { check, command: Box::new(command) });
+            self.decide(post_no, command.map_err(Refusal::from), host);
+        }
+        while let Some((post_no, post)) = self.held.pop_front() {
+            if !self.start(post_no, post, host) {
+                break;
+            }
+        }
+    }
+
+    /// Decides a post whose turn has come. Returns false if it must wait for its files.
+    fn start(&mut self, post_no: PostNo, post: Result<Proposal, Refusal>, host: &mut impl Host<Ticket = T>) -> bool {
+        match post {
+            Ok(post) if !post.files.is_empty() => {
+                host.check_files(post.files.clone());
+                self.held.push_front((post_no, Ok(post)));
+                false
+            }
+            post => {
+                self.decide(post_no, post.map(|post| post.command), host);
+                true
+            }
+        }
+    }
+
+    fn decide(
+        &mut self,
+        post_no: PostNo,
+        command: Result<ConversationCommand, Refusal>,
+        host: &mut impl Host<Ticket = T>,
+    ) {
+        self.decided.push_back((post_no, command.and_then(|command| Ok(host.propose(&command)?))));
+    }
+}
+
+/// Returns the files that must be checked for a post. Apply rejects an invalid list, and every list
+/// in an earlier apply version.
+fn files_of(post: &Post, host: &impl Host) -> Vec<FileRef> {
+    let files = post.extensions.files().unwrap_or_default();
+    let is_checked = !files.is_empty() && post.kind == EventKind::Message && host.apply_version() >= WITH_FILES;
+    if is_checked { files } else { Vec::new() }
+}
+
+/// Returns the frame that answers a post.
+pub(super) fn frame_of(post_no: PostNo, outcome: &Outcome) -> Bytes {
+    let refused = |code, retry_after_ms| Refused { post_no, code, consumed: false, expected: post_no, retry_after_ms };
+    let frame = match outcome {
+        Ok(ConversationOutcome::Posted(posted)) => {
+            Posted { post_no: posted.post_no, seq: posted.seq, message_id: posted.message_id, time_ms: posted.time_ms }
+                .to_frame()
+        }
+        Ok(ConversationOutcome::Refused(outcome)) => Refused {
+            post_no: outcome.post_no,
+            code: outcome.code,
+            consumed: outcome.consumed,
+            expected: outcome.expected,
+            retry_after_ms: 0,
+        }
+        .to_frame(),
+        Ok(ConversationOutcome::Fenced(number)) => {
+            [Fence { number: *number, raise: false }.to_frame(), refused(ErrorCode::Unavailable, 0).to_frame()].concat()
+        }
+        Ok(ConversationOutcome::Failed(code)) => refused(*code, 0).to_frame(),
+        // Posts never have such an outcome.
+        Ok(ConversationOutcome::Conversation(_) | ConversationOutcome::Done | ConversationOutcome::Imported(_)) => {
+            refused(ErrorCode::Internal, 0).to_frame()
+        }
+        Err(later) => refused(later.code, later.retry_after_ms).to_frame(),
+    };
+    frame.into()
+}
