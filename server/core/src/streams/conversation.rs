@@ -266,8 +266,14 @@ impl<T> ConversationStream<T> {
             return self.close(ErrorCode::Behind, host);
         }
         self.head = self.head.max(live.head());
-        if let Some(left) = live.gone(self.account) {
-            self.member.left = Some(left);
+        // The stream stops at the end of the stay that it knows. A confirmation brings later ones.
+        let removals = live.removals(self.account);
+        if self.member.left.is_none() && removals.last > self.member.joined {
+            if removals.before > self.member.joined {
+                // This stay may have ended even earlier. The next stream reads the row again.
+                return self.close(ErrorCode::Behind, host);
+            }
+            self.member.left = Some(removals.last);
         }
         if let Some(hidden) = live.hidden(self.account) {
             self.member.hidden = hidden;

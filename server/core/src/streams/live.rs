@@ -34,6 +34,15 @@ pub(super) struct Positions {
     version: u64,
 }
 
+/// The last two events that have removed an account since the conversation was opened here; 0 if
+/// there is none. They stay when the account returns, because its stream may not have seen them.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Removals {
+    pub(super) last: Seq,
+    pub(super) before: Seq,
+    is_back: bool,
+}
+
 #[derive(Debug)]
 struct Inner<T> {
     /// Encoded `Event` frames, each with the time of its publication. The last one is that of
@@ -42,8 +51,7 @@ struct Inner<T> {
     ring_bytes: usize,
     /// The last seq published since the conversation was opened here; 0 if there is none.
     head: Seq,
-    /// Removed members, with the event that removed them.
-    gone: BTreeMap<AccountId, Seq>,
+    removals: BTreeMap<AccountId, Removals>,
     /// The hidden events of accounts whose blocks have changed since the conversation was opened
     /// here.
     hidden: BTreeMap<AccountId, Vec<(Seq, Seq)>>,
@@ -78,7 +86,7 @@ impl<T> Default for Live<T> {
             ring: VecDeque::new(),
             ring_bytes: 0,
             head: Seq(0),
-            gone: BTreeMap::new(),
+            removals: BTreeMap::new(),
             hidden: BTreeMap::new(),
             mutual: None,
             positions: BTreeMap::new(),
@@ -154,17 +162,23 @@ impl<T: Copy> Live<T> {
         let inner = &mut *self.lock();
         for (account, role) in changes {
             if *role == Role::None {
-                inner.gone.insert(*account, seq);
+                let removals = inner.removals.entry(*account).or_default();
+                *removals = Removals { last: seq, before: removals.last, is_back: false };
                 inner.positions.remove(account);
-            } else {
-                inner.gone.remove(account);
+            } else if let Some(removals) = inner.removals.get_mut(account) {
+                removals.is_back = true;
             }
         }
     }
 
-    /// Returns the event that removed the account since the conversation was opened here.
+    /// Returns the event that removed the account since the conversation was opened here, unless
+    /// the account is back.
     pub fn gone(&self, account: AccountId) -> Option<Seq> {
-        self.lock().gone.get(&account).copied()
+        self.lock().removals.get(&account).filter(|removals| !removals.is_back).map(|removals| removals.last)
+    }
+
+    pub(super) fn removals(&self, account: AccountId) -> Removals {
+        self.lock().removals.get(&account).copied().unwrap_or_default()
     }
 
     fn hide(&self, account: AccountId, hidden: &[(Seq, Seq)]) {

@@ -178,3 +178,29 @@ fn a_receipt_is_sent_once_and_only_if_its_member_shows_it() {
         assert_eq!(bob.gets(), frames);
     }
 }
+
+#[test]
+fn a_stream_that_sleeps_through_an_absence_sends_nothing_of_it() {
+    let mut bob = Bob::behind(0);
+    bob.becomes(Role::None);
+    bob.alice_says(1);
+    bob.becomes(Role::Member);
+    assert_eq!(bob.gets(), "2");
+    bob.complete_confirmation();
+    assert_eq!(bob.gets(), "not 3-3, 4");
+}
+
+#[test]
+fn a_second_removal_does_not_reveal_the_first_absence() {
+    for sees_first in [true, false] {
+        let mut bob = Bob::behind(0);
+        bob.becomes(Role::None);
+        if sees_first {
+            assert_eq!(bob.gets(), "2");
+        }
+        bob.alice_says(1);
+        bob.becomes(Role::Member);
+        bob.becomes(Role::None);
+        assert_eq!(bob.gets(), if sees_first { "" } else { "closed Behind after 1" });
+    }
+}
