@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use rove_client_core::outbox::{Cancel, Change, Draft, Effects, Item, Outbox, Outcome};
+use rove_client_core::outbox::{Cancel, Change, Draft, Effects, Item, Outbox, Outcome, REFUSED_KEPT};
 use rove_client_core::timeline::LocalId;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, PostTag, Seq, WriterId};
@@ -376,4 +376,22 @@ fn a_gap_below_an_answered_post_needs_a_new_writer() {
     outbox.refused(&gap(3, 2), 0, 0, &mut effects);
     assert!(effects.needs_writer);
     assert_eq!(outbox.next_to_send(10_000), None, "not under this number");
+}
+
+#[test]
+fn the_oldest_refused_post_stays_stored_until_its_number_is_used_up() {
+    let (mut outbox, mut effects) = (restarted(&[], 0, 0), Effects::default());
+    for number in (1..=u8::MAX).take(REFUSED_KEPT + 1) {
+        // Only the first post has a stream, and gets a number.
+        outbox.enqueue(name(number), hello(), 0, &mut effects).unwrap();
+        outbox.stream_lost();
+        outbox.refuse_all(ErrorCode::Forbidden, &mut effects);
+    }
+    assert!(!effects.changes.contains(&Change::Remove(LocalId(1))), "the next run would leave a gap");
+    outbox.stream_opening(64);
+    assert_eq!(sent(&mut outbox), [1]);
+    let code = ErrorCode::Cancelled;
+    let used_up = Refused { post_no: PostNo(1), code, consumed: true, expected: PostNo(2), retry_after_ms: 0 };
+    outbox.refused(&used_up, 0, 0, &mut effects);
+    assert_eq!(effects.changes.last(), Some(&Change::Remove(LocalId(1))));
 }

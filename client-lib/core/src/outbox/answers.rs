@@ -238,7 +238,10 @@ impl Outbox {
             let oldest = self.kept.iter().find(|(_, kept)| refused(kept)).map(|(local, _)| *local);
             if let Some(local) = oldest {
                 self.kept.remove(&local);
-                effects.changes.push(Change::Remove(local));
+                // The row of a void stays until its number is used up: the next run must send it.
+                if !self.entries.iter().any(|entry| entry.item.local == local) {
+                    effects.changes.push(Change::Remove(local));
+                }
             }
         }
     }
