@@ -62,4 +62,13 @@ kinds! {
     ResetUnnoticed = "reset-unnoticed",
     /// `InboxSynced` follows each read of entries, also if older changes are still to be sent.
     SyncedTooEarly = "synced-too-early",
+    /// An app takes its list for up to date at `InboxSynced`, while a last message is on its way.
+    SyncedBeforeLastMessage = "synced-before-last-message",
+    /// A device stores its inbox cursors at `InboxSynced`, while a last message is on its way.
+    CursorBeforeLastMessage = "cursor-before-last-message",
+    /// A block and its end return with the entry of the direct conversation, before those of the
+    /// groups.
+    BlockBeforeCounts = "block-before-counts",
+    /// A device loses the edits in the pages that it fetches.
+    FetchedEditsLost = "fetched-edits-lost",
 }

@@ -43,6 +43,10 @@ impl Checker {
         self.violations
     }
 
+    pub fn first(&self) -> Option<&Violation> {
+        self.violations.first()
+    }
+
     pub fn has_failed(&self) -> bool {
         !self.violations.is_empty()
     }

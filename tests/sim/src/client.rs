@@ -2,33 +2,30 @@
 //!
 //! It runs the client library's own [`Client`](rove_client_core::client::Client) with a simulated
 //! disk and simulated connections, and uses it through the calls of [`rove_client_core::api`].
-//!
-//! This module gives the answers for which a node needs no state: to `Hello` and heartbeats. Each
-//! stream of the open conversation is a session of the simulated node, and so is the inbox.
 
 mod app;
+mod browsing;
 mod device;
-mod disk;
 mod process;
+mod reader;
 
+use std::collections::BTreeMap;
+
+use rove_client_core::client::Conversation;
 use rove_core::command::Actor;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, Seq};
-use rove_protocol::limits;
 use rove_protocol::message::Event;
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::registry::Role;
 
 use crate::actions::ActionLog;
 use crate::bugs::Bug;
-use crate::history::{ClientId, Listed, Message, Record};
+use crate::history::{ClientId, Message, Record};
 use crate::rng::Rng;
-use crate::wire::{SessionId, ToClient, ToNode};
+use crate::wire::{SessionId, ToNode};
 use app::App;
-use device::Device;
-pub(crate) use device::answer_heartbeats;
-
-/// Limit of queued posts. It is higher than the limit of unanswered posts, so that runs reach that
-/// one too.
-const MAX_QUEUED: usize = limits::UNANSWERED_POSTS + 16;
+pub(crate) use device::Device;
+pub(crate) use reader::Reader;
+pub use reader::{READER, SIDE_OWNER, SIDE_TITLE};
 
 /// How long a client waits for an answer before its connection is cut: the shortest and the longest
 /// time.
@@ -75,8 +72,12 @@ pub struct ClientContext<'a> {
     pub active: bool,
     /// Whether the client may restart, drop calls, remove members and request linearizable reads.
     pub lively: bool,
-    /// Whether the connection may break right after the inbox cursors have moved.
+    /// Whether the connection or the program may end right after `InboxSynced`.
     pub cuts_inbox: bool,
+    /// Whether the client makes copies of its store.
+    pub copies_stores: bool,
+    /// The newest seq of each conversation on any node.
+    pub heads: &'a BTreeMap<ConversationId, Seq>,
     pub bug: Option<Bug>,
     pub log: &'a mut ActionLog,
     pub actions: Vec<ClientAction>,
@@ -93,12 +94,19 @@ impl ClientContext<'_> {
     }
 }
 
+/// A person with a device.
+pub(crate) trait User {
+    fn device(&mut self) -> &mut Device;
+
+    fn wake(&mut self, context: &mut ClientContext<'_>);
+}
+
 pub struct Client {
     id: ClientId,
     actor: Actor,
     group: Group,
-    device: Device,
-    /// When the client last received a message, or had none to wait for.
+    pub(crate) device: Device,
+    /// When the client last had no message to wait for.
     quiet_since_us: u64,
     time_out_us: u64,
     posts: u64,
@@ -126,7 +134,7 @@ pub fn message_of(event: &Event) -> Message {
 impl Client {
     pub fn new(number: u64, account: AccountId, group: Group) -> Self {
         let (id, actor) = (ClientId(number), Actor { account, device: DeviceId(number) });
-        let device = Device::new(id, actor, group.conversation);
+        let device = Device::new(id, actor, Some(group.conversation));
         Self {
             id,
             actor,
@@ -155,20 +163,18 @@ impl Client {
     }
 
     pub fn cursor(&self) -> Seq {
-        self.device.look(|conv| conv.row.held.cursor).unwrap_or_default()
-    }
-
-    /// Returns the list of conversations, ascending by id.
-    pub fn list(&self) -> Vec<Listed> {
-        self.device.list()
+        self.device.cursor()
     }
 
     pub fn is_done(&self) -> bool {
-        !self.device.has_calls() && self.device.look(|conv| conv.outbox.is_empty()).unwrap_or(true)
+        // An account that has left keeps the numbers of refused posts until it returns.
+        let is_empty =
+            |conv: &Conversation| conv.outbox.is_empty() || (conv.row.role == Role::None && conv.outbox.queued() == 0);
+        self.device.calls() == 0 && self.device.look(is_empty).unwrap_or(true)
     }
 
     pub fn describe_state(&self) -> String {
-        let describe = |conv: &rove_client_core::client::Conversation| {
+        let describe = |conv: &Conversation| {
             let (outbox, held) = (&conv.outbox, &conv.row.held);
             format!(
                 "{} queued, {} in flight, cursor {}, head {}",
@@ -179,57 +185,17 @@ impl Client {
             )
         };
         let state = self.device.look(describe).unwrap_or_else(|| "nothing".to_owned());
-        format!(
-            "client {}: {state}, session: {:?}, calls: {}",
-            self.id.0,
-            self.device.session(),
-            self.device.has_calls()
-        )
-    }
-
-    /// Lets the client do something: post, read, cancel a post, or restart.
-    pub fn wake(&mut self, context: &mut ClientContext<'_>) {
-        self.device.wake(context);
-        if context.active && self.cursor() > Seq(0) {
-            for _ in 0..context.rng.between(1, 3) {
-                self.post(context);
-            }
-        }
-        self.check_time_out(context);
-        if context.lively {
-            if context.rng.chance(50) {
-                self.device.begin(App::cancel, context);
-            }
-            self.read(context);
-            self.live(context);
-            if context.rng.chance(50) {
-                self.device.drop_call(context);
-            }
-            if context.rng.chance(4) {
-                self.device.restart(context);
-            }
-        } else {
-            self.readmit(context);
-        }
-    }
-
-    /// Starts the client again with an older copy of its store. Returns false if there is no copy.
-    pub fn restore(&mut self, context: &mut ClientContext<'_>) -> bool {
-        self.device.restore(context)
-    }
-
-    pub fn lost(&mut self, session: SessionId, context: &mut ClientContext<'_>) {
-        self.device.lost(session, context);
+        format!("client {}: {state}, session: {:?}, calls: {}", self.id.0, self.device.session(), self.device.calls())
     }
 
     fn post(&mut self, context: &mut ClientContext<'_>) {
         self.posts += 1;
         let text = format!("{}/{}", self.id.0, self.posts);
         if context.rng.chance(30) {
-            self.device.begin(|app| app.reply(text), context);
+            self.device.begin_in(self.group.conversation, |app| app.reply(text), context);
         } else {
             let named = context.rng.pick(&self.group.members).filter(|_| context.rng.chance(30));
-            self.device.begin(|app| app.post(text, named), context);
+            self.device.begin_in(self.group.conversation, |app| app.post(text, named), context);
         }
     }
 
@@ -237,8 +203,8 @@ impl Client {
     fn read(&mut self, context: &mut ClientContext<'_>) {
         let seq = Seq(self.cursor().0.saturating_sub(context.rng.below(40)));
         match context.rng.below(40) {
-            0 => _ = self.device.begin(|app| app.events_after(seq), context),
-            1 => _ = self.device.begin(|app| app.read_by(seq), context),
+            0 => _ = self.device.begin_in(self.group.conversation, |app| app.events_after(seq), context),
+            1 => _ = self.device.begin_in(self.group.conversation, |app| app.read_by(seq), context),
             _ => {}
         }
     }
@@ -247,7 +213,7 @@ impl Client {
         let waits = self.device.look(|conv| conv.outbox.in_flight() > 0).unwrap_or(false);
         if !waits && self.device.session().is_some() {
             self.quiet_since_us = context.now_us;
-        } else if context.now_us > self.quiet_since_us + self.time_out_us {
+        } else if context.now_us > self.quiet_since_us.max(self.device.heard_us) + self.time_out_us {
             self.quiet_since_us = context.now_us;
             self.time_out_us = context.rng.between(TIME_OUT_US.0, TIME_OUT_US.1);
             self.device.cut(context);
@@ -261,23 +227,23 @@ impl Client {
         if context.rng.chance(200) {
             let call = context.name();
             context.record(Record::ReadSent { call, conversation });
-            context.actions.push(ClientAction::Send(session, ToNode::ReadHead(call)));
+            context.actions.push(ClientAction::Send(session, ToNode::ReadHead(conversation, call)));
         }
         if context.rng.chance(150) {
             let read = self.cursor();
-            self.device.begin(|app| app.mark_read(read), context);
+            self.device.begin_in(self.group.conversation, |app| app.mark_read(read), context);
         }
         if context.rng.chance(50) {
-            // Past the head: no receipt may follow.
+            // No receipt may follow it past the head.
             let read = Seq(self.cursor().0 + 1_000);
-            context.actions.push(ClientAction::Send(session, ToNode::Mark(read)));
+            self.device.forge_mark(read, context);
         }
         if self.actor.account == self.group.owner && context.rng.chance(30) {
             if self.removed.is_some() {
                 self.readmit(context);
             } else if let Some(account) = context.rng.pick(&self.group.members) {
                 self.removed = Some(account);
-                self.device.begin(|app| app.change_member(account, false), context);
+                self.device.begin_in(self.group.conversation, |app| app.change_member(account, false), context);
             }
         }
     }
@@ -286,22 +252,49 @@ impl Client {
         if self.device.session().is_some()
             && let Some(account) = self.removed.take()
         {
-            self.device.begin(|app| app.change_member(account, true), context);
+            self.device.begin_in(self.group.conversation, |app| app.change_member(account, true), context);
         }
     }
 
-    pub fn receive(&mut self, session: SessionId, message: ToClient, context: &mut ClientContext<'_>) {
-        if !matches!(message, ToClient::Inbox(_)) {
-            self.quiet_since_us = context.now_us;
-        }
-        if let ToClient::Closed(ErrorCode::NotFound) = message
-            && self.actor.account == self.group.owner
-            && !self.device.is_running(self.creating)
-        {
-            // The conversation exists when the client retries, or a little later.
+    /// Lets the owner create the group. It exists when the client retries, or a little later.
+    fn create_group(&mut self, context: &mut ClientContext<'_>) {
+        let is_owner = self.actor.account == self.group.owner;
+        if std::mem::take(&mut self.device.lacks_group) && is_owner && !self.device.is_running(self.creating) {
             let group = self.group.clone();
-            self.creating = self.device.begin(|app| app.create(group), context);
+            self.creating = self.device.begin_in(self.group.conversation, |app| app.create(group), context);
         }
-        self.device.receive(session, message, context);
+    }
+}
+
+impl User for Client {
+    fn device(&mut self) -> &mut Device {
+        &mut self.device
+    }
+
+    /// Lets the client do something: post, read, cancel a post, or restart.
+    fn wake(&mut self, context: &mut ClientContext<'_>) {
+        self.device.wake(context);
+        self.create_group(context);
+        if context.active && self.cursor() > Seq(0) {
+            for _ in 0..context.rng.between(1, 3) {
+                self.post(context);
+            }
+        }
+        self.check_time_out(context);
+        if context.lively {
+            if context.rng.chance(50) {
+                self.device.begin_in(self.group.conversation, App::cancel, context);
+            }
+            self.read(context);
+            self.live(context);
+            if context.rng.chance(50) {
+                self.device.drop_call(context);
+            }
+            if context.rng.chance(4) {
+                self.device.restart(context);
+            }
+        } else {
+            self.readmit(context);
+        }
     }
 }

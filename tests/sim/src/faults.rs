@@ -95,11 +95,14 @@ kinds! {
     PartialFlush = "partial-flush",
     /// The Raft ticks of a node come up to twice as fast, or up to four times as slowly.
     Drift = "drift",
-    /// The read pool of a node is full for a while. Counted when it refuses a read of an inbox.
+    /// The read pool of a node is full for a while. Counted when it refuses a read.
     FullReads = "full-reads",
     /// Other programs create and change further groups of the accounts, of which the devices learn
     /// only from their inboxes.
     SideGroups = "side-groups",
+    /// A further user loads older pages, jumps, scrolls, reacts, edits and blocks. Side groups also
+    /// get long messages, edits and reactions. Counted when the user sees a fetched page.
+    Browsing = "browsing",
 }
 
 #[cfg(test)]

@@ -35,8 +35,63 @@ pub struct Listed {
     pub head: Seq,
     /// The newest event of the timeline.
     pub last: Seq,
+    /// A digest of its body, after its edits.
+    pub text: u64,
     pub read: Seq,
     pub unread: u64,
+}
+
+/// An event as it enters a log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Logged {
+    pub kind: LoggedKind,
+    pub author: AccountId,
+    /// The first account that it mentions.
+    pub mention: Option<AccountId>,
+    /// Of the body.
+    pub digest: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum LoggedKind {
+    Message,
+    /// An edit of the message at this seq.
+    Edit(Seq),
+    Other,
+}
+
+/// The messages that an app shows of the seqs `first..=last`.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Shown {
+    pub account: AccountId,
+    pub conversation: ConversationId,
+    pub way: Way,
+    /// Whether the range began before the stored events.
+    pub is_fetched: bool,
+    pub first: Seq,
+    pub last: Seq,
+    /// The device's cursor before the call.
+    pub known: Seq,
+    /// Each with the digest of its text, unless a block hides it or the account has edited it.
+    pub messages: Vec<(Seq, Option<u64>)>,
+}
+
+/// The way in which an app has loaded messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Way {
+    Older,
+    Jump,
+    Feed,
+}
+
+/// The unread mentions that a list shows of a group.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Mentions {
+    pub conversation: ConversationId,
+    pub read: Seq,
+    /// The head that the device knew before the call.
+    pub head: Seq,
+    pub shown: Vec<Seq>,
 }
 
 /// The outcome of a post.
@@ -74,6 +129,17 @@ pub enum CallEnd {
     Texts {
         texts: Vec<(Seq, u64)>,
         readers: Vec<AccountId>,
+    },
+    Shown(Shown),
+    /// The app has followed its list as a feed, which lacks changes of these conversations.
+    Watched {
+        stale: Vec<ConversationId>,
+    },
+    /// An account has ended its block of another one.
+    Unblocked {
+        account: AccountId,
+        other: AccountId,
+        groups: Vec<Mentions>,
     },
     Created(ConversationId),
     MemberChanged {
@@ -152,6 +218,27 @@ pub enum Record {
         /// `None` if the read failed.
         head: Option<Seq>,
     },
+    /// A `Confirm` has ended. Like `ReadEnded`, but an account that has left gets the seq of its
+    /// departure.
+    Confirmed {
+        call: u64,
+        account: AccountId,
+        head: Seq,
+    },
+    /// The first replica has appended an event.
+    Logged {
+        conversation: ConversationId,
+        seq: Seq,
+        event: Logged,
+    },
+    /// A list counts as up to date for the first time in a session, and shows `last`. An entry from
+    /// before the first `InboxSynced` had this head.
+    UpToDate {
+        account: AccountId,
+        conversation: ConversationId,
+        head: Seq,
+        last: Seq,
+    },
     /// A client opens its conversation again, from its cursor.
     Opened {
         client: ClientId,
@@ -173,11 +260,18 @@ pub enum Record {
         /// `None` if the range is unavailable.
         message: Option<Message>,
     },
-    /// A client receives the event after its cursor in an inbox entry.
+    /// A client receives the event after its cursor in an inbox entry or a page.
     Inlined {
         client: ClientId,
         seq: Seq,
         message: Message,
+    },
+    /// The seqs after the cursor of a client are unavailable. A page says so, or the run ends while
+    /// the account is no member.
+    Withheld {
+        client: ClientId,
+        from: Seq,
+        to: Seq,
     },
     /// A client receives a receipt, or a replica creates one.
     Receipt {
@@ -190,7 +284,8 @@ pub enum Record {
         account: AccountId,
         /// The last seq that the account has read.
         read: Seq,
-        /// The head of the conversation on the replica that sent or created the receipt.
+        /// The head of the conversation on the replica that created the receipt, or else the newest
+        /// one on any replica.
         head: Seq,
     },
     /// The event at `seq` added or removed a member. Comes before any record of a later seq.

@@ -13,13 +13,14 @@
 //! - [`bugs`] are planted to test the checker.
 //! - [`actions`] lists what the client cores do, to compare two builds.
 //! - [`batch`] runs many seeds and shrinks a run that fails.
-//! - [`encrypted`] is a second, smaller world for end-to-end encryption.
+//! - [`encrypted`] is a second world for end-to-end encryption, with the same nodes.
 
 pub mod actions;
 pub mod batch;
 pub mod bugs;
 pub mod checker;
 pub mod client;
+mod device;
 pub mod disk;
 pub mod encrypted;
 pub mod faults;

@@ -1,10 +1,12 @@
 //! The options of a run, and the plan that follows from them.
 
-use rove_protocol::ids::PartitionId;
+use rove_protocol::ids::{AccountId, NodeId, PartitionId};
 
 use crate::bugs::Bug;
+use crate::client::READER;
 use crate::faults::{Fault, Faults};
 use crate::kinds::{Kind, Set};
+use crate::node::FOUNDERS;
 use crate::rng::Rng;
 
 /// About ten seconds of virtual time, a few hundred posts and dozens of faults.
@@ -21,6 +23,9 @@ const WITH_SNAPSHOTS: [Fault; 7] = [
     Fault::CrashAfterReset,
     Fault::LostState,
 ];
+
+/// Faults that need a directory: for gates, or for the newest apply version.
+const WITH_DIRECTORY: [Fault; 4] = [Fault::Gate, Fault::RestoredStore, Fault::SideGroups, Fault::Browsing];
 
 /// One of the simulated worlds.
 pub trait Simulation: Copy + Eq + std::fmt::Debug {
@@ -82,6 +87,12 @@ impl<S: Simulation> OptionsOf<S> {
         Ok(true)
     }
 
+    /// Returns the allowed faults among those that a seed has chosen. Up to three allowed faults
+    /// are all used: such a run looks for their combination.
+    pub fn faults_of_run(&self, chosen: Set<S::Fault>) -> Set<S::Fault> {
+        if self.faults.iter().count() <= 3 { self.faults } else { chosen.and(self.faults) }
+    }
+
     /// Returns the command that repeats this run.
     pub fn command(&self) -> String {
         let bug = self.bug.map_or_else(String::new, |bug| format!(" BUG={}", bug.name()));
@@ -95,6 +106,11 @@ pub struct Plan {
     /// The faults of this run: a random part of the allowed ones, so that each fault also happens
     /// without the others.
     pub faults: Faults,
+    /// The nodes that form the cluster.
+    pub founders: &'static [NodeId],
+    pub has_directory: bool,
+    /// The account for which all groups count as large, so that its client fetches their events.
+    pub pulling: Option<AccountId>,
     /// The number of partitions with conversations.
     pub partitions: u16,
     pub conversations: u64,
@@ -121,13 +137,13 @@ pub struct Plan {
 impl Plan {
     /// Returns all partitions, with the directory if this run has one.
     pub fn all_partitions(&self) -> impl Iterator<Item = PartitionId> + use<> {
-        (u16::from(!self.has_directory())..=self.partitions).map(PartitionId)
+        (u16::from(!self.has_directory)..=self.partitions).map(PartitionId)
     }
 
-    /// Returns whether this run has a directory. Gates need one, and so does the apply version for
-    /// the fences of restored stores and for side groups.
-    pub fn has_directory(&self) -> bool {
-        [Fault::Gate, Fault::RestoredStore, Fault::SideGroups].into_iter().any(|fault| self.faults.has(fault))
+    /// Returns the plan of a healthy cluster, whose world has its own clients and faults.
+    pub fn healthy(founders: &'static [NodeId], partitions: u16, rng: &mut Rng) -> Self {
+        let plan = Self::of(&Options { faults: Faults::NONE, ..Options::new(0) }, rng);
+        Self { founders, partitions, has_directory: true, ..plan }
     }
 
     pub fn of(options: &Options, rng: &mut Rng) -> Self {
@@ -144,11 +160,14 @@ impl Plan {
         // nodes stand for election at once.
         let ticks = |node: u64| usize::try_from(10 + apart * ((node + first) % 3)).unwrap_or(10);
         let clients = rng.between(3, 6);
-        let faults = chosen.and(options.faults);
+        let faults = options.faults_of_run(chosen);
         let (short, few) = (rng.chance(600), rng.between(2, 24));
         let short = (short && faults.iter().any(|fault| WITH_SNAPSHOTS.contains(&fault))).then_some(few);
         Self {
             faults,
+            founders: &FOUNDERS,
+            has_directory: faults.iter().any(|fault| WITH_DIRECTORY.contains(&fault)),
+            pulling: rng.chance(300).then_some(READER),
             partitions: if rng.chance(400) { 2 } else { 1 },
             conversations: rng.between(1, 2),
             clients,

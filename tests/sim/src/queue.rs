@@ -49,8 +49,13 @@ impl<E> Queue<E> {
     }
 
     pub fn after(&mut self, delay_us: u64, event: E) {
+        self.at(self.now_us + delay_us, event);
+    }
+
+    /// Schedules an event for a time that has not passed.
+    pub fn at(&mut self, at_us: u64, event: E) {
         self.scheduled += 1;
-        self.events.push(Reverse(Scheduled { at_us: self.now_us + delay_us, order: self.scheduled, event }));
+        self.events.push(Reverse(Scheduled { at_us, order: self.scheduled, event }));
     }
 
     /// Removes the next event and sets the clock to its time.

@@ -17,6 +17,12 @@ impl Rng {
         self.0.next_u64()
     }
 
+    pub fn bytes<const N: usize>(&mut self) -> [u8; N] {
+        let mut random = [0; N];
+        self.0.fill_bytes(&mut random);
+        random
+    }
+
     /// Returns a number below `end`, or 0 if `end` is 0.
     pub fn below(&mut self, end: u64) -> u64 {
         // The remainder is biased. This does not matter for an `end` below 2³², and none is larger

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use rove_sim::actions::hash;
 use rove_sim::batch::{Batch, actions, run};
 use rove_sim::faults::{Fault, Faults};
-use rove_sim::history::{CallEnd, Record};
+use rove_sim::history::{CallEnd, Record, Way};
 use rove_sim::options::{DEFAULT_STEPS, Options};
 use rove_sim::world::World;
 
@@ -155,7 +155,7 @@ fn gates_hold_in_every_partition_while_leaders_nodes_and_members_change() {
 
 #[test]
 fn lists_equal_the_logs_after_refused_reads_and_lagging_nodes() {
-    let faults = "side-groups,full-reads,absence,slow-store,partition,client-cut,kill,restored-store";
+    let faults = "side-groups,browsing,full-reads,absence,slow-store,partition,client-cut,kill,restored-store";
     let batch = batch_of(Faults::parse(faults).unwrap(), INBOX_RUNS, DEFAULT_STEPS);
     for fault in [Fault::SideGroups, Fault::FullReads] {
         assert!(batch.fired.of(fault) > 5 * batch.runs, "{}: {} times", fault.name(), batch.fired.of(fault));
@@ -170,6 +170,11 @@ fn calls_end_in_every_way_that_the_checker_examines() {
         "dropped",
         "events",
         "killed",
+        "older page",
+        "jump",
+        "feed",
+        "list",
+        "unblock",
         "late look-up",
         "mention",
         "readers",
@@ -186,6 +191,13 @@ fn calls_end_in_every_way_that_the_checker_examines() {
                 CallEnd::Events { events, .. } if !events.is_empty() => "events",
                 CallEnd::Texts { readers, .. } if !readers.is_empty() => "readers",
                 CallEnd::MemberChanged { inside: false, .. } => "removal",
+                CallEnd::Shown(shown) if shown.is_fetched && !shown.messages.is_empty() => match shown.way {
+                    Way::Older => "older page",
+                    Way::Jump => "jump",
+                    Way::Feed => "feed",
+                },
+                CallEnd::Watched { .. } => "list",
+                CallEnd::Unblocked { groups, .. } if groups.iter().any(|one| !one.shown.is_empty()) => "unblock",
                 CallEnd::Cancelled { .. } => "cancelled",
                 CallEnd::Created(_) => "created",
                 CallEnd::Dropped => "dropped",

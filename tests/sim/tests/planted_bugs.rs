@@ -9,9 +9,9 @@ use rove_sim::bugs::Bug;
 use rove_sim::faults::Faults;
 use rove_sim::options::Options;
 
-/// Asserts that one of the first `most` seeds violates an invariant with the bug, and that the same
+/// Asserts that one of the first `most` seeds violates `invariant` with the bug, and that the same
 /// seed violates none without it. The seed that found the bug in the last run is tried first.
-fn assert_found(bug: Bug, faults: Faults, most: u64) {
+fn assert_found(bug: Bug, invariant: &str, faults: Faults, most: u64) {
     let hint = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("seed-of-{bug:?}"));
     let last = fs::read_to_string(&hint).ok().and_then(|seed| seed.parse().ok());
     let mut seeds: Vec<u64> = (1..=most).collect();
@@ -19,7 +19,9 @@ fn assert_found(bug: Bug, faults: Faults, most: u64) {
 
     let mut reports =
         seeds.into_iter().map(|seed| run(Options { faults, bug: Some(bug), steps: 8_000, ..Options::new(seed) }));
-    let failed = reports.find(|report| !report.violations.is_empty()).expect("no seed finds the bug");
+    let failed = reports
+        .find(|report| report.violations.iter().any(|one| one.invariant == invariant))
+        .expect("no seed finds the bug");
     // Without the file, the next run only takes longer.
     let _ = fs::write(hint, failed.options.seed.to_string());
     let control = run(Options { bug: None, ..failed.options });
@@ -27,10 +29,10 @@ fn assert_found(bug: Bug, faults: Faults, most: u64) {
 }
 
 macro_rules! is_found {
-    ($($name:ident: $bug:ident, $faults:literal, $most:literal;)*) => {
+    ($($name:ident: $bug:ident, $invariant:literal, $faults:literal, $most:literal;)*) => {
         $(#[test]
         fn $name() {
-            assert_found(Bug::$bug, Faults::parse($faults).unwrap(), $most);
+            assert_found(Bug::$bug, $invariant, Faults::parse($faults).unwrap(), $most);
         })*
 
         #[test]
@@ -40,36 +42,41 @@ macro_rules! is_found {
     };
 }
 
-// The faults are those that the bug needs. With fewer faults, fewer seeds are enough.
+// The faults are those that the bug needs. With fewer faults, fewer seeds are enough. The
+// search ends with the first find, and each limit has room for many.
 is_found! {
-    an_acknowledgement_before_the_sync_is_found: AckBeforeSync, "power-loss,power-loss-all,sync-failure", 20;
-    a_repeated_post_that_is_appended_again_is_found: DedupSkipped, "client-cut,link-cut", 20;
-    a_seq_that_is_used_twice_is_found: SeqReused, "kill", 10;
-    commands_that_are_applied_in_another_order_are_found: OrderSwapped, "none", 10;
-    a_stale_linearizable_read_is_found: StaleRead, "partition,loss,delay,bridge", 40;
-    a_forwarded_command_accepted_in_another_term_is_found: ForwardOfAnotherTerm, "stale-forward,transfer,partition,delay,pause", 80;
-    an_acknowledgement_before_the_log_is_found: AckWhenTaken, "none", 10;
-    a_log_that_is_not_reset_after_a_snapshot_is_found: InstallKeepsLog, "absence,crash-after-reset", 20;
-    a_rebuilt_node_with_its_old_replica_id_is_found: RebuiltUnderOldNumber, "replace", 20;
-    a_gate_that_some_partitions_ignore_is_found: GateInOnePartition, "gate", 80;
-    a_restarted_node_that_numbers_from_one_again_is_found: ForwardsFromOne, "kill,power-loss", 80;
-    a_node_that_dates_entries_with_its_own_clock_is_found: OwnClock, "clock", 80;
-    a_damaged_state_that_is_served_is_found: LostStateServed, "lost-state", 40;
-    a_confirmation_by_a_stale_replica_is_found: StaleConfirm, "partition,loss,delay,bridge,client-cut", 80;
-    a_copy_of_a_store_with_a_newer_cursor_is_found: TornCopy, "restored-store", 20;
-    a_cluster_that_one_node_forms_alone_is_found: FormedAlone, "none", 10;
-    an_old_disk_that_is_used_without_confirmation_is_found: UnconfirmedDisk, "old-disk,absence,partition,transfer", 80;
-    a_late_post_that_passes_a_fence_is_found: FenceNotRaised, "restored-store", 200;
-    a_confirmation_by_a_node_that_knows_nothing_is_found: BlindConfirmation, "old-disk,absence,partition", 80;
-    an_index_that_is_durable_without_its_rows_is_found: IndexBeforeRows, "partial-flush", 20;
-    a_read_under_a_lease_of_a_slow_timer_is_found: LeaseRead, "drift,partition", 800;
-    a_slow_store_that_silences_its_node_is_found: SlowStoreSilences, "slow-store", 20;
-    a_time_from_two_short_jumps_in_a_row_is_found: TwoJumpsBelieved, "clock", 40;
-    a_response_before_the_change_is_found: ResponseWhenTaken, "none", 10;
-    a_read_of_a_device_that_skips_an_event_is_found: ReadSkipsEvent, "none", 10;
-    an_inbox_that_drops_a_refused_read_is_found: RefusedReadDropped, "side-groups,full-reads", 20;
-    an_inbox_that_misses_a_snapshot_is_found: ResetUnnoticed, "side-groups,absence,slow-snapshot,lost-state,partition,pause,one-way", 300;
-    an_inbox_that_is_synced_too_early_is_found: SyncedTooEarly, "side-groups,full-reads,client-cut,kill", 80;
+    an_acknowledgement_before_the_sync_is_found: AckBeforeSync, "I7 one leader, one log", "power-loss,power-loss-all,sync-failure", 40;
+    a_repeated_post_that_is_appended_again_is_found: DedupSkipped, "I2 posts appear once", "client-cut,link-cut", 20;
+    a_seq_that_is_used_twice_is_found: SeqReused, "I6 linearizable reads", "kill", 10;
+    commands_that_are_applied_in_another_order_are_found: OrderSwapped, "I8 same index, same state", "none", 10;
+    a_stale_linearizable_read_is_found: StaleRead, "I6 linearizable reads", "partition,loss,delay,bridge", 40;
+    a_forwarded_command_accepted_in_another_term_is_found: ForwardOfAnotherTerm, "commands are in the log once and in order", "stale-forward,transfer,partition,delay,pause", 300;
+    an_acknowledgement_before_the_log_is_found: AckWhenTaken, "I2 posts appear once", "none", 10;
+    a_log_that_is_not_reset_after_a_snapshot_is_found: InstallKeepsLog, "sound", "absence,crash-after-reset", 40;
+    a_rebuilt_node_with_its_old_replica_id_is_found: RebuiltUnderOldNumber, "sound", "replace", 20;
+    a_gate_that_some_partitions_ignore_is_found: GateInOnePartition, "I14 gates hold everywhere", "gate", 80;
+    a_restarted_node_that_numbers_from_one_again_is_found: ForwardsFromOne, "commands are in the log once and in order", "kill,power-loss", 200;
+    a_node_that_dates_entries_with_its_own_clock_is_found: OwnClock, "I15 events have the right time", "clock", 80;
+    a_damaged_state_that_is_served_is_found: LostStateServed, "sound", "lost-state", 40;
+    a_confirmation_by_a_stale_replica_is_found: StaleConfirm, "I6 linearizable reads", "partition,loss,delay,bridge,client-cut", 150;
+    a_copy_of_a_store_with_a_newer_cursor_is_found: TornCopy, "I2 posts appear once", "restored-store", 20;
+    a_cluster_that_one_node_forms_alone_is_found: FormedAlone, "I7 one leader, one log", "none", 10;
+    an_old_disk_that_is_used_without_confirmation_is_found: UnconfirmedDisk, "sound", "old-disk,absence,partition,transfer", 80;
+    a_late_post_that_passes_a_fence_is_found: FenceNotRaised, "I2 posts appear once", "restored-store", 400;
+    a_confirmation_by_a_node_that_knows_nothing_is_found: BlindConfirmation, "sound", "old-disk,absence,partition", 80;
+    an_index_that_is_durable_without_its_rows_is_found: IndexBeforeRows, "I8 same index, same state", "partial-flush", 20;
+    a_read_under_a_lease_of_a_slow_timer_is_found: LeaseRead, "I6 linearizable reads", "drift,partition", 800;
+    a_slow_store_that_silences_its_node_is_found: SlowStoreSilences, "leaders send heartbeats", "slow-store", 20;
+    a_time_from_two_short_jumps_in_a_row_is_found: TwoJumpsBelieved, "I15 events have the right time", "clock", 200;
+    a_response_before_the_change_is_found: ResponseWhenTaken, "calls return what is true", "none", 20;
+    a_read_of_a_device_that_skips_an_event_is_found: ReadSkipsEvent, "calls return what is true", "none", 10;
+    an_inbox_that_drops_a_refused_read_is_found: RefusedReadDropped, "I16 lists equal the logs", "side-groups,full-reads", 20;
+    an_inbox_that_misses_a_snapshot_is_found: ResetUnnoticed, "I16 lists equal the logs", "side-groups,absence,slow-snapshot,lost-state,partition,pause,one-way", 300;
+    an_inbox_that_is_synced_too_early_is_found: SyncedTooEarly, "I16 lists equal the logs", "side-groups,full-reads,client-cut,kill", 80;
+    a_list_that_is_synced_before_its_last_message_is_found: SyncedBeforeLastMessage, "a synced list has its last messages", "client-cut", 40;
+    an_inbox_cursor_that_passes_a_missing_last_message_is_found: CursorBeforeLastMessage, "I16 lists equal the logs", "side-groups,browsing,client-cut", 40;
+    an_unblock_that_returns_before_the_counts_is_found: BlockBeforeCounts, "an unblock returns with its mentions", "side-groups,browsing", 60;
+    a_fetched_message_without_its_edit_is_found: FetchedEditsLost, "pages equal the log", "side-groups,browsing", 100;
 }
 
 #[test]

@@ -14,20 +14,16 @@ use rove_protocol::registry::Role;
 use super::process::Process;
 use super::{Group, digest};
 use crate::history::CallEnd;
+use crate::wire::handle;
 
 /// The events or items that a read asks for.
-const PAGE: usize = 8;
+pub(super) const PAGE: usize = 8;
 
-type Ended = Result<CallEnd, Error>;
+pub(super) type Ended = Result<CallEnd, Error>;
 
 pub(super) struct App {
     pub(super) api: Api<Process>,
     pub(super) id: ConversationId,
-}
-
-/// Returns the handle of an account.
-pub(super) fn handle(account: AccountId) -> String {
-    format!("user{}", account.0)
 }
 
 /// Returns the seq and the digest of a posted text.

@@ -2,66 +2,60 @@
 
 mod calls;
 mod inbox;
-mod requests;
 mod streams;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use rove_client_core::api::Shell as _;
-use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::{
-    Action, CallId, Client as Core, Command, ConnectionId, Conversation, Event, Note, Options, StreamId,
+    Action, CallId, Client as Core, Command, ConnectionId, Conversation, Event, Note, Query, Rows as Read,
 };
 use rove_client_core::outbox::{self, Outcome};
-use rove_client_core::store::{AccountRow, Change, Loaded};
-use rove_client_core::types::Carrier;
+use rove_client_core::store::Change;
 use rove_core::command::Actor;
-use rove_protocol::frame::FrameDecoder;
-use rove_protocol::ids::{ConversationId, NodeId, PostNo, WriterId};
-use rove_protocol::limits;
-use rove_protocol::registry::{ErrorCode, StreamType};
+use rove_protocol::ids::{ConversationId, PostNo, Seq, WriterId};
+use rove_protocol::registry::ErrorCode;
 
-use super::disk::Disk;
 use super::process::Process;
-use super::{ClientAction, ClientContext, MAX_QUEUED, digest};
-use crate::history::{ClientId, PostEnd, Record};
+use super::{ClientAction, ClientContext, digest};
+use crate::bugs::Bug;
+use crate::device::{Disk, Links, Rows, options};
+use crate::history::{ClientId, Message, PostEnd, Record};
 use crate::node::FOUNDERS;
-use crate::wire::{SessionId, ToNode};
+use crate::wire::{SessionId, address};
 use calls::Call;
-pub(crate) use streams::answer_heartbeats;
+use inbox::Listing;
+use streams::{GroupStream, Session};
 
-const MAX_BACKOFF_MS: u64 = 150;
+/// The number of copies of its store that a device keeps: the newest ones, some of which may be of
+/// a state that an earlier restore has abandoned.
+const COPIES: usize = 4;
 
-/// A stream. Its kind is known after the first bytes.
-#[derive(Debug)]
-struct Stream {
-    connection: ConnectionId,
-    decoder: FrameDecoder,
-    kind: Option<StreamType>,
-    /// Only of a conversation stream.
-    session: Option<SessionId>,
-    /// The writer of the posts on a conversation stream.
-    writer: WriterId,
-    /// The linearizable read of an unanswered `Confirm`.
-    confirming: Option<u64>,
-    /// Frames that wait until the edge has opened the conversation. `None` after that.
-    waiting: Option<Vec<ToNode>>,
-}
-
-pub(super) struct Device {
-    id: ClientId,
-    actor: Actor,
-    conversation: ConversationId,
+pub(crate) struct Device {
+    pub(crate) id: ClientId,
+    pub(crate) actor: Actor,
+    /// The conversation that is always open, and whose posts and events are recorded. The reader
+    /// has none.
+    pub(crate) group: Option<ConversationId>,
+    /// When a node last sent something about the group.
+    pub(super) heard_us: u64,
+    /// Whether a node has answered that the group does not exist.
+    pub(super) lacks_group: bool,
+    /// Whether the client is handling the end of a stream of an account that has left.
+    is_shut_out: bool,
     process: Process,
     calls: Vec<Call>,
-    /// Events for the process, each with its time.
-    delayed: Vec<(u64, Event)>,
     disk: Disk,
+    copies: VecDeque<Rows>,
     /// A transaction that the disk has not completed yet.
     under_way: Option<Arc<Vec<Change>>>,
-    connections: BTreeMap<ConnectionId, (NodeId, SessionId)>,
-    streams: BTreeMap<StreamId, Stream>,
+    links: Links,
+    sessions: BTreeMap<SessionId, Session>,
+    stream: Option<GroupStream>,
+    listing: Listing,
+    /// The events and the unavailable ranges of the page that is arriving.
+    page: Vec<(Seq, Seq, Option<Message>)>,
     /// The numbers of posts that this process has sent, by their digests.
     numbers: BTreeMap<u64, (WriterId, PostNo)>,
     /// The posts that were sent since the store was new or restored.
@@ -75,25 +69,26 @@ pub(super) struct Device {
     was_restored: bool,
 }
 
-fn place(node: NodeId) -> String {
-    node.to_string()
-}
-
 impl Device {
-    pub(super) fn new(id: ClientId, actor: Actor, conversation: ConversationId) -> Self {
-        let disk = Disk::new(writer(id, 0), conversation);
-        let process = Process::new(core(disk.load(account(actor)), id.0), id.0);
+    pub(super) fn new(id: ClientId, actor: Actor, group: Option<ConversationId>) -> Self {
+        let disk = Disk::new(actor, writer(id, 0));
         Self {
             id,
             actor,
-            conversation,
-            process,
+            group,
+            heard_us: 0,
+            lacks_group: false,
+            is_shut_out: false,
+            process: Process::new(core(&disk, group, id.0), id.0),
             calls: Vec::new(),
-            delayed: Vec::new(),
             disk,
+            copies: VecDeque::new(),
             under_way: None,
-            connections: BTreeMap::new(),
-            streams: BTreeMap::new(),
+            links: Links::default(),
+            sessions: BTreeMap::new(),
+            stream: None,
+            listing: Listing::default(),
+            page: Vec::new(),
             numbers: BTreeMap::new(),
             sent: BTreeSet::new(),
             arrived: BTreeSet::new(),
@@ -104,28 +99,27 @@ impl Device {
         }
     }
 
-    /// Reads the conversation, if the client has it.
+    /// Reads the group, if the client has it.
     pub(super) fn look<T>(&self, look: impl FnOnce(&Conversation) -> T) -> Option<T> {
-        self.process.look(|core| core.conversation(self.conversation).map(look))
+        self.process.look(|core| core.conversation(self.group?).map(look))
     }
 
-    /// Returns the session of the conversation stream, if it is open.
-    pub(super) fn session(&self) -> Option<SessionId> {
-        self.streams.values().find_map(|stream| stream.session)
+    pub(super) fn cursor(&self) -> Seq {
+        self.look(|conv| conv.row.held.cursor).unwrap_or_default()
+    }
+
+    pub(super) fn process(&self) -> &Process {
+        &self.process
     }
 
     /// Lets the disk and the client core continue.
     pub(super) fn wake(&mut self, context: &mut ClientContext<'_>) {
         if !std::mem::replace(&mut self.has_started, true) {
             self.process.set_time(context.now_us);
-            for command in [Command::Start, Command::Open(self.conversation)] {
+            for command in [Command::Start].into_iter().chain(self.group.map(Command::Open)) {
                 self.process.call(command);
             }
             self.advance(None, context);
-        }
-        let due: Vec<_> = self.delayed.extract_if(.., |(at_us, _)| *at_us <= context.now_us).collect();
-        for (_, event) in due {
-            self.notify_core(event, context);
         }
         if let Some(changes) = self.under_way.take() {
             self.write(&changes, context);
@@ -133,8 +127,9 @@ impl Device {
         }
         self.notify_core(Event::Woke, context);
         // A copy without queued posts has nothing to repeat.
-        if context.rng.chance(200) && self.disk.queued().next().is_some() {
-            self.disk.copy();
+        if context.copies_stores && context.rng.chance(200) && !self.disk.written.outbox.is_empty() {
+            self.copies.truncate(COPIES - 1);
+            self.copies.push_front(self.disk.written.clone());
         }
     }
 
@@ -154,80 +149,108 @@ impl Device {
 
     /// Kills the program, and starts it again with an older copy of its store. Returns false if
     /// there is no copy.
-    pub(super) fn restore(&mut self, context: &mut ClientContext<'_>) -> bool {
-        let new_writer = context.rng.chance(500).then(|| writer(self.id, context.name()));
-        if !self.disk.restore(new_writer, context.bug, context.rng) {
-            return false;
+    ///
+    /// The client library recognises most copies when it opens them, and creates a writer then. The
+    /// other copies look like the last store.
+    pub(crate) fn restore(&mut self, context: &mut ClientContext<'_>) -> bool {
+        let at = usize::try_from(context.rng.below(self.copies.len() as u64)).unwrap_or(0);
+        let Some(mut rows) = self.copies.get(at).cloned() else { return false };
+        if context.bug == Some(Bug::TornCopy) {
+            rows.conversations.clone_from(&self.disk.written.conversations);
+            rows.events.clone_from(&self.disk.written.events);
         }
+        if context.rng.chance(500) {
+            rows.writer = writer(self.id, context.name());
+        }
+        self.disk.replace(rows);
         (self.under_way, self.was_restored) = (None, true);
         self.sent.clear();
         // The copy may still contain posts that were cancelled later.
-        for item in self.disk.queued() {
-            self.cancelled_posts.remove(&digest(&item.draft.body));
+        for row in self.disk.written.outbox.values() {
+            self.cancelled_posts.remove(&digest(&row.item.draft.body));
         }
         self.start_again(true, context);
         true
     }
 
+    /// Kills the program, and starts it again with an empty store.
+    pub(super) fn set_up_anew(&mut self, context: &mut ClientContext<'_>) {
+        (self.disk, self.under_way) = (Disk::new(self.actor, writer(self.id, context.name())), None);
+        self.start_again(true, context);
+    }
+
     fn start_again(&mut self, restored: bool, context: &mut ClientContext<'_>) {
-        for connection in self.connections.keys().copied().collect::<Vec<_>>() {
+        for (connection, _) in self.links.all() {
             self.forget(connection, context);
         }
         self.numbers.clear();
-        self.delayed.clear();
         self.kill_calls(context);
         let first = context.rng.below(FOUNDERS.len() as u64);
-        self.process = Process::new(core(self.disk.load(account(self.actor)), first), context.rng.any());
-        self.has_started = false;
-        context.record(Record::Restarted { client: self.id, after: self.disk.cursor(), restored });
+        self.process = Process::new(core(&self.disk, self.group, first), context.rng.any());
+        (self.has_started, self.stream, self.listing) = (false, None, Listing::default());
+        if let Some(group) = self.group {
+            context.record(Record::Restarted { client: self.id, after: self.disk.written.cursor(group), restored });
+        }
     }
 
     /// Writes a transaction. Posts without another outcome may leave the store only if they are in
     /// the log.
     fn write(&mut self, changes: &[Change], context: &mut ClientContext<'_>) {
         let is_synced = changes.iter().any(Change::is_durable);
-        for change in changes.iter().filter(|_| is_synced) {
-            if let Change::Outbox { change: outbox::Change::Put(item), .. } = change {
-                context.record(Record::PostSynced { client: self.id, digest: digest(&item.draft.body) });
+        for change in changes {
+            match change {
+                Change::Outbox { change: outbox::Change::Put(item), .. } if is_synced => {
+                    context.record(Record::PostSynced { client: self.id, digest: digest(&item.draft.body) });
+                }
+                Change::Outbox { change: outbox::Change::Remove(local), .. } if self.is_unposted(*local) => {
+                    self.wrong(&format!("removed post {local} from its store, but it is not in the log"), context);
+                }
+                _ => {}
             }
+            self.disk.apply(change);
         }
-        for item in self.disk.write(changes) {
-            let number = item.number.map(|number| (item.writer, number));
-            let is_posted = number.is_some_and(|number| self.acknowledged.contains(&number));
-            if !is_posted && !self.arrived.contains(&digest(&item.draft.body)) {
-                self.wrong(&format!("removed post {} from its store, but it is not in the log", item.local), context);
-            }
+        if is_synced {
+            self.disk.sync();
         }
+    }
+
+    /// Returns whether a stored post of the group has no outcome that the device could know.
+    fn is_unposted(&self, local: outbox::LocalId) -> bool {
+        let row = self.disk.written.outbox.get(&local).filter(|row| Some(row.conversation) == self.group);
+        row.filter(|row| row.item.void.is_none() && row.refused.is_none()).is_some_and(|row| {
+            let is_posted =
+                row.item.number.is_some_and(|number| self.acknowledged.contains(&(row.item.writer, number)));
+            !is_posted && !self.arrived.contains(&digest(&row.item.draft.body))
+        })
+    }
+
+    fn read(&self, id: ConversationId, query: Query, bug: Option<Bug>) -> Read {
+        let query = match query {
+            Query::After(after, limit @ 2..) if bug == Some(Bug::ReadSkipsEvent) => Query::After(after.next(), limit),
+            query => query,
+        };
+        self.disk.written.read(id, query)
     }
 
     /// Cuts the connection, as a fault of the network.
     pub(super) fn cut(&mut self, context: &mut ClientContext<'_>) {
-        if let Some(connection) = self.connections.keys().next().copied() {
-            self.connection_lost(connection, context);
+        if let Some(&(_, session)) = self.links.all().first() {
+            self.lost(session, context);
         }
     }
 
-    pub(super) fn lost(&mut self, session: SessionId, context: &mut ClientContext<'_>) {
-        let on_stream = self.streams.values().find(|stream| stream.session == Some(session));
-        let connection = on_stream.map(|stream| stream.connection);
-        let of_connection = || self.connections.iter().find(|(_, (_, name))| *name == session).map(|(id, _)| *id);
-        if let Some(connection) = connection.or_else(of_connection) {
-            self.connection_lost(connection, context);
-        }
-    }
-
-    fn connection_lost(&mut self, connection: ConnectionId, context: &mut ClientContext<'_>) {
+    pub(crate) fn lost(&mut self, session: SessionId, context: &mut ClientContext<'_>) {
+        let Some(connection) = self.links.connection_of(session) else { return };
         self.forget(connection, context);
         self.notify_core(Event::ConnectionLost { connection, code: ErrorCode::Unavailable, by_peer: false }, context);
     }
 
     /// Removes a connection and its streams.
     fn forget(&mut self, connection: ConnectionId, context: &mut ClientContext<'_>) {
-        let uses_it = |stream: &Stream| stream.connection == connection;
-        let sessions = self.streams.values().filter(|stream| uses_it(stream)).filter_map(|stream| stream.session);
-        let own = self.connections.remove(&connection).map(|(_, session)| session);
-        context.actions.extend(sessions.chain(own).map(ClientAction::Disconnect));
-        self.streams.retain(|_, stream| !uses_it(stream));
+        if let Some(session) = self.links.disconnect(connection) {
+            self.sessions.remove(&session);
+            context.actions.push(ClientAction::Disconnect(session));
+        }
     }
 
     fn notify_core(&mut self, event: Event, context: &mut ClientContext<'_>) {
@@ -245,6 +268,7 @@ impl Device {
             } else if let Some(event) = events.pop_front() {
                 process.handle(event);
             } else {
+                self.record_up_to_date(context);
                 self.poll_calls(context);
                 let Some(action) = next_action() else { return };
                 self.carry_out(action, &mut events, context);
@@ -254,13 +278,19 @@ impl Device {
 
     fn carry_out(&mut self, action: Action, events: &mut VecDeque<Event>, context: &mut ClientContext<'_>) {
         context.log.add(context.now_us, self.id.0, &action);
+        match self.links.carry_out(self.actor, &action) {
+            Ok(Some((session, message))) => self.send(session, message, context),
+            Ok(None) => {}
+            Err(error) => self.wrong(&format!("sent an invalid frame: {error}"), context),
+        }
         match action {
             Action::Connect { connection, place, .. } => {
-                let node = context.nodes.iter().find(|node| self::place(**node) == place).copied();
+                let node = context.nodes.iter().find(|node| address(**node) == place).copied();
                 match node {
                     Some(node) => {
                         let session = context.name();
-                        self.connections.insert(connection, (node, session));
+                        self.links.connect(connection, session);
+                        self.sessions.insert(session, Session { node, control: None, early: Vec::new() });
                         context.actions.push(ClientAction::Connect(session, node));
                         events.push_back(Event::Connected { connection, early: None });
                     }
@@ -279,46 +309,18 @@ impl Device {
                 }
                 self.forget(connection, context);
             }
-            Action::Open { connection, stream, .. } => {
-                let decoder = FrameDecoder::new(limits::FRAME);
-                self.streams.insert(
-                    stream,
-                    Stream {
-                        connection,
-                        decoder,
-                        kind: None,
-                        session: None,
-                        writer: WriterId([0; 16]),
-                        confirming: None,
-                        waiting: Some(Vec::new()),
-                    },
-                );
-            }
-            Action::Transmit { stream, bytes } => {
-                self.send(stream, &bytes, events, context);
-                events.push_back(Event::Sent { stream });
-            }
-            Action::Finish(stream) | Action::Reset(stream) => {
-                if let Some(session) = self.streams.remove(&stream).and_then(|stream| stream.session) {
-                    context.actions.push(ClientAction::Disconnect(session));
-                }
-            }
-            Action::SendDatagram { connection, bytes } => {
-                // One datagram in ten is lost.
-                if !context.rng.chance(100) {
-                    answer_heartbeats(connection, bytes, events);
-                }
-            }
+            Action::Transmit { stream, .. } => events.push_back(Event::Sent { stream }),
             Action::Write(changes) if context.rng.chance(300) => self.under_way = Some(changes),
             Action::Write(changes) => {
                 self.write(&changes, context);
                 events.push_back(Event::Stored(Ok(())));
             }
-            Action::Read { call, query, .. } => {
-                events.push_back(Event::Read { call, rows: Ok(self.disk.read(query, context.bug)) });
+            Action::Read { call, conversation, query } => {
+                events.push_back(Event::Read { call, rows: Ok(self.read(conversation, query, context.bug)) });
             }
             Action::Done { call, result } => {
-                if !self.process.answer(call, result) {
+                let is_awaited = self.process.answer(call, result);
+                if !is_awaited {
                     self.wrong(&format!("answered {call:?}, for which no call waits"), context);
                 }
             }
@@ -326,17 +328,7 @@ impl Device {
             Action::Note(Note::WriterMinted(_)) if !self.was_restored => {
                 self.wrong("found posts on the server that it never sent, under its own writer id", context);
             }
-            Action::Listen { .. }
-            | Action::Knock { .. }
-            | Action::Http { .. }
-            | Action::Transfer { .. }
-            | Action::AbortTransfer(_)
-            | Action::File(_)
-            | Action::Connection(_)
-            | Action::Updated(_)
-            | Action::ListUpdated
-            | Action::PresenceUpdated
-            | Action::Note(_) => {}
+            _ => {}
         }
     }
 
@@ -351,9 +343,15 @@ impl Device {
             Ok(Outcome::Refused(_)) => PostEnd::Refused,
             Err(_) => return,
         };
-        if let Some((writer, post_no)) = self.process.take_post(call).and_then(|digest| self.numbers.remove(&digest)) {
-            let (client, conversation) = (self.id, self.conversation);
-            context.record(Record::PostEnded { client, conversation, writer, post_no, end });
+        let Some(digest) = self.process.take_post(call) else { return };
+        // No node has rejected this post. A copy in flight may follow the return of the account.
+        if self.is_shut_out && end == PostEnd::Refused && !self.arrived.contains(&digest) {
+            return;
+        }
+        if let Some((writer, post_no)) = self.numbers.remove(&digest)
+            && let Some(conversation) = self.group
+        {
+            context.record(Record::PostEnded { client: self.id, conversation, writer, post_no, end });
         }
     }
 }
@@ -363,33 +361,8 @@ fn writer(id: ClientId, name: u64) -> WriterId {
     WriterId((u128::from(id.0 + 1) << 64 | u128::from(name)).to_be_bytes())
 }
 
-fn account(actor: Actor) -> AccountRow {
-    AccountRow {
-        server: String::new(),
-        account: actor.account,
-        device: actor.device,
-        handle: String::new(),
-        secret: vec![0; limits::SECRET].into(),
-        access_token: String::new(),
-        refresh_token: "refresh".to_owned(),
-    }
-}
-
 /// Creates the client core. `first` selects the node to which it connects first.
-fn core(loaded: Loaded, first: u64) -> Core {
-    let mut nodes: Vec<String> = FOUNDERS.map(place).into();
-    let first = usize::try_from(first).unwrap_or(0) % nodes.len();
-    nodes.rotate_left(first);
-    let options = Options {
-        name: String::new(),
-        nodes,
-        foreground: true,
-        outbox_posts: MAX_QUEUED,
-        // The client reads all events from the beginning.
-        initial_events: u64::MAX,
-        max_backoff_ms: MAX_BACKOFF_MS,
-        carriers: Carriers::Only(Carrier::Quic),
-        quic_retry_ms: QUIC_RETRY_MS,
-    };
-    Core::new(options, loaded)
+fn core(disk: &Disk, group: Option<ConversationId>, first: u64) -> Core {
+    // The client of a group reads all events from the beginning.
+    Core::new(options(&FOUNDERS, first, if group.is_some() { u64::MAX } else { 2 }), disk.written.load())
 }

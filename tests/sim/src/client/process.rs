@@ -3,6 +3,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::pin::Pin;
 use std::rc::{Rc, Weak};
 use std::task::{Context, Poll};
@@ -10,7 +11,9 @@ use std::task::{Context, Poll};
 use rove_client_core::api::Shell;
 use rove_client_core::client::{Answer, CallId, Client as Core, Command, Event, Now};
 use rove_client_core::error::Error;
+use rove_client_core::feed::Change;
 
+use crate::node::EPOCH_MS;
 use crate::rng::Rng;
 
 type Slot = Cell<Option<Result<Answer, Error>>>;
@@ -27,6 +30,8 @@ struct State {
     answers: RefCell<BTreeMap<CallId, Weak<Slot>>>,
     /// The digests of the posts that commands have queued, until their outcome.
     posts: RefCell<BTreeMap<CallId, u64>>,
+    /// The changes that the app has taken from feeds, for the log of actions.
+    feed_changes: RefCell<Vec<Box<dyn Debug>>>,
 }
 
 impl Process {
@@ -38,6 +43,7 @@ impl Process {
             last_call: Cell::new(0),
             answers: RefCell::default(),
             posts: RefCell::default(),
+            feed_changes: RefCell::default(),
         }))
     }
 
@@ -52,15 +58,27 @@ impl Process {
     /// Gives an event to the core. The device carries out the actions afterwards.
     pub(super) fn handle(&self, event: Event) {
         let clock_ms = self.0.clock_ms.get();
-        self.0.core.borrow_mut().handle(event, Now { clock_ms, wall_ms: clock_ms, random: self.bytes() });
+        self.0.core.borrow_mut().handle(event, Now { clock_ms, wall_ms: EPOCH_MS + clock_ms, random: self.bytes() });
     }
 
     fn bytes<const N: usize>(&self) -> [u8; N] {
-        let (mut random, mut rng) = ([0; N], self.0.rng.borrow_mut());
-        for bytes in random.chunks_exact_mut(8) {
-            bytes.copy_from_slice(&rng.any().to_le_bytes());
+        self.0.rng.borrow_mut().bytes()
+    }
+
+    /// Applies the changes of a feed to the app's copy of its list.
+    pub(super) fn update<T: Clone + Debug + 'static>(
+        &self,
+        list: &mut Vec<T>,
+        changes: impl FnOnce(&mut Core) -> Vec<Change<T>>,
+    ) {
+        for change in changes(&mut self.0.core.borrow_mut()) {
+            self.0.feed_changes.borrow_mut().push(Box::new(change.clone()));
+            change.apply(list);
         }
-        random
+    }
+
+    pub(super) fn take_feed_changes(&self) -> Vec<Box<dyn Debug>> {
+        self.0.feed_changes.take()
     }
 
     /// Gives the core a command that queues a post with this digest.

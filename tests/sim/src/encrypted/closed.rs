@@ -29,7 +29,7 @@ pub(super) fn check_bytes(bytes: &[u8], holder: impl FnOnce() -> String) -> Chec
 
 impl World {
     pub(super) fn check_nodes(&self) -> Checked {
-        self.cluster.store.rows().iter().try_for_each(|(_, value)| check_bytes(value, || "a node stores".to_owned()))
+        self.truth.store.rows().iter().try_for_each(|(_, value)| check_bytes(value, || "a node stores".to_owned()))
     }
 
     /// Tries the keys of a random device, and of all that must not open a new post.

@@ -1,37 +1,28 @@
-//! A device: the client core, and the shell that connects it with a disk and the edge.
+//! A device: the client core, and the shell that connects it with a disk and the nodes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
-use rove_client_core::client::{
-    Action, CallId, Client, Command, ConnectionId, Event as ClientEvent, Note, Now, Options, StreamId,
-};
+use rove_client_core::client::{Action, CallId, Client, Command, Event as ClientEvent, Note, Now, Options};
 use rove_client_core::encryption::{EncryptionStatus, Rules};
 use rove_client_core::error::Error;
 use rove_client_core::outbox;
-use rove_client_core::store::{AccountRow, Change};
-use rove_client_core::types::Carrier;
+use rove_client_core::store::Change;
 use rove_core::command::Actor;
 use rove_protocol::ids::{AccountId, WriterId};
-use rove_protocol::limits;
 use rove_protocol::registry::ErrorCode;
 
-use super::disk::{Disk, Rows};
 use super::mls::Wrapped;
 use super::world::{Event, HOSTILE, World};
 use super::{Broken, Bug, Case, Checked, Fault, POSTS_PER_EPOCH};
-use crate::client::answer_heartbeats;
-use crate::wire::SessionId;
+use crate::device::{Disk, Links, Rows, options};
 
 /// One run of a device's program.
 pub(super) struct Program {
     pub(super) core: Client,
     /// The transaction that the disk has not completed yet.
     under_way: Option<Arc<Vec<Change>>>,
-    sessions: BTreeMap<ConnectionId, SessionId>,
-    streams: BTreeMap<StreamId, SessionId>,
+    links: Links,
     /// The time of the timer that is set.
     wake_ms: u64,
     last_call: u64,
@@ -92,29 +83,14 @@ impl World {
         self.rng.pick(&devices)
     }
 
-    pub(super) fn random<const N: usize>(&mut self) -> [u8; N] {
-        let mut random = [0; N];
-        for bytes in random.chunks_exact_mut(8) {
-            bytes.copy_from_slice(&self.rng.any().to_le_bytes());
-        }
-        random
-    }
-
     /// Logs a new device in, and starts it. Returns its index.
     pub(super) fn log_in(&mut self, account: AccountId) -> Checked<usize> {
         let at = self.devices.len();
-        let actor = self.cluster.add_device(account, at, self.now_ms())?;
-        let row = AccountRow {
-            account,
-            device: actor.device,
-            secret: vec![0; limits::SECRET].into(),
-            refresh_token: "refresh".to_owned(),
-            ..AccountRow::default()
-        };
-        let disk = Disk::new(row, WriterId(self.random()), self.options.bug);
+        let actor = self.sign_in(account, at)?;
+        let disk = Disk::new(actor, WriterId(self.rng.bytes()));
         self.devices.push(Device { actor, disk, copy: None, program: None, run: 0, is_lost: false });
         self.note(format_args!("d{at} is device {} of account {}", actor.device.0, account.0));
-        self.directory_changed()?;
+        self.note_leaves()?;
         self.start(at)?;
         Ok(at)
     }
@@ -125,20 +101,12 @@ impl World {
         if device.program.is_some() {
             return Ok(());
         }
-        let options = Options {
-            name: String::new(),
-            nodes: vec!["node".to_owned()],
-            foreground: true,
-            outbox_posts: 100,
-            initial_events: 8,
-            max_backoff_ms: 500,
-            carriers: Carriers::Only(Carrier::Quic),
-            quic_retry_ms: QUIC_RETRY_MS,
-        };
+        let options =
+            Options { outbox_posts: 100, max_backoff_ms: 500, ..options(self.cluster.plan.founders, at as u64, 8) };
         let mls = Box::new(Wrapped::new(device.actor.device, !device.is_honest(), bug, self.shared.clone()));
         let core = Client::with_encryption(options, device.disk.written.load(), mls, rules(device.is_honest(), bug))?;
-        let (sessions, streams) = (BTreeMap::new(), BTreeMap::new());
-        device.program = Some(Program { core, under_way: None, sessions, streams, wake_ms: u64::MAX, last_call: 0 });
+        device.program =
+            Some(Program { core, under_way: None, links: Links::default(), wake_ms: u64::MAX, last_call: 0 });
         device.run += 1;
         let mut shown: Vec<_> = device.disk.written.conversations.keys().copied().collect();
         shown.retain(|_| self.rng.chance(400));
@@ -151,7 +119,7 @@ impl World {
     pub(super) fn kill(&mut self, at: usize) -> Checked {
         let Some(program) = self.devices[at].program.take() else { return Ok(()) };
         self.note(format_args!("d{at} stops"));
-        for session in program.sessions.into_values() {
+        for (_, session) in program.links.all() {
             self.end_session(session);
         }
         program.under_way.filter(|_| self.rng.chance(500)).map_or(Ok(()), |changes| self.write(at, &changes))
@@ -160,7 +128,7 @@ impl World {
     /// Ends the connections of a device, which notices it.
     pub(super) fn cut(&mut self, at: usize, code: ErrorCode) -> Checked {
         let Some(program) = &mut self.devices[at].program else { return Ok(()) };
-        for (connection, session) in std::mem::take(&mut program.sessions) {
+        for (connection, session) in std::mem::take(&mut program.links).all() {
             self.note(format_args!("d{at} loses its connection"));
             self.end_session(session);
             self.handle(at, ClientEvent::ConnectionLost { connection, code, by_peer: code != ErrorCode::Timeout })?;
@@ -224,7 +192,9 @@ impl World {
                 _ => {}
             }
         }
-        self.devices[at].disk.write(changes);
+        let wrong: Option<Vec<_>> =
+            self.options.bug.map(|bug| changes.iter().map(|one| planted(one.clone(), bug)).collect());
+        self.devices[at].disk.write(wrong.as_deref().unwrap_or(changes));
         Ok(())
     }
 
@@ -233,7 +203,7 @@ impl World {
         let (now_ms, mut events) = (self.now_ms(), VecDeque::from([event]));
         self.shared.get().now_ms = now_ms;
         while let Some(event) = events.pop_front() {
-            let now = Now { clock_ms: now_ms, wall_ms: now_ms, random: self.random() };
+            let now = Now { clock_ms: now_ms, wall_ms: now_ms, random: self.rng.bytes() };
             let Some(program) = &mut self.devices[at].program else { return Ok(()) };
             program.core.handle(event, now);
             let actions: Vec<Action> = std::iter::from_fn(|| program.core.poll_action()).collect();
@@ -252,11 +222,20 @@ impl World {
 
     fn carry_out(&mut self, at: usize, action: Action, events: &mut VecDeque<ClientEvent>) -> Checked {
         let Device { actor, disk, program: Some(program), run, .. } = &mut self.devices[at] else { return Ok(()) };
+        let message = program.links.carry_out(*actor, &action)?;
         match action {
-            Action::Connect { connection, .. } => {
-                let session = self.edge.connect(at, *actor);
-                program.sessions.insert(connection, session);
-                self.send_down(session, None, ClientEvent::Connected { connection, early: None });
+            Action::Connect { connection, place, .. } => {
+                if let (Some(session), Some(program)) =
+                    (self.connect(at, connection, &place), &mut self.devices[at].program)
+                {
+                    program.links.connect(connection, session);
+                } else {
+                    events.push_back(ClientEvent::ConnectionLost {
+                        connection,
+                        code: ErrorCode::Unavailable,
+                        by_peer: false,
+                    });
+                }
             }
             Action::Disconnect { connection, code } => {
                 if ![ErrorCode::None, ErrorCode::Timeout, ErrorCode::Revoked, ErrorCode::Unauthenticated]
@@ -264,24 +243,13 @@ impl World {
                 {
                     return Err(Broken("sound", format!("d{at} has closed a connection with the code {code}")));
                 }
-                if let Some(session) = program.sessions.remove(&connection) {
+                if let Some(session) = program.links.disconnect(connection) {
                     self.end_session(session);
                 }
             }
-            Action::Open { connection, stream, .. } => {
-                program.streams.extend(program.sessions.get(&connection).map(|session| (stream, *session)));
-            }
             Action::Transmit { stream, bytes } => {
-                let session = program.streams.get(&stream).copied();
-                self.transmit(at, session, stream, Some(bytes))?;
+                super::closed::check_bytes(&bytes, || format!("d{at} sends"))?;
                 events.push_back(ClientEvent::Sent { stream });
-            }
-            Action::Finish(stream) | Action::Reset(stream) => {
-                let session = program.streams.remove(&stream);
-                self.transmit(at, session, stream, None)?;
-            }
-            Action::SendDatagram { connection, bytes } if program.sessions.contains_key(&connection) => {
-                answer_heartbeats(connection, bytes, events);
             }
             Action::Write(changes) => {
                 program.under_way = Some(changes);
@@ -296,16 +264,19 @@ impl World {
             Action::Done { result: Err(error), .. } => self.note(format_args!("d{at} tells its app: {error}")),
             _ => {}
         }
+        if let Some((session, message)) = message {
+            self.send_up(session, message);
+        }
         Ok(())
     }
+}
 
-    fn transmit(&mut self, at: usize, session: Option<SessionId>, stream: StreamId, bytes: Option<Bytes>) -> Checked {
-        if let Some(bytes) = &bytes {
-            super::closed::check_bytes(bytes, || format!("d{at} sends"))?;
-        }
-        if let Some(session) = session {
-            self.send_up(session, stream, bytes);
-        }
-        Ok(())
+/// Returns a change as a store with a planted bug makes it.
+fn planted(mut change: Change, bug: Bug) -> Change {
+    match (&mut change, bug) {
+        (Change::Remove { conversation, .. }, Bug::TextsForgotten) => return Change::Forget(*conversation),
+        (Change::Keys { rows, .. }, Bug::KeysKept) => rows.retain(|(_, value)| value.is_some()),
+        _ => {}
     }
+    change
 }

@@ -9,8 +9,10 @@ kinds! {
     Cut = "cut",
     /// A node holds a commit or `PutKeys`, and proposes it after its connection has ended.
     LateRequest = "late-request",
-    /// A gate takes seconds to reach a partition.
+    /// A gate takes seconds to reach the partitions.
     SlowGate = "slow-gate",
+    /// A node loses power, and starts again at once.
+    NodeCrash = "node-crash",
     /// A program is killed, and starts again at once.
     Kill = "kill",
     /// A device loses the writes that were not durable.

@@ -14,11 +14,11 @@ use rove_protocol::limits;
 use rove_protocol::message::{Body as _, ClaimedKeys, Commit, CommitRecord, Event, PublicKey};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 
-use super::cluster::partition_of;
 use super::device::Device;
-use super::disk::Rows;
+use super::truth::partition_of;
 use super::world::{HONEST, HOSTILE, World};
 use super::{Case, Checked, Fault};
+use crate::device::Rows;
 
 /// The round of a permission that has not ended yet.
 const OPEN: u64 = u64::MAX;
@@ -195,7 +195,7 @@ impl World {
             self.count(Case::Switch);
         }
         for account in HONEST {
-            let member = self.cluster.view(id, account)?.map(|view| view.member);
+            let member = self.truth.view(id, account)?.map(|view| view.member);
             if member.is_some_and(|member| member.joined == event.seq && !member.earlier.is_empty()) {
                 self.count(Case::Return);
             }
@@ -209,7 +209,7 @@ impl World {
         if record.info.restarts && record.info.previous > 0 {
             self.count(Case::Restart);
         }
-        if self.cluster.view(id, entry.event.author)?.is_some_and(|view| view.row.asker().is_some()) {
+        if self.truth.view(id, entry.event.author)?.is_some_and(|view| view.row.asker().is_some()) {
             self.count(Case::CommitInRequest);
         }
         let is_welcomed = |id: DeviceId| record.info.welcomed.iter().any(|one| one.device == id);
@@ -268,7 +268,7 @@ impl World {
         let author = entry.event.author;
         let is_resetting = self.ledger.identities.get(&author) != Some(&self.identity(author)?);
         for (at, device) in self.devices.iter().enumerate() {
-            let member = self.cluster.view(id, device.actor.account)?.map(|view| view.member);
+            let member = self.truth.view(id, device.actor.account)?.map(|view| view.member);
             let Some(member) = member.filter(|member| member.is_member() && !self.ledger.leafless.contains(&at)) else {
                 entry.outsiders.insert(at);
                 self.ledger.suspects.insert(at);
@@ -286,7 +286,7 @@ impl World {
 
     /// Notes that the `PutKeys` of a device is answered.
     pub(super) fn registered(&mut self, at: usize) -> Checked {
-        if let Some(leaf) = self.cluster.directory.leaf(self.devices[at].actor.device)? {
+        if let Some(leaf) = self.truth.directory.leaf(self.devices[at].actor.device)? {
             self.note(format_args!("d{at} has registered batch {}", leaf.batch));
             self.ledger.members.insert(at);
             self.ledger.registered_ms.insert(at, leaf.put_ms);
@@ -295,17 +295,17 @@ impl World {
     }
 
     pub(super) fn identity(&self, account: AccountId) -> Checked<Option<PublicKey>> {
-        Ok(self.cluster.directory.identity_key(account)?.map(|row| row.key))
+        Ok(self.truth.directory.identity_key(account)?.map(|row| row.key))
     }
 
     /// Notes which devices have no leaf.
     pub(super) fn note_leaves(&mut self) -> Checked {
-        let is_delivered = self.cluster.pending_gate()?.is_none();
+        let is_delivered = self.truth.pending_gate()?.is_none();
         for account in HONEST.into_iter().filter(|_| is_delivered) {
             self.ledger.identities.insert(account, self.identity(account)?);
         }
         for at in 0..self.devices.len() {
-            if self.cluster.directory.leaf(self.devices[at].actor.device)?.is_some() {
+            if self.truth.directory.leaf(self.devices[at].actor.device)?.is_some() {
                 self.ledger.leafless.remove(&at);
                 continue;
             }
@@ -329,7 +329,7 @@ impl World {
                 self.ledger.release(at, &device.disk.written);
             }
             for (id, log) in &self.ledger.logs {
-                let Some(view) = self.cluster.view(*id, device.actor.account)? else { continue };
+                let Some(view) = self.truth.view(*id, device.actor.account)? else { continue };
                 let mut old = log.iter().filter(|entry| entry.record.is_some() && entry.event.time_ms <= since_ms);
                 let is_hidden = |seq| view.member.was_present(seq) && !view.member.may_see(seq);
                 if old.any(|entry| entry.event.seq > device.disk.written.cursor(*id) && is_hidden(entry.event.seq)) {
@@ -344,7 +344,7 @@ impl World {
     pub(super) fn note_barred(&mut self, id: ConversationId) -> Checked {
         let events = self.ledger.log(id).iter().filter(|entry| entry.event.kind != EventKind::Commit).count();
         for account in HONEST {
-            let may_post = self.cluster.view(id, account)?.is_some_and(|view| {
+            let may_post = self.truth.view(id, account)?.is_some_and(|view| {
                 let is_full = view.row.asker() == Some(account) && events as u64 > limits::REQUEST_EVENTS;
                 view.member.is_member() && !view.row.is_blocked_by(account) && !is_full
             });
@@ -359,7 +359,7 @@ impl World {
     pub(super) fn note_erased(&mut self) -> Checked {
         for (id, log) in &mut self.ledger.logs {
             for entry in log {
-                let stored = read::event(&self.cluster.store, partition_of(*id), *id, entry.event.seq)?;
+                let stored = read::event(&self.truth.store, partition_of(*id), *id, entry.event.seq)?;
                 let event = stored.map(|stored| stored.decode()).transpose()?;
                 entry.was_erased |= event.is_some_and(|event| event.content_type == ContentType::Erased);
             }
@@ -369,7 +369,7 @@ impl World {
 
     pub(super) fn cluster_restored(&mut self) -> Checked {
         for id in self.ledger.conversations.clone() {
-            let head = read::conversation(&self.cluster.store, partition_of(id), id)?.map_or(Seq(0), |row| row.head);
+            let head = read::conversation(&self.truth.store, partition_of(id), id)?.map_or(Seq(0), |row| row.head);
             self.ledger.logs.entry(id).or_default().retain(|entry| entry.event.seq <= head);
             self.note(format_args!("{} goes back to {head}", self.ledger.name(id)));
             self.note_barred(id)?;
@@ -393,7 +393,7 @@ impl World {
         for at in recovered {
             let (account, had_all) = (self.devices[at].actor.account, self.ledger.excuses.remove(&(at, None)));
             for id in self.ledger.conversations.clone() {
-                let Some(view) = self.cluster.view(id, account)? else { continue };
+                let Some(view) = self.truth.view(id, account)? else { continue };
                 if view.member.is_member() && view.standing(account, |_| false).is_none() {
                     self.ledger.excuses.remove(&(at, Some(id)));
                 } else if had_all {

@@ -1,33 +1,34 @@
 //! A world for end-to-end encryption: devices with the real client core and the real MLS, and the
-//! real state machines of a cluster.
+//! [nodes](crate::node) of the other [world](crate::world), with Raft.
 //!
-//! Each partition applies its commands in one log, without Raft: the other [world](crate::world)
-//! tests replication. A step is something that a user, an operator or a fault does. Now and then
-//! the world becomes *calm*: no fault happens until all devices that are switched on are idle.
+//! A step is something that a user, an operator or a fault does. Now and then the world becomes
+//! *calm*: no fault happens until all devices that are switched on are idle.
 //!
 //! MLS makes its own random bytes. No decision depends on them, so a seed repeats.
 //!
 //! | module | contents |
 //! |---|---|
 //! | `world` | the event loop, and the course of a run |
-//! | `cluster` | the state machines, their gates, and backups |
-//! | `edge` | the sessions of the devices: streams and requests |
-//! | `device`, `disk`, `mls` | a client core with its shell, its store and its MLS |
+//! | `cluster` | the nodes and their operator |
+//! | `truth` | the newest state of the cluster, and backups |
+//! | `network`, `wiretap` | the connections of the devices, and faults of their requests |
+//! | `device`, `mls` | a client core with its shell and its MLS |
 //! | `users`, `nemesis` | the steps |
-//! | `ledger` | the truth: all posts and logs, and who must and who must not read each post |
+//! | `ledger` | all posts and logs, and who must and who must not read each post |
 //! | `readable`, `closed` | the two invariants |
 
 mod closed;
 mod cluster;
 mod device;
-mod disk;
-mod edge;
 mod kinds;
 mod ledger;
 mod mls;
 mod nemesis;
+mod network;
 mod readable;
+mod truth;
 mod users;
+mod wiretap;
 mod world;
 
 pub use self::kinds::{Bug, Case, Fault};

@@ -8,8 +8,8 @@ use rove_protocol::ids::WriterId;
 use rove_protocol::limits;
 use rove_protocol::registry::ErrorCode;
 
-use super::cluster::{Backup, Cluster, PARTITIONS};
 use super::device::Device;
+use super::truth::{Backup, PARTITIONS, Truth};
 use super::world::{HONEST, World};
 use super::{Checked, DAY_MS, Fault, POSTS_PER_EPOCH};
 
@@ -18,7 +18,7 @@ const DEVICES: usize = 9;
 /// The jumps of the time. They outlast a claim, a batch, and the keys of senders and of readers.
 const JUMPS_MS: [u64; 5] = [2 * limits::CLAIM_MS, 2 * DAY_MS, 8 * DAY_MS, 8 * DAY_MS, 31 * DAY_MS];
 
-/// Returns how often a fault is chosen as a step. The others happen in the edge or on the disk.
+/// Returns how often a fault is chosen as a step. The others happen at a node or on the disk.
 fn weight(fault: Fault) -> usize {
     match fault {
         Fault::SlowGate | Fault::FailedWrite | Fault::Request => 0,
@@ -63,6 +63,7 @@ impl World {
     fn strike(&mut self, at: usize, fault: Fault) -> Checked {
         match fault {
             Fault::Cut => self.cut(at, ErrorCode::Timeout),
+            Fault::NodeCrash => self.crash_node(),
             Fault::Offline => self.kill(at),
             Fault::TimePasses => self.pass_time(),
             Fault::Retention => self.purge(),
@@ -84,7 +85,7 @@ impl World {
     pub(super) fn crash(&mut self, at: usize, fault: Fault) -> Checked {
         self.kill(at)?;
         self.steal_keys(at)?;
-        let writer = WriterId(self.random());
+        let writer = WriterId(self.rng.bytes());
         let disk = &mut self.devices[at].disk;
         if fault != Fault::Kill {
             disk.power_failure();
@@ -132,11 +133,11 @@ impl World {
     fn purge(&mut self) -> Checked {
         self.check_readable(false)?;
         for partition in PARTITIONS {
-            if let Some(command) = purge_step(&self.cluster.store, partition, self.now_ms(), None)?.command {
-                self.apply(partition, &command)?;
+            if let Some(command) = purge_step(&self.truth.store, partition, self.now_ms(), None)?.command {
+                self.operate(partition, command.encode())?;
             }
         }
-        self.publish()
+        Ok(())
     }
 
     fn add_device(&mut self) -> Checked {
@@ -178,7 +179,7 @@ impl World {
         self.kill(at)?;
         let Some(mut rows) = self.devices[at].copy.take() else { return Ok(()) };
         if fault == Fault::NoticedCopy {
-            rows.writer = WriterId(self.random());
+            rows.writer = WriterId(self.rng.bytes());
         }
         self.ledger.store_restored(at, &rows);
         self.devices[at].disk.replace(rows);
@@ -189,24 +190,24 @@ impl World {
     fn restore_cluster(&mut self) -> Checked {
         let Some(backup) = self.backup.take() else {
             self.note("the cluster is backed up");
-            let (state, time_ms) = (self.cluster.state(), self.now_ms());
+            let (state, time_ms) = (self.truth.store.clone(), self.now_ms());
             self.run_for_up_to(300)?;
-            self.backup = Some(Backup { state, directory: self.cluster.directory.clone(), time_ms });
+            self.backup = Some(Backup { state, directory: self.truth.directory.clone(), time_ms });
             return Ok(());
         };
         self.check_readable(false)?;
         self.check_nodes()?;
         self.note_erased()?;
         self.fire(Fault::RestoredCluster);
-        self.edge.stop();
         // A restore takes a while, so no id is used again.
         self.skipped_ms += 60_000;
         let actors: Vec<_> = self.devices.iter().map(|device| device.actor).collect();
-        self.cluster = Cluster::restored(backup, &actors, self.now_ms())?;
+        self.truth = Truth::restored(backup, &actors, self.now_ms())?;
         self.cluster_restored()?;
+        self.replace_cluster()?;
         self.direct(&DirectoryCommand::GateDone { number: 0 })?;
         for (at, actor) in actors.into_iter().enumerate() {
-            if self.cluster.directory.admits(actor.device)? {
+            if self.truth.directory.admits(actor.device)? {
                 self.cut(at, ErrorCode::Timeout)?;
                 self.wake_now(at)?;
             } else {

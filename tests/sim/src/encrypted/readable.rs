@@ -20,8 +20,8 @@ use rove_protocol::ids::{ConversationId, PostTag, Seq};
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, ErrorCode};
 
-use super::cluster::partition_of;
 use super::ledger::Entry;
+use super::truth::partition_of;
 use super::world::World;
 use super::{Broken, Case, Checked};
 
@@ -88,7 +88,7 @@ impl World {
     /// Checks the stores. When the world `is_calm`, the running devices must have read everything.
     pub(super) fn check_readable(&mut self, is_calm: bool) -> Checked {
         self.expire()?;
-        let restored_ms = self.cluster.directory.restore()?.map_or(0, |row| row.restored_ms);
+        let restored_ms = self.truth.directory.restore()?.map_or(0, |row| row.restored_ms);
         for at in self.devices_that(|device| device.is_honest() && !device.is_lost) {
             let (rows, is_complete) = (&self.devices[at].disk.written, is_calm && self.devices[at].is_running());
             // A store that does not know of a restore has other logs.
@@ -106,7 +106,7 @@ impl World {
     }
 
     fn is_erased(&self, id: ConversationId, seq: Seq) -> Checked<bool> {
-        let Some(stored) = read::event(&self.cluster.store, partition_of(id), id, seq)? else { return Ok(false) };
+        let Some(stored) = read::event(&self.truth.store, partition_of(id), id, seq)? else { return Ok(false) };
         let was_erased = self.ledger.log(id).iter().any(|entry| entry.event.seq == seq && entry.was_erased);
         Ok(was_erased || stored.decode()?.content_type == ContentType::Erased)
     }

@@ -127,7 +127,7 @@ impl World {
         let (me, mut accounts) = (self.devices[at].actor.account, self.accounts());
         accounts.retain(|account| *account != me && self.rng.chance(permille));
         let members = accounts.into_iter().map(|account| MemberChange { account, role: Role::Owner }).collect();
-        let create = CreateGroupWith::new(self.random(), "group".to_owned(), members, false, true);
+        let create = CreateGroupWith::new(self.rng.bytes(), "group".to_owned(), members, false, true);
         self.ask(at, Method::CreateGroupWith, &create)
     }
 
@@ -203,7 +203,7 @@ impl World {
         };
         let (accounts, mut outside) = (self.accounts(), Vec::new());
         for account in &accounts {
-            if self.cluster.view(conversation, *account)?.is_none_or(|view| !view.member.is_member()) {
+            if self.truth.view(conversation, *account)?.is_none_or(|view| !view.member.is_member()) {
                 outside.push(*account);
             }
         }
@@ -221,7 +221,7 @@ impl World {
 
     /// Notes a new post in the ledger. Returns its tag, and its text if it `has_text`.
     fn compose(&mut self, at: usize, id: ConversationId, has_text: bool) -> (PostTag, String) {
-        let (tag, number) = (PostTag(self.random()), self.ledger.posts.len());
+        let (tag, number) = (PostTag(self.rng.bytes()), self.ledger.posts.len());
         let conv = self.devices[at].core().and_then(|core| core.conversation(id));
         let is_encrypted = conv.is_some_and(Conversation::is_encrypted);
         let text = match (has_text, is_encrypted) {

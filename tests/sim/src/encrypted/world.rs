@@ -1,31 +1,29 @@
 //! The event loop, and the course of a run.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 
-use bytes::Bytes;
-use rove_client_core::client::{Event as ClientEvent, StreamId};
-use rove_core::command::{ConversationCommand, ConversationOutcome, Effect};
-use rove_core::conversation::read;
-use rove_core::directory::{DirectoryCommand, DirectoryOutcome};
-use rove_protocol::ids::{AccountId, PartitionId};
+use rove_client_core::client::Event as ClientEvent;
+use rove_protocol::ids::{AccountId, NodeId};
 
-use super::cluster::{Backup, Cluster, PARTITIONS};
+use super::cluster::Cluster;
 use super::device::Device;
-use super::edge::{Call, Edge, RosterRead};
 use super::ledger::Ledger;
 use super::mls::{Backstage, Shared};
+use super::network::Network;
+use super::truth::{Backup, Truth};
 use super::{Broken, Case, Checked, Fault, Faults, Options, Report};
 use crate::actions::ActionLog;
 use crate::checker::Violation;
+use crate::node::{EPOCH_MS, NodeEvent};
 use crate::queue::Queue;
 use crate::rng::Rng;
-use crate::wire::SessionId;
+use crate::wire::{SessionId, ToNode};
 
 /// The time at which a run begins: 1 January 2027.
 const START_MS: u64 = 1_798_761_600_000;
 /// The world is calm when no log has grown for this time. A client waits at most a minute.
 const IDLE_MS: u64 = 65_000;
-/// Limit of the events of a run, which has some thousands. More mean that a device never rests.
+/// Limit of the events of a run, which has about 20,000. More mean that a device never rests.
 const EVENTS: u64 = 300_000;
 
 pub(super) const HONEST: [AccountId; 3] = [AccountId(1), AccountId(2), AccountId(3)];
@@ -39,16 +37,12 @@ pub(super) enum Event {
     Wake(usize, u64),
     /// The transaction of a device ends, if this run of its program still exists.
     Stored(usize, u64),
-    /// Bytes of a stream reach the node. `None` ends the stream.
-    Up(SessionId, StreamId, Option<Bytes>),
+    Up(SessionId, ToNode),
     Down(SessionId, ClientEvent),
     /// The node notices that a connection has ended.
     HangUp(SessionId),
-    /// The node looks for new entries of an inbox.
-    Inbox(SessionId),
-    /// The second read of a request for the roster.
-    Leaves(Call, Box<RosterRead>),
-    Gate(PartitionId),
+    /// An event for a node, unless it has restarted since this boot.
+    Node(NodeId, u64, NodeEvent),
 }
 
 pub(super) struct World {
@@ -63,12 +57,13 @@ pub(super) struct World {
     pub(super) is_stormy: bool,
     pub(super) cluster: Cluster,
     pub(super) backup: Option<Backup>,
-    pub(super) edge: Edge,
+    pub(super) truth: Truth,
+    pub(super) network: Network,
     pub(super) devices: Vec<Device>,
     pub(super) ledger: Ledger,
     pub(super) shared: Shared,
-    /// Whether an [`Event::Gate`] is on its way to each partition.
-    gates: BTreeMap<PartitionId, bool>,
+    /// The events that became due while only the nodes ran.
+    postponed: VecDeque<Event>,
     events: u64,
     history: Vec<String>,
     pub(super) log: ActionLog,
@@ -91,20 +86,24 @@ impl World {
     fn new(options: Options, shared: Shared, log: ActionLog) -> Checked<Self> {
         let mut rng = Rng::new(options.seed);
         let chosen = Fault::ALL.iter().filter(|_| rng.chance(600)).fold(Faults::NONE, |set, fault| set.with(*fault));
+        let truth = Truth::new(&[&HONEST[..], &[HOSTILE]].concat())?;
+        // A run with one node is quicker.
+        let cluster = Cluster::new(if rng.chance(400) { 3 } else { 1 }, &truth, &mut rng);
         Ok(Self {
             options,
-            faults: chosen.and(options.faults),
+            faults: options.faults_of_run(chosen),
             rng,
             queue: Queue::default(),
             skipped_ms: 0,
             is_stormy: false,
-            cluster: Cluster::new(&[&HONEST[..], &[HOSTILE]].concat(), START_MS)?,
+            cluster,
+            truth,
             backup: None,
-            edge: Edge::default(),
+            network: Network::default(),
             devices: Vec::new(),
             ledger: Ledger::default(),
             shared,
-            gates: BTreeMap::new(),
+            postponed: VecDeque::new(),
             events: 0,
             history: Vec::new(),
             log,
@@ -112,6 +111,7 @@ impl World {
     }
 
     fn course(&mut self) -> Checked {
+        self.found_cluster()?;
         self.populate()?;
         for _ in 0..self.options.steps {
             self.is_stormy = true;
@@ -161,28 +161,41 @@ impl World {
 
     pub(super) fn run_for(&mut self, ms: u64) -> Checked {
         self.after(ms, Event::Stop);
-        while let Some(event) = self.queue.advance() {
-            self.events += 1;
-            if self.events > EVENTS {
-                return Err(Broken("readable", "the devices never come to rest".to_owned()));
-            }
-            match event {
-                Event::Stop => break,
+        loop {
+            match self.postponed.pop_front().map_or_else(|| self.next_event(), Ok)? {
+                Event::Stop => return self.expire(),
                 Event::Wake(at, due_ms) => self.wake(at, due_ms)?,
                 Event::Stored(at, run) => self.stored(at, run)?,
-                Event::Up(session, stream, bytes) => self.arrived(session, stream, bytes)?,
+                Event::Up(session, message) => self.arrived(session, message)?,
                 Event::Down(session, event) => self.deliver(session, event)?,
-                Event::HangUp(session) => self.edge.hang_up(session),
-                Event::Inbox(session) => self.send_inbox(session)?,
-                Event::Leaves(call, read) => self.read_leaves(call, *read)?,
-                Event::Gate(partition) => self.deliver_gate(partition)?,
+                Event::HangUp(session) => self.hang_up(session)?,
+                Event::Node(id, boot, event) => self.node_event(id, boot, event)?,
             }
         }
-        self.expire()
+    }
+
+    /// Handles the next event if it is one of a node. Any other waits for [`World::run_for`].
+    pub(super) fn step_nodes(&mut self) -> Checked {
+        match self.next_event()? {
+            Event::Node(id, boot, event) => self.node_event(id, boot, event)?,
+            event => self.postponed.push_back(event),
+        }
+        Ok(())
+    }
+
+    fn next_event(&mut self) -> Checked<Event> {
+        self.events += 1;
+        let event = self.queue.advance().filter(|_| self.events <= EVENTS);
+        event.ok_or_else(|| Broken("readable", "the devices or the nodes never come to rest".to_owned()))
+    }
+
+    /// Returns the time as the nodes count it: from [`EPOCH_MS`].
+    pub(super) fn now_us(&self) -> u64 {
+        (START_MS - EPOCH_MS + self.skipped_ms) * 1_000 + self.queue.now_us()
     }
 
     pub(super) fn now_ms(&self) -> u64 {
-        START_MS + self.skipped_ms + self.queue.now_us() / 1_000
+        EPOCH_MS + self.now_us() / 1_000
     }
 
     pub(super) fn after(&mut self, ms: u64, event: Event) {
@@ -210,66 +223,5 @@ impl World {
             self.fire(fault);
         }
         strikes
-    }
-
-    /// Applies a command in a partition, and tells the ledger. The caller answers, and then calls
-    /// [`Self::publish`].
-    pub(super) fn apply(
-        &mut self,
-        partition: PartitionId,
-        command: &ConversationCommand,
-    ) -> Checked<ConversationOutcome> {
-        let (outcome, effects) = self.cluster.apply(partition, command, self.now_ms())?;
-        for effect in effects {
-            if let Effect::Event { conversation, body, .. } = effect {
-                self.appended(conversation, body, command)?;
-            }
-        }
-        if let Some(id) = command.conversation() {
-            self.note_barred(id)?;
-        }
-        Ok(outcome)
-    }
-
-    pub(super) fn direct(&mut self, command: &DirectoryCommand) -> Checked<DirectoryOutcome> {
-        let outcome = self.cluster.direct(command, self.now_ms())?;
-        self.directory_changed()?;
-        Ok(outcome)
-    }
-
-    pub(super) fn directory_changed(&mut self) -> Checked {
-        self.note_leaves()?;
-        self.answer_gated()?;
-        if self.cluster.pending_gate()?.is_some() {
-            for partition in PARTITIONS {
-                if self.gates.insert(partition, true) != Some(true) {
-                    let most_ms = if self.strikes(Fault::SlowGate, 300) { 4_000 } else { 30 };
-                    let delay_ms = self.rng.between(1, most_ms);
-                    self.after(delay_ms, Event::Gate(partition));
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn deliver_gate(&mut self, partition: PartitionId) -> Checked {
-        self.gates.insert(partition, false);
-        if self.cluster.deliver_gate(partition, self.now_ms())? {
-            self.note(format_args!("partition {} applies a gate", partition.0));
-            self.directory_changed()?;
-        }
-        Ok(())
-    }
-
-    /// Erases the messages and the records of commits whose time has come.
-    pub(super) fn expire(&mut self) -> Checked {
-        for partition in PARTITIONS {
-            let due = read::expired(&self.cluster.store, partition, self.now_ms(), usize::MAX)?;
-            if !due.is_empty() {
-                self.apply(partition, &ConversationCommand::Expire { due })?;
-                self.publish()?;
-            }
-        }
-        Ok(())
     }
 }

@@ -1,5 +1,5 @@
 //! I16: at rest, every device's list equals the logs: its conversations, and of each the role, the
-//! head, the last message, the read position and the number of unread messages.
+//! head, the last message with its text, the read position and the number of unread messages.
 
 use super::Invariant;
 use crate::history::{Listed, Record};
@@ -34,7 +34,8 @@ mod tests {
 
     #[test]
     fn a_list_has_nothing_more_nothing_less_and_nothing_else() {
-        let line = Listed { conversation: PLACE, role: 1, head: Seq(3), last: Seq(3), read: Seq(1), unread: 2 };
+        let line =
+            Listed { conversation: PLACE, role: 1, head: Seq(3), last: Seq(3), text: 7, read: Seq(1), unread: 2 };
         let run = |shown, in_logs| verdict(Lists, &[Record::List { client: ClientId(1), shown, in_logs }]);
         assert_eq!(run(vec![line], vec![line]), Ok(()));
         assert!(run(vec![], vec![line]).is_err() && run(vec![line], vec![]).is_err());

@@ -38,7 +38,7 @@ impl Invariant for Kept {
             | Record::Inlined { client, seq: from, message } => {
                 self.read.entry(*client).or_default().insert(*from, (message.writer, message.post_no));
             }
-            Record::Arrived { client, from, to, message: None } => {
+            Record::Arrived { client, from, to, message: None } | Record::Withheld { client, from, to } => {
                 self.withheld.entry(*client).or_default().extend(from.0..=to.0);
             }
             Record::ReadAll { client } => {

@@ -52,10 +52,10 @@ impl Invariant for Contiguous {
                 let cursor = self.cursors.entry(*client).or_default();
                 *cursor = (*cursor).max(*to);
             }
-            Record::Inlined { client, seq, .. } => {
-                let cursor = self.cursors.insert(*client, *seq).unwrap_or_default();
-                if *seq != cursor.next() {
-                    return Err(format!("client {} appended seq {seq} of an entry after {cursor}", client.0));
+            Record::Inlined { client, seq: from @ to, .. } | Record::Withheld { client, from, to } => {
+                let cursor = self.cursors.insert(*client, *to).unwrap_or_default();
+                if *from != cursor.next() {
+                    return Err(format!("client {} appended seq {from} without a stream after {cursor}", client.0));
                 }
             }
             _ => {}

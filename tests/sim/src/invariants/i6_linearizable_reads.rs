@@ -1,9 +1,9 @@
 //! I6: a linearizable read returns at least the highest seq that was acknowledged or read before
 //! the request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
 
 use super::Invariant;
 use crate::history::{PostEnd, Record};
@@ -12,12 +12,22 @@ use crate::history::{PostEnd, Record};
 pub(super) struct Linearizable {
     known: BTreeMap<ConversationId, Seq>,
     requested: BTreeMap<u64, (ConversationId, Seq)>,
+    departures: BTreeSet<(ConversationId, AccountId, Seq)>,
 }
 
 impl Linearizable {
     fn known(&mut self, conversation: ConversationId, seq: Seq) {
         let known = self.known.entry(conversation).or_default();
         *known = (*known).max(seq);
+    }
+
+    fn ended(&mut self, call: u64, head: Option<Seq>) -> Result<(), String> {
+        let (Some((conversation, floor)), Some(head)) = (self.requested.remove(&call), head) else { return Ok(()) };
+        if head < floor {
+            return Err(format!("read {call} of {conversation} returned {head}, but seq {floor} was known before"));
+        }
+        self.known(conversation, head);
+        Ok(())
     }
 }
 
@@ -33,17 +43,14 @@ impl Invariant for Linearizable {
                 let floor = self.known.get(conversation).copied().unwrap_or_default();
                 self.requested.insert(*call, (*conversation, floor));
             }
-            Record::ReadEnded { call, head } => {
-                let Some((conversation, floor)) = self.requested.remove(call) else { return Ok(()) };
-                if head.is_some_and(|head| head < floor) {
-                    return Err(format!(
-                        "read {call} of {conversation} returned {head:?}, but seq {floor} was \
-                         known before"
-                    ));
-                }
-                if let Some(head) = head {
-                    self.known(conversation, *head);
-                }
+            Record::ReadEnded { call, head } => return self.ended(*call, *head),
+            Record::Member { conversation, seq, account, inside: false } => {
+                self.departures.insert((*conversation, *account, *seq));
+            }
+            Record::Confirmed { call, account, head } => {
+                let has_left =
+                    self.requested.get(call).is_some_and(|(id, _)| self.departures.contains(&(*id, *account, *head)));
+                return self.ended(*call, (!has_left).then_some(*head));
             }
             _ => {}
         }
@@ -55,6 +62,17 @@ impl Invariant for Linearizable {
 mod tests {
     use super::*;
     use crate::invariants::example::{PLACE, posted, verdict};
+
+    #[test]
+    fn a_confirmation_ends_early_only_at_the_departure_of_its_account() {
+        let run = |account| {
+            let left = Record::Member { conversation: PLACE, seq: Seq(2), account: AccountId(1), inside: false };
+            let request = Record::ReadSent { call: 1, conversation: PLACE };
+            let confirmed = Record::Confirmed { call: 1, account: AccountId(account), head: Seq(2) };
+            verdict(Linearizable::default(), &[left, posted(1, 3), request, confirmed])
+        };
+        assert!(run(1).is_ok() && run(2).is_err());
+    }
 
     #[test]
     fn a_read_returns_at_least_the_head_that_was_known_before() {

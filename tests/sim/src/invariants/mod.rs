@@ -1,6 +1,7 @@
 //! The invariants, one file each. An invariant examines the records in order. Some violations are
 //! visible only at the end of the history.
 
+mod blocks;
 mod commands_once;
 mod heartbeats;
 mod i11_receipts;
@@ -17,6 +18,9 @@ mod i6_linearizable_reads;
 mod i7_one_leader_one_log;
 mod i8_same_state;
 mod i9_refused_never_appears;
+mod last_messages;
+mod logs;
+mod pages;
 mod results;
 mod sound;
 
@@ -59,6 +63,9 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(i16_lists::Lists),
         Box::new(commands_once::CommandsOnce::default()),
         Box::new(results::Results::default()),
+        Box::new(pages::Pages::default()),
+        Box::new(last_messages::LastMessages::default()),
+        Box::new(blocks::Blocks::default()),
         Box::new(heartbeats::Heartbeats),
         Box::new(sound::Sound),
     ]
@@ -70,10 +77,24 @@ mod example {
     use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq, WriterId};
 
     use super::Invariant;
-    use crate::history::{ClientId, Message, PostEnd, Record};
+    use crate::history::{ClientId, Logged, LoggedKind, Message, PostEnd, Record};
 
     pub(super) const PLACE: ConversationId = ConversationId([1; 16]);
     pub(super) const WRITER: WriterId = WriterId([2; 16]);
+    pub(super) const MEMBER: AccountId = AccountId(1);
+    pub(super) const AUTHOR: AccountId = AccountId(2);
+
+    /// Returns a log, and a record after it. [`MEMBER`] joins at seq 2. The messages 1, 3 and 4
+    /// mention it, and seq 5 edits message 3. Each digest is the seq.
+    pub(super) fn with_log(record: Record) -> Vec<Record> {
+        let logged = |seq, kind| {
+            let event = Logged { kind, author: AUTHOR, mention: Some(MEMBER), digest: seq };
+            Record::Logged { conversation: PLACE, seq: Seq(seq), event }
+        };
+        let joined = Record::Member { conversation: PLACE, seq: Seq(2), account: MEMBER, inside: true };
+        let [first, third, fourth] = [1, 3, 4].map(|seq| logged(seq, LoggedKind::Message));
+        vec![first, joined, third, fourth, logged(5, LoggedKind::Edit(Seq(3))), record]
+    }
 
     pub(super) fn message(no: u64) -> Message {
         Message { author: AccountId(1), writer: WRITER, post_no: PostNo(no), digest: no * 100, time_ms: 0 }

@@ -5,6 +5,7 @@
 //! - A read returns the events of the log in order, and leaves out none that the client received.
 //! - The readers of a message have read it, and neither its author nor the caller is among them.
 //! - A change of a member has happened when its call succeeds.
+//! - The changes of a feed give the present list.
 //! - No call fails because of a bug of the library, and each one has ended when all is settled.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,7 +40,8 @@ impl Results {
     }
 
     fn is_true(&self, client: ClientId, begun: Seq, end: &CallEnd) -> bool {
-        let Some(&(me, conversation)) = self.clients.get(&client) else { return false };
+        // The reader has no group, and none of its results needs one.
+        let (me, conversation) = self.clients.get(&client).copied().unwrap_or_default();
         match end {
             CallEnd::Queued { digest, named, reply_to, mentions } => {
                 let answered = reply_to.and_then(|seq| self.author(client, seq)).filter(|author| *author != me);
@@ -67,7 +69,14 @@ impl Results {
                 before.into_iter().chain(changes().filter(|change| change.0 > begun)).any(|change| change.2 == *inside)
             }
             CallEnd::Failed { code, .. } => ![ErrorCode::Internal, ErrorCode::Malformed].contains(&ErrorCode(*code)),
-            CallEnd::Done | CallEnd::Cancelled { .. } | CallEnd::Dropped | CallEnd::Killed => true,
+            CallEnd::Watched { stale } => stale.is_empty(),
+            // The first two have their own invariants.
+            CallEnd::Shown(_)
+            | CallEnd::Unblocked { .. }
+            | CallEnd::Done
+            | CallEnd::Cancelled { .. }
+            | CallEnd::Dropped
+            | CallEnd::Killed => true,
         }
     }
 }

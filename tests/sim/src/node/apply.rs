@@ -1,17 +1,18 @@
 //! Applies the entries of conversations, writes the changes, and answers the clients. Most of the
 //! planted bugs are here.
 
-use rove_core::command::{Batch, ConversationCommand, Effect, Envelope, Gate};
+use rove_core::command::{Batch, ConversationCommand, ConversationOutcome, Effect, Envelope, Gate, PostedOutcome};
 use rove_core::conversation::{partition_key, read};
 use rove_core::node::Applied;
 use rove_core::raft::Committed;
 use rove_core::store::{MemoryStore, Op, StateRead, StateStore};
-use rove_protocol::ids::{DeviceId, NodeId, PartitionId};
+use rove_protocol::ids::{DeviceId, NodeId, PartitionId, Seq};
 use rove_protocol::message::{Body, Post};
 use rove_protocol::registry::Role;
 
 use super::directory::Machine;
-use super::{Context, Running};
+use super::engine::{Outcome, Served};
+use super::{Action, Context, Running};
 use crate::bugs::Bug;
 use crate::history::Record;
 
@@ -26,14 +27,14 @@ impl Running {
         partition: PartitionId,
         entries: Vec<Committed>,
         context: &mut Context<'_>,
-    ) -> Result<Applied, String> {
+    ) -> Served<Applied> {
         let Some(Machine::Conversations(machine)) = self.machines.get_mut(&partition) else {
-            return Err(format!("there is no partition {partition}"));
+            return Err(format!("there is no partition {partition}").into());
         };
         let (mut effects, mut term) = (Vec::new(), 0);
         for entry in entries {
             let data = planted(self.id, partition, &entry.data, &self.store, context);
-            machine.apply(&self.store, entry.index, &data, &mut effects).map_err(|error| error.to_string())?;
+            machine.apply(&self.store, entry.index, &data, &mut effects)?;
             term = entry.term;
             applied(self.id, partition, &entry, machine.state_hash(), context)?;
         }
@@ -47,7 +48,7 @@ impl Running {
                 Op::Delete(_) => true,
             });
         }
-        self.store.write(&batch).map_err(|error| error.to_string())?;
+        self.store.write(&batch)?;
         if context.bug == Some(Bug::IndexBeforeRows) {
             let is_index = |op: &Op| matches!(op, Op::Put(key, _) if key[..] == partition_key(partition)[..]);
             let mut index = batch.clone();
@@ -55,55 +56,62 @@ impl Running {
             self.unflushed.push(index);
         }
         self.unflushed.push(batch);
-        self.publish_to_inboxes(partition, &effects, context).map_err(|error| error.to_string())?;
-        let answered = self.publish(partition, effects, context)?;
+        self.publish_to_inboxes(partition, &effects, context)?;
+        self.record_effects(partition, &effects, context)?;
+        let (changed, mut answered) = (self.publish_to_streams(&effects), Vec::new());
+        // A stream may send an event before the answer to its post.
+        if context.rng.chance(200) {
+            self.wake_streams(&changed, context)?;
+        }
+        for effect in effects {
+            if let Effect::Answer { origin, outcome } = effect
+                && origin.node == self.id
+            {
+                answered.push(origin.ticket);
+                self.answered(origin.ticket, Outcome::Conversation(outcome), context)?;
+            }
+        }
+        self.wake_streams(&changed, context)?;
         Ok(Applied { index, term, state_hash, answered })
     }
 
-    /// Answers the clients, and records what a client could observe. Returns the tickets of this
-    /// node that are answered.
-    fn publish(
-        &mut self,
-        partition: PartitionId,
-        effects: Vec<Effect>,
-        context: &mut Context<'_>,
-    ) -> Result<Vec<u64>, String> {
-        let (mut last_seq, mut answered) = (None, Vec::new());
+    /// Records what a client could observe.
+    fn record_effects(&self, partition: PartitionId, effects: &[Effect], context: &mut Context<'_>) -> Served {
+        let mut last_seq = None;
         for effect in effects {
-            match effect {
-                Effect::Answer { origin, outcome } if origin.node == self.id => {
-                    answered.push(origin.ticket);
-                    if let Some(waiter) = self.tickets.remove(&origin.ticket) {
-                        self.send_outcome(partition, waiter, &outcome, context);
-                    }
+            match *effect {
+                Effect::Event { conversation, seq, ref body, .. } => {
+                    last_seq = Some(seq);
+                    context.actions.push(Action::Appended(conversation, seq, body.clone()));
                 }
-                Effect::Answer { .. }
-                | Effect::Own { .. }
-                | Effect::Shared { .. }
-                | Effect::Erased { .. }
-                | Effect::Consent { .. }
-                | Effect::FilesAttached { .. }
-                | Effect::FilesFreed { .. }
-                | Effect::Purged
-                | Effect::Privacy { .. } => {}
-                Effect::Event { seq, .. } => last_seq = Some(seq),
-                Effect::Members { conversation, changes } => {
+                Effect::Members { conversation, ref changes } => {
                     let seq = last_seq.ok_or("a membership change without its event")?;
-                    for (account, role) in changes {
-                        let inside = role != Role::None;
-                        context.record(Record::Member { conversation, seq, account, inside });
+                    for &(account, role) in changes {
+                        context.record(Record::Member { conversation, seq, account, inside: role != Role::None });
                     }
                 }
                 Effect::Read { conversation, account, read, .. } => {
-                    let row = read::conversation(&self.store, partition, conversation);
-                    let head = row.map_err(|error| error.to_string())?.map_or(read, |row| row.head);
+                    let head = read::conversation(&self.store, partition, conversation)?.map_or(read, |row| row.head);
                     let (client, node) = (None, Some(self.id));
                     context.record(Record::Receipt { client, node, conversation, account, read, head });
-                    self.receipt(conversation, account, read, head, context);
                 }
+                _ => {}
             }
         }
-        Ok(answered)
+        Ok(())
+    }
+
+    /// Guesses the seq of a post that is in no log yet. This is a planted bug.
+    pub(super) fn guess_outcome(
+        &self,
+        partition: PartitionId,
+        command: &ConversationCommand,
+    ) -> Option<ConversationOutcome> {
+        let ConversationCommand::FencedPost { conversation, post, .. } = command else { return None };
+        let row = read::conversation(&self.store, partition, *conversation).ok()??;
+        let seq = Seq(row.head.0 + self.core.status(partition)?.waiting as u64);
+        let (post_no, message_id) = (Post::decode_body(post.clone()).ok()?.post_no, row.last_message_id);
+        Some(ConversationOutcome::Posted(PostedOutcome { post_no, seq, message_id, time_ms: 0, read: false }))
     }
 }
 
@@ -114,12 +122,13 @@ pub(super) fn applied(
     entry: &Committed,
     state: u64,
     context: &mut Context<'_>,
-) -> Result<(), String> {
+) -> Served {
     let (index, term, digest) = (entry.index, entry.term, xxhash_rust::xxh3::xxh3_64(&entry.data));
     context.record(Record::Applied { node, partition, index, term, digest, state });
     let anywhere = context.applied_anywhere.entry(partition).or_default();
     if index > *anywhere {
         *anywhere = index;
+        context.actions.push(Action::Committed(partition, entry.data.clone()));
         for origin in commands(&entry.data)?.iter().map(|envelope| envelope.origin) {
             context.record(Record::Command { partition, node: origin.node, ticket: origin.ticket });
         }
@@ -127,11 +136,11 @@ pub(super) fn applied(
     Ok(())
 }
 
-fn commands(data: &[u8]) -> Result<Vec<Envelope>, String> {
+fn commands(data: &[u8]) -> Served<Vec<Envelope>> {
     if data.is_empty() {
         return Ok(Vec::new());
     }
-    Ok(Batch::decode(data).map_err(|error| error.to_string())?.commands)
+    Ok(Batch::decode(data)?.commands)
 }
 
 /// Returns the data of the entry, changed if a bug is planted.

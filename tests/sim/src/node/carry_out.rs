@@ -3,7 +3,9 @@
 use rove_core::node::{Action as Do, Event, LogRound};
 use rove_core::raft::PeerMessage;
 use rove_protocol::ids::PartitionId;
+use rove_protocol::registry::ErrorCode;
 
+use super::engine::{Outcome, Served};
 use super::{Action, Context, FLUSH_US, Node, NodeEvent, Running, Writer, reason};
 use crate::bugs::Bug;
 use crate::faults::Fault;
@@ -11,7 +13,7 @@ use crate::history::Record;
 
 impl Node {
     /// Carries out actions until the core has none left.
-    pub(super) fn carry_out(&mut self, context: &mut Context<'_>) -> Result<(), String> {
+    pub(super) fn carry_out(&mut self, context: &mut Context<'_>) -> Served {
         while let Some(running) = &mut self.running {
             let Some(action) = running.core.poll_action() else { break };
             match action {
@@ -20,7 +22,7 @@ impl Node {
                     let delay_us = context.rng.between(50, 20_000);
                     context.after(delay_us, NodeEvent::ReadLog(partition, entries));
                 }
-                Do::Fail { partition, reason } => return Err(format!("partition {partition}: {reason}")),
+                Do::Fail { partition, reason } => return Err(format!("partition {partition}: {reason}").into()),
                 action => running.carry_out(action, context)?,
             }
         }
@@ -54,7 +56,7 @@ impl Running {
     }
 
     /// Carries out an action that does not need the log.
-    fn carry_out(&mut self, action: Do, context: &mut Context<'_>) -> Result<(), String> {
+    fn carry_out(&mut self, action: Do, context: &mut Context<'_>) -> Served {
         match action {
             Do::Apply { writer, round } => self.apply_later(writer, round, context),
             Do::Checkpoint => self.checkpoint_later(context),
@@ -76,10 +78,14 @@ impl Running {
             Do::SendForwardAck { to, ack } => context.actions.push(Action::Ack(to, ack)),
             Do::GiveUp { partition, envelopes } => {
                 for envelope in envelopes {
-                    self.give_up(partition, envelope.origin.ticket, context);
+                    let ticket = envelope.origin.ticket;
+                    context.record(Record::GivenUp { node: self.id, partition, ticket });
+                    self.answered(ticket, Outcome::Unknown, context)?;
                 }
             }
-            Do::ReadDone { id, current } => return self.read_ready(id, current, context),
+            Do::ReadDone { id, current } => {
+                return self.caught_up(id, current.then_some(()).ok_or(ErrorCode::Unavailable), context);
+            }
             Do::HandOverDone { id, result } => {
                 let fault = match id {
                     reason::TRANSFER => Some(Fault::Transfer),

@@ -6,7 +6,7 @@ use rove_core::cluster::formation::{Boot, Record, StoreId};
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::cluster::runs::{Run, Runs};
 use rove_core::directory::MemoryDirectory;
-use rove_core::raft::Install;
+use rove_core::raft::{ConfState, Install, member_of};
 use rove_core::store::{MemoryStore, StateStore as _};
 use rove_protocol::ids::{NodeId, PartitionId};
 
@@ -123,11 +123,21 @@ impl Node {
         let lost = (1..=context.plan.partitions).filter(|number| only.is_none_or(|only| only == u64::from(*number)));
         for partition in lost.map(PartitionId) {
             self.data.installed.remove(&partition);
-            if let Err(what) = snapshots::replace(&self.data.flushed, partition, &Vec::new()) {
-                context.record(history::Record::Wrong { what });
+            if let Err(error) = snapshots::replace(&self.data.flushed, partition, &Vec::new()) {
+                context.record(history::Record::Wrong { what: error.to_string() });
             }
         }
         self.state_lost = true;
+    }
+
+    /// Fills the empty data directory with the state of a backup, as `rove-server restore` does.
+    /// `applied` has the last entry of each partition.
+    pub fn restore(&mut self, store: MemoryStore, directory: MemoryDirectory, applied: &[(PartitionId, u64)]) {
+        (self.data.flushed, self.data.checkpoint) = (store, directory);
+        for &(partition, index) in applied {
+            let conf_state = ConfState { voters: vec![member_of(self.id, 0)], ..ConfState::default() };
+            self.data.installed.insert(partition, Install { index, term: 1, conf_state });
+        }
     }
 
     /// Gives the node an empty data directory, and returns its id.

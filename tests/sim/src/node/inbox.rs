@@ -2,24 +2,28 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use rove_core::command::{Actor, Effect};
 use rove_core::conversation::{ReadError, read};
-use rove_core::fanout::{Held, audience};
+use rove_core::fanout::audience;
 use rove_core::inbox::{Changes, Dirty, Inbox, Published, SearchLimits, Step, entries};
 use rove_core::store::MemoryStore;
-use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
-use rove_protocol::message::{Closed, InboxDown, InboxOpen, InboxSynced};
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::frame::datagram_frames;
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId};
+use rove_protocol::message::{DatagramUp, HeartbeatAck, InboxSynced, InboxUp, Message as _};
 
+use super::edge::{Key, send};
+use super::engine::Served;
 use super::{Action, Context, NodeEvent, Running};
 use crate::bugs::Bug;
 use crate::faults::Fault;
-use crate::wire::{SessionId, ToClient};
+use crate::wire::{Frames, SessionId, ToClient};
 
 /// Small, so that searches have several pages, and lists of changes overflow and are evicted.
 const LIMITS: SearchLimits = SearchLimits { page: 4, many: 3, accounts: 2, changes: 3 };
 
 struct Stream {
+    key: Key,
     actor: Actor,
     inbox: Inbox,
     dirty: Dirty,
@@ -30,12 +34,10 @@ struct Stream {
 pub(super) struct Inboxes {
     published: Published,
     streams: BTreeMap<SessionId, Stream>,
-    /// The read pool is full until this time.
-    pub(super) full_until_us: u64,
 }
 
-fn last_id(store: &MemoryStore, partition: PartitionId) -> Result<MessageId, String> {
-    let row = read::partition(store, partition).map_err(|error| error.to_string())?;
+fn last_id(store: &MemoryStore, partition: PartitionId) -> Served<MessageId> {
+    let row = read::partition(store, partition)?;
     Ok(MessageId::last(row.map_or(0, |row| row.last_hi)))
 }
 
@@ -43,40 +45,49 @@ fn members(store: &MemoryStore, partition: PartitionId, id: ConversationId) -> R
     Ok(read::members(store, partition, id, AccountId(0), usize::MAX)?.into_iter().map(|(account, _)| account).collect())
 }
 
-fn send(session: SessionId, frames: Vec<InboxDown>, context: &mut Context<'_>) {
-    if !frames.is_empty() {
-        context.actions.push(Action::Client(session, ToClient::Inbox(frames)));
+/// Returns the accounts that an account blocks, ascending.
+fn blocked_by(store: &MemoryStore, published: &Published, account: AccountId) -> Result<Vec<AccountId>, ReadError> {
+    let mut blocked = Vec::new();
+    for partition in published.partitions() {
+        read::blocks(store, partition, &mut |blocker, other| blocked.extend((blocker == account).then_some(other)))?;
     }
+    blocked.sort_unstable();
+    Ok(blocked)
 }
 
 impl Inboxes {
-    pub(super) fn new(store: &MemoryStore, partitions: u16) -> Result<Self, String> {
+    pub(super) fn new(store: &MemoryStore, partitions: u16) -> Served<Self> {
         let published = Published::new(partitions, LIMITS);
         for partition in published.partitions() {
             published.raise(partition, last_id(store, partition)?);
         }
-        Ok(Self { published, streams: BTreeMap::new(), full_until_us: 0 })
+        Ok(Self { published, streams: BTreeMap::new() })
     }
 
     pub(super) fn close(&mut self, session: SessionId) {
         self.streams.remove(&session);
     }
+}
 
+impl Running {
     /// Lets an inbox continue until it waits.
-    fn poll(&mut self, session: SessionId, context: &mut Context<'_>) {
-        let Some(Stream { inbox, dirty, reading: reading @ None, .. }) = self.streams.get_mut(&session) else { return };
+    fn poll_inbox(&mut self, session: SessionId, context: &mut Context<'_>) {
+        let Some(Stream { key, inbox, dirty, reading: reading @ None, .. }) = self.inboxes.streams.get_mut(&session)
+        else {
+            return;
+        };
         let now_ms = context.now_us / 1_000;
         loop {
-            match inbox.poll(dirty, &self.published, now_ms) {
-                Step::Synced(synced) => send(session, vec![InboxDown::InboxSynced(synced)], context),
+            match inbox.poll(dirty, &self.inboxes.published, now_ms) {
+                Step::Synced(synced) => send(*key, synced.to_frame(), context),
                 Step::Wait(None) => return,
                 Step::Wait(Some(at_ms)) => return context.after((at_ms - now_ms) * 1_000, NodeEvent::Inbox(session)),
                 Step::Read(_)
-                    if context.now_us < self.full_until_us && context.bug == Some(Bug::RefusedReadDropped) =>
+                    if context.now_us < self.waiting.full_until_us && context.bug == Some(Bug::RefusedReadDropped) =>
                 {
                     inbox.read(Vec::new());
                 }
-                Step::Read(_) | Step::Search(_) if context.now_us < self.full_until_us => {
+                Step::Read(_) | Step::Search(_) if context.now_us < self.waiting.full_until_us => {
                     context.fired.count(Fault::FullReads);
                     inbox.refused(now_ms);
                 }
@@ -90,41 +101,63 @@ impl Inboxes {
             }
         }
     }
-}
 
-impl Running {
-    pub(super) fn open_inbox(&mut self, session: SessionId, actor: Actor, open: &InboxOpen, context: &mut Context<'_>) {
-        if self.is_restoring() {
-            let closed = Closed { code: ErrorCode::Unavailable, last_seq: Seq(0) };
-            return send(session, vec![InboxDown::Closed(closed)], context);
+    pub(super) fn open_inbox(&mut self, session: SessionId, sent: Frames, context: &mut Context<'_>) -> Served {
+        for frame in sent.frames {
+            let Some(InboxUp::InboxOpen(open)) = InboxUp::decode(frame)? else { continue };
+            let inbox = Inbox::new(sent.actor.account, &open, &self.inboxes.published);
+            let (key, dirty) = ((session, sent.stream), Dirty::new(context.now_us / 1_000));
+            self.inboxes.streams.insert(session, Stream { key, actor: sent.actor, inbox, dirty, reading: None });
         }
-        let inbox = Inbox::new(actor.account, open, &self.inboxes.published);
-        let dirty = Dirty::new(context.now_us / 1_000);
-        self.inboxes.streams.insert(session, Stream { actor, inbox, dirty, reading: None });
-        self.inboxes.poll(session, context);
+        self.poll_inbox(session, context);
+        Ok(())
+    }
+
+    /// Tells an inbox that its session has closed the stream of a conversation.
+    pub(super) fn stream_closed(&mut self, session: SessionId, id: ConversationId, context: &mut Context<'_>) {
+        if self.inboxes.streams.get_mut(&session).is_some_and(|stream| stream.dirty.closed(id)) {
+            self.poll_inbox(session, context);
+        }
+    }
+
+    /// Answers heartbeats with the version of the inbox.
+    pub(super) fn answer_heartbeats(&self, session: SessionId, bytes: Bytes, context: &mut Context<'_>) -> Served {
+        let stream = self.inboxes.streams.get(&session);
+        let inbox_version = stream.map_or(0, |stream| stream.dirty.version(context.now_us / 1_000));
+        for frame in datagram_frames(bytes)? {
+            if let Some(DatagramUp::Heartbeat(beat)) = DatagramUp::decode(frame)? {
+                let ack = HeartbeatAck { number: beat.number, inbox_version, presence_version: 0 };
+                context.actions.push(Action::Client(session, ToClient::Datagram(ack.to_frame().into())));
+            }
+        }
+        Ok(())
     }
 
     /// Runs the read of an inbox if its time has come, and lets the inbox continue.
     pub(super) fn wake_inbox(&mut self, session: SessionId, context: &mut Context<'_>) -> Result<(), ReadError> {
-        let Some(Stream { actor, inbox, reading, .. }) = self.inboxes.streams.get_mut(&session) else { return Ok(()) };
+        let Some(Stream { key, actor, inbox, reading, .. }) = self.inboxes.streams.get_mut(&session) else {
+            return Ok(());
+        };
         match reading.take_if(|(_, at_us)| *at_us <= context.now_us) {
             Some((Step::Search(mut search), _)) => {
                 let found = search.page(&self.store, &self.inboxes.published)?;
                 inbox.searched(search, found);
             }
             Some((Step::Read(places), _)) => {
-                let wanted: Vec<_> =
-                    places.iter().map(|place| (*place, held(&self.sessions, *actor, place.1))).collect();
-                let lines = inbox.read(entries(&self.store, actor.account, &wanted, &[])?);
-                let mut frames: Vec<_> = lines.into_iter().map(InboxDown::InboxLine).collect();
-                if context.bug == Some(Bug::SyncedTooEarly) {
-                    frames.push(InboxDown::InboxSynced(InboxSynced { version: 0 }));
+                let wanted: Vec<_> = places.iter().map(|place| (*place, self.edge.held(session, place.1))).collect();
+                let blocked = blocked_by(&self.store, &self.inboxes.published, actor.account)?;
+                let mut frames = Vec::new();
+                for line in inbox.read(entries(&self.store, actor.account, &wanted, &blocked)?) {
+                    line.put_frame(&mut frames);
                 }
-                send(session, frames, context);
+                if context.bug == Some(Bug::SyncedTooEarly) {
+                    InboxSynced { version: 0 }.put_frame(&mut frames);
+                }
+                send(*key, frames, context);
             }
             _ => {}
         }
-        self.inboxes.poll(session, context);
+        self.poll_inbox(session, context);
         Ok(())
     }
 
@@ -148,19 +181,19 @@ impl Running {
         let mut woken = BTreeSet::new();
         for (account, id, how) in marks {
             for (session, stream) in streams.iter_mut().filter(|(_, stream)| stream.actor.account == account) {
-                let held = held(&self.sessions, stream.actor, id);
+                let held = self.edge.held(*session, id);
                 woken.extend(stream.dirty.mark((partition, id), how, held, context.now_us / 1_000).then_some(*session));
             }
         }
         published.raise(partition, changes.newest);
         for session in woken {
-            self.inboxes.poll(session, context);
+            self.poll_inbox(session, context);
         }
         Ok(())
     }
 
     /// Tells the inboxes that the state of a partition was replaced.
-    pub(super) fn reset_inboxes(&mut self, partition: PartitionId, context: &mut Context<'_>) -> Result<(), String> {
+    pub(super) fn reset_inboxes(&mut self, partition: PartitionId, context: &mut Context<'_>) -> Served {
         let Inboxes { published, streams, .. } = &mut self.inboxes;
         published.reset(partition);
         for stream in streams.values_mut().filter(|_| context.bug != Some(Bug::ResetUnnoticed)) {
@@ -168,12 +201,8 @@ impl Running {
         }
         published.raise(partition, last_id(&self.store, partition)?);
         for session in streams.keys().copied().collect::<Vec<_>>() {
-            self.inboxes.poll(session, context);
+            self.poll_inbox(session, context);
         }
         Ok(())
     }
-}
-
-fn held(sessions: &BTreeMap<SessionId, super::Session>, actor: Actor, conversation: ConversationId) -> Held {
-    if sessions.values().any(|session| session.carries(actor, conversation)) { Held::Live } else { Held::Closed }
 }

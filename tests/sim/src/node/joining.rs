@@ -13,7 +13,7 @@ use rove_core::cluster::runs::{Runs, Testimony, Verdict, verdict};
 use rove_core::raft::GroupMember;
 use rove_protocol::ids::NodeId;
 
-use super::{Context, FOUNDERS, NODES, Node, Pulse};
+use super::{Context, NODES, Node, Pulse};
 use crate::bugs::Bug;
 use crate::history::Record;
 
@@ -75,7 +75,8 @@ impl Node {
         let members =
             members.flat_map(|group| group.voters.iter().chain(&group.voters_outgoing).chain(&group.learners));
         let members: BTreeSet<GroupMember> = members.copied().collect();
-        let configured = if FOUNDERS.contains(&self.id) { FOUNDERS.to_vec() } else { NODES.to_vec() };
+        let configured =
+            if context.plan.founders.contains(&self.id) { context.plan.founders.to_vec() } else { NODES.to_vec() };
         let configured = if context.bug == Some(Bug::FormedAlone) { vec![self.id] } else { configured };
         let nodes = founders(self.id, configured, &self.data.record, &members);
         let nodes = nodes.ok_or("the data directory belonged to a cluster, but does not name it")?;
@@ -160,12 +161,25 @@ impl Node {
         process.is_some_and(|process| process.admitted.get(&peer).is_none_or(|(news, _)| *news != greeting.news()))
     }
 
+    /// Lets two processes exchange their greetings, and admit each other.
+    ///
+    /// # Errors
+    /// If one of them refuses the other.
+    pub fn meet(&mut self, other: &mut Self) -> Result<(), FormationError> {
+        let (Some(first), Some(second)) = (self.greeting(), other.greeting()) else { return Ok(()) };
+        let (about_first, about_second) = (other.greet(self.id, &first), self.greet(other.id, &second));
+        let (about_first, about_second) = (about_first?, about_second?);
+        self.admitted_by(other.id, &second, about_first);
+        other.admitted_by(self.id, &first, about_second);
+        Ok(())
+    }
+
     /// Handles the greeting of a peer. Returns what this node knows about the peer's data
     /// directory.
     ///
     /// # Errors
     /// If the peer is not admitted.
-    pub fn greet(&mut self, peer: NodeId, greeting: &Greeting) -> Result<Testimony, FormationError> {
+    fn greet(&mut self, peer: NodeId, greeting: &Greeting) -> Result<Testimony, FormationError> {
         let Some(process) = &mut self.process else { return Ok(Testimony::Unknown) };
         process.formation.hear(peer, &greeting.introduction)?;
         process.formation.connected(peer);
@@ -178,7 +192,7 @@ impl Node {
     }
 
     /// Notes that a peer has admitted this process.
-    pub fn admitted_by(&mut self, peer: NodeId, greeting: &Greeting, testimony: Testimony) {
+    fn admitted_by(&mut self, peer: NodeId, greeting: &Greeting, testimony: Testimony) {
         if let Some(process) = &mut self.process {
             process.admitted.insert(peer, (greeting.news(), testimony));
         }

@@ -40,8 +40,11 @@ impl Leaderships {
 }
 
 impl Running {
-    /// Counts a tick, and records the leaders that have been silent.
+    /// Counts a tick, and records the leaders that have been silent. A single node has no followers.
     pub(super) fn count_tick(&mut self, context: &mut Context<'_>) {
+        if self.map.all_present().count() == 1 {
+            return;
+        }
         for (partition, status) in self.core.statuses() {
             if status.replica.role != ReplicaRole::Leader {
                 self.leaderships.0.remove(&partition);

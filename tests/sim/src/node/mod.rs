@@ -1,5 +1,5 @@
 //! A simulated node: the real [`rove_core::node::Node`] with a simulated disk, a state store, and
-//! sessions of clients.
+//! sessions of clients. Both worlds use it.
 //!
 //! The server carries out the core's actions on several threads. The simulation does so event by
 //! event, in one thread.
@@ -11,6 +11,8 @@ mod data_dir;
 mod directory;
 mod duties;
 mod edge;
+mod engine;
+mod event;
 mod inbox;
 mod joining;
 mod leaderships;
@@ -18,21 +20,17 @@ mod snapshots;
 mod writers;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use rove_core::cluster::formation::Formation;
 use rove_core::cluster::life::Life;
 use rove_core::cluster::membership::{MemberMap, follows};
-use rove_core::cluster::placement::DIRECTORY;
+use rove_core::cluster::placement::{DIRECTORY, ShardMap};
 use rove_core::cluster::steady_clock::SteadyClock;
-use rove_core::command::Gate;
 use rove_core::conversation::PartitionMachine;
 use rove_core::directory::{DirectoryMachine, DirectoryRead as _, MemoryDirectory};
 use rove_core::node::{self as core, Config, Event, Found, Now};
-use rove_core::partition::forwarding::{Forward, ForwardAck};
 use rove_core::raft::{PeerMessage, Recovered, ReplicaRole};
 use rove_core::store::{MemoryStore, WriteBatch};
 use rove_protocol::ids::{NodeId, PartitionId};
@@ -40,22 +38,22 @@ use slog::{Discard, Logger, o};
 
 use crate::bugs::Bug;
 use crate::disk::{Crash, Done, Loss};
-use crate::faults::{Fault, Fired};
+use crate::faults::Fault;
 use crate::history::Record;
-use crate::options::Plan;
 use crate::rng::Rng;
-use crate::wire::{SessionId, ToClient, ToNode};
 pub use clock::{Clocks, EPOCH_MS};
 pub use data_dir::{DataDir, Pulse};
 use directory::Machine;
 pub use directory::founded;
-use duties::{Report, Watch};
-use edge::{Session, Waiter};
+use duties::Watch;
+use edge::Edge;
+use engine::{Served, Waiting};
+pub use event::{Action, Context, NodeEvent};
 use inbox::Inboxes;
 use joining::Process;
 pub use joining::Waits;
 use leaderships::Leaderships;
-use snapshots::{Due, SnapshotMessage, Snapshots};
+use snapshots::Snapshots;
 use writers::Writer;
 
 /// The nodes that form the cluster.
@@ -82,96 +80,6 @@ mod reason {
     pub(super) const DUTY: u64 = 2;
 }
 
-/// Encoded Raft messages that travel to a node together.
-pub type Mail = Vec<(PartitionId, Bytes)>;
-
-#[derive(Debug, Clone)]
-pub enum NodeEvent {
-    Tick,
-    Raft(NodeId, Mail),
-    Forward(NodeId, Forward),
-    /// The acknowledgement of forwarded commands by a leader.
-    Ack(NodeId, ForwardAck),
-    LinkUp(NodeId),
-    /// The disk has completed a write of the log.
-    Written,
-    /// The disk reads some of these entries from the log.
-    ReadLog(PartitionId, RangeInclusive<u64>),
-    /// A writer of the state starts its next work.
-    Write(usize),
-    /// The state of all conversations is durable.
-    Flushed,
-    Client(SessionId, ToNode),
-    SessionGone(SessionId),
-    /// A read or a wait of an inbox has ended.
-    Inbox(SessionId),
-    /// The read pool is full for this time.
-    FullReads(u64),
-    /// A command of a program that is not simulated, for a partition with conversations.
-    Propose(PartitionId, Bytes),
-    /// An operator hands over all leaderships to a node.
-    Transfer(NodeId),
-    /// The node sends its report and checks its leaderships.
-    Look,
-    /// The report of another node.
-    Report(NodeId, Report),
-    /// A command of an operator for the directory.
-    Operate(Bytes),
-    Snapshot(NodeId, SnapshotMessage),
-    SnapshotDue(PartitionId, Due),
-}
-
-/// An action of a node, which the world carries out.
-#[derive(Debug)]
-pub enum Action {
-    /// Sends Raft messages to a node. They can be lost.
-    Raft(NodeId, Mail),
-    /// Sends forwarded commands to a node, in order.
-    Forward(NodeId, Forward),
-    /// Sends an acknowledgement to a node, in order.
-    Ack(NodeId, ForwardAck),
-    /// Sends a message to a client, in order.
-    Client(SessionId, ToClient),
-    /// Returns an event to this node after some microseconds, unless the node has stopped.
-    After(u64, NodeEvent),
-    Record(Record),
-    /// Sends a message about a snapshot to a node. It can be lost.
-    Snapshot(NodeId, SnapshotMessage),
-    /// Sends the report of this node to another one. It can be lost.
-    Report(NodeId, Report),
-    /// The directory has applied a member map.
-    Members(MemberMap),
-    /// The gates in the outbox of the directory.
-    Gates(Vec<(u64, Gate)>),
-    /// All partitions have applied the gates up to this number.
-    GatesDone(u64),
-    /// A sync has failed, and the node stops.
-    FailStop,
-    /// The node has reached the step of an installation at which it is to crash.
-    Crash(Fault),
-}
-
-pub struct Context<'a> {
-    pub now_us: u64,
-    pub rng: &'a mut Rng,
-    pub plan: &'a Plan,
-    pub bug: Option<Bug>,
-    pub fired: &'a mut Fired,
-    /// The last entry of each partition that any node has applied.
-    pub applied_anywhere: &'a mut BTreeMap<PartitionId, u64>,
-    pub actions: Vec<Action>,
-}
-
-impl Context<'_> {
-    fn record(&mut self, record: Record) {
-        self.actions.push(Action::Record(record));
-    }
-
-    fn after(&mut self, delay_us: u64, event: NodeEvent) {
-        self.actions.push(Action::After(delay_us, event));
-    }
-}
-
 struct Running {
     id: NodeId,
     core: core::Node,
@@ -192,11 +100,11 @@ struct Running {
     watch: Watch,
     leaderships: Leaderships,
     next_ticket: u64,
-    tickets: BTreeMap<u64, Waiter>,
-    sessions: BTreeMap<SessionId, Session>,
+    shards: ShardMap,
+    waiting: Waiting,
+    edge: Edge,
     inboxes: Inboxes,
-    /// Linearizable reads in progress.
-    reads: BTreeMap<u64, edge::Reader>,
+    gates_held_until_us: u64,
 }
 
 pub struct Node {
@@ -270,6 +178,16 @@ impl Node {
     /// Returns whether the replicas run.
     pub fn is_running(&self) -> bool {
         self.running.is_some()
+    }
+
+    /// Returns whether the node accepts clients.
+    pub fn serves(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| !running.is_restoring())
+    }
+
+    /// Returns whether the node knows the time, and none of its sessions waits for the cluster.
+    pub fn is_at_rest(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| running.now.time_ms.is_some() && !running.waiting.needs_cluster())
     }
 
     /// Returns whether the process runs.
@@ -352,7 +270,7 @@ impl Node {
             steady,
             machines,
             writers: (0..=context.plan.partitions).map(|_| Writer::default()).collect(),
-            inboxes: Inboxes::new(&store, context.plan.partitions)?,
+            inboxes: Inboxes::new(&store, context.plan.partitions).map_err(|error| error.to_string())?,
             store,
             unflushed: Vec::new(),
             map,
@@ -362,9 +280,10 @@ impl Node {
             watch: Watch::new(self.id, context.now_us),
             leaderships: Leaderships::default(),
             next_ticket: Life::new(rebuild, self.data.starts).first_number(),
-            tickets: BTreeMap::new(),
-            sessions: BTreeMap::new(),
-            reads: BTreeMap::new(),
+            shards: ShardMap::even(context.plan.partitions),
+            waiting: Waiting::default(),
+            edge: Edge::default(),
+            gates_held_until_us: 0,
         })
     }
 
@@ -397,11 +316,11 @@ impl Node {
         let Some(running) = &mut self.running else { return };
         running.now = now;
         if let Err(reason) = self.event(event, context).and_then(|()| self.carry_out(context)) {
-            self.quarantine(reason, context);
+            self.quarantine(reason.to_string(), context);
         }
     }
 
-    fn event(&mut self, event: NodeEvent, context: &mut Context<'_>) -> Result<(), String> {
+    fn event(&mut self, event: NodeEvent, context: &mut Context<'_>) -> Served {
         let Some(running) = &mut self.running else { return Ok(()) };
         match event {
             NodeEvent::Tick => {
@@ -410,7 +329,6 @@ impl Node {
                 running.notify_core(Event::DiskLow(self.slow_disk));
                 running.count_tick(context);
                 running.notify_core(Event::Tick);
-                running.time_out_opens(context);
                 context.after(self.clocks.tick_us(), NodeEvent::Tick);
             }
             NodeEvent::Raft(from, mail) => {
@@ -452,13 +370,12 @@ impl Node {
                 self.notify_core(Event::Flushed(durable));
             }
             NodeEvent::Client(session, message) => running.client(session, message, context)?,
-            NodeEvent::SessionGone(session) => {
-                running.sessions.remove(&session);
-                running.inboxes.close(session);
-            }
-            NodeEvent::Inbox(session) => running.wake_inbox(session, context).map_err(|error| error.to_string())?,
-            NodeEvent::FullReads(for_us) => running.inboxes.full_until_us = context.now_us + for_us,
-            NodeEvent::Propose(partition, command) => _ = running.take(partition, command, Waiter::Operator, context),
+            NodeEvent::SessionGone(session) => running.session_gone(session, context),
+            NodeEvent::Inbox(session) => running.wake_inbox(session, context)?,
+            NodeEvent::FullReads(for_us) => running.waiting.full_until_us = context.now_us + for_us,
+            NodeEvent::HoldGates(for_us) => running.hold_gates(for_us, context),
+            NodeEvent::Timer(id) => running.timer_ended(id, context)?,
+            NodeEvent::Propose(to, command) => _ = running.propose(to, command, context, |_, _, _| Ok(())),
             NodeEvent::Transfer(to) => {
                 let partitions: Vec<PartitionId> = running.machines.keys().copied().collect();
                 for partition in partitions {
@@ -471,7 +388,6 @@ impl Node {
                 running.watch.receive(from, report, context.now_us);
                 self.heard(from, run);
             }
-            NodeEvent::Operate(command) => running.operate(command, context),
             NodeEvent::Snapshot(from, message) => {
                 return running.handle_snapshot_message(from, message, &mut self.cuts_snapshot, context);
             }

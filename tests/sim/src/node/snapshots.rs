@@ -20,6 +20,7 @@ use rove_core::store::{MemoryStore, StateRead, StateStore, WriteBatch};
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::directory::Machine;
+use super::engine::Served;
 use super::{Action, Context, Node, NodeEvent, Running};
 use crate::faults::Fault;
 use crate::history::Record;
@@ -169,33 +170,33 @@ fn due(delay: u64, partition: PartitionId, due: Due, context: &mut Context<'_>) 
 }
 
 /// Returns all rows of a partition. Their keys begin with its number.
-fn rows_of(store: &MemoryStore, partition: PartitionId) -> Result<Rows, String> {
+fn rows_of(store: &MemoryStore, partition: PartitionId) -> Served<Rows> {
     let mut rows = Rows::new();
     let (from, to) = (partition.0.to_be_bytes(), (partition.0 + 1).to_be_bytes());
     let scanned = store.scan(&from, &to, false, &mut |key, value| {
         rows.push((Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
         true
     });
-    scanned.map(|()| rows).map_err(|error| error.to_string())
+    scanned.map(|()| rows).map_err(Into::into)
 }
 
-pub(super) fn replace(store: &MemoryStore, partition: PartitionId, rows: &Rows) -> Result<(), String> {
+pub(super) fn replace(store: &MemoryStore, partition: PartitionId, rows: &Rows) -> Served {
     let mut batch = WriteBatch::default();
     rows_of(store, partition)?.into_iter().for_each(|(key, _)| batch.delete(key));
     for (key, value) in rows {
         batch.put(key.clone(), value.clone());
     }
-    store.write(&batch).map_err(|error| error.to_string())
+    store.write(&batch).map_err(Into::into)
 }
 
 /// Returns the last entry that a staged state contains.
-fn applied_in(state: &State, partition: PartitionId) -> Result<u64, String> {
+fn applied_in(state: &State, partition: PartitionId) -> Served<u64> {
     if let Some(directory) = &state.directory {
-        return directory.meta().map(|meta| meta.applied).map_err(|error| error.to_string());
+        return directory.meta().map(|meta| meta.applied).map_err(Into::into);
     }
     let store = MemoryStore::new();
     replace(&store, partition, &state.rows)?;
-    PartitionMachine::load(&store, partition).map(|machine| machine.applied()).map_err(|error| error.to_string())
+    PartitionMachine::load(&store, partition).map(|machine| machine.applied()).map_err(Into::into)
 }
 
 impl Running {
@@ -222,13 +223,13 @@ impl Running {
         to: GroupMember,
         message: Result<Box<PeerMessage>, String>,
         context: &mut Context<'_>,
-    ) -> Result<(), String> {
+    ) -> Served {
         self.snapshots.wanted.remove(&(partition, to));
         let Ok(message) = message else {
             self.notify_core(Event::SnapshotSent { partition, to, ok: false });
             return Ok(());
         };
-        let message: Bytes = message.encode().map_err(|error| error.to_string())?.into();
+        let message: Bytes = message.encode()?.into();
         let directory = (partition == DIRECTORY).then(|| Box::new(self.directory.clone()));
         let pieces = State { rows: rows_of(&self.store, partition)?, directory }.cut();
         let id = self.next_ticket;
@@ -282,7 +283,7 @@ impl Running {
         message: SnapshotMessage,
         cut: &mut bool,
         context: &mut Context<'_>,
-    ) -> Result<(), String> {
+    ) -> Served {
         let SnapshotMessage { partition, id, what } = message;
         match what {
             What::Offer(message, pieces) => self.offered(from, partition, id, (&message, pieces), context),
@@ -328,7 +329,7 @@ impl Running {
         id: u64,
         (number, piece): (usize, State),
         context: &mut Context<'_>,
-    ) -> Result<(), String> {
+    ) -> Served {
         let due = |incoming: &&mut Incoming| (incoming.from, incoming.id, incoming.have) == (from, id, number);
         let Some(incoming) = self.snapshots.incoming.get_mut(&partition).filter(due) else { return Ok(()) };
         incoming.state.add(piece);
@@ -339,7 +340,7 @@ impl Running {
         }
         let Some(Incoming { message, state, .. }) = self.snapshots.incoming.remove(&partition) else { return Ok(()) };
         if message.snapshot_index() != Some(applied_in(&state, partition)?) {
-            return Err("the state of a snapshot does not match its message".to_owned());
+            return Err("the state of a snapshot does not match its message".into());
         }
         self.snapshots.staged.insert(id, Staged { from, partition, state });
         self.notify_core(Event::Staged { id, partition, from, message: Box::new(message) });
@@ -362,12 +363,7 @@ impl Running {
 }
 
 impl Node {
-    pub(super) fn snapshot_due(
-        &mut self,
-        partition: PartitionId,
-        step: Due,
-        context: &mut Context<'_>,
-    ) -> Result<(), String> {
+    pub(super) fn snapshot_due(&mut self, partition: PartitionId, step: Due, context: &mut Context<'_>) -> Served {
         let Some(running) = &mut self.running else { return Ok(()) };
         match step {
             Due::Capture(to) => running.capture(partition, to),
@@ -387,18 +383,18 @@ impl Node {
     }
 
     /// Makes the staged state current and durable, with all changes that were written before it.
-    fn install(&mut self, partition: PartitionId, context: &mut Context<'_>) -> Result<(), String> {
+    fn install(&mut self, partition: PartitionId, context: &mut Context<'_>) -> Served {
         self.flush()?;
         let Some(running) = &mut self.running else { return Ok(()) };
         let writer = &running.writers[running.core.writer_of(partition)];
-        let Some((_, install)) = writer.installing().cloned() else { return Err("no installation is due".to_owned()) };
+        let Some((_, install)) = writer.installing().cloned() else { return Err("no installation is due".into()) };
         let staged = running.snapshots.taken.remove(&partition).ok_or("there is no staged state to install")?;
         if let Some(directory) = &staged.directory {
             self.install_directory(directory, context)?;
         } else {
             replace(&self.data.flushed, partition, &staged.rows)?;
             replace(&running.store, partition, &staged.rows)?;
-            let machine = PartitionMachine::load(&running.store, partition).map_err(|error| error.to_string())?;
+            let machine = PartitionMachine::load(&running.store, partition)?;
             running.machines.insert(partition, Machine::Conversations(Box::new(machine)));
             running.reset_inboxes(partition, context)?;
         }
@@ -408,7 +404,7 @@ impl Node {
         let state = running.machines.get(&partition).map_or(0, Machine::state_hash);
         context.record(Record::Installed { node: self.id, partition, index, term, state });
         due(context.rng.between(100, 5_000), partition, Due::Installed, context);
-        running.serve(partition, context)
+        running.reset_streams(partition, context)
     }
 
     /// Returns whether the node is to crash at this step, and requests the crash.

@@ -7,6 +7,7 @@ use rove_core::node::{Applied, ApplyRound, DIRECTORY_WRITER, Event, ROUNDS};
 use rove_core::raft::Install;
 use rove_protocol::ids::PartitionId;
 
+use super::engine::Served;
 use super::{Context, Node, NodeEvent, Running};
 use crate::faults::Fault;
 
@@ -66,11 +67,7 @@ impl Running {
     }
 
     /// Applies the entries of a round. Returns the new position of each partition.
-    fn apply(
-        &mut self,
-        round: &mut ApplyRound,
-        context: &mut Context<'_>,
-    ) -> Result<Vec<(PartitionId, Applied)>, String> {
+    fn apply(&mut self, round: &mut ApplyRound, context: &mut Context<'_>) -> Served<Vec<(PartitionId, Applied)>> {
         let mut partitions = Vec::new();
         for (partition, entries) in std::mem::take(&mut round.entries) {
             if self.halted.contains(&partition) {
@@ -113,7 +110,7 @@ impl Running {
 
 impl Node {
     /// Does the first work in the queue of a writer.
-    pub(super) fn write(&mut self, number: usize, context: &mut Context<'_>) -> Result<(), String> {
+    pub(super) fn write(&mut self, number: usize, context: &mut Context<'_>) -> Served {
         let Some(running) = &mut self.running else { return Ok(()) };
         let writer = &mut running.writers[number];
         if self.slow_store == Some(number) && !std::mem::replace(&mut writer.delayed, true) {
@@ -146,9 +143,8 @@ impl Node {
             }
             None => return Ok(()),
         };
-        let moved: Vec<PartitionId> = partitions.iter().map(|(partition, _)| *partition).collect();
         running.notify_core(Event::Applied { writer: number, rounds: 0, partitions });
         running.next_install(number, context);
-        moved.into_iter().try_for_each(|partition| running.serve(partition, context))
+        Ok(())
     }
 }

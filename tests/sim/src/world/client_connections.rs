@@ -3,33 +3,26 @@
 use rove_protocol::ids::{AccountId, NodeId};
 
 use super::{World, WorldEvent};
-use crate::client::{Client, ClientAction, ClientContext, Group};
+use crate::client::{Client, ClientAction, ClientContext, Group, READER, User};
 use crate::faults::Fault;
 use crate::node::NodeEvent;
 use crate::options::Plan;
-use crate::wire::{SessionId, ToNode};
+use crate::wire::{Direction, SessionId, ToClient, ToNode};
 
 #[derive(Debug)]
 pub(super) struct ClientConnection {
     pub(super) client: usize,
     pub(super) node: NodeId,
     pub(super) boot: u64,
-    /// The earliest time for the next message to the client and to the node, so that messages keep
-    /// their order.
-    not_before_us: [u64; 2],
+    pub(super) to_node: Direction,
+    to_client: Direction,
     /// Whether the client still uses the connection.
     pub(super) in_use: bool,
 }
 
-impl ClientConnection {
-    /// Delays the next messages of the client.
-    pub(super) fn hold_up_until(&mut self, at_us: u64) {
-        self.not_before_us[1] = self.not_before_us[1].max(at_us);
-    }
-}
-
 impl World {
-    pub(super) fn with_client(&mut self, at: usize, work: impl FnOnce(&mut Client, &mut ClientContext<'_>)) {
+    /// Calls `work` with a client, or with the reader, whose index follows theirs.
+    pub(super) fn with_client(&mut self, at: usize, work: impl FnOnce(&mut dyn User, &mut ClientContext<'_>)) {
         let nodes = self.present();
         let has_side_groups = self.plan.faults.has(Fault::SideGroups);
         // Without posts that wait, a client stays at a node that falls behind.
@@ -42,47 +35,59 @@ impl World {
             active: self.active && !only_reads,
             lively: !self.healed,
             cuts_inbox: has_side_groups && self.plan.faults.has(Fault::ClientCut) && !self.healed,
+            copies_stores: self.plan.faults.has(Fault::RestoredStore) && !self.healed,
+            heads: &self.heads,
             bug: self.options.bug,
             log: &mut self.log,
             actions: Vec::new(),
         };
-        if let Some(client) = self.clients.get_mut(at) {
-            work(client, &mut context);
+        match (self.clients.get_mut(at), &mut self.reader) {
+            (Some(client), _) => work(client, &mut context),
+            (None, Some(reader)) => {
+                // Blocks and flags need the newest apply version.
+                context.active = self.gates.is_raised_everywhere();
+                work(reader, &mut context);
+            }
+            (None, None) => {}
         }
         for action in context.actions {
-            match action {
-                ClientAction::Connect(session, node) => {
-                    let boot = self.node(node).boot;
-                    let connection = ClientConnection { client: at, node, boot, not_before_us: [0; 2], in_use: true };
-                    self.client_connections.insert(session, connection);
-                }
-                ClientAction::Disconnect(session) => {
-                    if let Some(connection) = self.client_connections.get_mut(&session) {
-                        connection.in_use = false;
-                    }
-                    if let Some(delay) = self.message_delay(session, 1) {
-                        self.queue.after(delay, WorldEvent::NodeLost(session));
-                    }
-                }
-                ClientAction::Send(session, message) => {
-                    if let Some(delay) = self.message_delay(session, 1) {
-                        self.queue.after(delay, WorldEvent::NodeReceives(session, message));
-                    }
-                }
-                ClientAction::Record(record) => self.record(record),
-            }
+            self.act_for_client(at, action);
         }
     }
 
-    /// Returns the delay of a message to the client (0) or to the node (1). Messages keep their
-    /// order.
-    pub(super) fn message_delay(&mut self, session: SessionId, end: usize) -> Option<u64> {
-        let travel = 500 + self.rng.below(20_000);
-        let now_us = self.queue.now_us();
-        let not_before = self.client_connections.get_mut(&session)?.not_before_us.get_mut(end)?;
-        let at = (now_us + travel).max(*not_before + 1);
-        *not_before = at;
-        Some(at - now_us)
+    fn act_for_client(&mut self, client: usize, action: ClientAction) {
+        match action {
+            ClientAction::Connect(session, node) => {
+                let (boot, to_node, to_client) = (self.node(node).boot, Direction::default(), Direction::default());
+                let connection = ClientConnection { client, node, boot, to_node, to_client, in_use: true };
+                self.client_connections.insert(session, connection);
+            }
+            ClientAction::Disconnect(session) => {
+                let travel_us = self.travel_us();
+                let Some(connection) = self.client_connections.get_mut(&session) else { return };
+                connection.in_use = false;
+                let sent_us = connection.to_node.last_arrival_us().max(self.queue.now_us());
+                self.queue.at(sent_us + travel_us, WorldEvent::NodeLost(session));
+            }
+            ClientAction::Send(session, message) => {
+                let at_us = self.queue.now_us() + self.travel_us();
+                let Some(connection) = self.client_connections.get_mut(&session) else { return };
+                let at_us = connection.to_node.arrival_us(message.stream(), at_us);
+                self.queue.at(at_us, WorldEvent::NodeReceives(session, message));
+            }
+            ClientAction::Record(record) => self.record(record),
+        }
+    }
+
+    fn travel_us(&mut self) -> u64 {
+        500 + self.rng.below(20_000)
+    }
+
+    pub(super) fn send_to_client(&mut self, session: SessionId, message: ToClient) {
+        let at_us = self.queue.now_us() + self.travel_us();
+        let Some(connection) = self.client_connections.get_mut(&session) else { return };
+        let at_us = connection.to_client.arrival_us(message.stream(), at_us);
+        self.queue.at(at_us, WorldEvent::ClientReceives(session, message));
     }
 
     pub(super) fn deliver_to_node(&mut self, session: SessionId, message: ToNode) {
@@ -92,9 +97,11 @@ impl World {
             return;
         };
         let node = self.node(id);
-        if node.is_running() && node.boot == boot {
+        if node.serves() && node.boot == boot {
             self.deliver_event(id, Some(boot), NodeEvent::Client(session, message));
         } else {
+            // The node may serve again a moment later, but not this connection.
+            self.client_connections.entry(session).and_modify(|connection| connection.boot = 0);
             self.queue.after(1_000, WorldEvent::ClientLost(session));
         }
     }
@@ -109,6 +116,7 @@ pub(super) fn clients(plan: &Plan) -> Vec<Client> {
         .map(|group| {
             let mut accounts: Vec<AccountId> = of(group).map(|number| AccountId(100 + account(number))).collect();
             accounts.dedup();
+            accounts.extend(plan.faults.has(Fault::Browsing).then_some(READER));
             Group::new(u8::try_from(group).unwrap_or(0), &accounts)
         })
         .collect();

@@ -6,6 +6,7 @@ use rove_protocol::ids::NodeId;
 use super::{World, WorldEvent};
 use crate::faults::Fault;
 use crate::nemesis::Cure;
+use crate::node::{Node, TICK_US};
 
 impl World {
     /// Sets the clock of a node wrong, for a moment or for good. If a clock is wrong already,
@@ -45,6 +46,12 @@ impl World {
     fn correct_clock(&mut self, id: NodeId) {
         self.nodes[World::place_of(id)].clocks.synchronize(&mut self.rng);
         self.wrong_clock = None;
+    }
+
+    /// Returns a leader whose ticks are so slow that it notices a new election late.
+    pub(super) fn slow_leader(&self) -> Option<NodeId> {
+        let leads = |node: &&Node| node.status().is_some_and(|all| all.values().any(|status| status.leads));
+        self.all_present().filter(leads).find(|node| node.clocks.tick_us() > 2 * TICK_US).map(|node| node.id)
     }
 
     /// Changes the speed of a node's ticks, until the next change or the end of all faults.

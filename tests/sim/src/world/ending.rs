@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rove_core::cluster::placement::ShardMap;
-use rove_core::conversation::read;
+use rove_core::conversation::{View, read};
 use rove_protocol::ids::{ConversationId, PartitionId, Seq};
 use rove_protocol::message::{Body, Event};
 
@@ -29,16 +29,22 @@ impl World {
                 }
             }
         }
-        self.clients.iter().all(|client| {
-            client.is_done() && Some(client.cursor()) == self.head(client.conversation()) && client.cursor() > Seq(0)
-        })
+        self.devices().all(|device| device.calls() == 0)
+            && self.clients.iter().all(|client| client.is_done() && self.has_read_all(client))
     }
 
-    /// Returns the head of the conversation on the first node that runs.
-    fn head(&self, conversation: ConversationId) -> Option<Seq> {
-        let store = self.nodes.iter().find_map(Node::store)?;
-        let partition = ShardMap::even(self.plan.partitions).of_conversation(conversation);
-        read::conversation(store, partition, conversation).ok().flatten().map(|row| row.head)
+    /// Returns a client's view of its group on the first node that runs.
+    fn view(&self, client: &Client) -> Option<View> {
+        let (store, id) = (self.nodes.iter().find_map(Node::store)?, client.conversation());
+        View::read(store, ShardMap::even(self.plan.partitions).of_conversation(id), id, client.account()).ok()?
+    }
+
+    pub(super) fn has_left(&self, client: &Client) -> bool {
+        self.view(client).is_some_and(|view| view.member.has_left())
+    }
+
+    fn has_read_all(&self, client: &Client) -> bool {
+        self.view(client).is_some_and(|view| view.end() == client.cursor())
     }
 
     pub(super) fn read_everything(&mut self) {
@@ -65,8 +71,12 @@ impl World {
             }
         }
         for (number, client) in self.clients.iter().enumerate() {
-            if Some(client.cursor()) == self.head(client.conversation()) {
-                records.push(Record::ReadAll { client: ClientId(number as u64) });
+            if self.has_read_all(client) {
+                let (id, head) = (ClientId(number as u64), self.heads.get(&client.conversation()));
+                // The log of an account that has left ends with its departure.
+                let rest = head.map(|&to| Record::Withheld { client: id, from: client.cursor().next(), to });
+                records.extend(rest.filter(|_| self.has_left(client)));
+                records.push(Record::ReadAll { client: id });
             }
         }
         for record in records {

@@ -25,6 +25,7 @@ impl World {
                 self.queue.after(lasts, WorldEvent::Cure(Cure::Conditions(fault)));
             }
             Fault::Partition | Fault::OneWay | Fault::Bridge => {
+                let id = self.slow_leader().filter(|_| self.rng.chance(700)).unwrap_or(id);
                 let name = self.nemesis.block(fault, id, &nodes, &mut self.network, &mut self.rng);
                 self.queue.after(lasts, WorldEvent::Cure(Cure::Unblock(name)));
             }
@@ -34,25 +35,8 @@ impl World {
                     self.fired.count(Fault::LinkCut);
                 }
             }
-            Fault::Kill | Fault::PowerLoss => {
-                let kind = if fault == Fault::Kill { Crash::Kill } else { Crash::Power };
-                let was_running = self.node(id).is_running();
-                let lost = self.crash(id, kind, self.nemesis.tears());
-                if was_running && (lost || fault == Fault::Kill) {
-                    self.fired.count(fault);
-                }
-                self.restart_later(id);
-            }
-            Fault::PowerLossAll => {
-                let tears = self.nemesis.tears();
-                let lost: Vec<bool> = nodes.iter().map(|id| self.crash(*id, Crash::Power, tears)).collect();
-                if lost.contains(&true) {
-                    self.fired.count(Fault::PowerLossAll);
-                }
-                for id in nodes {
-                    self.restart_later(id);
-                }
-            }
+            Fault::Kill | Fault::PowerLoss => self.stop_node(id, fault),
+            Fault::PowerLossAll => self.cut_all_power(nodes),
             Fault::TornTail => self.crash_and_restart(id, Crash::Power, true),
             Fault::PartialFlush => self.crash_and_restart(id, Crash::Kill, false),
             Fault::Drift => self.drift(id),
@@ -77,8 +61,8 @@ impl World {
                 self.queue.after(lasts, WorldEvent::Cure(Cure::QuickStore(id)));
             }
             Fault::FullReads => self.deliver_event(id, None, NodeEvent::FullReads(lasts)),
-            // They change all the time.
-            Fault::SideGroups => {}
+            // These go on all the time.
+            Fault::SideGroups | Fault::Browsing => {}
             Fault::Clock => self.jump_clock(id),
             Fault::Transfer => {
                 let to = self.rng.pick(&nodes).unwrap_or(id);
@@ -116,6 +100,27 @@ impl World {
                 }
                 self.leave(id);
             }
+        }
+    }
+
+    fn stop_node(&mut self, id: NodeId, fault: Fault) {
+        let kind = if fault == Fault::Kill { Crash::Kill } else { Crash::Power };
+        let was_running = self.node(id).is_running();
+        let lost = self.crash(id, kind, self.nemesis.tears());
+        if was_running && (lost || fault == Fault::Kill) {
+            self.fired.count(fault);
+        }
+        self.restart_later(id);
+    }
+
+    fn cut_all_power(&mut self, nodes: Vec<NodeId>) {
+        let tears = self.nemesis.tears();
+        let lost: Vec<bool> = nodes.iter().map(|id| self.crash(*id, Crash::Power, tears)).collect();
+        if lost.contains(&true) {
+            self.fired.count(Fault::PowerLossAll);
+        }
+        for id in nodes {
+            self.restart_later(id);
         }
     }
 
@@ -169,14 +174,14 @@ impl World {
         }
         let late_us = self.queue.now_us() + after_us + self.rng.below(1_000_000);
         for connection in self.client_connections.values_mut().filter(|connection| connection.client == at) {
-            connection.hold_up_until(late_us);
+            connection.to_node.held_until_us = late_us;
         }
         self.queue.after(after_us, WorldEvent::Cure(Cure::Restore(at)));
     }
 
     fn restore_store(&mut self, at: usize) {
         let mut restored = false;
-        self.with_client(at, |client, context| restored = client.restore(context));
+        self.with_client(at, |client, context| restored = client.device().restore(context));
         if restored {
             self.fired.count(Fault::RestoredStore);
         }
@@ -192,7 +197,7 @@ impl World {
         let Some(session) = session else { return };
         let Some(connection) = self.client_connections.remove(&session) else { return };
         self.fired.count(Fault::ClientCut);
-        self.with_client(at, |client, context| client.lost(session, context));
+        self.with_client(at, |client, context| client.device().lost(session, context));
         self.deliver_event(connection.node, Some(connection.boot), NodeEvent::SessionGone(session));
     }
 

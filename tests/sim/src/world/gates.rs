@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use rove_core::apply_version::ApplyVersions;
+use rove_core::cluster::placement::DIRECTORY;
 use rove_core::command::Gate;
 use rove_core::directory::{DirectoryCommand, MemoryDirectory};
 use rove_protocol::ids::AccountId;
@@ -70,7 +71,7 @@ impl World {
         self.again_us = self.queue.now_us() + AGAIN_US;
         let nodes = self.present();
         if let Some(node) = self.rng.pick(&nodes) {
-            self.deliver_event(node, None, NodeEvent::Operate(command.encode().into()));
+            self.deliver_event(node, None, NodeEvent::Propose(DIRECTORY, command.encode()));
         }
     }
 

@@ -40,14 +40,10 @@ impl World {
         if !has_news || self.network.is_blocked(one, other) || !self.rng.chance(MEET) {
             return;
         }
-        let about_first = self.node(other).greet(one, &first);
-        let about_second = self.node(one).greet(other, &second);
-        match (about_first, about_second) {
-            (Ok(about_first), Ok(about_second)) => {
-                self.node(one).admitted_by(other, &second, about_first);
-                self.node(other).admitted_by(one, &first, about_second);
-            }
-            (Err(why), _) | (_, Err(why)) => self.refused(&why),
+        if let Ok([first, second]) = self.nodes.get_disjoint_mut([one, other].map(Self::place_of))
+            && let Err(why) = first.meet(second)
+        {
+            self.refused(&why);
         }
         // A refusal can end a wait too: a node without its disk cannot confirm another one.
         self.with_node(one, Node::join);

@@ -1,134 +1,97 @@
-//! The lists of conversations: further groups that fill them, and their comparison with the logs.
-//!
-//! No device gets a stream for these *side groups*, so only the inbox can tell of them. Each is
-//! busy for a short time and then quiet for good: no later entry makes up for one that was lost.
+//! Compares the lists of conversations with the logs.
 
 use bytes::Bytes;
 use rove_client_core::timeline::is_in_timeline;
 use rove_core::cluster::placement::ShardMap;
-use rove_core::command::{Actor, ConversationCommand};
 use rove_core::conversation::{ReadError, read};
 use rove_core::store::MemoryStore;
-use rove_protocol::extension::Extensions;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostNo, Seq, WriterId};
-use rove_protocol::message::{Body as _, Post};
-use rove_protocol::registry::{ContentType, EventKind, Role};
-use rove_protocol::wire::List;
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::message::{Body as _, Event};
+use rove_protocol::registry::EventKind;
 
-use super::{World, WorldEvent};
-use crate::client::Client;
-use crate::faults::Fault;
-use crate::history::{ClientId, Listed, Record};
-use crate::node::{Node, NodeEvent};
+use super::World;
+use super::side_groups::side_group;
+use crate::client::{Client, Device, SIDE_OWNER, digest};
+use crate::history::{Listed, Logged, LoggedKind, Record};
+use crate::node::Node;
 
-/// The owner of all side groups. It has no device.
-const OWNER: Actor = Actor { account: AccountId(99), device: DeviceId(99) };
-/// The number of side groups that are busy: the newest ones.
-const BUSY: u64 = 4;
-/// The longest time between two commands for side groups.
-const COMMAND_EVERY_US: u64 = 200_000;
 /// How long lists may differ after everything else has settled: more than the longest backoffs of
 /// an inbox and of a client together.
 const LISTS_WITHIN_US: u64 = 15_000_000;
 /// How often they are compared until then.
 const COMPARE_EVERY_US: u64 = 250_000;
 
-fn nonce(number: u64) -> [u8; 16] {
-    u128::from(number).to_be_bytes()
-}
-
-/// Returns what a list must show of a conversation, from its events alone. `device` is what it
-/// shows.
+/// Returns what a list must show of a conversation, from its events alone.
 fn from_log(
     store: &MemoryStore,
     shards: &ShardMap,
-    client: &Client,
+    device: &Device,
     id: ConversationId,
-    device: Option<&Listed>,
+    shown: Option<&Listed>,
 ) -> Result<Option<Listed>, ReadError> {
-    let (partition, account) = (shards.of_conversation(id), client.account());
+    let (partition, account) = (shards.of_conversation(id), device.actor.account);
     let Some(member) = read::member(store, partition, id, account)? else { return Ok(None) };
-    let events = read::events(store, partition, id, Seq(1), Seq(u64::MAX - 1), usize::MAX)?;
-    let (end, is_open) = (events.last().map_or(Seq(0), |event| event.seq), id == client.conversation());
+    let stored = read::events(store, partition, id, Seq(1), Seq(u64::MAX - 1), usize::MAX)?;
+    let visible = stored.iter().filter(|event| member.may_see(event.seq));
+    let events: Vec<Event> = visible.map(read::StoredEvent::decode).collect::<Result<_, _>>()?;
+    let head = events.last().map_or(Seq(0), |event| event.seq);
     let mut read = member.read.max(member.left.unwrap_or_default());
-    if is_open {
-        // The simulated edge drops marks for which it has no room.
-        read = read.max(device.map_or(Seq(0), |listed| listed.read.min(end)));
+    if device.group.is_none_or(|group| group == id) {
+        // A mark of the device is lost if its node gives up the command.
+        read = read.max(shown.map_or(Seq(0), |listed| listed.read.min(head)));
     }
-    // Its stream reports the rest of the log as unavailable to an account that has left.
-    let head = member.left.filter(|_| !is_open).unwrap_or(end);
-    let mut listed = Listed { conversation: id, role: member.role.0, head, last: Seq(0), read, unread: 0 };
-    for stored in events.iter().filter(|event| member.may_see(event.seq)) {
-        let event = stored.decode()?;
-        if is_in_timeline(&event) {
-            listed.last = event.seq;
+    let count = |blocked: Option<AccountId>| {
+        let messages = events.iter().filter(|event| event.kind == EventKind::Message && event.seq > read);
+        messages.filter(|event| ![Some(account), blocked].contains(&Some(event.author))).count() as u64
+    };
+    let (direct, owner) = (ConversationId::direct(account, SIDE_OWNER.account), Some(SIDE_OWNER.account));
+    let unread = match read::conversation(store, shards.of_conversation(direct), direct)? {
+        // A node that lags in one of the two partitions sends no new count after a block.
+        Some(_) if shards.of_conversation(direct) != partition => {
+            shown.map_or(0, |listed| listed.unread).clamp(count(owner), count(None))
         }
-        listed.unread += u64::from(event.kind == EventKind::Message && event.author != account && event.seq > read);
-    }
-    Ok(Some(listed))
+        row => count(owner.filter(|_| row.is_some_and(|row| row.is_blocked_by(account)))),
+    };
+    let last = last_line(&events, member.joined, shown.map_or(Seq(0), |listed| listed.last));
+    let has_text = |event: &&Event| event.seq == last || (event.kind == EventKind::Edit && event.refers_to == last);
+    let text = events.iter().rfind(has_text).map_or(0, |event| digest(&event.body));
+    Ok(Some(Listed { conversation: id, role: member.role.0, head, last, text, read, unread }))
+}
+
+/// Returns the seq that a list must show: the newest line of the timeline.
+///
+/// An entry names only the head and the last message. So after an edit or a reaction, the list may
+/// lack changes of members that followed the last message of the present stay.
+fn last_line(events: &[Event], joined: Seq, shown: Seq) -> Seq {
+    let newest = |is_it: &dyn Fn(&Event) -> bool| events.iter().rfind(|one| is_it(one)).map_or(Seq(0), |one| one.seq);
+    let line = newest(&is_in_timeline);
+    let message = newest(&|event| event.kind == EventKind::Message && event.seq > joined);
+    if line == newest(&|_| true) { line } else { shown.clamp(message, line) }
 }
 
 impl World {
-    /// Sends the next command for a side group to a random node, until the faults are over.
-    pub(super) fn change_side_groups(&mut self) {
-        if self.healed {
-            return;
-        }
-        self.queue.after(self.rng.below(COMMAND_EVERY_US), WorldEvent::SideGroups);
-        if !self.gates.is_raised_everywhere() {
-            // In the first apply version, a read position has no message id by which an inbox could
-            // find it.
-            if self.rng.chance(400) {
-                self.raise_apply_version();
-            }
-            return;
-        }
-        let (conversation, command) = self.side_command();
-        let partition = ShardMap::even(self.plan.partitions).of_conversation(conversation);
-        let nodes = self.present();
-        if let Some(node) = self.rng.pick(&nodes) {
-            self.fired.count(Fault::SideGroups);
-            self.deliver_event(node, None, NodeEvent::Propose(partition, command.encode().into()));
-        }
+    /// Returns the devices of the clients, and that of the reader.
+    pub(super) fn devices(&self) -> impl Iterator<Item = &Device> {
+        self.clients.iter().map(|client| &client.device).chain(self.reader.iter().map(|reader| &reader.device))
     }
 
-    fn side_command(&mut self) -> (ConversationId, ConversationCommand) {
-        let mut accounts: Vec<AccountId> = self.clients.iter().map(Client::account).collect();
-        accounts.sort_unstable();
-        accounts.dedup();
-        let account = self.rng.pick(&accounts).unwrap_or_default();
-        if self.side_groups == 0 || self.rng.chance(250) {
-            self.side_groups += 1;
-            accounts.retain(|other| *other == account || self.rng.chance(800));
-            let (nonce, members) = (nonce(self.side_groups), accounts.iter().map(|one| (*one, Role::Member)).collect());
-            let create = ConversationCommand::CreateGroup { actor: OWNER, nonce, title: "side".to_owned(), members };
-            return (ConversationId::group(OWNER.account, nonce), create);
+    /// Records an event, unless another node has appended it before.
+    pub(super) fn appended(&mut self, conversation: ConversationId, seq: Seq, body: Bytes) {
+        if self.heads.get(&conversation) >= Some(&seq) {
+            return;
         }
-        let number = self.side_groups - self.rng.below(BUSY.min(self.side_groups));
-        let conversation = ConversationId::group(OWNER.account, nonce(number));
-        let command = match self.rng.below(5) {
-            0 => {
-                let role = self.rng.pick(&[Role::None, Role::Member, Role::Admin]).unwrap_or(Role::None);
-                ConversationCommand::ChangeMembers { actor: OWNER, conversation, changes: vec![(account, role)] }
-            }
-            1 => ConversationCommand::MarkRead { conversation, account, read: Seq(self.rng.between(1, 5)) },
-            kind => {
-                let actor = if kind == 2 { Actor { account, ..OWNER } } else { OWNER };
-                let post = Post {
-                    post_no: PostNo(1),
-                    kind: EventKind::Message,
-                    refers_to: Seq(0),
-                    content_type: ContentType::Text,
-                    crypto_epoch: 0,
-                    mentions: List::default(),
-                    body: Bytes::from_static(b"aside"),
-                    extensions: Extensions::default(),
-                };
-                let writer = WriterId(nonce(self.events));
-                ConversationCommand::Post { conversation, actor, writer, post: post.encode_body().into() }
-            }
+        self.heads.insert(conversation, seq);
+        let Ok(event) = Event::decode_body(body) else {
+            return self.record(Record::Wrong { what: format!("seq {seq} of {conversation} is invalid") });
         };
-        (conversation, command)
+        let kind = match event.kind {
+            EventKind::Message => LoggedKind::Message,
+            EventKind::Edit => LoggedKind::Edit(event.refers_to),
+            _ => LoggedKind::Other,
+        };
+        let mention = event.mentions.iter().next().map(|one| one.account);
+        let event = Logged { kind, author: event.author, mention, digest: digest(&event.body) };
+        self.record(Record::Logged { conversation, seq, event });
     }
 
     /// Lets the inboxes of a settled cluster come to rest, and records all lists.
@@ -155,21 +118,25 @@ impl World {
     fn lists(&self) -> Vec<Record> {
         let Some(store) = self.all_present().find_map(Node::store) else { return Vec::new() };
         let shards = ShardMap::even(self.plan.partitions);
-        let mut ids: Vec<_> =
-            (1..=self.side_groups).map(|at| ConversationId::group(OWNER.account, nonce(at))).collect();
-        ids.extend(self.clients.iter().map(Client::conversation));
-        ids.sort_unstable();
-        ids.dedup();
-        let compare = |(number, client): (u64, &Client)| {
-            let shown = client.list();
+        let compare = |device: &Device| {
+            let (mut ids, mut shown): (Vec<_>, _) = ((1..=self.side_groups).map(side_group).collect(), device.list());
+            if device.group.is_some() {
+                ids.extend(self.clients.iter().map(Client::conversation));
+            } else {
+                // The reader relies on the server's counts. These are estimates in the other
+                // groups, which begin in the first apply version.
+                shown.retain(|listed| ids.contains(&listed.conversation));
+            }
+            ids.sort_unstable();
+            ids.dedup();
             let expected = |id: &ConversationId| {
-                from_log(store, &shards, client, *id, shown.iter().find(|one| one.conversation == *id)).transpose()
+                from_log(store, &shards, device, *id, shown.iter().find(|one| one.conversation == *id)).transpose()
             };
             match ids.iter().filter_map(expected).collect() {
-                Ok(in_logs) => Record::List { client: ClientId(number), shown, in_logs },
+                Ok(in_logs) => Record::List { client: device.id, shown, in_logs },
                 Err(error) => Record::Wrong { what: format!("the logs cannot be read: {error}") },
             }
         };
-        (0..).zip(&self.clients).map(compare).collect()
+        self.devices().map(compare).collect()
     }
 }

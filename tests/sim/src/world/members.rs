@@ -100,7 +100,7 @@ impl World {
     /// Proposes a member map to the directory, or makes it current at once if there is no
     /// directory.
     fn want(&mut self, next: MemberMap) {
-        if self.plan.has_directory() {
+        if self.plan.has_directory {
             self.operate(&DirectoryCommand::ChangeMembers { map: next.clone() });
             self.wanted = Some(next);
         } else {

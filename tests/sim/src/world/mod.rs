@@ -9,6 +9,7 @@ mod gates;
 mod joining;
 mod lists;
 mod members;
+mod side_groups;
 mod stops;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -17,15 +18,15 @@ use std::sync::Arc;
 
 use rove_core::cluster::membership::MemberMap;
 use rove_core::partition::forwarding::{Forward, ForwardAck};
-use rove_protocol::ids::{NodeId, PartitionId, Seq};
+use rove_protocol::ids::{ConversationId, NodeId, PartitionId, Seq};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::actions::ActionLog;
 use crate::checker::{Checker, Violation};
-use crate::client::Client;
+use crate::client::{Client, Reader};
 use crate::disk::Crash;
 use crate::faults::{Fault, Fired};
-use crate::history::{History, Record, Stamped};
+use crate::history::{CallEnd, History, Record, Stamped};
 use crate::nemesis::{Cure, Nemesis};
 use crate::network::{Arrival, Network};
 use crate::node::{Action, Clocks, Context, DataDir, EPOCH_MS, FOUNDERS, NODES, Node, NodeEvent};
@@ -118,6 +119,9 @@ pub struct World {
     /// Events for suspended nodes.
     deferred: BTreeMap<NodeId, Vec<(Option<u64>, NodeEvent)>>,
     clients: Vec<Client>,
+    reader: Option<Reader>,
+    /// The newest seq of each conversation on any node.
+    heads: BTreeMap<ConversationId, Seq>,
     client_connections: BTreeMap<SessionId, ClientConnection>,
     /// The number of side groups whose creation was requested.
     side_groups: u64,
@@ -157,6 +161,8 @@ impl World {
             again_us: 0,
             held: BTreeMap::new(),
             deferred: BTreeMap::new(),
+            reader: plan.faults.has(Fault::Browsing).then(|| Reader::new(plan.clients)),
+            heads: BTreeMap::new(),
             clients,
             client_connections: BTreeMap::new(),
             side_groups: 0,
@@ -181,14 +187,14 @@ impl World {
         for record in world.first_records() {
             world.record(record);
         }
-        for at in 0..world.clients.len() {
+        for at in 0..world.devices().count() {
             world.queue.after(world.rng.below(100_000), WorldEvent::ClientWake(at));
         }
         for id in FOUNDERS {
             world.queue.after(world.rng.below(FIRST_START_US), WorldEvent::Restart(id));
         }
         world.queue.after(0, WorldEvent::Links);
-        if world.plan.faults.has(Fault::SideGroups) {
+        if world.plan.faults.has(Fault::SideGroups) || world.reader.is_some() {
             world.queue.after(FIRST_START_US, WorldEvent::SideGroups);
         }
         // Some faults happen while the cluster is formed.
@@ -230,7 +236,7 @@ impl World {
             let cursors: Vec<Seq> = self.clients.iter().map(Client::cursor).collect();
             while self.queue.now_us() < begun_us + HEAL_WITHIN_US && !self.checker.has_failed() {
                 // A client may still wait for its group, or for its next attempt to connect.
-                let is_back = |(client, cursor): (&Client, &Seq)| client.cursor() > *cursor;
+                let is_back = |(client, cursor): (&Client, &Seq)| client.cursor() > *cursor || self.has_left(client);
                 if !self.gates.are_open() || !self.clients.iter().zip(&cursors).all(is_back) {
                     all_may_post_since = self.queue.now_us();
                 }
@@ -242,10 +248,10 @@ impl World {
                     break;
                 }
             }
-            self.read_everything();
             if is_settled {
                 self.record_lists();
             }
+            self.read_everything();
         }
         let end = self.describe();
         let report = Report {
@@ -269,6 +275,9 @@ impl World {
         record.hash(&mut self.trace);
         if matches!(record, Record::PostEnded { end: crate::history::PostEnd::Posted(_), .. }) {
             self.acknowledged += 1;
+        }
+        if matches!(&record, Record::CallEnded { end: CallEnd::Shown(shown), .. } if shown.is_fetched) {
+            self.fired.count(Fault::Browsing);
         }
         self.elections += u64::from(matches!(record, Record::Leads { .. }));
         self.checker.observe(at_us, &record);
@@ -313,7 +322,7 @@ impl World {
             }
             WorldEvent::SideGroups => self.change_side_groups(),
             WorldEvent::ClientWake(at) => {
-                self.with_client(at, Client::wake);
+                self.with_client(at, |user, context| user.wake(context));
                 let every = self.plan.post_every_us;
                 self.queue.after(every / 2 + self.rng.below(every + 1), WorldEvent::ClientWake(at));
             }
@@ -324,14 +333,14 @@ impl World {
                     .filter(|connection| connection.in_use)
                     .map(|connection| connection.client)
                 {
-                    self.with_client(at, |client, context| client.receive(session, message, context));
+                    self.with_client(at, |client, context| client.device().receive(session, message, context));
                 }
             }
             WorldEvent::ClientLost(session) => {
                 if let Some(connection) =
                     self.client_connections.remove(&session).filter(|connection| connection.in_use)
                 {
-                    self.with_client(connection.client, |client, context| client.lost(session, context));
+                    self.with_client(connection.client, |client, context| client.device().lost(session, context));
                 }
             }
             WorldEvent::NodeReceives(session, message) => self.deliver_to_node(session, message),
@@ -397,11 +406,9 @@ impl World {
             }
             Action::Forward(to, forward) => self.send_ordered(id, to, Item::Forward(forward)),
             Action::Ack(to, ack) => self.send_ordered(id, to, Item::Ack(ack)),
-            Action::Client(session, message) => {
-                if let Some(delay) = self.message_delay(session, 0) {
-                    self.queue.after(delay, WorldEvent::ClientReceives(session, message));
-                }
-            }
+            Action::Client(session, message) => self.send_to_client(session, message),
+            Action::Appended(conversation, seq, body) => self.appended(conversation, seq, body),
+            Action::Committed(..) => {}
             Action::After(delay, event) => self.queue.after(delay, WorldEvent::Node(id, Some(boot), event)),
             Action::Record(record) => {
                 let is_quarantined = matches!(record, Record::Quarantined { .. });

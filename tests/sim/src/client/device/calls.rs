@@ -5,6 +5,7 @@ use std::task::{Context, Poll, Waker};
 
 use rove_client_core::api::Api;
 use rove_client_core::error::Error;
+use rove_protocol::ids::ConversationId;
 
 use super::Device;
 use crate::client::ClientContext;
@@ -18,14 +19,19 @@ pub(super) struct Call {
 }
 
 impl Device {
-    /// Starts a call, and returns its name.
-    pub(in crate::client) fn begin<F>(&mut self, call: impl FnOnce(App) -> F, context: &mut ClientContext<'_>) -> u64
+    /// Starts a call in a conversation, and returns its name.
+    pub(in crate::client) fn begin_in<F>(
+        &mut self,
+        id: ConversationId,
+        call: impl FnOnce(App) -> F,
+        context: &mut ClientContext<'_>,
+    ) -> u64
     where
         F: Future<Output = Result<CallEnd, Error>> + 'static,
     {
         let name = context.name();
         context.record(Record::CallBegun { client: self.id, call: name });
-        let app = App { api: Api(self.process.clone()), id: self.conversation };
+        let app = App { api: Api(self.process.clone()), id };
         self.calls.push(Call { name, future: Box::pin(call(app)) });
         self.advance(None, context);
         name
@@ -35,13 +41,14 @@ impl Device {
         self.calls.iter().any(|call| call.name == name)
     }
 
-    pub(in crate::client) fn has_calls(&self) -> bool {
-        !self.calls.is_empty()
+    /// Returns the number of calls in progress.
+    pub(crate) fn calls(&self) -> usize {
+        self.calls.len()
     }
 
     /// Drops the future of a random call, as an app does that leaves a screen.
     pub(in crate::client) fn drop_call(&mut self, context: &mut ClientContext<'_>) {
-        if self.has_calls() {
+        if !self.calls.is_empty() {
             let at = usize::try_from(context.rng.below(self.calls.len() as u64)).unwrap_or(0);
             let call = self.calls.remove(at).name;
             context.record(Record::CallEnded { client: self.id, call, end: CallEnd::Dropped });
@@ -58,7 +65,11 @@ impl Device {
     /// Lets each call continue until it waits.
     pub(super) fn poll_calls(&mut self, context: &mut ClientContext<'_>) {
         for mut call in std::mem::take(&mut self.calls) {
-            let Poll::Ready(end) = call.future.as_mut().poll(&mut Context::from_waker(Waker::noop())) else {
+            let polled = call.future.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+            for changes in self.process.take_feed_changes() {
+                context.log.note(context.now_us, self.id.0, format_args!("Feed {changes:?}"));
+            }
+            let Poll::Ready(end) = polled else {
                 self.calls.push(call);
                 continue;
             };

@@ -1,276 +1,266 @@
-//! The streams of a simulated device: decodes the frames of the client core for the nodes, and
-//! encodes the messages of the nodes.
-
-use std::collections::VecDeque;
+//! The frames between a simulated device and its nodes. Records those of the device's group.
 
 use bytes::Bytes;
-use rove_client_core::client::{ConnectionId, Event, StreamId};
-use rove_protocol::frame::{datagram_frames, put_frame};
-use rove_protocol::ids::{NodeId, Seq, WriterId};
+use rove_client_core::client::{Event, StreamId};
+use rove_protocol::error::DecodeError;
+use rove_protocol::frame::{RawFrame, datagram_frames, put_frame};
+use rove_protocol::ids::{ConversationId, NodeId, Seq, WriterId};
 use rove_protocol::message::{
-    Alternative, Body, Closed, Confirmed, ControlUp, ConversationUp, DatagramUp, Event as LogEvent, Fence, GoAway,
-    HeartbeatAck, InboxUp, Limits, Message as _, Opened, Post, Receipt, Unavailable, Welcome,
+    Closed, ConversationDown, ConversationUp, Event as LogEvent, FetchDown, GoAway, InboxDown, Mark, Message as _, Post,
 };
-use rove_protocol::registry::{ErrorCode, FrameType, MINOR, StreamMode, StreamType, UnavailableReason};
+use rove_protocol::registry::{ErrorCode, EventKind, StreamType};
 
-use super::{Device, Stream, place};
+use super::Device;
+use crate::bugs::Bug;
 use crate::client::{ClientAction, ClientContext, digest, message_of};
-use crate::history::Record;
-use crate::wire::{SessionId, ToClient, ToNode};
+use crate::history::{self, Record};
+use crate::wire::{Frames, SessionId, ToClient, ToNode, alternatives};
+
+pub(super) struct Session {
+    pub(super) node: NodeId,
+    /// The control stream, once `Welcome` has arrived.
+    pub(super) control: Option<StreamId>,
+    /// Frames that have overtaken `Welcome`. The client would not read them yet, so they wait here
+    /// for their records.
+    pub(super) early: Vec<ToClient>,
+}
+
+/// The stream of the device's group.
+#[derive(Clone, Copy)]
+pub(super) struct GroupStream {
+    session: SessionId,
+    stream: StreamId,
+    conversation: ConversationId,
+    writer: WriterId,
+    /// The linearizable read of an unanswered `Confirm`.
+    confirming: Option<u64>,
+}
 
 impl Device {
-    /// Handles bytes that the client sends on a stream.
-    pub(super) fn send(
+    fn open_stream(&self) -> Option<GroupStream> {
+        self.stream.filter(|open| self.links.kind(open.stream).is_some())
+    }
+
+    /// Returns the session that has a stream of the device's group.
+    pub(in crate::client) fn session(&self) -> Option<SessionId> {
+        self.open_stream().map(|open| open.session)
+    }
+
+    /// Sends a `Mark` that the client core has not made.
+    pub(in crate::client) fn forge_mark(&self, read: Seq, context: &mut ClientContext<'_>) {
+        let Some(GroupStream { session, stream, .. }) = self.open_stream() else { return };
+        let frames = datagram_frames(Mark { delivered: read, read }.to_frame().into()).unwrap_or_default();
+        let sent = Frames { actor: self.actor, stream, kind: StreamType::Conversation, frames, adds_strangers: false };
+        context.actions.push(ClientAction::Send(session, ToNode::Frames(sent)));
+    }
+
+    pub(super) fn send(&mut self, session: SessionId, message: ToNode, context: &mut ClientContext<'_>) {
+        match &message {
+            ToNode::Frames(sent) if sent.kind == StreamType::Conversation => {
+                // The node reports an invalid frame.
+                for frame in sent.frames.iter().filter_map(|frame| ConversationUp::decode(frame.clone()).ok()?) {
+                    self.record_sent((session, sent.stream), frame, context);
+                }
+            }
+            ToNode::Frames(sent) if sent.kind == StreamType::Inbox => self.listing.begin(),
+            ToNode::Frames(sent) if sent.kind == StreamType::Fetch => self.page.clear(),
+            // One datagram in ten is lost.
+            ToNode::Datagram(_) if context.rng.chance(100) => return,
+            _ => {}
+        }
+        context.actions.push(ClientAction::Send(session, message));
+    }
+
+    fn record_sent(
         &mut self,
-        id: StreamId,
-        bytes: &Bytes,
-        events: &mut VecDeque<Event>,
+        (session, stream): (SessionId, StreamId),
+        frame: ConversationUp,
         context: &mut ClientContext<'_>,
     ) {
-        let Some(stream) = self.streams.get_mut(&id) else { return };
-        stream.decoder.feed(bytes);
-        if stream.kind.is_none() {
-            let kind = stream.decoder.next_varint().ok().flatten().and_then(|kind| u32::try_from(kind).ok());
-            stream.kind = kind.map(StreamType);
-        }
-        let (connection, kind) = (stream.connection, stream.kind);
-        while let Some(frame) = self.streams.get_mut(&id).and_then(|stream| stream.decoder.next_frame().ok().flatten())
-        {
-            let mut answer = Vec::new();
-            match kind {
-                Some(StreamType::Control) => match ControlUp::decode(frame) {
-                    Ok(Some(ControlUp::Hello(_))) => self.welcome(connection, context).put_frame(&mut answer),
-                    Ok(Some(ControlUp::Request(request))) => self.request((connection, id), request, context),
-                    Ok(_) => {}
-                    Err(error) => self.wrong(&format!("sent an invalid frame: {error}"), context),
-                },
-                Some(StreamType::Inbox) => {
-                    if let (Ok(Some(InboxUp::InboxOpen(open))), Some((_, session))) =
-                        (InboxUp::decode(frame), self.connections.get(&connection))
-                    {
-                        context.actions.push(ClientAction::Send(*session, ToNode::Inbox(self.actor, open)));
-                    }
-                }
-                // A restored client counts its unread messages with pages of history. It must also
-                // work without them.
-                Some(StreamType::Fetch) => {
-                    Closed { code: ErrorCode::Busy, last_seq: Seq(0) }.put_frame(&mut answer);
-                }
-                Some(StreamType::Conversation) => {
-                    if let Ok(Some(frame)) = ConversationUp::decode(frame) {
-                        self.say(id, frame, context);
-                    }
-                }
-                _ => self.wrong(&format!("opened a stream of type {kind:?}"), context),
-            }
-            if !answer.is_empty() {
-                events.push_back(Event::Received { stream: id, bytes: answer.into() });
-            }
-        }
-    }
-
-    fn welcome(&self, connection: ConnectionId, context: &mut ClientContext<'_>) -> Welcome {
-        let node = self.connections.get(&connection).map_or(NodeId(0), |(node, _)| *node);
-        Welcome {
-            session: rove_protocol::ids::SessionId(1),
-            account: self.actor.account,
-            node,
-            minor: MINOR,
-            server_time_ms: 0,
-            heartbeat_ms: 20_000,
-            limits: Limits::default(),
-            alternatives: alternatives(node, context),
-        }
-    }
-
-    /// Handles a frame that the client sends on the conversation stream.
-    fn say(&mut self, id: StreamId, frame: ConversationUp, context: &mut ClientContext<'_>) {
-        let Some(stream) = self.streams.get_mut(&id) else { return };
-        match frame {
-            // A side group gets no answer, so that the device has to rely on its inbox.
-            ConversationUp::Open(open) if open.conversation != self.conversation => {}
-            ConversationUp::Open(open) => {
-                let Some((node, _)) = self.connections.get(&stream.connection).copied() else { return };
-                let session = context.name();
-                (stream.session, stream.writer) = (Some(session), open.writer);
-                context.actions.push(ClientAction::Connect(session, node));
+        match (frame, self.stream.filter(|open| open.stream == stream)) {
+            (ConversationUp::Open(open), _) if Some(open.conversation) == self.group => {
+                let (conversation, writer) = (open.conversation, open.writer);
+                self.stream = Some(GroupStream { session, stream, conversation, writer, confirming: None });
                 context.record(Record::Opened { client: self.id, after: open.after });
-                let (actor, conversation) = (self.actor, open.conversation);
-                let (writer, after, seen) = (open.writer, open.after, open.seen);
-                let fence = open.fence().unwrap_or(u64::MAX);
-                let open = ToNode::Open { actor, conversation, writer, after, seen, fence };
-                context.actions.push(ClientAction::Send(session, open));
             }
-            _ if stream.session.is_none() => {}
-            ConversationUp::Confirm(_) => {
+            (ConversationUp::Confirm(_), Some(open)) => {
                 let call = context.name();
-                stream.confirming = Some(call);
-                context.record(Record::ReadSent { call, conversation: self.conversation });
-                self.send_when_open(id, ToNode::Confirm, context);
+                self.stream = Some(GroupStream { confirming: Some(call), ..open });
+                context.record(Record::ReadSent { call, conversation: open.conversation });
             }
-            ConversationUp::Fence(fence) => self.send_when_open(id, ToNode::Fence(fence), context),
-            ConversationUp::Post(post) => {
-                let writer = stream.writer;
-                self.record_post(writer, &post, context);
-                let message = ToNode::Post(post.post_no, Bytes::from(post.encode_body()));
-                self.send_when_open(id, message, context);
+            (ConversationUp::Post(post), Some(open)) => self.record_post(open, &post, context),
+            (ConversationUp::Mark(mark), Some(open))
+                if mark.delivered > self.disk.written.cursor(open.conversation) =>
+            {
+                let seq = mark.delivered;
+                self.wrong(&format!("reported seq {seq} as delivered, but does not have it on its disk"), context);
             }
-            ConversationUp::Mark(mark) => {
-                let Some(session) = stream.session else { return };
-                if mark.delivered > self.disk.cursor() {
-                    let seq = mark.delivered;
-                    self.wrong(&format!("reported seq {seq} as delivered, but does not have it on its disk"), context);
+            _ => {}
+        }
+    }
+
+    fn record_post(&mut self, open: GroupStream, post: &Post, context: &mut ClientContext<'_>) {
+        let (GroupStream { conversation, writer, .. }, post_no, digest) = (open, post.post_no, digest(&post.body));
+        if !self.disk.has_synced(conversation, writer, post_no) {
+            self.wrong(&format!("sent post {post_no} before its number was synced"), context);
+        }
+        if self.sent.insert((writer, post_no)) {
+            context.record(Record::PostSent { client: self.id, conversation, writer, post_no, digest });
+        }
+        self.numbers.insert(digest, (writer, post_no));
+    }
+
+    pub(crate) fn receive(&mut self, id: SessionId, message: ToClient, context: &mut ClientContext<'_>) {
+        let (Some(session), Some(connection)) = (self.sessions.get_mut(&id), self.links.connection_of(id)) else {
+            return;
+        };
+        match message {
+            ToClient::Head(call, head) => {
+                self.heard_us = context.now_us;
+                context.record(Record::ReadEnded { call, head });
+            }
+            ToClient::Datagram(bytes) => self.notify_core(Event::Datagram { connection, bytes }, context),
+            ToClient::Frames(stream, bytes) if self.links.kind(stream) == Some(StreamType::Control) => {
+                session.control = Some(stream);
+                let early = std::mem::take(&mut session.early);
+                self.notify_core(Event::Received { stream, bytes }, context);
+                for message in early {
+                    self.receive(id, message, context);
                 }
-                context.actions.push(ClientAction::Send(session, ToNode::Mark(mark.read)));
+            }
+            ToClient::Frames(..) if session.control.is_none() => session.early.push(message),
+            ToClient::Frames(stream, bytes) => {
+                let each = |frame| self.receive_frame((id, stream), frame, context);
+                if let Err(error) = datagram_frames(bytes).and_then(|frames| frames.into_iter().try_for_each(each)) {
+                    self.wrong(&format!("received an invalid frame: {error}"), context);
+                }
             }
         }
     }
 
-    fn send_when_open(&mut self, id: StreamId, message: ToNode, context: &mut ClientContext<'_>) {
-        let Some(stream) = self.streams.get_mut(&id) else { return };
-        match (&mut stream.waiting, stream.session) {
-            (_, None) => {}
-            (Some(waiting), _) => waiting.push(message),
-            (None, Some(session)) => context.actions.push(ClientAction::Send(session, message)),
-        }
-    }
-
-    fn record_post(&mut self, writer: WriterId, post: &Post, context: &mut ClientContext<'_>) {
-        if !self.disk.has_synced(writer, post.post_no) {
-            self.wrong(&format!("sent post {} before its number was synced", post.post_no), context);
-        }
-        if self.sent.insert((writer, post.post_no)) {
-            let (client, conversation, digest) = (self.id, self.conversation, digest(&post.body));
-            context.record(Record::PostSent { client, conversation, writer, post_no: post.post_no, digest });
-        }
-        self.numbers.insert(digest(&post.body), (writer, post.post_no));
-    }
-
-    /// Handles a message of a node on the session of a stream.
-    pub(in crate::client) fn receive(
+    /// Passes on one frame at a time, because each may make the client end its stream.
+    fn receive_frame(
         &mut self,
-        session: SessionId,
-        message: ToClient,
+        (session, stream): (SessionId, StreamId),
+        frame: RawFrame,
+        context: &mut ClientContext<'_>,
+    ) -> Result<(), DecodeError> {
+        let mut bytes = Vec::with_capacity(frame.body.len() + 8);
+        put_frame(frame.frame_type, &frame.body, &mut bytes);
+        let bytes = Bytes::from(bytes);
+        match (self.links.kind(stream), self.stream.filter(|open| open.stream == stream)) {
+            (None, _) => {}
+            (Some(StreamType::Inbox), _) => {
+                self.receive_inbox((session, stream), InboxDown::decode(frame)?, bytes, context);
+            }
+            (Some(StreamType::Fetch), _) => self.receive_fetched(stream, FetchDown::decode(frame)?, bytes, context),
+            (_, Some(open)) => self.receive_of_group(open, ConversationDown::decode(frame)?, bytes, context),
+            (_, None) => self.notify_core(Event::Received { stream, bytes }, context),
+        }
+        Ok(())
+    }
+
+    fn receive_of_group(
+        &mut self,
+        open: GroupStream,
+        frame: Option<ConversationDown>,
+        mut bytes: Bytes,
         context: &mut ClientContext<'_>,
     ) {
-        let message = match message {
-            ToClient::Response(id, code) => return self.respond(session, id, code, context),
-            ToClient::Inbox(frames) => return self.receive_inbox(session, frames, context),
-            // The first entry has overtaken this answer. The client would compare the logs, for
-            // which the simulated nodes serve no pages.
-            ToClient::Closed(ErrorCode::NotFound) if self.look(|conv| conv.row.held.head) > Some(Seq(0)) => {
-                ToClient::Closed(ErrorCode::Unavailable)
+        let (client, conversation) = (self.id, open.conversation);
+        self.heard_us = context.now_us;
+        match frame {
+            Some(ConversationDown::Event(event)) => {
+                let message = Some(self.note_arrival(&event, context));
+                context.record(Record::Arrived { client, from: event.seq, to: event.seq, message });
             }
-            message => message,
-        };
-        let found = self.streams.iter().find(|(_, stream)| stream.session == Some(session));
-        let found = found.map(|(id, stream)| (*id, stream.connection, stream.writer));
-        let Some((stream, connection, writer)) = found else { return };
-        if let ToClient::Closed(ErrorCode::Unavailable | ErrorCode::Behind) = message
-            && context.rng.chance(500)
-        {
-            self.go_away(connection, context);
+            Some(ConversationDown::Unavailable(range)) => {
+                context.record(Record::Arrived { client, from: range.from, to: range.to, message: None });
+            }
+            Some(ConversationDown::Confirmed(confirmed)) => {
+                let call = open.confirming.unwrap_or_default();
+                context.record(Record::Confirmed { call, account: self.actor.account, head: confirmed.head });
+            }
+            Some(ConversationDown::Posted(posted)) => _ = self.acknowledged.insert((open.writer, posted.post_no)),
+            Some(ConversationDown::Receipt(receipt)) => {
+                let (account, read) = (receipt.account, receipt.read);
+                let head = context.heads.get(&conversation).copied().unwrap_or_default();
+                context.record(Record::Receipt { client: Some(client), node: None, conversation, account, read, head });
+            }
+            Some(ConversationDown::Closed(closed)) => match closed.code {
+                // The first entry has overtaken this answer. The client would hold back entries
+                // while it compares the logs, and the records of entries cannot tell that.
+                ErrorCode::NotFound if self.look(|conv| conv.row.held.head) > Some(Seq(0)) => {
+                    bytes = Closed { code: ErrorCode::Unavailable, ..closed }.to_frame().into();
+                }
+                ErrorCode::NotFound => self.lacks_group = true,
+                ErrorCode::Forbidden => self.is_shut_out = true,
+                ErrorCode::Unavailable | ErrorCode::Behind if context.rng.chance(500) => {
+                    self.go_away(open.session, context);
+                }
+                _ => {}
+            },
+            _ => {}
         }
-        if let ToClient::Opened { .. } = message {
-            // The simulated edge may open the same conversation twice.
-            let waiting = self.streams.get_mut(&stream).and_then(|stream| stream.waiting.take());
-            let Some(waiting) = waiting else { return };
-            let sent = waiting.into_iter().map(|message| ClientAction::Send(session, message));
-            context.actions.extend(sent);
-        }
-        if let ToClient::Confirmed { head, .. } = message
-            && let Some(call) = self.streams.get_mut(&stream).and_then(|stream| stream.confirming.take())
-        {
-            context.record(Record::ReadEnded { call, head: Some(head) });
-        }
-        if let Some(bytes) = self.frame(writer, message, context) {
-            self.notify_core(Event::Received { stream, bytes: bytes.into() }, context);
-        }
+        self.notify_core(Event::Received { stream: open.stream, bytes }, context);
+        self.is_shut_out = false;
     }
 
-    /// Encodes a message of a node as a frame, and records what arrives.
-    fn frame(&mut self, writer: WriterId, message: ToClient, context: &mut ClientContext<'_>) -> Option<Vec<u8>> {
-        let client = self.id;
-        Some(match message {
-            ToClient::Opened { last, head, role, read } => {
-                Opened { head, last_post_no: last, mode: StreamMode::Live, epoch: 1, role, read, member_count: 2 }
-                    .to_frame()
+    pub(super) fn note_arrival(&mut self, event: &LogEvent, context: &mut ClientContext<'_>) -> history::Message {
+        let message = message_of(event);
+        if self.cancelled_posts.contains(&message.digest) {
+            self.wrong(&format!("cancelled a post, but it is seq {}", event.seq), context);
+        }
+        self.arrived.insert(message.digest);
+        message
+    }
+
+    /// Passes on a frame of a page. Records the part of the page that the client appends to its
+    /// group, which it does while the group has no stream.
+    fn receive_fetched(
+        &mut self,
+        stream: StreamId,
+        frame: Option<FetchDown>,
+        mut bytes: Bytes,
+        context: &mut ClientContext<'_>,
+    ) {
+        match frame {
+            Some(FetchDown::Event(event))
+                if event.kind == EventKind::Edit && context.bug == Some(Bug::FetchedEditsLost) =>
+            {
+                bytes = LogEvent { kind: EventKind::Void, ..event }.to_frame().into();
             }
-            ToClient::Confirmed { last, head } => Confirmed { head, last_post_no: last }.to_frame(),
-            ToClient::Fence(number) => Fence { number, raise: false }.to_frame(),
-            ToClient::Event(seq, body) => {
-                let event = LogEvent::decode_body(body.clone()).ok().filter(|event| event.seq == seq);
-                let Some(event) = event else {
-                    self.wrong(&format!("received an invalid event as seq {seq}: {body:?}"), context);
-                    return None;
-                };
-                if self.cancelled_posts.contains(&digest(&event.body)) {
-                    self.wrong(&format!("cancelled a post, but it is seq {seq}"), context);
-                }
-                context.record(Record::Arrived { client, from: seq, to: seq, message: Some(message_of(&event)) });
-                self.arrived.insert(digest(&event.body));
-                let mut frame = Vec::new();
-                put_frame(FrameType::Event, &body, &mut frame);
-                frame
+            Some(FetchDown::Event(event)) => {
+                let message = Some(self.note_arrival(&event, context));
+                self.page.push((event.seq, event.seq, message));
             }
-            ToClient::Unavailable(from, to) => {
-                context.record(Record::Arrived { client, from, to, message: None });
-                Unavailable { from, to, reason: UnavailableReason::NotMember }.to_frame()
+            Some(FetchDown::Unavailable(range)) => self.page.push((range.from, range.to, None)),
+            Some(FetchDown::Closed(_)) => self.listing.fetch_refused(),
+            Some(FetchDown::Page(_)) | None => {
+                let (page, before, at) = (std::mem::take(&mut self.page), self.cursor(), context.actions.len());
+                self.notify_core(Event::Received { stream, bytes }, context);
+                let (client, appended) = (self.id, before.next()..=self.cursor());
+                let records = page.into_iter().filter(|(_, to, _)| appended.contains(to)).map(|(from, to, message)| {
+                    let withheld = Record::Withheld { client, from: from.max(before.next()), to };
+                    ClientAction::Record(message.map_or(withheld, |message| Record::Inlined {
+                        client,
+                        seq: to,
+                        message,
+                    }))
+                });
+                // Before the records of what the client has done in answer.
+                context.actions.splice(at..at, records);
+                return;
             }
-            ToClient::Posted(posted) => {
-                self.acknowledged.insert((writer, posted.post_no));
-                posted.to_frame()
-            }
-            ToClient::Refused(refused) => refused.to_frame(),
-            ToClient::Head(call, head) => {
-                context.record(Record::ReadEnded { call, head });
-                return None;
-            }
-            ToClient::Receipt(account, read, head) => {
-                let conversation = self.conversation;
-                context.record(Record::Receipt { client: Some(client), node: None, conversation, account, read, head });
-                Receipt { account, delivered: read, read }.to_frame()
-            }
-            ToClient::Response(..) | ToClient::Inbox(_) => return None,
-            ToClient::Closed(code) => Closed { code, last_seq: Seq(0) }.to_frame(),
-        })
+        }
+        self.notify_core(Event::Received { stream, bytes }, context);
     }
 
     /// Sends `GoAway` to the client, as a node without a majority does.
-    fn go_away(&mut self, connection: ConnectionId, context: &mut ClientContext<'_>) {
-        let node = self.connections.get(&connection).map_or(NodeId(0), |(node, _)| *node);
-        let alternatives = alternatives(node, context);
+    fn go_away(&mut self, session: SessionId, context: &mut ClientContext<'_>) {
+        let Some(&Session { node, control: Some(stream), .. }) = self.sessions.get(&session) else { return };
+        let alternatives = alternatives(node, context.nodes.iter().copied(), context.rng);
         let going = GoAway { code: ErrorCode::GoingAway, deadline_ms: 10_000, alternatives };
-        self.on_stream(connection, StreamType::Control, going.to_frame(), context);
-    }
-
-    pub(super) fn on_stream(
-        &mut self,
-        connection: ConnectionId,
-        kind: StreamType,
-        frame: Vec<u8>,
-        context: &mut ClientContext<'_>,
-    ) {
-        let is_it = |stream: &Stream| stream.connection == connection && stream.kind == Some(kind);
-        if let Some(stream) = self.streams.iter().find(|(_, stream)| is_it(stream)).map(|(id, _)| *id) {
-            self.notify_core(Event::Received { stream, bytes: frame.into() }, context);
-        }
-    }
-}
-
-/// Returns the other nodes, starting with a random one.
-fn alternatives(node: NodeId, context: &mut ClientContext<'_>) -> rove_protocol::wire::List<Alternative> {
-    let mut others: Vec<NodeId> = context.nodes.iter().copied().filter(|other| *other != node).collect();
-    let first = context.rng.below(others.len() as u64);
-    others.rotate_left(usize::try_from(first).unwrap_or(0));
-    others.into_iter().map(|other| Alternative { address: place(other), region: String::new() }).collect()
-}
-
-pub(crate) fn answer_heartbeats(connection: ConnectionId, bytes: Bytes, events: &mut VecDeque<Event>) {
-    for frame in datagram_frames(bytes).unwrap_or_default() {
-        if let Ok(Some(DatagramUp::Heartbeat(beat))) = DatagramUp::decode(frame) {
-            let ack = HeartbeatAck { number: beat.number, inbox_version: 0, presence_version: 0 };
-            events.push_back(Event::Datagram { connection, bytes: ack.to_frame().into() });
-        }
+        self.notify_core(Event::Received { stream, bytes: going.to_frame().into() }, context);
     }
 }

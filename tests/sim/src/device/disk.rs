@@ -8,32 +8,32 @@ use rove_client_core::outbox;
 use rove_client_core::store::{AccountRow, Change, ConversationRow, Expiring, Loaded, OutboxRow};
 use rove_client_core::timeline::{LocalId, UnavailableRange};
 use rove_client_core::unread::Unread;
+use rove_core::command::Actor;
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, PostNo, Seq, WriterId};
+use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event};
-
-use super::Bug;
 
 const END: Seq = Seq(u64::MAX);
 
 /// The content of a store.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Rows {
-    pub(super) account: AccountRow,
-    pub(super) writer: WriterId,
+pub(crate) struct Rows {
+    pub(crate) account: AccountRow,
+    pub(crate) writer: WriterId,
     last_local: u64,
-    pub(super) conversations: BTreeMap<ConversationId, ConversationRow>,
+    pub(crate) conversations: BTreeMap<ConversationId, ConversationRow>,
     /// Each event with the seq that it refers to.
-    events: BTreeMap<(ConversationId, Seq), (Seq, Bytes)>,
+    pub(crate) events: BTreeMap<(ConversationId, Seq), (Seq, Bytes)>,
     unavailable: BTreeMap<(ConversationId, Seq), UnavailableRange>,
     expiring: Expiring,
-    pub(super) outbox: BTreeMap<LocalId, OutboxRow>,
+    pub(crate) outbox: BTreeMap<LocalId, OutboxRow>,
     numbers: BTreeMap<(ConversationId, WriterId), PostNo>,
-    pub(super) inbox: BTreeMap<PartitionId, MessageId>,
-    pub(super) keys: BTreeMap<Bytes, Bytes>,
+    pub(crate) inbox: BTreeMap<PartitionId, MessageId>,
+    pub(crate) keys: BTreeMap<Bytes, Bytes>,
 }
 
 impl Rows {
-    fn apply(&mut self, change: &Change, bug: Option<Bug>) {
+    fn apply(&mut self, change: &Change) {
         match *change {
             Change::Account(ref row) => self.account = (**row).clone(),
             Change::Writer(writer) => self.writer = writer,
@@ -56,15 +56,11 @@ impl Rows {
                 self.expiring.retain(|(_, of, at)| (*of, *at) != (conversation, seq));
             }
             Change::Forget(id) => self.remove(id, Seq(0), END),
-            Change::Remove { conversation, .. } if bug == Some(Bug::TextsForgotten) => {
-                self.remove(conversation, Seq(0), END);
-            }
             Change::Remove { conversation, from, to } => self.remove(conversation, from, to),
             Change::Keys { ref rows, .. } => {
                 for (key, value) in rows {
                     match value {
                         Some(value) => _ = self.keys.insert(key.clone(), value.clone()),
-                        None if bug == Some(Bug::KeysKept) => {}
                         None => _ = self.keys.remove(key),
                     }
                 }
@@ -101,26 +97,27 @@ impl Rows {
         }
     }
 
-    pub(super) fn event(&self, id: ConversationId, seq: Seq) -> Option<Event> {
+    pub(crate) fn event(&self, id: ConversationId, seq: Seq) -> Option<Event> {
         Event::decode_body(self.events.get(&(id, seq))?.1.clone()).ok()
     }
 
-    pub(super) fn cursor(&self, id: ConversationId) -> Seq {
+    pub(crate) fn cursor(&self, id: ConversationId) -> Seq {
         self.conversations.get(&id).map_or(Seq(0), |row| row.held.cursor)
     }
 
-    pub(super) fn read(&self, id: ConversationId, query: Query) -> Read {
-        let all = self.events.range((id, Seq(0))..=(id, END)).map(|((_, seq), (to, event))| (*seq, *to, event));
+    pub(crate) fn read(&self, id: ConversationId, query: Query) -> Read {
+        let from = |first| self.events.range((id, first)..=(id, END)).map(|((_, seq), (to, event))| (*seq, *to, event));
         let row = |(seq, _, event): (Seq, Seq, &Bytes)| (seq, event.clone());
         Read::Events(match query {
-            Query::After(after, limit) => all.filter(|(seq, ..)| *seq > after).take(limit).map(row).collect(),
+            Query::After(after, limit) => from(after.next()).take(limit).map(row).collect(),
             Query::Before(before, limit) => {
-                let mut rows: Vec<_> = all.rev().filter(|(seq, ..)| *seq < before).take(limit).map(row).collect();
+                let mut rows: Vec<_> =
+                    from(Seq(0)).rev().filter(|(seq, ..)| *seq < before).take(limit).map(row).collect();
                 rows.reverse();
                 rows
             }
             Query::Referring(first, last) => {
-                all.filter(|(_, to, _)| *to > Seq(0) && (first..=last).contains(to)).map(row).collect()
+                from(first).filter(|(_, to, _)| *to > Seq(0) && (first..=last).contains(to)).map(row).collect()
             }
             Query::Unavailable(first, last) => {
                 let ranges = self.unavailable.range((id, first)..=(id, END)).map(|(_, range)| *range);
@@ -129,11 +126,11 @@ impl Rows {
         })
     }
 
-    pub(super) fn key_rows(&self) -> Vec<(Bytes, Bytes)> {
+    pub(crate) fn key_rows(&self) -> Vec<(Bytes, Bytes)> {
         self.keys.iter().map(|(key, value)| (key.clone(), value.clone())).collect()
     }
 
-    pub(super) fn load(&self) -> Loaded {
+    pub(crate) fn load(&self) -> Loaded {
         let unread = |row: &ConversationRow| {
             let mut unread = Unread::default();
             for event in (row.read.0 + 1..=row.held.cursor.0).filter_map(|seq| self.event(row.id, Seq(seq))) {
@@ -158,46 +155,62 @@ impl Rows {
 }
 
 #[derive(Debug)]
-pub(super) struct Disk {
-    pub(super) written: Rows,
+pub(crate) struct Disk {
+    pub(crate) written: Rows,
     /// The content that remains after a power failure.
     synced: Rows,
     /// The changes that `synced` lacks.
     unsynced: Vec<Change>,
-    bug: Option<Bug>,
 }
 
 impl Disk {
-    pub(super) fn new(account: AccountRow, writer: WriterId, bug: Option<Bug>) -> Self {
+    pub(crate) fn new(actor: Actor, writer: WriterId) -> Self {
+        let account = AccountRow {
+            account: actor.account,
+            device: actor.device,
+            secret: vec![0; limits::SECRET].into(),
+            refresh_token: "refresh".to_owned(),
+            ..AccountRow::default()
+        };
         let rows = Rows { account, writer, ..Rows::default() };
-        Self { written: rows.clone(), synced: rows, unsynced: Vec::new(), bug }
+        Self { written: rows.clone(), synced: rows, unsynced: Vec::new() }
     }
 
     /// Writes a transaction, and syncs if one of its changes must be durable.
-    pub(super) fn write(&mut self, changes: &[Change]) {
+    pub(crate) fn write(&mut self, changes: &[Change]) {
         for change in changes {
-            self.written.apply(change, self.bug);
+            self.apply(change);
         }
-        self.unsynced.extend_from_slice(changes);
         if changes.iter().any(Change::is_durable) {
             self.sync();
         }
     }
 
+    /// Writes one change of a transaction.
+    pub(crate) fn apply(&mut self, change: &Change) {
+        self.written.apply(change);
+        self.unsynced.push(change.clone());
+    }
+
     /// Makes all writes durable, as the operating system does after some seconds.
-    pub(super) fn sync(&mut self) {
+    pub(crate) fn sync(&mut self) {
         for change in self.unsynced.drain(..) {
-            self.synced.apply(&change, self.bug);
+            self.synced.apply(&change);
         }
     }
 
+    /// Returns whether the number of a post survives a power failure.
+    pub(crate) fn has_synced(&self, id: ConversationId, writer: WriterId, number: PostNo) -> bool {
+        self.synced.numbers.get(&(id, writer)).is_some_and(|last| number <= *last)
+    }
+
     /// Loses the writes that are not durable.
-    pub(super) fn power_failure(&mut self) {
+    pub(crate) fn power_failure(&mut self) {
         self.written = self.synced.clone();
         self.unsynced.clear();
     }
 
-    pub(super) fn replace(&mut self, rows: Rows) {
+    pub(crate) fn replace(&mut self, rows: Rows) {
         (self.written, self.synced, self.unsynced) = (rows.clone(), rows, Vec::new());
     }
 }

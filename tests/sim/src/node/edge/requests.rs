@@ -1,0 +1,251 @@
+//! A model of the control stream. It uses the server's commands and reads, without its checks of
+//! limits, accounts and apply versions.
+
+use bytes::Bytes;
+use rove_core::cluster::placement::DIRECTORY;
+use rove_core::command::{Actor, ConversationCommand as Command, ConversationOutcome};
+use rove_core::conversation::read;
+use rove_core::directory::{
+    DirectoryCommand, DirectoryOutcome, DirectoryRead as _, account_keys, claimed_keys, roster_page,
+};
+use rove_core::streams::{Lookup, Refusal};
+use rove_core::versioned::RowField;
+use rove_protocol::ids::{AccountId, ConversationId, PartitionId, RequestId, Seq, SessionId};
+use rove_protocol::message::{self as wire, Body, ControlUp, MemberChange, Message as _};
+use rove_protocol::registry::{ErrorCode, MINOR, Method, RequestAnswer, Role};
+use rove_protocol::wire::List;
+
+use super::{Context, Key, Running, Served, Then, send};
+use crate::bugs::Bug;
+use crate::node::engine::Outcome;
+use crate::wire::{Frames, account_of, alternatives};
+
+/// A request that waits for its response.
+#[derive(Clone, Copy)]
+struct Call {
+    key: Key,
+    id: RequestId,
+    actor: Actor,
+    method: Method,
+}
+
+impl Call {
+    #[allow(clippy::unnecessary_wraps, reason = "it ends continuations")]
+    fn respond(self, reply: Result<Vec<u8>, ErrorCode>, context: &mut Context<'_>) -> Served {
+        let Refusal { code, retry_after_ms } = reply.as_ref().err().copied().unwrap_or(ErrorCode::None).into();
+        let response = wire::Response { id: self.id, code, retry_after_ms, body: reply.unwrap_or_default().into() };
+        send(self.key, response.to_frame(), context);
+        Ok(())
+    }
+
+    fn answer(self, reply: Result<impl Body, ErrorCode>, context: &mut Context<'_>) -> Served {
+        self.respond(reply.map(|body| body.encode_body()), context)
+    }
+}
+
+impl Running {
+    pub(super) fn control(&mut self, key: Key, sent: Frames, context: &mut Context<'_>) -> Served {
+        for frame in sent.frames {
+            match ControlUp::decode(frame)? {
+                Some(ControlUp::Hello(_)) => send(key, self.welcome(key, sent.actor, context)?, context),
+                Some(ControlUp::Request(wire::Request { id, method, body })) => {
+                    let call = Call { key, id, actor: sent.actor, method };
+                    match command_of(call, body.clone(), sent.adds_strangers)? {
+                        Some(command) => self.change(call, &command, context)?,
+                        None => self.request(call, body, context)?,
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn welcome(&self, key: Key, actor: Actor, context: &mut Context<'_>) -> Served<Vec<u8>> {
+        let welcome = wire::Welcome {
+            session: SessionId(key.0),
+            account: actor.account,
+            node: self.id,
+            minor: MINOR,
+            server_time_ms: self.steady.now_ms(self.now.clock),
+            heartbeat_ms: 20_000,
+            limits: wire::Limits::default(),
+            alternatives: alternatives(self.id, self.map.all_present().map(|(node, _)| node), context.rng),
+        };
+        let restore = self.directory.restore()?.map(|row| wire::Restore::new(row.restored_ms, row.backup_ms));
+        Ok(welcome.to_frame_with(restore))
+    }
+
+    fn request(&mut self, call: Call, body: Bytes, context: &mut Context<'_>) -> Served {
+        match call.method {
+            Method::GetConversation => {
+                self.describe(call, wire::GetConversation::decode_body(body)?.conversation, context);
+            }
+            Method::FindAccounts => {
+                let handles = wire::FindAccounts::decode_body(body)?.handles;
+                let found =
+                    wire::Accounts { accounts: handles.iter().filter_map(|one| account_of(&one.handle)).collect() };
+                // Half of the answers come after the client has stopped waiting for them.
+                self.later(context.rng.below(2_000_000), context, move |_, (), context| {
+                    call.answer(Ok(found), context)
+                });
+            }
+            Method::GetProfiles => call.answer(Ok(wire::Profiles { profiles: List::default() }), context)?,
+            Method::MarkDelivered | Method::Watch => call.respond(Ok(Vec::new()), context)?,
+            _ => self.request_about_keys(call, body, context)?,
+        }
+        Ok(())
+    }
+
+    fn request_about_keys(&mut self, call: Call, body: Bytes, context: &mut Context<'_>) -> Served {
+        let actor = call.actor;
+        match call.method {
+            Method::GetKeys => self.newest(call, DIRECTORY, move |node, _, context| {
+                call.answer(account_keys(&node.directory, actor, wire::GetKeys::decode_body(body)?.account)?, context)
+            }),
+            Method::PutKeys => {
+                let command = DirectoryCommand::put_keys(actor, &Body::decode_body(body)?);
+                self.decide(call, DIRECTORY, command.encode(), context)?;
+            }
+            Method::ClaimKeys => {
+                let claim = wire::ClaimKeys::decode_body(body)?;
+                self.roster(call, claim.conversation, move |node, (_, members), context| {
+                    node.decide(call, DIRECTORY, DirectoryCommand::claim_keys(actor, members, &claim).encode(), context)
+                });
+            }
+            Method::GetRoster => {
+                let get = wire::GetRoster::decode_body(body)?;
+                self.roster(call, get.conversation, move |node, (numbers, members), _| {
+                    node.newest(call, DIRECTORY, move |node, _, context| {
+                        call.answer(Ok(roster_page(&node.directory, numbers, &members, get.after)?), context)
+                    });
+                    Ok(())
+                });
+            }
+            Method::Commit => {
+                match self.edge.commits.entry(call.key.0).or_default().push(actor, &Body::decode_body(body)?) {
+                    Ok(Some(command)) => self.change(call, &command, context)?,
+                    other => call.respond(other.map(|_| Vec::new()), context)?,
+                }
+            }
+            Method::FetchCommit => {
+                let fetch = wire::FetchCommit::decode_body(body)?;
+                self.newest(call, self.shards.of_conversation(fetch.conversation), move |node, partition, context| {
+                    call.answer(read::fetch_commit(&node.store, partition, actor, &fetch)?, context)
+                });
+            }
+            Method::FindWelcome => {
+                let id = wire::FindWelcome::decode_body(body)?.conversation;
+                self.newest(call, self.shards.of_conversation(id), move |node, partition, context| {
+                    call.answer(read::find_welcome(&node.store, (partition, id), actor)?, context)
+                });
+            }
+            _ => call.respond(Err(ErrorCode::Unsupported), context)?,
+        }
+        Ok(())
+    }
+
+    /// Continues when a partition has everything that is acknowledged by now.
+    fn newest(&mut self, call: Call, partition: PartitionId, then: impl Then<PartitionId>) {
+        self.catch_up(partition, move |node, result, context| {
+            node.later(context.rng.below(15_000), context, move |node, (), context| match result {
+                Ok(()) => then(node, partition, context),
+                Err(code) => call.respond(Err(code), context),
+            });
+            Ok(())
+        });
+    }
+
+    fn roster(&mut self, call: Call, id: ConversationId, then: impl Then<(wire::Roster, Vec<AccountId>)>) {
+        self.newest(call, self.shards.of_conversation(id), move |node, partition, context| {
+            match read::roster(&node.store, (partition, id), call.actor.account)? {
+                Ok(found) => then(node, found, context),
+                Err(code) => call.respond(Err(code), context),
+            }
+        });
+    }
+
+    fn describe(&mut self, call: Call, id: ConversationId, context: &mut Context<'_>) {
+        let account = call.actor.account;
+        self.look_up(
+            (id, account, Lookup::new(Seq(0))),
+            move |store, partition, view| view.clone().describe(store, (partition, id), account, AccountId(0)),
+            context,
+            move |_, found, context| call.answer(found.map(|(_, info)| info), context),
+        );
+    }
+
+    fn change(&mut self, call: Call, command: &Command, context: &mut Context<'_>) -> Served {
+        let partition = self.shards.of_conversation(command.conversation().ok_or("a command without a conversation")?);
+        if context.bug == Some(Bug::ResponseWhenTaken) && call.method == Method::ChangeMembers {
+            let taken = self.propose(partition, command.encode(), context, |_, _, _| Ok(()));
+            return call.respond(taken.map(|()| Vec::new()), context);
+        }
+        self.decide(call, partition, command.encode(), context)
+    }
+
+    /// Proposes a command, and responds with its outcome.
+    fn decide(&mut self, call: Call, partition: PartitionId, command: Vec<u8>, context: &mut Context<'_>) -> Served {
+        let taken = self.propose(partition, command, context, move |node, outcome, context| match outcome {
+            Outcome::Conversation(ConversationOutcome::Conversation(id)) => {
+                node.describe(call, id, context);
+                Ok(())
+            }
+            Outcome::Directory(outcome) if call.method == Method::ClaimKeys => {
+                call.answer(claimed_keys(outcome), context)
+            }
+            Outcome::Conversation(ConversationOutcome::Failed(code))
+            | Outcome::Directory(DirectoryOutcome::Failed(code)) => call.respond(Err(code), context),
+            Outcome::Unknown => call.respond(Err(ErrorCode::Unavailable), context),
+            _ => call.respond(Ok(Vec::new()), context),
+        });
+        taken.or_else(|code| call.respond(Err(code), context))
+    }
+}
+
+/// Returns the command of a request that only changes a conversation.
+fn command_of(Call { actor, method, .. }: Call, body: Bytes, adds_strangers: bool) -> Served<Option<Command>> {
+    let pairs = |changes: &List<MemberChange>| changes.iter().map(|change| (change.account, change.role)).collect();
+    let ask = |strangers, command| {
+        if adds_strangers { Command::Ask { strangers, command: Box::new(command) } } else { command }
+    };
+    Ok(Some(match method {
+        Method::CreateDirect => {
+            let peer = wire::CreateDirect::decode_body(body)?.peer;
+            ask(vec![peer], Command::CreateDirect { actor, peer })
+        }
+        Method::CreateGroup => {
+            let wire::CreateGroup { nonce, title, members } = Body::decode_body(body)?;
+            Command::CreateGroup { actor, nonce, title, members: pairs(&members) }
+        }
+        // The simulated apps need this method only for encryption.
+        Method::CreateGroupWith => {
+            let wire::CreateGroupWith { nonce, title, members, .. } = Body::decode_body(body)?;
+            let create = Command::CreateGroup { actor, nonce, title, members: pairs(&members) };
+            Command::Encrypted { command: Box::new(create) }
+        }
+        Method::ChangeMembers => {
+            let wire::ChangeMembers { conversation, changes } = Body::decode_body(body)?;
+            let coming = changes.iter().filter(|one| one.role != Role::None).map(|one| one.account).collect();
+            ask(coming, Command::ChangeMembers { actor, conversation, changes: pairs(&changes) })
+        }
+        Method::ChangeSettings => {
+            let wire::ChangeSettings { conversation, changes } = Body::decode_body(body)?;
+            Command::ChangeSettings { actor, conversation, changes: changes.iter().map(RowField::from).collect() }
+        }
+        Method::SetPreferences => {
+            let set = wire::SetPreferences::decode_body(body)?;
+            let preferences = set.preferences.iter().map(RowField::from).collect();
+            Command::SetPreferences { conversation: set.conversation, account: actor.account, preferences }
+        }
+        Method::AnswerRequest => {
+            let wire::AnswerRequest { conversation, answer } = Body::decode_body(body)?;
+            Command::Answer { actor, conversation, accept: answer == RequestAnswer::Accept }
+        }
+        Method::Block => {
+            let wire::Block { account, blocked } = Body::decode_body(body)?;
+            Command::Block { actor, peer: account, blocked }
+        }
+        _ => return Ok(None),
+    }))
+}
