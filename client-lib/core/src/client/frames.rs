@@ -34,7 +34,9 @@ impl Client {
                     self.read_early_frames()?;
                 }
                 Frame::Control(ControlDown::Response(response), _) => conversations.answered(io, response)?,
-                Frame::Control(ControlDown::ProfilesChanged(changed), _) => conversations.profiles_changed(&changed),
+                Frame::Control(ControlDown::ProfilesChanged(changed), _) => {
+                    conversations.table_mut().profiles_mut().changed(&changed);
+                }
                 Frame::Control(ControlDown::GoAway(going), _) => link.going_away(io, connection, &going),
                 Frame::Control(ControlDown::Closed(closed), _) => link.refused(io, connection, closed.code),
                 Frame::Inbox(InboxDown::Closed(closed)) => {
@@ -50,6 +52,7 @@ impl Client {
                 }
                 Frame::Fetch(frame) => conversations.fetch_frame(io, frame),
             }
+            self.conversations.react(&mut self.io);
         }
         if let Some(conversation) = read {
             self.conversations.frames_read(&mut self.io, conversation, moved);
@@ -134,7 +137,7 @@ impl Client {
                 None => {}
             }
         }
-        conversations.presence_received(io, &presence);
+        conversations.table_mut().profiles_mut().presence_received(io, &presence);
         Ok(())
     }
 }

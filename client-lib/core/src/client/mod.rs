@@ -100,7 +100,7 @@ impl Client {
         let restore = loaded.inbox.iter().find(|(partition, _)| *partition == crate::store::RESTORE);
         let io = Io::new(restore.map_or(0, |(_, time)| time.0));
         let mut conversations = Conversations::new(&options, loaded);
-        conversations.set_account(account.row());
+        conversations.table_mut().set_account(account.row());
         let link = Link::new(options, nodes, networks);
         Self { io, link, account, conversations, actions: VecDeque::new() }
     }
@@ -157,7 +157,7 @@ impl Client {
 
     /// Lets each part do the work that is due. A part first gets the events of the others.
     fn advance(&mut self) {
-        let presence_version = self.conversations.profiles().presence().version();
+        let presence_version = self.conversations.table().profiles().presence().version();
         self.link.advance_liveness(&mut self.io, self.conversations.inbox_version(), presence_version);
         self.link.advance_connections(&mut self.io);
         self.relay();
@@ -170,7 +170,7 @@ impl Client {
         self.link.advance_roaming(&mut self.io);
         self.relay();
         self.conversations.store_keys(&mut self.io);
-        self.io.advance_writes(|id| self.conversations.all().get(&id).map(|conv| &conv.row));
+        self.io.advance_writes(|id| self.conversations.table().get(id).map(|conv| &conv.row));
         self.link.advance_pause(&mut self.io);
         self.relay();
         let is_busy = self.io.is_writing() || self.conversations.is_reading();
@@ -254,7 +254,7 @@ impl Client {
             Command::More(feed, end, items) => return conversations.more(io, call, feed, end, items),
             Command::CloseFeed(feed) => conversations.close_feed(feed),
             Command::Typing(id, typing) => conversations.set_typing(io, id, typing),
-            Command::Watch(accounts) => conversations.watch(io, accounts),
+            Command::Watch(accounts) => conversations.table_mut().profiles_mut().watch(io, accounts),
         }
         io.done(call, Ok(Answer::Done));
     }

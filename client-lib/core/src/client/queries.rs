@@ -8,6 +8,7 @@ use rove_protocol::message::Status;
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::wire::Wire;
 
+use super::conversations::{Table, mentions, view};
 use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry};
 use crate::archive::{HistoryProgress, KnownVaults};
 use crate::encryption::{EncryptionStatus, Keyring, Mls, PublicKey, SafetyNumber, Shared, safety_number};
@@ -21,8 +22,12 @@ use crate::timeline::{ItemId, TimelineItem};
 use crate::types::{AccountInfo, Carrier, ClientStats, ConversationSummary, Person, Unsent};
 
 impl Client {
+    fn table(&self) -> &Table {
+        self.conversations.table()
+    }
+
     pub fn stats(&self) -> ClientStats {
-        ClientStats { reconnects: self.link.reconnects(), ..self.conversations.stats() }
+        ClientStats { reconnects: self.link.reconnects(), ..self.table().stats() }
     }
 
     /// Returns the history of the connection, oldest first: at most
@@ -54,7 +59,7 @@ impl Client {
     }
 
     pub fn unsent(&self) -> Unsent {
-        self.conversations.unsent()
+        view::unsent(self.table())
     }
 
     pub fn places(&self) -> &Places {
@@ -80,32 +85,32 @@ impl Client {
 
     /// Returns the blocked accounts, ascending.
     pub fn blocked(&self) -> impl Iterator<Item = AccountId> {
-        self.conversations.blocked()
+        self.table().blocked()
     }
 
     /// Returns whether the messages of `author` are hidden. A direct conversation has only messages
     /// from before the block, and the user may need them for a report.
     pub fn hides(&self, id: ConversationId, author: AccountId) -> bool {
-        self.conversations.hides(id, author)
+        self.table().hides(id, author)
     }
 
     /// Prepares a match of a search for the app. Returns `None` if the message is hidden.
     pub fn found(&self, wanted: &Wanted, found: Found) -> Option<Found> {
-        self.conversations.found(&self.io, wanted, found)
+        view::found(self.table(), wanted, found, self.conversations.expiry_time_ms(&self.io))
     }
 
     /// Explains to a user why the server refuses a message in this conversation.
     pub fn explain_refusal(&self, id: ConversationId, code: ErrorCode) -> String {
-        self.conversations.explain_refusal(id, code)
+        view::explain_refusal(self.table(), id, code)
     }
 
     /// Returns whether a list with this filter has the conversation.
     pub fn belongs(&self, filter: Filter, conv: &Conversation) -> bool {
-        self.conversations.belongs(filter, conv)
+        view::belongs(self.table(), filter, conv)
     }
 
     pub fn summary(&self, conv: &Conversation, wall_ms: u64) -> ConversationSummary {
-        self.conversations.summary(conv, wall_ms)
+        view::summary(self.table(), conv, wall_ms)
     }
 
     pub fn list_changes(&mut self, feed: FeedId, wall_ms: u64) -> Vec<Change<ConversationSummary>> {
@@ -134,7 +139,7 @@ impl Client {
 
     /// Returns an error with the remaining time, if a limit delays the queued posts for long.
     pub fn post_limit(&self, id: ConversationId) -> Option<Error> {
-        self.conversations.post_limit(&self.io, id)
+        self.table().post_limit(&self.io, id)
     }
 
     /// Returns the seq of a message that is in the log.
@@ -154,12 +159,12 @@ impl Client {
     }
 
     pub fn conversation(&self, id: ConversationId) -> Option<&Conversation> {
-        self.conversations.all().get(&id).map(Box::as_ref)
+        self.table().get(id)
     }
 
     /// Returns all conversations, ascending by id.
     pub fn conversations(&self) -> impl Iterator<Item = &Conversation> {
-        self.conversations.all().values().map(Box::as_ref)
+        self.table().iter()
     }
 
     /// Returns whether the conversation list is up to date and unread messages are counted.
@@ -168,53 +173,53 @@ impl Client {
     }
 
     pub fn names(&self) -> &BTreeMap<AccountId, AccountInfo> {
-        self.conversations.profiles().names()
+        self.table().profiles().names()
     }
 
     /// Returns the accounts that a text may mention, with the keys of their handles.
     pub(crate) fn handles_for(&self, text: &str) -> Vec<(AccountId, String)> {
-        self.conversations.handles_for(text)
+        mentions::handles_for(self.table(), text)
     }
 
     /// Returns the names of an account. They are empty until the server has sent them.
     pub fn account_info(&self, account: AccountId) -> AccountInfo {
-        self.conversations.profiles().info(account)
+        self.table().profiles().info(account)
     }
 
     /// Returns the name to show for an account, with the handle if it looks like another account's.
     pub fn label(&self, info: &AccountInfo) -> String {
-        self.conversations.profiles().label(info)
+        self.table().profiles().label(info)
     }
 
     /// Returns whether the server has recently refused to name this account.
     pub fn is_left_out(&self, account: AccountId) -> bool {
-        self.conversations.profiles().is_left_out(&self.io, account)
+        self.table().profiles().is_left_out(&self.io, account)
     }
 
     /// Returns the state of this device's keys. Without keys it is [`EncryptionStatus::Off`], also
     /// if the account has some.
     pub fn encryption_status(&self) -> EncryptionStatus {
-        self.conversations.encryption_status()
+        self.table().encryption_status()
     }
 
     /// Returns whether a plain text at this seq would be forged.
     pub(crate) fn forbids_plain(&self, id: ConversationId, seq: Seq) -> bool {
-        self.conversations.keyring().is_some_and(|keyring| keyring.forbids_plain(id, seq))
+        self.table().keyring().is_some_and(|keyring| keyring.forbids_plain(id, seq))
     }
 
     /// Returns the verified accounts that have another identity now. Posts to them wait.
     pub fn changed_identities(&self) -> Vec<AccountId> {
-        self.conversations.keyring().map(Keyring::changed_identities).unwrap_or_default()
+        self.table().keyring().map(Keyring::changed_identities).unwrap_or_default()
     }
 
     /// Returns the identity and the pins for another device of the account.
     pub fn shared_keys(&self) -> Option<Shared> {
-        self.conversations.keyring()?.shared()
+        self.table().keyring()?.shared()
     }
 
     /// Returns the cryptography of the shell, if the client has encryption.
     pub fn mls(&self) -> Option<&dyn Mls> {
-        self.conversations.keyring().map(Keyring::mls)
+        self.table().keyring().map(Keyring::mls)
     }
 
     pub(crate) fn history_progress(&self) -> Option<HistoryProgress> {
@@ -222,7 +227,7 @@ impl Client {
     }
 
     pub(crate) fn known_vaults(&self) -> KnownVaults {
-        self.conversations.keyring().and_then(|keyring| Wire::from_bytes(keyring.vaults())).unwrap_or_default()
+        self.table().keyring().and_then(|keyring| Wire::from_bytes(keyring.vaults())).unwrap_or_default()
     }
 
     /// Returns the open timelines and threads of a conversation.
@@ -236,7 +241,7 @@ impl Client {
     }
 
     pub(crate) fn safety_number(&self, account: AccountId, identity: PublicKey) -> Option<SafetyNumber> {
-        let keyring = self.conversations.keyring()?;
+        let keyring = self.table().keyring()?;
         let both = [(self.account().account, keyring.identity()?), (account, identity)];
         let verified = keyring.pin_of(account).and_then(|pin| pin.verified);
         Some(SafetyNumber {
@@ -247,11 +252,11 @@ impl Client {
     }
 
     pub fn presence(&self) -> &PresenceTable {
-        self.conversations.profiles().presence()
+        self.table().profiles().presence()
     }
 
     /// Returns the status of a watched account.
     pub fn status(&self, account: AccountId) -> Option<&Status> {
-        self.conversations.profiles().status(account)
+        self.table().profiles().status(account)
     }
 }

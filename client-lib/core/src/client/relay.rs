@@ -9,6 +9,7 @@ use crate::error::Error;
 impl Client {
     /// Passes on all outputs. The actions that follow from an event take its place in the order.
     pub(super) fn relay(&mut self) {
+        self.conversations.react(&mut self.io);
         let Some(outputs) = self.io.take_outputs() else { return };
         for output in outputs {
             let Self { io, link, account, conversations, actions } = self;
@@ -23,13 +24,15 @@ impl Client {
                     conversations.link_event(io, event);
                 }
                 Output::Account(event) => match event {
-                    AccountEvent::Entered => conversations.set_account(account.row()),
+                    AccountEvent::Entered => conversations.table_mut().set_account(account.row()),
                     AccountEvent::Leaving(is_leaving) => link.set_leaving(is_leaving),
                     AccountEvent::NeedsTokens if link.is_started() => conversations.request_tokens(io),
                     // A client for notifications never gets a session, so only a log-in gives it
                     // tokens.
                     AccountEvent::NeedsTokens => io.done(NEW_TOKENS, Err(Error::Closed(ErrorCode::Unauthenticated))),
-                    AccountEvent::AvatarChanged(avatar) => conversations.avatar_changed(io, avatar),
+                    AccountEvent::AvatarChanged(avatar) => {
+                        conversations.table_mut().profiles_mut().avatar_changed(io, avatar);
+                    }
                 },
                 Output::Conversations(event) => match event {
                     ConversationsEvent::Awaits => link.awaits(io),

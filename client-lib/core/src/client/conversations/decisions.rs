@@ -17,7 +17,7 @@
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{
-    AnswerRequest, Block, Body, ChangeMembers, ChangeSettings, Join, Joined, MarkThread, UnreadMention,
+    AnswerRequest, Block, Body as _, ChangeMembers, ChangeSettings, Join, Joined, MarkThread, UnreadMention,
 };
 use rove_protocol::registry::{Method, RequestAnswer, Role};
 
@@ -145,16 +145,15 @@ impl Conversations {
 
     fn apply_mark(&mut self, io: &mut Io, mark: &MarkThread) {
         let id = mark.conversation;
-        let threads = &mut self.conv(id).row.server_count.threads;
+        let threads = &mut self.table.edit(id).row.server_count.threads;
         let before = threads.clone();
         threads.retain(|reply| !removes(mark, reply));
-        self.threads_changed(id, &before);
-        self.row_changed(io, id);
-        self.updated.insert(id);
+        self.table.threads_changed(id, &before);
+        self.table.store_row(io, id);
     }
 
     fn is_listed(&self, decision: &Decision) -> bool {
-        let row = |id: ConversationId| self.all.get(&id).map(|conv| &conv.row);
+        let row = |id: ConversationId| self.table.get(id).map(|conv| &conv.row);
         match decision {
             Decision::Settings(request) => row(request.conversation).is_some_and(|row| {
                 request.changes.iter().all(|change| settings::is_applied(change, &row.title, &row.settings))
@@ -167,9 +166,10 @@ impl Conversations {
             Decision::Thread(mark) => row(mark.conversation)
                 .is_none_or(|row| !row.server_count.threads.iter().any(|reply| removes(mark, reply))),
             Decision::Block(block) => {
-                self.blocked.contains(&block.account) == block.blocked && !self.inbox.awaits_counts
+                self.table.blocked().any(|account| account == block.account) == block.blocked
+                    && !self.inbox.awaits_counts
             }
-            Decision::Answer(answer) => self.all.get(&answer.conversation).is_some_and(|conv| {
+            Decision::Answer(answer) => self.table.get(answer.conversation).is_some_and(|conv| {
                 let standing = conv.row.standing;
                 if answer.answer == RequestAnswer::Accept {
                     standing.asked_by().is_none()

@@ -12,8 +12,9 @@ use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Delivered, MarkDelivered};
 use rove_protocol::registry::{ConversationKind, Method, Role};
 
+use super::Conversations;
 use super::requests::Purpose;
-use super::{Conversation, Conversations};
+use super::table::Conversation;
 use crate::client::io::Io;
 use crate::consent::Standing;
 
@@ -55,8 +56,8 @@ impl Conversation {
 impl Conversations {
     /// Returns the wait before a report, if a conversation needs one.
     fn report_wait_ms(&self, id: ConversationId) -> Option<u64> {
-        let conv = self.all.get(&id)?;
-        let is_news = conv.row.held.head > conv.row.read.max(conv.reported) && !self.has_stream(id);
+        let conv = self.table.get(id)?;
+        let is_news = conv.row.held.head > conv.row.read.max(conv.transit.reported) && !self.has_stream(id);
         conv.members_with_receipts().filter(|_| is_news).map(|members| WAIT_PER_MEMBER_MS * u64::from(members))
     }
 
@@ -71,11 +72,13 @@ impl Conversations {
     /// Plans the reports of the newest unread conversations. A new device does not fetch all.
     fn begin_reports(&mut self, io: &mut Io) {
         self.deliveries.has_begun = true;
-        self.all.values_mut().for_each(|conv| conv.reported = Seq(0));
+        for id in self.table.ids() {
+            self.table.transit(id).reported = Seq(0);
+        }
         let mut newest: Vec<(MessageId, ConversationId)> = Vec::new();
-        for (id, conv) in self.all.iter().filter(|(id, _)| self.report_wait_ms(**id).is_some()) {
+        for conv in self.table.iter().filter(|conv| self.report_wait_ms(conv.row.id).is_some()) {
             let last = conv.row.last_message_id;
-            newest.insert(newest.partition_point(|(other, _)| *other > last), (last, *id));
+            newest.insert(newest.partition_point(|(other, _)| *other > last), (last, conv.row.id));
             newest.truncate(limits::DELIVERIES);
         }
         for (_, id) in newest {
@@ -128,14 +131,16 @@ impl Conversations {
             return None;
         }
         let is_fetching = self.deliveries.fetching == Some(id) && !is_closing;
-        let conv = self.all.get_mut(&id)?;
-        let is_news = conv.stored > conv.reported.max(conv.row.read);
+        let conv = self.table.get(id)?;
+        let is_news = conv.transit.stored > conv.transit.reported.max(conv.row.read);
         // The end of a write leads here again. A busy conversation reports the part that is stored.
-        if is_fetching || (conv.stored < conv.row.held.cursor && (!is_news || conv.stored < due.fetched)) {
+        if is_fetching
+            || (conv.transit.stored < conv.row.held.cursor && (!is_news || conv.transit.stored < due.fetched))
+        {
             return None;
         }
-        conv.reported = conv.reported.max(conv.stored);
-        let (delivered, held) = (conv.stored, conv.row.held);
+        let (delivered, held) = (conv.transit.stored, conv.row.held);
+        self.table.transit(id).reported = conv.transit.reported.max(delivered);
         self.deliveries.due.remove(&id);
         // Events that could not be fetched wait for the next inbox entry.
         if !is_closing && (delivered < held.cursor || (due.fetched > Seq(0) && held.head > due.fetched)) {

@@ -3,44 +3,20 @@
 use std::collections::BTreeMap;
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::message::{Event, UnreadMention};
-use rove_protocol::registry::{ConversationKind, NotifyLevel, Role};
+use rove_protocol::message::Event;
 
+use super::Conversations;
 use super::reading::Lines;
-use super::{Conversation, Conversations};
+use super::table::{Changed, Conversation, Filter, Table, view};
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
-use crate::consent::Standing;
 use crate::error::Error;
 use crate::feed::list::List;
 use crate::feed::timeline::{End, LINES, Loading, Page, Timeline};
 use crate::feed::{Change, Feed};
 pub use crate::ids::FeedId;
-use crate::preference::{Flag, Preference};
-use crate::settings::notes_id;
-use crate::timeline::{self, ItemId, TimelineItem, UnavailableRange};
-use crate::types::{ConversationSummary, NotifyPreference, Person};
-
-/// Selects the conversations of a list. The first four leave out requests, and declined, blocked
-/// and archived conversations.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Filter {
-    #[default]
-    All,
-    /// Conversations that have unread messages or threads, or are marked as unread.
-    Unread,
-    /// Conversations of two accounts.
-    Direct,
-    Groups,
-    /// Requests and invitations that wait for an answer.
-    Requests,
-    Declined,
-    /// Also requests, and declined, blocked and archived conversations.
-    AnyStanding,
-    Archived,
-    /// Also archived favourites.
-    Favourites,
-}
+use crate::timeline::{self, TimelineItem};
+use crate::types::{ConversationSummary, Person};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shows {
@@ -79,25 +55,23 @@ struct People {
 }
 
 impl Feeds {
-    pub(super) fn event(&mut self, id: ConversationId, event: &Event) {
-        self.timelines_of(id).for_each(|timeline| timeline.event(event));
-    }
-
-    pub(super) fn unavailable(&mut self, id: ConversationId, range: UnavailableRange) {
-        self.timelines_of(id).for_each(|timeline| timeline.unavailable(range));
-    }
-
-    pub(super) fn item_changed(&mut self, id: ConversationId, item: ItemId) {
-        self.timelines_of(id).for_each(|timeline| timeline.post_changed(item));
-    }
-
-    /// Clears the timelines of a conversation, because its log was rebuilt.
-    pub(super) fn restart(&mut self, id: ConversationId) {
-        self.timelines_of(id).for_each(Timeline::restart);
-    }
-
-    pub(super) fn truncate(&mut self, id: ConversationId, last: Seq) {
-        self.timelines_of(id).for_each(|timeline| timeline.truncate(last));
+    pub(super) fn changed(&mut self, io: &Io, table: &mut Table, id: ConversationId, changed: &Changed) {
+        for timeline in self.timelines_of(id) {
+            match changed {
+                Changed::Event(event) => timeline.event(event),
+                Changed::Unavailable(range) => timeline.unavailable(*range),
+                Changed::Forgotten => timeline.restart(),
+                Changed::Truncated(last) => timeline.truncate(*last),
+                Changed::Thread(root) => timeline.line_changed(*root),
+                Changed::Uploaded(item) => timeline.post_changed(*item),
+                _ => break,
+            }
+        }
+        match changed {
+            Changed::Event(event) if self.shows_authors(id) => table.profiles_mut().request_names(io, event),
+            Changed::Listed(_) if self.shows_authors(id) => table.request_last_author(io, id),
+            _ => {}
+        }
     }
 
     pub(super) fn loading(&mut self, feed: FeedId) -> Option<Loading> {
@@ -124,32 +98,32 @@ impl Conversations {
         match shows {
             Shows::Conversations(filter, limit) => {
                 let mut list = List::new(limit);
-                for (id, conv) in &self.all {
-                    list.update(*id, self.belongs(filter, conv).then_some(conv.rank()));
+                for conv in self.table.iter() {
+                    list.update(conv.row.id, view::belongs(&self.table, filter, conv).then_some(conv.rank()));
                 }
                 self.feeds.lists.insert(feed, (filter, list));
-                let named = self.all.values().flat_map(|conv| conv.row.asking.iter().chain([&conv.row.peer]));
+                let named = self.table.iter().flat_map(|conv| conv.row.asking.iter().chain([&conv.row.peer]));
                 for account in named.copied().collect::<Vec<_>>() {
-                    self.profiles.request_name(io, account);
+                    self.table.profiles_mut().request_name(io, account);
                 }
-                for id in self.all.keys().copied().collect::<Vec<_>>() {
-                    self.request_last_author(io, id);
+                for id in self.table.ids() {
+                    self.table.request_last_author(io, id);
                 }
-                self.list_updated = true;
+                self.table.show_list_again();
             }
             Shows::Timeline(id) => {
-                self.feeds.timelines.insert(feed, (id, Timeline::new(self.me.account)));
+                self.feeds.timelines.insert(feed, (id, Timeline::new(self.table.me().account)));
             }
             Shows::TimelineAt(id, seq) => {
-                self.feeds.timelines.insert(feed, (id, Timeline::at(self.me.account, seq)));
+                self.feeds.timelines.insert(feed, (id, Timeline::at(self.table.me().account, seq)));
             }
             Shows::Thread(id, root) => {
-                self.feeds.timelines.insert(feed, (id, Timeline::of_thread(self.me.account, root)));
+                self.feeds.timelines.insert(feed, (id, Timeline::of_thread(self.table.me().account, root)));
             }
             Shows::People(conversation) => {
                 let people = People { conversation, known: BTreeMap::new(), feed: Feed::default() };
                 self.feeds.people.insert(feed, people);
-                self.updated.insert(conversation);
+                self.table.show_again(conversation);
             }
         }
     }
@@ -166,7 +140,7 @@ impl Conversations {
         let items = items.max(1);
         if let Some((_, list)) = self.feeds.lists.get_mut(&feed) {
             let is_all = list.more(items);
-            self.list_updated = true;
+            self.table.show_list_again();
             return self.done(io, call, Ok(Answer::End(is_all)));
         }
         let Some((id, timeline)) = self.feeds.timelines.get_mut(&feed) else {
@@ -215,10 +189,10 @@ impl Conversations {
         let thread = self.feeds.timelines.get(&feed).and_then(|(_, timeline)| timeline.thread());
         let replies = page.references.iter().filter(|event| thread.is_some() && timeline::thread_of(event) == thread);
         for event in page.events.iter().chain(replies) {
-            self.request_names(io, event);
-            self.remember(id, event);
+            self.table.profiles_mut().request_names(io, event);
+            self.table.remember(id, event);
         }
-        self.request_edited_names(io, &page.references);
+        self.table.profiles_mut().request_edited_names(io, &page.references);
         let Some((_, timeline)) = self.feeds.timelines.get_mut(&feed) else {
             return self.done(io, call, Ok(Answer::End(true)));
         };
@@ -231,7 +205,7 @@ impl Conversations {
             is_empty && thread.is_none() && page.from <= page.to && page.from < Seq(u64::MAX) && items < LINES;
         timeline.load(loading, page, end);
         let is_at_end = is_at(end, timeline.range());
-        self.updated.insert(id);
+        self.table.show_again(id);
         match failed {
             // The store may have had enough events, or all.
             Some(error) if is_empty && !is_at_end && !is_first => self.done(io, call, Err(error)),
@@ -240,20 +214,9 @@ impl Conversations {
         }
     }
 
-    /// Sends the roots of unread threads again, if these differ from `before`.
-    pub(super) fn threads_changed(&mut self, id: ConversationId, before: &[UnreadMention]) {
-        let threads = self.all.get(&id).map(|conv| &conv.row.server_count.threads);
-        let Some(threads) = threads.filter(|threads| *threads != before) else { return };
-        for timeline in self.feeds.timelines_of(id) {
-            for one in threads.iter().chain(before) {
-                timeline.line_changed(one.thread);
-            }
-        }
-    }
-
     /// Updates the feeds after changes of conversations and names.
     pub(super) fn advance_feeds(&mut self, io: &mut Io) {
-        let changed = self.profiles.take_outdated();
+        let changed = self.table.profiles_mut().take_outdated();
         if !changed.is_empty() {
             let shows = |conv: &&Conversation| {
                 changed.contains(&conv.row.peer)
@@ -263,103 +226,40 @@ impl Conversations {
                     || conv.row.server_count.threads.iter().any(|one| changed.contains(&one.author))
                     || conv.last.as_ref().is_some_and(|last| changed.contains(&last.author))
             };
-            self.updated.extend(self.all.values().map(Box::as_ref).filter(shows).map(|conv| conv.row.id));
+            for id in self.table.iter().filter(shows).map(|conv| conv.row.id).collect::<Vec<_>>() {
+                self.table.show_again(id);
+            }
             for (id, timeline) in self.feeds.timelines.values_mut() {
                 for account in &changed {
                     timeline.account_changed(*account);
                 }
-                self.updated.insert(*id);
+                self.table.show_again(*id);
             }
         }
-        let mut lists = std::mem::take(&mut self.feeds.lists);
-        for (filter, list) in lists.values_mut() {
-            for id in &self.updated {
-                if let Some(conv) = self.all.get(id) {
-                    list.update(*id, self.belongs(*filter, conv).then_some(conv.rank()));
-                }
+        for (filter, list) in self.feeds.lists.values_mut() {
+            for conv in self.table.updated() {
+                list.update(conv.row.id, view::belongs(&self.table, *filter, conv).then_some(conv.rank()));
             }
         }
-        self.feeds.lists = lists;
         self.end_typing(io);
     }
 
     fn end_typing(&mut self, io: &mut Io) {
         let now_ms = io.now_ms();
-        let watched: Vec<ConversationId> = self.feeds.people.values().map(|people| people.conversation).collect();
-        for id in watched {
-            let Some(conv) = self.all.get_mut(&id) else { continue };
-            let typing = conv.typing.len();
-            conv.typing.retain(|_, until_ms| now_ms < *until_ms);
-            let (is_less, next_ms) = (conv.typing.len() < typing, conv.typing.values().min().copied());
-            if is_less {
-                self.updated.insert(id);
+        for id in self.feeds.people.values().map(|people| people.conversation) {
+            while let Some(next_ms) = self.table.get(id).and_then(|conv| conv.typing.values().min().copied()) {
+                if now_ms < next_ms {
+                    io.wake_at(next_ms);
+                    break;
+                }
+                self.table.edit(id).typing.retain(|_, until_ms| now_ms < *until_ms);
             }
-            if let Some(next_ms) = next_ms {
-                io.wake_at(next_ms);
-            }
-        }
-    }
-
-    pub(crate) fn belongs(&self, filter: Filter, conv: &Conversation) -> bool {
-        let standing = self.standing(conv);
-        match filter {
-            _ if conv.is_placeholder() => false,
-            Filter::AnyStanding => true,
-            Filter::Requests => matches!(standing, Standing::Request(_)),
-            Filter::Declined => matches!(standing, Standing::Declined(_)),
-            _ if !matches!(standing, Standing::Normal | Standing::Asked) => false,
-            Filter::Archived => conv.row.flags.has(Flag::Archived),
-            Filter::Favourites => conv.row.flags.has(Flag::Favourite),
-            _ if conv.row.flags.has(Flag::Archived) => false,
-            Filter::All => true,
-            Filter::Unread => {
-                conv.unread(self.me.account) > 0
-                    || conv.row.flags.has(Flag::MarkedUnread)
-                    || !self.unread_mentions(conv).is_empty()
-            }
-            Filter::Direct => conv.row.kind == ConversationKind::Direct,
-            Filter::Groups => conv.row.kind != ConversationKind::Direct,
-        }
-    }
-
-    pub(crate) fn summary(&self, conv: &Conversation, wall_ms: u64) -> ConversationSummary {
-        let (row, me) = (&conv.row, self.me.account);
-        let peer = (row.peer.0 > 0).then(|| self.profiles.info(row.peer));
-        let last = conv.last.as_ref().map(|event| self.shown(row.id, timeline::line(event, me)));
-        let unread_mentions = self.unread_mentions(conv);
-        ConversationSummary {
-            id: row.id,
-            kind: row.kind,
-            role: row.role,
-            title: row.title.clone(),
-            peer,
-            standing: self.standing(conv),
-            asked_by: row.standing.asked_by().map(|by| self.profiles.info(by)),
-            head: row.held.head,
-            read: row.read,
-            unread: conv.unread(me),
-            mentions: unread_mentions.len() as u64,
-            unread_mentions,
-            notify: notify(&row.notify, wall_ms),
-            last,
-            queued: conv.outbox.queued(),
-            draft: row.draft.clone(),
-            settings: row.settings.clone(),
-            member_count: row.member_count,
-            asking: row.asking.iter().map(|account| self.profiles.info(*account)).collect(),
-            archived: row.flags.has(Flag::Archived),
-            favourite: row.flags.has(Flag::Favourite),
-            marked_unread: row.flags.has(Flag::MarkedUnread),
-            flags_unsent: row.flags.is_unsent(),
-            is_notes: row.role == Role::Owner && row.id == notes_id(me),
         }
     }
 
     pub(crate) fn list_changes(&mut self, feed: FeedId, wall_ms: u64) -> Vec<Change<ConversationSummary>> {
-        let Some((filter, mut list)) = self.feeds.lists.remove(&feed) else { return Vec::new() };
-        let changes = list.changes(|id| self.all.get(&id).map(|conv| self.summary(conv, wall_ms)));
-        self.feeds.lists.insert(feed, (filter, list));
-        changes
+        let Some((_, list)) = self.feeds.lists.get_mut(&feed) else { return Vec::new() };
+        list.changes(|id| self.table.get(id).map(|conv| view::summary(&self.table, conv, wall_ms)))
     }
 
     pub(crate) fn is_newest(&self, feed: FeedId) -> bool {
@@ -368,26 +268,16 @@ impl Conversations {
 
     pub(crate) fn timeline_changes(&mut self, feed: FeedId) -> Vec<Change<TimelineItem>> {
         let Some((id, timeline)) = self.feeds.timelines.get_mut(&feed) else { return Vec::new() };
-        let pending = self.all.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+        let pending = self.table.get(*id).map(|conv| conv.outbox.pending()).unwrap_or_default();
         let changes = timeline.changes(&pending).unwrap_or_default();
         let id = *id;
-        changes.into_iter().map(|change| change.map(|item| self.shown(id, item))).collect()
-    }
-
-    pub(super) fn with_author_name(&self, item: TimelineItem) -> TimelineItem {
-        let author_name = match self.profiles.names().get(&item.author) {
-            Some(info) => self.profiles.label(info),
-            None if item.mine => self.me.handle.clone(),
-            None => String::new(),
-        };
-        let author_avatar = self.profiles.names().get(&item.author).and_then(|info| info.avatar);
-        TimelineItem { author_name, author_avatar, ..item }
+        changes.into_iter().map(|change| change.map(|item| view::shown(&self.table, id, item))).collect()
     }
 
     pub(crate) fn people_changes(&mut self, io: &Io, feed: FeedId) -> Vec<Change<Person>> {
         let Some(people) = self.feeds.people.get_mut(&feed) else { return Vec::new() };
         let mut now: BTreeMap<AccountId, Person> = BTreeMap::new();
-        if let Some(conv) = self.all.get(&people.conversation) {
+        if let Some(conv) = self.table.get(people.conversation) {
             let person = |account| Person { account, delivered: Seq(0), read: Seq(0), is_typing: false };
             for (account, marks) in conv.receipts.iter() {
                 now.insert(account, Person { delivered: marks.delivered, read: marks.read, ..person(account) });
@@ -413,11 +303,4 @@ fn is_at(end: End, range: Option<(Seq, Seq)>) -> bool {
         End::Older => from <= Seq(1),
         End::Newer => to == Seq(u64::MAX),
     })
-}
-
-fn notify(preference: &Preference, now_ms: u64) -> NotifyPreference {
-    let current = preference.current();
-    let level = current.level_at(now_ms);
-    let until_ms = (level != NotifyLevel::Default && current.until_ms > 0).then_some(current.until_ms);
-    NotifyPreference { level, until_ms, unsent: preference.is_unsent() }
 }

@@ -7,20 +7,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
+use rove_protocol::registry::{ContentType, EventKind};
 
 use super::Conversations;
+use super::table::Changed;
 use crate::client::io::{ConversationsEvent, Io, Output};
 use crate::client::{Action, Answer, CallId, ConnectionId, TraceEvent};
 use crate::error::Error;
 use crate::files::upload::{self, ALMOST_DONE, Owner, Step, Uploads};
-use crate::files::{FileAction, Progress, TransferAnswer, TransferFailure, TransferId};
-use crate::outbox::{self, Effects, Item, LocalId, Outcome, Pending};
+use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId};
+use crate::outbox::{self, Item, LocalId, Outcome, Pending};
 use crate::places::Places;
 use crate::small;
 use crate::store::Change;
-use crate::timeline::{ItemId, TimelineItem};
-use crate::types::Unsent;
+use crate::timeline::ItemId;
 
 /// The shortest time between two reports of progress: a bar looks smooth with 4 steps a second.
 const PROGRESS_MS: u64 = 250;
@@ -67,8 +67,8 @@ struct Sealed {
 struct Post {
     conversation: ConversationId,
     item: ItemId,
-    /// As the app knows it.
-    progress: Progress,
+    /// The bytes of all files.
+    total: u64,
     is_stored: bool,
 }
 
@@ -101,33 +101,9 @@ impl Conversations {
         small::tree(self.files.sealed.values().flat_map(|sealed| &sealed.files).map(|file| file.sha256))
     }
 
-    pub(crate) fn unsent(&self) -> Unsent {
-        let mut unsent = Unsent::default();
-        for outbox in self.all.values().map(|conv| &conv.outbox).filter(|outbox| !outbox.is_empty()) {
-            unsent.posts += outbox.queued();
-            for post in outbox.pending().iter().filter(|post| outbox.waits_for_files(post.local)) {
-                let files = post.draft.files();
-                let sent = self.files.posts.get(&post.local).map_or(0, |post| post.progress.sent);
-                unsent.files += files.len();
-                unsent.bytes += files.iter().map(|file| file.size).sum::<u64>().saturating_sub(sent);
-            }
-        }
-        unsent
-    }
-
     pub(crate) fn upload(&mut self, io: &Io, call: CallId, id: ConversationId, file: FileRef) {
         self.files.calls.insert(call, io.now_ms() + UPLOAD_MS);
         self.files.uploads.add(Owner::Call(call), id, file, Step::Send);
-    }
-
-    /// Adds the progress to an item that waits for its files.
-    pub(super) fn with_progress(&self, id: ConversationId, item: TimelineItem) -> TimelineItem {
-        let waits = |local: &LocalId| self.all.get(&id).is_some_and(|conv| conv.outbox.waits_for_files(*local));
-        let upload = item.local.filter(waits).map(|local| Progress {
-            sent: self.files.posts.get(&local).map_or(0, |post| post.progress.sent),
-            total: item.files.iter().map(|one| one.file.size).sum(),
-        });
-        TimelineItem { upload, ..item }
     }
 
     /// Handles a change that is in the store now.
@@ -172,9 +148,9 @@ impl Conversations {
             (post.draft.kind, post.draft.content_type, post.draft.refers_to)
                 == (EventKind::Edit, ContentType::Files, seq)
         };
-        let pending = self.all.get(&id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+        let pending = self.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
         for local in pending.iter().filter(is_caption).map(|post| post.local).collect::<Vec<_>>() {
-            self.cancel_post(io, id, local);
+            self.table.cancel_post(io, id, local);
         }
     }
 
@@ -232,13 +208,16 @@ impl Conversations {
                 upload::Output::Failed(Owner::Call(call), error) => self.end_upload(io, call, Err(error)),
                 upload::Output::Stored(Owner::Post(local)) => {
                     let Some(post) = self.files.posts.get_mut(&local) else { continue };
-                    (post.is_stored, post.progress.sent) = (true, post.progress.total);
+                    post.is_stored = true;
+                    self.table.set_uploaded(post.conversation, (local, post.item), post.total);
                     self.files.changed.insert(post.conversation);
                 }
                 upload::Output::Failed(Owner::Post(local), error) => {
                     let Some(Post { conversation, item, .. }) = self.files.posts.remove(&local) else { continue };
-                    self.end_wait(io, conversation, local, Err(error.code()));
-                    self.feeds.item_changed(conversation, item);
+                    self.table.end_wait(io, conversation, local, Err(error.code()));
+                    self.files.changed.insert(conversation);
+                    self.table.set_uploaded(conversation, (local, item), 0);
+                    self.table.record(conversation, Changed::Uploaded(item));
                 }
                 upload::Output::Stored(Owner::Nobody) | upload::Output::Failed(Owner::Nobody, _) => {}
             }
@@ -251,7 +230,7 @@ impl Conversations {
         self.create_again(id);
         // The server refuses uploads for a conversation that it has lost.
         let may_upload = !self.is_healing(id);
-        let (Some(conv), Files { uploads, sealed, posts, .. }) = (self.all.get(&id), &mut self.files) else {
+        let (Some(conv), Files { uploads, sealed, posts, .. }) = (self.table.get(id), &mut self.files) else {
             return;
         };
         let waiting: BTreeSet<LocalId> =
@@ -260,54 +239,37 @@ impl Conversations {
             let stays = post.conversation != id || waiting.contains(local);
             if !stays {
                 uploads.remove(Owner::Post(*local));
+                self.table.set_uploaded(id, (*local, post.item), 0);
             }
             stays
         });
         let (mut ready, mut keeps_order) = (Vec::new(), false);
-        for item in conv.outbox.uploadable().filter(|_| may_upload) {
+        for item in self.table.get_or_add(id).outbox.uploadable().filter(|_| may_upload) {
             let post = posts.entry(item.local).or_insert_with(|| {
                 let is_new = sealed.get_mut(&item.local).is_some_and(|sealed| std::mem::take(&mut sealed.is_new));
                 let own = if is_new { Step::Send } else { Step::Ask };
                 let step = item.draft.source().map_or(own, |(conversation, seq)| Step::Copy(conversation, seq));
-                let mut progress = Progress::default();
+                let mut total = 0;
                 for file in item.draft.files() {
                     uploads.add(Owner::Post(item.local), id, file, step);
-                    progress.total += file.size;
+                    total += file.size;
                 }
                 if item.draft.without_pages().is_some() {
                     uploads.make_optional(Owner::Post(item.local));
                 }
                 let item = item.tag.map_or(ItemId::Queued(item.local), ItemId::Post);
-                Post { conversation: id, item, progress, is_stored: false }
+                Post { conversation: id, item, total, is_stored: false }
             });
             // Photos appear in the order in which they were sent, but do not wait for a video.
-            keeps_order |= !post.is_stored && post.progress.total <= ALMOST_DONE;
+            keeps_order |= !post.is_stored && post.total <= ALMOST_DONE;
             if post.is_stored && !keeps_order {
                 ready.push(item.local);
             }
         }
         for local in ready {
-            self.end_wait(io, id, local, Ok(()));
+            self.table.end_wait(io, id, local, Ok(()));
+            self.files.changed.insert(id);
         }
-    }
-
-    /// Gives the result of its uploads to a waiting post.
-    fn end_wait(&mut self, io: &mut Io, id: ConversationId, local: LocalId, result: Result<(), ErrorCode>) {
-        self.last_local += 1;
-        let (newest, mut effects) = (LocalId(self.last_local), Effects::default());
-        let conv = self.conv(id);
-        match result {
-            Ok(()) => conv.outbox.uploaded(local, newest, &mut effects),
-            Err(code) => conv.outbox.upload_failed(local, newest, code, &mut effects),
-        }
-        if effects.resolved.is_empty()
-            && let Some(calls) = conv.calls.remove(&local)
-        {
-            conv.calls.insert(newest, calls);
-        }
-        self.outbox_effects(io, id, effects);
-        self.wake(io, id);
-        self.updated.insert(id);
     }
 
     pub(crate) fn transfer_progress(&mut self, io: &Io, id: TransferId, sent: u64) {
@@ -363,11 +325,10 @@ impl Conversations {
         self.files.report_at_ms = io.now_ms() + PROGRESS_MS;
         for (owner, progress) in self.files.uploads.take_progress() {
             if let Owner::Post(local) = owner
-                && let Some(post) = self.files.posts.get_mut(&local).filter(|post| post.progress != progress)
+                && let Some(post) = self.files.posts.get_mut(&local)
             {
-                post.progress = progress;
-                self.feeds.item_changed(post.conversation, post.item);
-                self.updated.insert(post.conversation);
+                post.total = progress.total;
+                self.table.set_uploaded(post.conversation, (local, post.item), progress.sent);
             }
         }
     }

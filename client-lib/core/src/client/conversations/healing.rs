@@ -25,20 +25,20 @@ use rove_protocol::message::{
 };
 use rove_protocol::registry::{ConversationKind, ErrorCode, Method, Role};
 
+use super::Conversations;
 use super::history::Page;
+use super::reading::Query;
 use super::requests::{Purpose, overload_ms};
-use super::{Conversations, Query};
 use crate::client::io::Io;
 use crate::client::{Action, CallId, Note};
 use crate::comparison::{Comparison, Difference, Step, id_of};
 use crate::consent::Standing;
-use crate::outbox::{Effects, LocalId};
+use crate::outbox::Effects;
 use crate::preference::{Flags, Preference};
 use crate::settings::{create_notes, notes_id};
 use crate::small;
 use crate::store::{Change, RESTORE};
 use crate::timeline::has_expired;
-use crate::unread::ServerCount;
 
 /// The id under which the store is read. No command has it.
 pub(super) const COMPARE: CallId = CallId(u64::MAX - 3);
@@ -85,16 +85,16 @@ impl Conversations {
         if std::mem::replace(&mut io.restored_ms, restore.restored_ms) == restore.restored_ms {
             return false;
         }
-        let is_empty = self.all.is_empty() && self.inbox.cursors.cursors().next().is_none();
-        let doubted = small::tree(self.all.keys().map(|id| (*id, Doubt::default())));
+        let is_empty = self.table.iter().next().is_none() && self.inbox.cursors.cursors().next().is_none();
+        let doubted = small::tree(self.table.iter().map(|conv| (conv.row.id, Doubt::default())));
         self.healing = Healing { is_unfinished: true, doubted, ..Healing::default() };
         for (partition, _) in std::mem::take(&mut self.inbox.cursors).cursors() {
             io.write(Change::Inbox(partition, MessageId(0)));
         }
-        for id in self.all.keys() {
-            self.files.outbox_changed(*id, &[]);
+        for id in self.table.ids() {
+            self.files.outbox_changed(id, &[]);
         }
-        self.profiles.forget_names(io);
+        self.table.profiles_mut().forget_names(io);
         self.doubt_packages();
         io.act(Action::Note(Note::Restored(restore)));
         !is_empty
@@ -103,7 +103,7 @@ impl Conversations {
     /// Compares a conversation with the server if `code` says that stored events are not in its
     /// log.
     pub(super) fn doubt(&mut self, id: ConversationId, code: ErrorCode) {
-        let has_log = self.all.get(&id).is_some_and(|conv| conv.row.held.head > Seq(0));
+        let has_log = self.table.get(id).is_some_and(|conv| conv.row.held.head > Seq(0));
         if code == ErrorCode::LogReplaced || (code == ErrorCode::NotFound && has_log) {
             self.healing.doubted.entry(id).or_default().is_refused = true;
         }
@@ -118,7 +118,7 @@ impl Conversations {
     pub(super) fn holds_stream(&self, id: ConversationId) -> bool {
         // `Open` proves the log only up to the known event, and a post must not name a lost seq.
         let needs_welcome = || {
-            let conv = self.all.get(&id);
+            let conv = self.table.get(id);
             conv.is_some_and(|conv| conv.outbox.refers_after(conv.row.held.known.map_or(Seq(0), |known| known.seq)))
         };
         self.is_healing(id) || self.encryption.holds_stream(id) || (self.session.is_none() && needs_welcome())
@@ -127,7 +127,7 @@ impl Conversations {
     /// Returns an inbox entry, unless it has to wait for the comparison of its conversation.
     pub(super) fn unless_doubted(&mut self, io: &mut Io, line: InboxLine) -> Option<InboxLine> {
         let id = line.conversation;
-        let (Some(doubt), Some(conv)) = (self.healing.doubted.get_mut(&id), self.all.get(&id)) else {
+        let (Some(doubt), Some(conv)) = (self.healing.doubted.get_mut(&id), self.table.get(id)) else {
             return Some(line);
         };
         let head = KnownEvent { seq: line.head, message_id: line.last_message_id };
@@ -174,8 +174,8 @@ impl Conversations {
             return None;
         };
         let is_refused = doubted.get(&id).is_some_and(|doubt| doubt.is_refused);
-        let (me, limit) = ((self.me.account, self.me.device), self.outbox_posts);
-        let conv = self.conv(id);
+        let (me, limit) = ((self.table.me().account, self.table.me().device), self.table.outbox_posts());
+        let conv = self.table.get_or_add(id);
         let held = conv.row.held;
         let last = conv.last.as_ref().filter(|last| last.seq > held.cursor || held.is_empty()).map(id_of);
         // If the server names no restore, inbox entries may have added new events to the old log.
@@ -225,77 +225,61 @@ impl Conversations {
         let Doubt { line, is_refused, .. } = self.healing.doubted.remove(&id).unwrap_or_default();
         let common = difference.common.unwrap_or(KnownEvent { seq: Seq(0), message_id: MessageId(0) });
         self.keep_lost_posts(io, id, common.seq, difference);
-        let row = &self.conv(id).row;
+        let row = &self.table.edit(id).row;
         let (read, newest) = (row.read.min(common.seq), row.last_message_id);
         let has_lost = is_refused || difference.has_lost || row.held.cursor > common.seq;
         if is_refused {
             self.doubt_packages();
         }
-        if self.opens(id) {
+        if self.table.opens(id) {
             self.keys_outlived_log(id, common.seq);
         }
-        if has_lost && self.opens(id) && common.seq > Seq(0) {
-            self.truncate(io, id, common);
+        if has_lost && self.table.opens(id) && common.seq > Seq(0) {
+            self.table.truncate(io, id, common);
         } else if has_lost {
-            self.forget(io, id);
+            self.table.forget(io, id);
         } else {
-            let row = &mut self.conv(id).row;
-            (row.held.head, row.last_message_id) = (common.seq, common.message_id);
-            row.server_count = ServerCount::default();
-            self.conv(id).listed = Seq(0);
+            self.table.lower_head(id, common);
         }
-        let conv = self.conv(id);
+        let conv = self.table.edit(id);
         // The server may have lost the read position and the fence too.
-        (conv.row.read, conv.row.read_sent, conv.read_confirmed, conv.fence) = (read, Seq(0), Seq(0), 0);
-        conv.was_requested = false;
+        (conv.row.read, conv.row.read_sent, conv.read_confirmed, conv.transit.fence) = (read, Seq(0), Seq(0), 0);
+        conv.transit.was_requested = false;
         if difference.is_absent {
             let (is_encrypted, row) = (conv.is_encrypted(), &mut conv.row);
             // If lost messages keep it in the list, it stays in its place.
             (row.role, row.member_count, row.last_message_id) = (Role::None, 0, newest);
             (row.flags, row.notify) = (Flags::default(), Preference::default());
             (row.settings, row.asking) = (Settings::default(), Vec::new());
-            self.set_encrypted(id, is_encrypted);
-            self.set_standing(io, id, Standing::Normal);
+            self.table.set_encrypted(id, is_encrypted);
+            self.table.set_standing(io, id, Standing::Normal);
         }
         if let Some(line) = line {
             let details = LineDetails::of(&line.extensions);
-            self.take_line(io, line, &details);
+            self.take_line(io, line, details);
         }
-        self.row_changed(io, id);
+        self.table.store_row(io, id);
         self.wake(io, id);
-        self.updated.insert(id);
-        self.list_updated = true;
-    }
-
-    /// Stores the acknowledgements of posts whose events the session has not brought.
-    pub(super) fn store_acknowledged(&mut self, io: &mut Io) {
-        for (id, conv) in &mut self.all {
-            let mut effects = Effects::default();
-            conv.outbox.store_acknowledged(&mut effects);
-            for change in effects.changes {
-                io.write(Change::Outbox { conversation: *id, change });
-            }
-        }
+        self.table.show_list_again();
     }
 
     fn keep_lost_posts(&mut self, io: &mut Io, id: ConversationId, common: Seq, difference: &Difference) {
         let (now_ms, mut effects) = (self.expiry_time_ms(io), Effects::default());
         for message in difference.own_messages().filter(|message| !has_expired(message, now_ms)) {
-            self.last_local += 1;
-            let ids = (LocalId(self.last_local), PostTag(io.random_bytes()));
-            self.conv(id).outbox.keep_lost(ids, message, &mut effects);
+            let ids = (self.table.next_local(), PostTag(io.random_bytes()));
+            self.table.edit(id).outbox.keep_lost(ids, message, &mut effects);
         }
-        self.conv(id).outbox.log_replaced(common, &difference.unstored, &mut effects);
-        self.outbox_effects(io, id, effects);
+        self.table.edit(id).outbox.log_replaced(common, &difference.unstored, &mut effects);
+        self.table.outbox_effects(io, id, effects);
     }
 
     /// Creates a lost direct conversation or the lost notes again, if posts are queued for it.
     pub(super) fn create_again(&mut self, id: ConversationId) {
-        let is_notes = id == notes_id(self.me.account);
-        let Some(conv) = self.all.get_mut(&id).filter(|_| !self.healing.doubted.contains_key(&id)) else {
+        let is_notes = id == notes_id(self.table.me().account);
+        let Some(conv) = self.table.get(id).filter(|_| !self.healing.doubted.contains_key(&id)) else {
             return;
         };
-        if conv.was_requested || !conv.is_absent() || !conv.outbox.has_unanswered() {
+        if conv.transit.was_requested || !conv.is_absent() || !conv.outbox.has_unanswered() {
             return;
         }
         let (method, body) = match conv.row.kind {
@@ -303,7 +287,7 @@ impl Conversations {
             _ if is_notes => (Method::CreateGroup, create_notes().encode_body()),
             _ => return,
         };
-        conv.was_requested = true;
+        self.table.transit(id).was_requested = true;
         self.request(Purpose::Create(id), method, body.into());
     }
 
@@ -311,7 +295,7 @@ impl Conversations {
     /// the posts.
     pub(super) fn created_again(&mut self, io: &mut Io, id: ConversationId, info: Option<ConversationInfo>) {
         if let Some(info) = info {
-            self.described(io, &info, None);
+            self.table.described(io, &info, None);
         }
         self.files.outbox_changed(id, &[]);
         self.wake(io, id);

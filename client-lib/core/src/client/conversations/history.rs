@@ -15,18 +15,16 @@ use std::collections::{BTreeSet, VecDeque};
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Event, Fetch, FetchDown, FetchRelated, Unavailable};
+use rove_protocol::message::{self, Event, Fetch, FetchDown, FetchRelated, Unavailable};
 use rove_protocol::registry::{Anchor, ErrorCode};
 use rove_protocol::session::client as machines;
 
 use super::Conversations;
-use super::conversation::Next;
 use super::requests::{is_overload, overload_ms};
+use super::table::Next;
 use crate::client::io::{Io, Kind};
 use crate::client::{Action, Answer, CallId, StreamId};
 use crate::error::Error;
-use crate::store::Change;
-use crate::timeline::UnavailableRange;
 
 /// The shortest time between two counts. A busy conversation causes one page in this time, and not
 /// one for each inbox entry.
@@ -97,7 +95,7 @@ impl Conversations {
             older.is_fetching = false;
         }
         self.jumps.values_mut().for_each(|jump| jump.is_fetching = false);
-        let uncounted = self.all.iter().filter(|(_, conv)| conv.is_uncounted()).map(|(id, _)| *id).collect();
+        let uncounted = self.table.iter().filter(|conv| conv.is_uncounted()).map(|conv| conv.row.id).collect();
         self.counting = Counting { uncounted, ..Counting::default() };
     }
 
@@ -115,7 +113,7 @@ impl Conversations {
 
     /// Fetches the events after the cursor of a large group.
     pub(super) fn pull(&mut self, id: ConversationId) {
-        let held = self.conv(id).row.held;
+        let held = self.table.get_or_add(id).row.held;
         self.fetch(Purpose::Pull, id, held.cursor.next(), limits::PAGE_EVENTS, held.head);
     }
 
@@ -175,7 +173,7 @@ impl Conversations {
         let is_connected = self.session.is_some();
         let mut older = std::mem::take(&mut self.older);
         older.retain_mut(|older| {
-            let held = self.conv(older.conversation).row.held;
+            let held = self.table.get_or_add(older.conversation).row.held;
             if held.floor <= older.wanted {
                 self.done_when_stored(io, older.call, Answer::First(held.floor.next()));
                 return false;
@@ -226,7 +224,9 @@ impl Conversations {
                 self.counting.not_before_ms = io.now_ms() + COUNT_EVERY_MS;
                 continue;
             }
-            self.list_updated |= !std::mem::replace(&mut self.counting.is_done_once, true);
+            if !std::mem::replace(&mut self.counting.is_done_once, true) {
+                self.table.show_list_again();
+            }
             if is_early && !self.counting.uncounted.is_empty() {
                 io.wake_at(self.counting.not_before_ms);
             }
@@ -236,18 +236,18 @@ impl Conversations {
 
     fn counted_one(&mut self) {
         if let Some((id, _)) = self.counting.round.pop_front() {
-            self.updated.insert(id);
+            self.table.show_again(id);
         }
     }
 
     /// Returns the seqs to fetch, as first seq, number and head. `None` if the device has all or
     /// has read all, if a stream brings them, or if they are more than a page.
     pub(super) fn missing(&self, id: ConversationId) -> Option<(Seq, u32, Seq)> {
-        let row = &self.all.get(&id)?.row;
+        let row = &self.table.get(id)?.row;
         let limit = u32::try_from(row.held.head.0.saturating_sub(row.held.cursor.0)).ok()?;
         // An encrypted conversation gets a stream whenever it is behind.
         let wanted = !self.has_stream(id)
-            && !self.follows_keys(self.all.get(&id)?)
+            && !self.follows_keys(self.table.get(id)?)
             && row.held.head > row.read
             && (1..=limits::PAGE_EVENTS).contains(&limit);
         wanted.then_some((row.held.cursor.next(), limit, row.held.head))
@@ -263,13 +263,13 @@ impl Conversations {
                 let Some((purpose, _)) = self.fetches.queue.pop_front() else { return };
                 let id = end.conversation;
                 if matches!(purpose, Purpose::Jump(_) | Purpose::Older(_)) {
-                    page.events = page.events.into_iter().map(|event| self.without_keys(id, event)).collect();
+                    page.events = page.events.into_iter().map(|event| self.table.without_keys(id, event)).collect();
                 }
                 match purpose {
                     Purpose::Jump(call) => self.jump_answered(io, call, page, &end),
                     Purpose::Compare => self.compare_page(&page),
                     Purpose::Preview(seq) => self.preview_fetched(io, id, seq, Ok(page)),
-                    Purpose::Older(call) => self.take_older(io, call, id, page, (end.first, end.last)),
+                    Purpose::Older(call) => self.take_older(io, call, &page, &end),
                     Purpose::Pull if page.events.is_empty() && page.unavailable.is_empty() => {
                         // The replica lags: it knows the head and not the events. Wait, as after
                         // the end of a stream.
@@ -357,39 +357,21 @@ impl Conversations {
                 return false;
             }
         }
-        self.conv(id).row.held.raise_head(head);
-        self.caught_up(io, id);
-        self.updated.insert(id);
+        self.table.edit(id).row.held.raise_head(head);
+        self.table.caught_up(io, id);
         true
     }
 
     /// Handles a page that ends where the device's range begins.
-    fn take_older(&mut self, io: &mut Io, call: CallId, id: ConversationId, page: Page, (first, last): (Seq, Seq)) {
-        let me = self.me.account;
-        let Some(conv) = self.all.get_mut(&id) else { return };
-        let floor = conv.row.held.floor;
-        if !conv.row.held.page(first, last) {
-            // An empty page: there are no older events.
-            // Another page may have answered this command already.
-            if self.older.extract_if(.., |older| older.call == call).next().is_some() {
-                self.done_when_stored(io, call, Answer::First(floor.next()));
+    fn take_older(&mut self, io: &mut Io, call: CallId, page: &Page, end: &message::Page) {
+        let Some(floor) = self.table.get(end.conversation).map(|conv| conv.row.held.floor) else { return };
+        if self.table.prepend(io, end, &page.events, &page.unavailable) {
+            if let Some(older) = self.older.iter_mut().find(|older| older.call == call) {
+                older.is_fetching = false;
             }
-            return;
+        } else if self.older.extract_if(.., |older| older.call == call).next().is_some() {
+            // There are no older events.
+            self.done_when_stored(io, call, Answer::First(floor.next()));
         }
-        // Pages overlap if two commands have asked at the same time.
-        let events = &page.events[..page.events.partition_point(|event| event.seq <= floor)];
-        conv.older(events, me, &self.blocked);
-        for event in events {
-            self.store_event(io, id, event);
-        }
-        for range in page.unavailable {
-            let range = UnavailableRange { from: range.from, to: range.to, reason: range.reason };
-            io.write(Change::Unavailable { conversation: id, range });
-        }
-        if let Some(older) = self.older.iter_mut().find(|older| older.call == call) {
-            older.is_fetching = false;
-        }
-        self.row_changed(io, id);
-        self.updated.insert(id);
     }
 }

@@ -12,14 +12,16 @@ use rove_protocol::message::{self, Event, Fetch, FetchRelated};
 use rove_protocol::registry::{Anchor, ErrorCode, EventKind};
 
 use super::Conversations;
-use super::feeds::{FeedId, More};
+use super::feeds::More;
 use super::history::{self, Request};
 use super::reading::Lines;
 use super::requests::{PATIENCE_MS, is_overload, overload_ms};
+use super::table::view;
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::error::Error;
 use crate::feed::timeline::{End, Page, size};
+use crate::ids::FeedId;
 use crate::timeline::{self, Source, UnavailableRange};
 
 /// The first minor version of the protocol with `FetchRelated`.
@@ -100,7 +102,7 @@ fn is_last(page: &message::Page) -> bool {
 
 impl Conversations {
     pub(crate) fn can_load_before(&self, id: ConversationId, seq: Seq) -> bool {
-        self.session.is_some() || self.all.get(&id).is_some_and(|conv| conv.row.held.floor.next() < seq)
+        self.session.is_some() || self.table.get(id).is_some_and(|conv| conv.row.held.floor.next() < seq)
     }
 
     /// Returns whether the server can send related events. `None` without a session.
@@ -111,8 +113,8 @@ impl Conversations {
     /// Returns whether to read a seq from the store. A device that is behind prefers the server,
     /// which may have newer edits, unless only the store has the texts.
     fn reads_store(&self, id: ConversationId, seq: Seq) -> bool {
-        self.all.get(&id).map(|conv| conv.row.held).is_some_and(|held| {
-            let is_best = held.is_up_to_date() || self.has_related() != Some(true) || self.opens(id);
+        self.table.get(id).map(|conv| conv.row.held).is_some_and(|held| {
+            let is_best = held.is_up_to_date() || self.has_related() != Some(true) || self.table.opens(id);
             held.floor < seq && seq <= held.cursor && is_best
         })
     }
@@ -145,7 +147,7 @@ impl Conversations {
         let Some((id, timeline)) = self.feeds.timelines.get(&feed) else { return };
         let (id, (from, to)) = (*id, timeline.range().unwrap_or_default());
         let limit = u32::try_from(items).unwrap_or(u32::MAX).min(limits::PAGE_EVENTS);
-        let cursor = self.all.get(&id).map_or(Seq(0), |conv| conv.row.held.cursor);
+        let cursor = self.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
         let (needed, lines, fetch) = match (timeline.thread(), end) {
             (Some(root), _) => (root, Lines::only(root, end, items), self.fetch_one(id, root.0)),
             (None, End::Older) => {
@@ -167,7 +169,7 @@ impl Conversations {
     }
 
     fn fetch_one(&self, conversation: ConversationId, at: u64) -> Fetch {
-        let seen = self.all.get(&conversation).map_or(Seq(0), |conv| conv.row.held.head);
+        let seen = self.table.get(conversation).map_or(Seq(0), |conv| conv.row.held.head);
         Fetch { conversation, anchor: Anchor::Seq, at, backward: false, limit: 1, seen }
     }
 
@@ -260,17 +262,17 @@ impl Conversations {
             self.tag = None;
             return;
         }
-        let (me, now_ms) = (self.me.account, self.expiry_time_ms(io));
+        let (me, now_ms) = (self.table.me().account, self.expiry_time_ms(io));
         let mut items = Vec::new();
         if let Some(event) = events.iter().find(|event| event.seq == seq && !timeline::has_expired(event, now_ms)) {
-            self.remember(id, event);
-            self.request_names(io, event);
-            self.request_edited_names(io, references);
+            self.table.remember(id, event);
+            self.table.profiles_mut().request_names(io, event);
+            self.table.profiles_mut().request_edited_names(io, references);
             let references: Vec<Event> =
                 references.iter().filter(|event| !timeline::has_expired(event, now_ms)).cloned().collect();
             let events = std::slice::from_ref(event);
             let source = Source { me, events, references: &references, unavailable: &[], pending: &[] };
-            items.extend(timeline::fold(&source).into_iter().map(|item| self.shown(id, item)));
+            items.extend(timeline::fold(&source).into_iter().map(|item| view::shown(&self.table, id, item)));
         }
         self.done(io, call, Ok(Answer::Timeline(items)));
     }

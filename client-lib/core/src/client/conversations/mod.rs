@@ -10,110 +10,77 @@
 //! | `subscriptions` | the streams of conversations |
 //! | `history` | the fetch stream: older pages, large groups, counting |
 //! | `jumps` | old messages and threads, which are shown and not stored |
-//! | `mentions` | mentions and unread threads |
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
 //! | `expiry` | disappearing messages |
-//! | `conversation` | how events, posts and receipts change a conversation |
+//! | `table`, `events` | the conversations; the path of an event into them |
 //! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `typing` | who is typing |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
-//! | `consent` | requests, invitations and blocks |
 //! | `decisions` | commands that wait until the list shows their effect |
 //! | `preferences` | preferences that have to be sent |
 //! | `flags` | the archive, favourites, and the mark "unread" |
-//! | `profiles` | the names, presence and status of accounts |
 //! | `stored` | the effects of a completed write |
 //! | `reading` | reads from the store for the app |
 //! | `feeds` | lists that the app receives as changes |
 
-mod consent;
-mod conversation;
 mod decisions;
 mod deliveries;
 mod encryption;
+mod events;
 mod expiry;
 mod feeds;
 mod files;
 mod flags;
 mod healing;
-mod history;
+pub(super) mod history;
 mod inbox;
 mod items;
 mod jumps;
-mod mentions;
 mod preferences;
 mod previews;
-mod profiles;
 mod reading;
 mod requests;
 mod stored;
 mod subscriptions;
+mod table;
 mod typing;
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostTag, WriterId};
-use rove_protocol::message::{Presence, ProfilesChanged};
+use rove_protocol::ids::PostTag;
 use rove_protocol::registry::ErrorCode;
 
-use super::io::{Io, LinkEvent, Session};
-use super::{Action, Answer, CallId, ConnectionId, Options};
-use crate::consent::Standing;
+use crate::client::io::{Io, LinkEvent, Session};
+use crate::client::{Answer, CallId, ConnectionId, Options};
 use crate::encryption::IS_BUILT;
 use crate::error::Error;
-use crate::files::AvatarId;
 use crate::inbox::InboxCursors;
-use crate::outbox::Outbox;
 use crate::places::Places;
-use crate::store::{AccountRow, Expiring, Loaded, RESTORE};
-use crate::types::ClientStats;
-pub use conversation::Conversation;
-pub use feeds::{FeedId, Filter, Shows};
+use crate::store::{Loaded, RESTORE};
+pub use feeds::{FeedId, Shows};
 use healing::Healing;
 use inbox::Inbox;
 pub use items::ItemChange;
-use profiles::Profiles;
 pub use reading::{Query, Rows};
-
-/// The account and device of the store, without their secrets.
-#[derive(Debug, Default)]
-struct Me {
-    account: AccountId,
-    device: DeviceId,
-    handle: String,
-}
+use table::Changed;
+pub use table::{Conversation, Filter};
+pub(super) use table::{Table, mentions, view};
 
 #[derive(Debug, Default)]
 pub(super) struct Conversations {
-    outbox_posts: usize,
-    initial_events: u64,
-    me: Me,
+    table: Table,
     /// The connection on which streams may be opened, also before `Welcome`.
     connection: Option<ConnectionId>,
     session: Option<Session>,
     closed: Option<ErrorCode>,
 
-    /// Boxed, because a node of the map would move its large values, and is a third empty.
-    all: BTreeMap<ConversationId, Box<Conversation>>,
-    writer: WriterId,
-    last_local: u64,
     /// The tag of [`Command::Tagged`](super::Command::Tagged), while its command runs.
     tag: Option<PostTag>,
-    /// The accounts whose direct conversations have [`Standing::Blocked`].
-    blocked: BTreeSet<AccountId>,
-    expiring: Expiring,
-    stats: ClientStats,
     /// Unanswered calls of [`Command::Settle`](super::Command::Settle).
     settling: Vec<CallId>,
-    /// Conversations that the app has to read again.
-    updated: BTreeSet<ConversationId>,
-    list_updated: bool,
 
     inbox: Inbox,
     previews: previews::Previews,
     healing: Healing,
-    profiles: Profiles,
     requests: requests::Requests,
     decisions: decisions::Decisions,
     deliveries: deliveries::Deliveries,
@@ -124,7 +91,6 @@ pub(super) struct Conversations {
     older: Vec<history::Older>,
     counting: history::Counting,
     jumps: jumps::Jumps,
-    own_messages: items::OwnMessages,
     edits: items::Edits,
     files: files::Files,
     reads: reading::Reads,
@@ -132,62 +98,63 @@ pub(super) struct Conversations {
 }
 
 impl Conversations {
-    pub(super) fn new(options: &Options, loaded: Loaded) -> Self {
-        let mut cursors = loaded.inbox;
+    pub(super) fn new(options: &Options, mut loaded: Loaded) -> Self {
+        let mut cursors = std::mem::take(&mut loaded.inbox);
         cursors.retain(|(partition, _)| *partition != RESTORE);
-        let mut new = Self {
-            outbox_posts: options.outbox_posts,
-            initial_events: options.initial_events,
-            writer: loaded.writer,
-            last_local: loaded.last_local,
-            expiring: loaded.expiring,
-            stats: ClientStats { writers_minted: u64::from(loaded.was_copy), ..ClientStats::default() },
-            inbox: Inbox::new(InboxCursors::new(cursors)),
-            healing: Healing::default(),
-            profiles: Profiles::new(loaded.names),
-            ..Self::default()
-        };
-        let mut rows = loaded.conversations;
-        while let Some(row) = rows.pop() {
-            // The rows would otherwise be in memory twice.
-            if rows.len() < rows.capacity() / 4 * 3 {
-                rows.shrink_to_fit();
-            }
-            if row.notify.is_unsent() || row.flags.is_unsent() {
-                new.preference_loaded(row.id);
-            }
-            if let Standing::Blocked(account) = row.standing {
-                new.blocked.insert(account);
-            }
-            new.all.insert(row.id, Box::new(Conversation::new(row, Outbox::new(new.writer, new.outbox_posts))));
-        }
-        for (id, mut unread) in loaded.unread {
-            unread.hide(&|author| new.blocked.contains(&author));
-            new.conv(id).unread = unread;
-        }
-        for (id, writer, last) in loaded.numbers {
-            new.conv(id).outbox.restore_number(writer, last);
-        }
-        for row in loaded.outbox {
+        let mut new = Self { inbox: Inbox::new(InboxCursors::new(cursors)), ..Self::default() };
+        for row in &loaded.outbox {
             new.files.keep(row.conversation, &row.item, false);
-            new.conv(row.conversation).outbox.restore_item(row.item, row.refused);
         }
-        for id in new.all.keys().copied().collect::<Vec<_>>() {
+        new.table = Table::new(options, loaded);
+        for id in new.table.ids() {
             new.want_stream(id);
         }
         new
     }
 
-    pub(super) fn all(&self) -> &BTreeMap<ConversationId, Box<Conversation>> {
-        &self.all
+    pub(super) fn table(&self) -> &Table {
+        &self.table
     }
 
-    pub(super) fn profiles(&self) -> &Profiles {
-        &self.profiles
+    pub(super) fn table_mut(&mut self) -> &mut Table {
+        &mut self.table
     }
 
-    pub(super) fn stats(&self) -> ClientStats {
-        self.stats
+    /// Gives the changes of the table to the upper layers. Their reactions may add more.
+    pub(super) fn react(&mut self, io: &mut Io) {
+        while let Some((id, changed)) = self.table.next_change() {
+            match &changed {
+                Changed::Row => {
+                    self.want_stream(id);
+                }
+                Changed::Event(event) => {
+                    self.unarchive_by_event(io, id, event);
+                    self.note_erasure(id, event);
+                }
+                Changed::Listed(listing) => {
+                    self.want_previews(io, id, &listing.named);
+                    self.unarchive_by_line(io, id, listing.head, &listing.details);
+                    if self.table.get(id).is_some_and(Conversation::is_uncounted) {
+                        self.counting.uncounted.insert(id);
+                    }
+                    self.plan_report(io, id);
+                    self.wake(io, id);
+                }
+                Changed::Outbox(resolved) => {
+                    self.files.outbox_changed(id, resolved);
+                    self.want_stream(id);
+                }
+                Changed::Queued => {
+                    self.subscriptions.wanted.used(id);
+                    self.wake(io, id);
+                }
+                Changed::Sendable => self.wake(io, id),
+                Changed::Preference => _ = self.preferences.unsent.insert(id),
+                Changed::Block => self.inbox.awaits_counts = true,
+                _ => {}
+            }
+            self.feeds.changed(io, &mut self.table, id, &changed);
+        }
     }
 
     pub(super) fn is_up_to_date(&self) -> bool {
@@ -202,32 +169,8 @@ impl Conversations {
         self.reads.is_busy()
     }
 
-    pub(super) fn set_account(&mut self, row: &AccountRow) {
-        self.me = Me { account: row.account, device: row.device, handle: row.handle.clone() };
-        self.profiles.set_own(row.account);
-        if let Some(keyring) = self.encryption.keyring_mut() {
-            keyring.set_device(row.account, row.device);
-        }
-    }
-
     pub(super) fn set_tag(&mut self, tag: Option<PostTag>) {
         self.tag = tag;
-    }
-
-    pub(super) fn watch(&mut self, io: &mut Io, accounts: Vec<AccountId>) {
-        self.profiles.watch(io, accounts);
-    }
-
-    pub(super) fn presence_received(&mut self, io: &mut Io, messages: &[Presence]) {
-        self.profiles.presence_received(io, messages);
-    }
-
-    pub(super) fn profiles_changed(&mut self, changed: &ProfilesChanged) {
-        self.profiles.changed(changed);
-    }
-
-    pub(super) fn avatar_changed(&mut self, io: &mut Io, avatar: Option<AvatarId>) {
-        self.profiles.avatar_changed(io, avatar);
     }
 
     pub(super) fn link_event(&mut self, io: &mut Io, event: LinkEvent) {
@@ -239,7 +182,7 @@ impl Conversations {
             }
             LinkEvent::Welcomed(session) => {
                 self.session = Some(session);
-                self.profiles.session_began();
+                self.table.profiles_mut().session_began();
                 self.subscriptions.welcomed();
             }
             // The next session repeats what was not answered.
@@ -252,10 +195,10 @@ impl Conversations {
                 self.fetches_lost();
                 self.deliveries = deliveries::Deliveries::default();
                 self.preferences_lost();
-                self.profiles.session_over();
+                self.table.profiles_mut().session_over();
                 self.healing.session_over();
                 self.encryption.session_over();
-                self.store_acknowledged(io);
+                self.table.store_acknowledged(io);
             }
             LinkEvent::Answered { sent_ms, inbox_version } => {
                 self.inbox.announced = Some((sent_ms, inbox_version));
@@ -270,11 +213,7 @@ impl Conversations {
             // Queued posts stay in the store.
             LinkEvent::Closed(code) => {
                 self.closed = Some(code);
-                for conv in self.all.values_mut() {
-                    for call in std::mem::take(&mut conv.calls).into_values().flatten() {
-                        io.act(Action::Ended { call, outcome: Err(Error::Closed(code)) });
-                    }
-                }
+                self.table.end_calls(io, code);
                 for call in self.unanswered_calls() {
                     self.done(io, call, Err(Error::Closed(code)));
                 }
@@ -287,10 +226,15 @@ impl Conversations {
     pub(super) fn advance(&mut self, io: &mut Io, places: Option<&Places>, token: &str) {
         self.advance_inbox(io);
         self.advance_expiry(io);
+        self.react(io);
         self.advance_healing(io);
+        self.react(io);
         self.advance_encryption(io);
+        self.react(io);
         self.advance_subscriptions(io);
+        self.react(io);
         self.advance_files(io, places, token);
+        self.react(io);
         self.advance_preferences(io);
         self.advance_deliveries(io);
         self.advance_previews(io);
@@ -302,7 +246,7 @@ impl Conversations {
     pub(super) fn advance_control(&mut self, io: &mut Io) {
         self.advance_requests(io);
         self.advance_decisions(io);
-        self.profiles.end_statuses(io);
+        self.table.profiles_mut().end_statuses(io);
     }
 
     pub(super) fn settle(&mut self, call: CallId) {
@@ -312,7 +256,7 @@ impl Conversations {
     /// Answers [`Command::Settle`](super::Command::Settle) when the server has acknowledged
     /// everything, or if there is no session.
     pub(super) fn advance_settling(&mut self, io: &mut Io) {
-        let is_settled = || !self.is_reporting() && self.all.values().all(|conv| conv.is_settled());
+        let is_settled = || !self.is_reporting() && self.table.iter().all(Conversation::is_settled);
         if !self.settling.is_empty() && (self.session.is_none() || is_settled()) {
             for call in std::mem::take(&mut self.settling) {
                 io.done(call, Ok(Answer::Done));
@@ -323,12 +267,7 @@ impl Conversations {
     /// Updates the feeds, and tells the app what it has to read again.
     pub(super) fn report_updates(&mut self, io: &mut Io) {
         self.advance_feeds(io);
-        for id in std::mem::take(&mut self.updated) {
-            io.act(Action::Updated(id));
-        }
-        if std::mem::take(&mut self.list_updated) {
-            io.act(Action::ListUpdated);
-        }
+        self.table.tell_app(io);
     }
 
     fn session_id(&self) -> Option<ConnectionId> {

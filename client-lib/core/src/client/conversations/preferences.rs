@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::message::{Body, Field, Notify, SetPreferences};
+use rove_protocol::message::{Body as _, Field, Notify, SetPreferences};
 use rove_protocol::registry::{ErrorCode, Method, Preference};
 
 use super::Conversations;
@@ -19,7 +19,7 @@ const RETRY_MS: u64 = 5_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Preferences {
-    unsent: BTreeSet<ConversationId>,
+    pub(super) unsent: BTreeSet<ConversationId>,
     /// Conversations whose preference this server does not support. The next session may be with a
     /// newer one.
     unsupported: BTreeSet<ConversationId>,
@@ -31,32 +31,19 @@ pub(super) struct Preferences {
 
 impl Conversations {
     pub(crate) fn set_notify(&mut self, io: &mut Io, call: CallId, id: ConversationId, notify: Notify) {
-        let Some(conv) = self.all.get_mut(&id) else {
+        if self.table.get(id).is_none() {
             return self.done(io, call, Err(Error::NotFound(format!("conversation {id} in the list of this account"))));
-        };
-        if conv.row.notify.set(notify) {
-            self.preference_changed(io, id);
         }
+        self.table.set_notify(io, id, notify);
         self.done_when_stored(io, call, Answer::Done);
-    }
-
-    pub(super) fn preference_changed(&mut self, io: &mut Io, id: ConversationId) {
-        self.preferences.unsent.insert(id);
-        self.row_changed(io, id);
-        self.updated.insert(id);
-    }
-
-    pub(super) fn preference_loaded(&mut self, id: ConversationId) {
-        self.preferences.unsent.insert(id);
     }
 
     pub(super) fn preferences_lost(&mut self) {
         let unsent = std::mem::take(&mut self.preferences.unsent);
         for id in &unsent {
-            if let Some(conv) = self.all.get_mut(id) {
-                conv.row.notify.unanswered();
-                conv.row.flags.unanswered();
-            }
+            let row = &mut self.table.edit(*id).row;
+            row.notify.unanswered();
+            row.flags.unanswered();
         }
         let unsized_groups = std::mem::take(&mut self.preferences.unsized_groups);
         self.preferences = Preferences { unsent, unsized_groups, ..Preferences::default() };
@@ -70,7 +57,7 @@ impl Conversations {
             return io.wake_at(self.preferences.not_before_ms);
         }
         while let Some(id) = self.preferences.unsent.difference(&self.preferences.unsupported).next().copied() {
-            let row = &mut self.conv(id).row;
+            let row = &mut self.table.edit(id).row;
             let fields: Vec<Field> =
                 row.notify.send_field(Preference::Notify).into_iter().chain(row.flags.send_fields()).collect();
             if fields.is_empty() {
@@ -105,7 +92,7 @@ impl Conversations {
                 None
             }
         };
-        let row = &mut self.conv(id).row;
+        let row = &mut self.table.edit(id).row;
         if let Some(taken) = taken {
             row.notify.answered(taken);
             row.flags.answered(taken);
@@ -116,7 +103,6 @@ impl Conversations {
         if !row.notify.is_unsent() && !row.flags.is_unsent() {
             self.preferences.unsent.remove(&id);
         }
-        self.row_changed(io, id);
-        self.updated.insert(id);
+        self.table.store_row(io, id);
     }
 }

@@ -7,9 +7,10 @@
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::registry::ErrorCode;
 
+use super::Conversations;
 use super::history::Page;
 use super::requests::is_overload;
-use super::{Conversation, Conversations};
+use super::table::Conversation;
 use crate::client::io::Io;
 use crate::store::Change;
 
@@ -57,7 +58,7 @@ impl Conversations {
         let Previews { wanted, not_before_ms, .. } = &mut self.previews;
         let earlier = wanted.iter().position(|one| one.conversation == id).map(|at| wanted.remove(at));
         // An encrypted conversation gets a stream whenever it is behind.
-        let Some(conv) = self.all.get(&id).filter(|conv| conv.has_counts() && !conv.is_encrypted()) else { return };
+        let Some(conv) = self.table.get(id).filter(|conv| conv.has_counts() && !conv.is_encrypted()) else { return };
         // An edit in the entry had no effect if its message was missing, so it is fetched too.
         let from_first_missing = named.iter().skip_while(|(seq, is_contained)| *is_contained || !conv.lacks(*seq));
         let seqs: Vec<Seq> = from_first_missing.map(|(seq, _)| *seq).collect();
@@ -77,7 +78,7 @@ impl Conversations {
             return;
         }
         self.previews.wanted.retain_mut(|one| {
-            one.seqs.retain(|seq| self.all.get(&one.conversation).is_some_and(|conv| conv.lacks(*seq)));
+            one.seqs.retain(|seq| self.table.get(one.conversation).is_some_and(|conv| conv.lacks(*seq)));
             !one.seqs.is_empty()
         });
         let is_held = |partition| self.previews.wanted.iter().any(|one| one.partition == partition);
@@ -90,7 +91,7 @@ impl Conversations {
         let mut is_done = true;
         for one in &self.previews.wanted {
             let id = one.conversation;
-            let (Some(conv), Some(&seq)) = (self.all.get(&id), one.seqs.first()) else { continue };
+            let (Some(conv), Some(&seq)) = (self.table.get(id), one.seqs.first()) else { continue };
             let held = conv.row.held;
             if one.at_ms > io.now_ms() {
                 io.wake_at(one.at_ms);
@@ -101,8 +102,8 @@ impl Conversations {
                 return self.fetch_to_preview(id, seq, held.head);
             }
         }
-        if is_done {
-            self.list_updated |= !std::mem::replace(&mut self.previews.is_done_once, true);
+        if is_done && !std::mem::replace(&mut self.previews.is_done_once, true) {
+            self.table.show_list_again();
         }
     }
 
@@ -123,10 +124,9 @@ impl Conversations {
                     self.listed_event(io, id, event);
                 }
                 if self.feeds.shows_authors(id) {
-                    self.request_last_author(io, id);
+                    self.table.request_last_author(io, id);
                 }
-                self.caught_up(io, id);
-                self.updated.insert(id);
+                self.table.caught_up(io, id);
             }
         }
     }

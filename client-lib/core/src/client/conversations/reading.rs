@@ -7,16 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::message::{Body, Event};
+use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::EventKind;
 
 use super::Conversations;
-use super::feeds::{FeedId, More};
+use super::feeds::More;
 use super::healing::COMPARE;
+use super::table::view;
 use crate::client::io::Io;
 use crate::client::{Action, Answer, CallId};
 use crate::error::Error;
 use crate::feed::timeline::{End, Loading, Page};
+use crate::ids::FeedId;
 use crate::outbox::Outbox;
 use crate::small;
 use crate::timeline::{self, Source, TimelineItem, UnavailableRange, has_expired, is_in_timeline, is_line};
@@ -249,7 +251,7 @@ impl Conversations {
     pub(super) fn begin_reading(&mut self, call: CallId) {
         let Some(read) = self.reads.0.get_mut(&call) else { return };
         let Some(lines) = read.lines.as_mut().filter(|lines| lines.begun.is_none()) else { return };
-        let conv = self.all.get(&read.conversation);
+        let conv = self.table.get(read.conversation);
         match lines.feed {
             Some(feed) => {
                 let floor = conv.map_or(Seq(0), |conv| conv.row.held.floor);
@@ -314,13 +316,13 @@ impl Conversations {
                 return self.message_read(io, call, read.conversation, lines.from, &lines.events, &lines.references);
             }
             for event in &lines.events {
-                self.remember(read.conversation, event);
+                self.table.remember(read.conversation, event);
             }
             return self.done(io, call, Ok(Answer::Timeline(self.fold(read.conversation, &lines, &unavailable))));
         };
         let Some((loading, floor)) = lines.begun else { return self.done(io, call, Ok(Answer::End(true))) };
         // The floor has risen if the conversation was opened for the first time in the meantime.
-        let present = self.all.get(&read.conversation).map_or(Seq(0), |conv| conv.row.held.floor);
+        let present = self.table.get(read.conversation).map_or(Seq(0), |conv| conv.row.held.floor);
         let floor = floor.max(present);
         let is_empty = lines.reached.is_none() && unavailable.is_empty();
         let (from, to) = (lines.from.max(floor.next()), lines.to);
@@ -332,7 +334,7 @@ impl Conversations {
     }
 
     fn stored_events(&self, id: ConversationId, rows: Vec<(Seq, Bytes)>) -> Result<Vec<StoredEvent>, Error> {
-        let cursor = self.all.get(&id).map_or(Seq(0), |conv| conv.row.held.cursor);
+        let cursor = self.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
         let events = decode(&rows)?.into_iter().zip(rows);
         let stored = events.map(|(event, (seq, encoded))| StoredEvent { seq, encoded, event });
         Ok(stored.filter(|stored| stored.seq <= cursor).collect())
@@ -341,12 +343,12 @@ impl Conversations {
     fn fold(&self, id: ConversationId, lines: &Lines, unavailable: &[UnavailableRange]) -> Vec<TimelineItem> {
         let pending = lines.outbox.as_ref().map(Outbox::pending).unwrap_or_default();
         let items = timeline::fold(&Source {
-            me: self.me.account,
+            me: self.table.me().account,
             events: &lines.events,
             references: &lines.references,
             unavailable,
             pending: &pending,
         });
-        items.into_iter().filter(|item| item.thread.is_none()).map(|item| self.shown(id, item)).collect()
+        items.into_iter().filter(|item| item.thread.is_none()).map(|item| view::shown(&self.table, id, item)).collect()
     }
 }

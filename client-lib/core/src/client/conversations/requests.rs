@@ -11,7 +11,7 @@ use rove_protocol::ids::{AccountId, ConversationId, RequestId};
 use rove_protocol::limits;
 use rove_protocol::message::{
     AccountRef, Accounts, Body, ChangeSettings, ConversationInfo, CreateDirect, CreateGroupWith, Field, GetAccounts,
-    GetProfiles, Message, NewTokens, Profiles, Request, Response, SetProfile, Watch,
+    GetProfiles, Message as _, NewTokens, Profiles, Request, Response, SetProfile, Watch,
 };
 use rove_protocol::registry::{ErrorCode, Method, Setting};
 use rove_protocol::wire::List;
@@ -232,7 +232,7 @@ impl Conversations {
     pub(super) fn advance_requests(&mut self, io: &mut Io) {
         let Some(control) = self.session.as_ref().map(|session| session.control) else { return };
         // A new session watches no accounts, so an empty set need not be sent.
-        if !self.profiles.is_watch_sent() {
+        if !self.table.profiles().is_watch_sent() {
             self.ask_for_presence(0);
         }
         self.ask_for_names();
@@ -298,7 +298,7 @@ impl Conversations {
 
     /// Requests the presence of the accounts that the app watches now.
     fn ask_for_presence(&mut self, not_before_ms: u64) {
-        let body = Watch { accounts: account_refs(self.profiles.send_watch()) }.encode_body().into();
+        let body = Watch { accounts: account_refs(self.table.profiles_mut().send_watch()) }.encode_body().into();
         // An older set that was not sent yet would replace this one.
         self.requests.all.retain(|_, pending| pending.is_sent || pending.purpose != Purpose::Watch);
         self.requests.push(PendingRequest {
@@ -316,7 +316,7 @@ impl Conversations {
 
     fn ask_for_names(&mut self) {
         let is_names = |pending: &PendingRequest| matches!(pending.purpose, Purpose::Names(_));
-        if !self.profiles.needs_names() || self.requests.all.values().any(is_names) {
+        if !self.table.profiles().needs_names() || self.requests.all.values().any(is_names) {
             return;
         }
         // Only profiles have avatars. Both methods have the same request.
@@ -325,15 +325,15 @@ impl Conversations {
         } else {
             (Method::GetAccounts, limits::ACCOUNTS_PER_REQUEST)
         };
-        let ids = self.profiles.take_nameless(limit);
+        let ids = self.table.profiles_mut().take_nameless(limit);
         let body = GetAccounts { accounts: account_refs(&ids) }.encode_body();
         self.request(Purpose::Names(ids), method, body.into());
     }
 
     /// Requests stale profiles. One request at a time, so no older answer replaces a newer one.
     fn ask_for_profiles(&mut self) {
-        if self.profiles.needs_profiles() && !self.requests.has(&Purpose::Profiles) {
-            let get = GetProfiles { accounts: account_refs(&self.profiles.take_stale()) };
+        if self.table.profiles().needs_profiles() && !self.requests.has(&Purpose::Profiles) {
+            let get = GetProfiles { accounts: account_refs(&self.table.profiles_mut().take_stale()) };
             self.request(Purpose::Profiles, Method::GetProfiles, get.encode_body().into());
         }
     }
@@ -341,7 +341,7 @@ impl Conversations {
     pub(crate) fn answered(&mut self, io: &mut Io, response: Response) -> Result<(), Violation> {
         // The request has timed out.
         let Some(pending) = self.requests.all.remove(&response.id.0) else { return Ok(()) };
-        let code = response.code;
+        let (code, has_profiles) = (response.code, self.has_profiles());
         // If a rate limit outlasts the command, the app gets the wait instead of a time-out.
         let retry_at_ms = io.now_ms() + u64::from(response.retry_after_ms) + 3 * OVERLOAD_MS;
         let outlasts = |deadline_ms| code == ErrorCode::RateLimited && retry_at_ms >= deadline_ms;
@@ -372,18 +372,18 @@ impl Conversations {
             Purpose::Names(accounts) if code == ErrorCode::None => {
                 if pending.method == Method::GetProfiles {
                     Profile::all(Profiles::decode_body(response.body)?)
-                        .for_each(|one| self.profiles.store_name(io, one.info));
+                        .for_each(|one| self.table.profiles_mut().store_name(io, one.info));
                 } else {
-                    self.profiles.take_accounts(io, Accounts::decode_body(response.body)?, self.has_profiles());
+                    self.table.profiles_mut().take_accounts(io, Accounts::decode_body(response.body)?, has_profiles);
                 }
-                self.profiles.note_left_out(io, accounts);
-                self.list_updated = true;
+                self.table.profiles_mut().note_left_out(io, accounts);
+                self.table.show_list_again();
             }
             Purpose::Profiles if code == ErrorCode::None => {
-                self.profiles.take_profiles(io, Profiles::decode_body(response.body)?);
+                self.table.profiles_mut().take_profiles(io, Profiles::decode_body(response.body)?);
             }
             Purpose::Watch if code == ErrorCode::None && !self.requests.has(&Purpose::Watch) => {
-                self.profiles.follow();
+                self.table.profiles_mut().follow();
             }
             Purpose::Size(id) => self.size_answered(io, id, ConversationInfo::decode_body(response.body).ok()),
             Purpose::Create(id) => self.created_again(io, id, ConversationInfo::decode_body(response.body).ok()),
@@ -406,6 +406,7 @@ impl Conversations {
     /// Stores the conversations and accounts in an answer for the app, and a change of the own
     /// profile. An invalid body is ignored here: the app gets the same body, and an error.
     fn take_answer(&mut self, io: &mut Io, pending: &PendingRequest, body: &Bytes) {
+        let has_profiles = self.has_profiles();
         match pending.method {
             Method::CreateDirect
             | Method::CreateGroup
@@ -418,34 +419,34 @@ impl Conversations {
                 if let Ok(info) = ConversationInfo::decode_body(body.clone()) {
                     let create = || CreateGroupWith::decode_body(pending.body.clone());
                     if pending.method == Method::CreateGroupWith && create().is_ok_and(|create| create.is_encrypted) {
-                        self.set_encrypted(info.conversation, true);
+                        self.table.set_encrypted(info.conversation, true);
                     }
-                    self.described(io, &info, peer);
+                    self.table.described(io, &info, peer);
                 }
             }
             Method::SetProfile => {
                 if let Ok(set) = SetProfile::decode_body(pending.body.clone()) {
-                    self.profiles.own_changed(io, set);
+                    self.table.profiles_mut().own_changed(io, set);
                 }
             }
             Method::GetProfiles => {
                 for profile in Profiles::decode_body(body.clone()).into_iter().flat_map(Profile::all) {
-                    self.profiles.store_name(io, profile.info);
+                    self.table.profiles_mut().store_name(io, profile.info);
                 }
             }
             Method::FindPeople => {
                 for person in Body::decode_body(body.clone()).into_iter().flat_map(|all| FoundPeople::of(all).people) {
-                    self.profiles.store_name(io, person.info);
+                    self.table.profiles_mut().store_name(io, person.info);
                 }
             }
             Method::FindAccounts | Method::GetAccounts => {
                 if let Ok(accounts) = Accounts::decode_body(body.clone()) {
-                    self.profiles.take_accounts(io, accounts, self.has_profiles());
+                    self.table.profiles_mut().take_accounts(io, accounts, has_profiles);
                 }
                 if pending.method == Method::GetAccounts
                     && let Ok(asked) = GetAccounts::decode_body(pending.body.clone())
                 {
-                    self.profiles.note_left_out(io, asked.accounts.iter().map(|one| one.account));
+                    self.table.profiles_mut().note_left_out(io, asked.accounts.iter().map(|one| one.account));
                 }
             }
             _ => {}
@@ -456,7 +457,7 @@ impl Conversations {
         for (_, pending) in std::mem::take(&mut self.requests.all) {
             match pending.purpose {
                 Purpose::Call(..) | Purpose::Size(_) | Purpose::Create(_) => self.requests.push(pending),
-                Purpose::Names(accounts) => self.profiles.names_lost(accounts),
+                Purpose::Names(accounts) => self.table.profiles_mut().names_lost(accounts),
                 // The next session sends these by itself.
                 Purpose::Profiles
                 | Purpose::Watch

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::ids::ConversationId;
 use rove_protocol::limits;
-use rove_protocol::message::{Confirm, Confirmed, ConversationDown, Fence, Limits, Message, Open};
+use rove_protocol::message::{Confirm, Confirmed, ConversationDown, Fence, Limits, Message as _, Opened};
 use rove_protocol::registry::{ErrorCode, StreamMode};
 use rove_protocol::session::client as machines;
 
 use super::Conversations;
-use super::conversation::Next;
+use super::table::{Conversation, Next};
 use crate::client::io::{ConversationsEvent, Io, Kind, Output};
 use crate::client::{Action, Note, StreamId};
 use crate::outbox::Effects;
@@ -69,7 +69,7 @@ impl Conversations {
     }
 
     pub(crate) fn open(&mut self, id: ConversationId) {
-        self.conv(id);
+        self.table.get_or_add(id);
         self.subscriptions.wanted.opened(id);
         self.want_stream(id);
         self.subscriptions.reselect = true;
@@ -82,7 +82,7 @@ impl Conversations {
 
     /// Requests a stream for the conversation if something has to be sent or received.
     pub(super) fn want_stream(&mut self, id: ConversationId) {
-        if let Some(conv) = self.all.get(&id) {
+        if let Some(conv) = self.table.get(id) {
             self.subscriptions.reselect |= self.subscriptions.wanted.set_unsent(id, conv.has_unsent());
             let follows_keys = self.follows_keys(conv);
             self.subscriptions.reselect |= self.subscriptions.wanted.set_follows_keys(id, follows_keys);
@@ -128,12 +128,7 @@ impl Conversations {
 
     pub(super) fn subscriptions_lost(&mut self, io: &mut Io) {
         for id in std::mem::take(&mut self.subscriptions.all).into_keys() {
-            let conv = self.conv(id);
-            conv.outbox.stream_lost();
-            conv.typing.clear();
-            if conv.mark_lost() {
-                self.row_changed(io, id);
-            }
+            self.table.session_lost(io, id);
         }
     }
 
@@ -153,7 +148,7 @@ impl Conversations {
             let at_ms = match subscription.stream {
                 Ok(_) if touched.contains(id) => now_ms,
                 Ok(_) => subscription.look_at_ms.unwrap_or(u64::MAX),
-                Err(_) if self.all.get(id).is_some_and(|conv| conv.awaits_consent()) => u64::MAX,
+                Err(_) if self.table.get(*id).is_some_and(Conversation::awaits_consent) => u64::MAX,
                 Err(_) if self.holds_stream(*id) => u64::MAX,
                 Err(at_ms) => at_ms,
             };
@@ -180,7 +175,7 @@ impl Conversations {
             if let Some(Subscription { stream: Ok(stream), .. }) = self.subscriptions.all.remove(&id) {
                 io.end_stream(stream, Action::Finish);
             }
-            self.conv(id).outbox.stream_lost();
+            self.table.outbox(id).stream_lost();
             // The stream may not have sent its last `Mark`.
             self.plan_report(io, id);
         }
@@ -198,13 +193,8 @@ impl Conversations {
     fn open_conversation(&mut self, io: &mut Io, id: ConversationId) {
         let Some(connection) = self.connection else { return };
         let limits = self.limits();
-        self.choose_start(id);
-        let conv = self.conv(id);
-        conv.stream_opening(usize::from(limits.unanswered_posts));
-        let held = conv.row.held;
-        let writer = conv.outbox.open_writer();
-        let open = Open::new(id, held.cursor, held.head, writer).with_known(held.known).with_fence(conv.fence);
-        let machine = machines::Conversation::with_limits(held.cursor, &limits);
+        let open = self.table.stream_opening(id, usize::from(limits.unanswered_posts));
+        let machine = machines::Conversation::with_limits(open.after, &limits);
         let stream = io.open_stream(connection, Kind::Conversation(id, machine));
         if let Some(stream) = io.stream(stream) {
             // Posts with stored numbers follow in the same flight.
@@ -222,15 +212,15 @@ impl Conversations {
     /// and fetches new events of a large group.
     fn send_posts(&mut self, io: &mut Io, id: ConversationId) {
         let is_old_server = self.session.as_ref().is_some_and(|session| session.minor == 0);
-        if is_old_server && let Some((last_post_no, head)) = self.conv(id).outbox.unconfirmed() {
-            self.confirmed(io, id, &Confirmed { head, last_post_no });
-            self.caught_up(io, id);
+        if is_old_server && let Some((last_post_no, head)) = self.table.outbox(id).unconfirmed() {
+            self.table.confirmed(io, id, &Confirmed { head, last_post_no });
+            self.table.caught_up(io, id);
         }
         self.advance_group(io, id);
         let mut effects = Effects::default();
-        self.conv(id).outbox.number(&mut effects);
+        self.table.outbox(id).number(&mut effects);
         if !effects.changes.is_empty() {
-            self.outbox_effects(io, id, effects);
+            self.table.outbox_effects(io, id, effects);
         }
         let now_ms = io.now_ms();
         let Some(subscription) = self.subscriptions.all.get_mut(&id) else { return };
@@ -238,41 +228,44 @@ impl Conversations {
         let Ok(stream_id) = subscription.stream else { return };
         let Some(stream) = io.stream(stream_id).filter(|stream| !stream.is_sending()) else { return };
         let Kind::Conversation(_, machine) = &mut stream.kind else { return };
-        let Some(conv) = self.all.get_mut(&id) else { return };
+        let Some((fence, read_sent)) = self.table.get(id).map(|conv| (conv.transit.fence, conv.row.read_sent)) else {
+            return;
+        };
+        let outbox = self.table.outbox(id);
         let mut is_misused = false;
-        if !is_old_server && conv.outbox.needs_confirmation() {
+        if !is_old_server && outbox.needs_confirmation() {
             is_misused |= machine.confirms().is_err();
-            if conv.outbox.has_old_posts() {
-                Fence { number: conv.fence, raise: true }.put_frame(&mut stream.out);
+            if outbox.has_old_posts() {
+                Fence { number: fence, raise: true }.put_frame(&mut stream.out);
             }
             Confirm {}.put_frame(&mut stream.out);
         }
         while stream.out.len() < SEND_BYTES
-            && let Some(post) = conv.outbox.next_to_send(now_ms)
+            && let Some(post) = outbox.next_to_send(now_ms)
         {
             // The outbox has the same limit. If they ever disagree, a new stream resolves it.
             is_misused |= machine.posted(post.post_no).is_err();
             post.put_frame(&mut stream.out);
         }
-        let read_sent = conv.row.read_sent;
-        let mark_ms = match conv.mark(now_ms) {
+        let mark_ms = match self.table.next_mark(id, now_ms) {
             Ok(mark) => {
                 mark.put_frame(&mut stream.out);
                 None
             }
             Err(due_ms) => due_ms,
         };
+        let conv = self.table.get_or_add(id);
         let has_marked = conv.row.read_sent > read_sent;
         subscription.look_at_ms = [conv.outbox.retry_at_ms(now_ms), mark_ms].into_iter().flatten().min();
         let look_at_ms = subscription.look_at_ms;
-        let is_behind = machine.is_open() && conv.mode == StreamMode::Pull && !conv.row.held.is_up_to_date();
+        let is_behind = machine.is_open() && conv.transit.pulls && !conv.row.held.is_up_to_date();
         let pulls = is_behind && !subscription.is_pulling;
         subscription.is_pulling |= pulls;
         if is_misused || conv.outbox.wants_reopen() {
             return self.reopen(io, id);
         }
         if has_marked {
-            self.row_changed(io, id);
+            self.table.store_row(io, id);
         }
         if let Some(look_at_ms) = look_at_ms {
             io.wake_at(look_at_ms);
@@ -293,7 +286,7 @@ impl Conversations {
         let (next, moved) = match frame {
             ConversationDown::Opened(opened) => (self.opened(io, id, &opened), false),
             ConversationDown::Confirmed(confirmed) => {
-                self.confirmed(io, id, &confirmed);
+                self.table.confirmed(io, id, &confirmed);
                 (Next::Continue, true)
             }
             ConversationDown::Fence(fence) => {
@@ -307,21 +300,21 @@ impl Conversations {
             }
             ConversationDown::Unavailable(range) => (self.unavailable(io, id, &range), true),
             ConversationDown::Posted(posted) => {
-                self.conv(id).outbox.posted(&posted, &mut effects);
+                self.table.edit(id).outbox.posted(&posted, &mut effects);
                 (Next::Continue, false)
             }
             ConversationDown::Refused(refused) => {
-                self.conv(id).outbox.refused(&refused, now_ms, random, &mut effects);
+                self.table.edit(id).outbox.refused(&refused, now_ms, random, &mut effects);
                 if refused.code == ErrorCode::WrongEpoch {
                     self.wrong_epoch(id);
                 }
                 if refused.code == ErrorCode::RateLimited && !refused.consumed {
-                    self.posts_limited(io, id, refused.retry_after_ms);
+                    self.table.posts_limited(io, id, refused.retry_after_ms);
                 }
                 (Next::Continue, true)
             }
             ConversationDown::Receipt(receipt) => {
-                self.conv(id).receipts.update(receipt.account, receipt.delivered, receipt.read);
+                self.table.edit(id).receipts.update(receipt.account, receipt.delivered, receipt.read);
                 (Next::Continue, false)
             }
             ConversationDown::Closed(closed) => {
@@ -330,7 +323,7 @@ impl Conversations {
             }
         };
         if effects != Effects::default() {
-            self.outbox_effects(io, id, effects);
+            self.table.outbox_effects(io, id, effects);
         }
         if next == Next::Reopen {
             self.reopen(io, id);
@@ -342,15 +335,14 @@ impl Conversations {
     /// update of the outbox.
     pub(crate) fn frames_read(&mut self, io: &mut Io, id: ConversationId, moved: bool) {
         if moved {
-            self.caught_up(io, id);
+            self.table.caught_up(io, id);
         }
         self.subscriptions.touched.insert(id);
-        self.updated.insert(id);
     }
 
     /// Names a new fence for the following posts. This proves that the program still runs.
     fn repeat_fence(&mut self, io: &mut Io, id: ConversationId, number: u64) {
-        if std::mem::replace(&mut self.conv(id).fence, number) == number {
+        if std::mem::replace(&mut self.table.edit(id).transit.fence, number) == number {
             return;
         }
         let stream = self.subscriptions.all.get(&id).and_then(|subscription| subscription.stream.ok());
@@ -371,27 +363,26 @@ impl Conversations {
         self.doubt(id, code);
         // In pull mode, the stream has not brought the last events before its end. The next one
         // brings them.
-        let unseen = self.conv(id).mode == StreamMode::Pull && code == ErrorCode::Forbidden;
+        let unseen = self.table.edit(id).transit.pulls && code == ErrorCode::Forbidden;
         let is_shut_out =
             [ErrorCode::Forbidden, ErrorCode::NotFound].contains(&code) && !unseen && !self.is_healing(id);
         if let Some(stream) = self.conversation_lost(io, id, is_shut_out.then_some(SHUT_OUT_MS)) {
             io.end_stream(stream, Action::Finish);
         }
         if is_shut_out {
-            self.refuse_posts(io, id, code);
+            self.table.refuse_posts(io, id, code);
         }
         if code == ErrorCode::WriterTaken {
             // The writer belongs to another device, whose store was copied to this one or from it.
-            self.outbox_effects(io, id, Effects { needs_writer: true, ..Effects::default() });
+            self.table.mint_writer(io);
         }
-        self.updated.insert(id);
     }
 
     /// Returns the stream, which the caller ends. Another one is opened after `wait_ms`, or
     /// after a backoff.
     fn conversation_lost(&mut self, io: &mut Io, id: ConversationId, wait_ms: Option<u64>) -> Option<StreamId> {
         let (now_ms, random) = (io.now_ms(), io.random());
-        self.conv(id).outbox.stream_lost();
+        self.table.outbox(id).stream_lost();
         let subscription = self.subscriptions.all.get_mut(&id)?;
         subscription.backoff.session_ended(now_ms.saturating_sub(subscription.opened_at_ms));
         let wait_ms = wait_ms.unwrap_or_else(|| subscription.backoff.next_ms(random) / 4);
@@ -409,5 +400,13 @@ impl Conversations {
         if let Some(code) = refused {
             self.conversation_closed(io, id, code);
         }
+    }
+
+    fn opened(&mut self, io: &mut Io, id: ConversationId, opened: &Opened) -> Next {
+        let has_moved = self.table.set_encrypted(id, opened.mode == StreamMode::Encrypted);
+        if has_moved || (self.table.opens(id) && self.seeks_welcome(io, id, opened.head)) {
+            return Next::Reopen;
+        }
+        self.table.opened(io, id, opened, self.session_id())
     }
 }

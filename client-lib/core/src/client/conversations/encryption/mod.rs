@@ -17,23 +17,23 @@ mod sending;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::ids::ConversationId;
 use rove_protocol::message::{Body, Response};
-use rove_protocol::registry::{ConversationKind, Method, Role, Setting};
+use rove_protocol::registry::{ConversationKind, Method, Role};
 
 pub(super) use self::sending::READ_TARGET;
+use super::Conversations;
 use super::requests::Purpose;
-use super::{Conversation, Conversations};
+use super::table::Conversation;
 use crate::client::io::Io;
 use crate::consent::Standing;
 use crate::encryption::{EncryptionStatus, IS_BUILT, Keyring};
-use crate::outbox::Privacy;
 use crate::store::Change;
 
 /// The first minor version of the protocol with encryption.
 pub(super) const WITH_ENCRYPTION: u16 = 3;
 /// The wait after a refusal that a quick repeat would get again.
-const REFUSED_MS: u64 = 15_000;
+pub(super) const REFUSED_MS: u64 = 15_000;
 
 /// The work that a request belongs to. An answer for work that has ended is ignored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,7 +45,6 @@ pub(super) enum Job {
 
 #[derive(Debug, Default)]
 pub(super) struct Encryption {
-    keyring: Option<Box<Keyring>>,
     keys: keys::Keys,
     /// The conversations whose next event waits for an answer of the server.
     fetches: BTreeMap<ConversationId, reading::Fetch>,
@@ -58,15 +57,6 @@ pub(super) struct Encryption {
 }
 
 impl Encryption {
-    /// Returns `None` in a build without the feature, so the compiler removes what follows.
-    pub(super) fn keyring(&self) -> Option<&Keyring> {
-        self.keyring.as_deref().filter(|_| IS_BUILT)
-    }
-
-    pub(super) fn keyring_mut(&mut self) -> Option<&mut Keyring> {
-        self.keyring.as_deref_mut().filter(|_| IS_BUILT)
-    }
-
     /// Returns whether a conversation gets no stream until an answer has arrived.
     pub(super) fn holds_stream(&self, id: ConversationId) -> bool {
         IS_BUILT && self.fetches.contains_key(&id)
@@ -81,79 +71,31 @@ impl Encryption {
     }
 }
 
-impl Conversation {
-    /// Returns whether the conversation is encrypted end to end.
-    pub fn is_encrypted(&self) -> bool {
-        self.row.settings.is_encrypted()
-    }
-
-    /// Returns whether the device may commit without a post. Otherwise the other account would
-    /// learn of a block, or that its request was seen.
-    fn may_commit_unasked(&self) -> bool {
-        self.row.role != Role::None && self.row.standing == Standing::Normal
-    }
-}
-
 impl Conversations {
-    pub(crate) fn set_keyring(&mut self, mut keyring: Keyring) {
-        keyring.set_device(self.me.account, self.me.device);
-        self.encryption.keyring = Some(Box::new(keyring));
+    pub(crate) fn set_keyring(&mut self, keyring: Keyring) {
+        self.table.set_keyring(keyring);
         self.want_encrypted_streams();
-    }
-
-    pub(crate) fn keyring(&self) -> Option<&Keyring> {
-        self.encryption.keyring()
-    }
-
-    pub(crate) fn encryption_status(&self) -> EncryptionStatus {
-        self.keyring().map_or(EncryptionStatus::Unsupported, Keyring::status)
-    }
-
-    /// Returns whether the device opens the conversation's events, one after the other.
-    pub(super) fn opens(&self, id: ConversationId) -> bool {
-        self.keyring().is_some() && self.all.get(&id).is_some_and(|conv| conv.is_encrypted())
-    }
-
-    /// Notes what the server says about a conversation. An encrypted one stays encrypted, whatever
-    /// the server says later. Returns whether the range of the device has changed.
-    pub(super) fn set_encrypted(&mut self, id: ConversationId, is_encrypted: bool) -> bool {
-        let has_keyring = self.keyring().is_some();
-        let conv = self.conv(id);
-        let was_encrypted = conv.is_encrypted();
-        conv.outbox.set_privacy(if is_encrypted || was_encrypted { Privacy::Encrypted } else { Privacy::Plain });
-        if !is_encrypted || was_encrypted {
-            return false;
-        }
-        conv.row.settings.set(Setting::Encrypted.to(&true));
-        let held = &mut conv.row.held;
-        // A range near the head might begin after the Welcome.
-        let moves = has_keyring && held.is_empty() && held.cursor > Seq(0);
-        if moves {
-            (held.floor, held.cursor) = (Seq(0), Seq(0));
-        }
-        self.updated.insert(id);
-        moves
     }
 
     /// Returns whether a conversation needs a stream although the app may not show it: to read it
     /// to its end, or to commit.
     pub(super) fn follows_keys(&self, conv: &Conversation) -> bool {
-        self.keyring().is_some_and(|keyring| {
+        self.table.keyring().is_some_and(|keyring| {
             conv.is_encrypted() && keyring.has_keys() && (!conv.row.held.is_up_to_date() || self.needs_care(conv))
         })
     }
 
     fn needs_care(&self, conv: &Conversation) -> bool {
         let is_group = conv.row.kind != ConversationKind::Direct;
-        self.keyring().is_some_and(|keyring| {
+        self.table.keyring().is_some_and(|keyring| {
             keyring.status() == EncryptionStatus::On
-                && conv.may_commit_unasked()
+                && may_commit_unasked(conv)
                 && keyring.needs_care(conv.row.id, is_group, self.encryption.keys.checked_ms)
         })
     }
 
     fn encrypted(&self) -> impl Iterator<Item = &Conversation> {
-        self.all.values().map(Box::as_ref).filter(|conv| conv.is_encrypted())
+        self.table.iter().filter(|conv| conv.is_encrypted())
     }
 
     fn want_encrypted_streams(&mut self) {
@@ -164,7 +106,7 @@ impl Conversations {
     }
 
     pub(super) fn advance_encryption(&mut self, io: &mut Io) {
-        if self.keyring().is_some() {
+        if self.table.keyring().is_some() {
             self.advance_keys(io);
             self.advance_works(io);
         }
@@ -173,14 +115,14 @@ impl Conversations {
     /// Adds the changed keys to the transaction that begins next.
     pub(crate) fn store_keys(&mut self, io: &mut Io) {
         if !io.is_in_transaction()
-            && let Some((rows, is_durable)) = self.encryption.keyring_mut().and_then(Keyring::take_change)
+            && let Some((rows, is_durable)) = self.table.keyring_mut().and_then(Keyring::take_change)
         {
             io.write(Change::Keys { rows, is_durable });
         }
     }
 
     pub(super) fn keys_stored(&mut self) {
-        if let Some(keyring) = self.encryption.keyring_mut() {
+        if let Some(keyring) = self.table.keyring_mut() {
             keyring.change_stored();
             self.subscriptions.touched.extend(self.encryption.works.keys());
         }
@@ -192,10 +134,16 @@ impl Conversations {
 
     pub(super) fn encryption_answered(&mut self, io: &mut Io, job: Job, method: Method, response: &Response) {
         match job {
-            _ if self.keyring().is_none() => {}
+            _ if self.table.keyring().is_none() => {}
             Job::Keys(number) => self.keys_answered(io, number, method, response),
             Job::Reading(id, number) => self.fetch_answered(io, id, number, response),
             Job::Sending(id, number) => self.work_answered(io, id, number, response),
         }
     }
+}
+
+/// Returns whether the device may commit without a post. Otherwise the other account would learn of
+/// a block, or that its request was seen.
+pub(super) fn may_commit_unasked(conv: &Conversation) -> bool {
+    conv.row.role != Role::None && conv.row.standing == Standing::Normal
 }

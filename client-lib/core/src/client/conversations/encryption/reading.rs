@@ -11,10 +11,11 @@ use rove_protocol::message::{
 };
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, Setting, UnavailableReason};
 
-use super::super::Conversations;
 use super::Job;
+use crate::client::conversations::Conversations;
+use crate::client::conversations::table::Conversation;
 use crate::client::io::Io;
-use crate::encryption::{Committed, EncryptionNotice, Keyring, Reading, unopened};
+use crate::encryption::{Committed, EncryptionNotice, Keyring, Reading};
 use crate::timeline;
 
 #[derive(Debug)]
@@ -42,16 +43,16 @@ impl Conversations {
     /// wait for a fetch.
     pub(in super::super) fn open_event(&mut self, io: &mut Io, id: ConversationId, event: Event) -> Option<Event> {
         if event.kind == EventKind::Commit {
-            self.conv(id).row.settings.set(Setting::Encrypted.to(&true));
-            self.set_encrypted(id, true);
+            self.table.edit(id).row.settings.set(Setting::Encrypted.to(&true));
+            self.table.set_encrypted(id, true);
         }
-        if !self.opens(id) {
-            return Some(self.without_keys(id, event));
+        if !self.table.opens(id) {
+            return Some(self.table.without_keys(id, event));
         }
-        let (me, now_ms) = (self.me.account, self.expiry_time_ms(io));
+        let (me, now_ms) = (self.table.me().account, self.expiry_time_ms(io));
         let is_own = event.author == me && event.content_type == ContentType::Mls;
-        let own = self.all.get(&id).filter(|_| is_own).and_then(|conv| conv.outbox.plain_post_of(&event));
-        let keyring = self.encryption.keyring_mut()?;
+        let own = self.table.get(id).filter(|_| is_own).and_then(|conv| conv.outbox.plain_post_of(&event));
+        let keyring = self.table.keyring_mut()?;
         let epoch = keyring.epoch(id);
         let reading = keyring.read(id, &event, own, now_ms);
         if keyring.epoch(id) != epoch {
@@ -72,27 +73,19 @@ impl Conversations {
 
     fn request_noted_names(&mut self, io: &Io, event: &Event) {
         if event.content_type == ContentType::Notice {
-            let notice = timeline::line(event, self.me.account).encryption_notice();
+            let notice = timeline::line(event, self.table.me().account).encryption_notice();
             for account in notice.iter().flat_map(EncryptionNotice::accounts) {
-                self.profiles.request_name(io, account);
+                self.table.profiles_mut().request_name(io, account);
             }
         }
-    }
-
-    /// Returns an event from outside of the device's range, as it may be shown.
-    pub(in super::super) fn without_keys(&self, id: ConversationId, event: Event) -> Event {
-        if !self.all.get(&id).is_some_and(|conv| conv.is_encrypted()) {
-            return event;
-        }
-        let forbids_plain = self.keyring().is_some_and(|keyring| keyring.forbids_plain(id, event.seq));
-        unopened(event, forbids_plain)
     }
 
     /// Returns whether the range after the cursor has to wait for the commits that it hides.
     pub(in super::super) fn hides_commits(&mut self, io: &mut Io, id: ConversationId, range: &Unavailable) -> bool {
         let is_unread = |keyring: &Keyring| keyring.has_keys() && keyring.followed(id) < range.to;
-        let hides =
-            self.opens(id) && range.reason != UnavailableReason::NotMember && self.keyring().is_some_and(is_unread);
+        let hides = self.table.opens(id)
+            && range.reason != UnavailableReason::NotMember
+            && self.table.keyring().is_some_and(is_unread);
         if hides {
             self.begin_fetch(io, id, Goal::Commits(range.to));
         }
@@ -101,8 +94,8 @@ impl Conversations {
 
     /// Asks where to begin a long log. Returns whether the stream has to wait for the answer.
     pub(in super::super) fn seeks_welcome(&mut self, io: &mut Io, id: ConversationId, head: Seq) -> bool {
-        let seeks = self.keyring().is_some_and(|keyring| head.0 > keyring.rules().short_log)
-            && self.all.get(&id).is_some_and(|conv| conv.may_start_anywhere())
+        let seeks = self.table.keyring().is_some_and(|keyring| head.0 > keyring.rules().short_log)
+            && self.table.get(id).is_some_and(Conversation::may_start_anywhere)
             && !self.encryption.placed.contains(&id);
         if seeks {
             self.begin_fetch(io, id, Goal::Start);
@@ -112,14 +105,19 @@ impl Conversations {
 
     pub(super) fn begin_fetch(&mut self, io: &mut Io, id: ConversationId, goal: Goal) {
         if !self.encryption.fetches.contains_key(&id) {
-            let fetch = Fetch { number: io.next_id(), cursor: self.conv(id).row.held.cursor, goal, record: Vec::new() };
+            let fetch = Fetch {
+                number: io.next_id(),
+                cursor: self.table.get_or_add(id).row.held.cursor,
+                goal,
+                record: Vec::new(),
+            };
             self.continue_fetch(id, fetch);
         }
     }
 
     fn continue_fetch(&mut self, id: ConversationId, fetch: Fetch) {
         let job = Job::Reading(id, fetch.number);
-        let after = fetch.cursor.max(self.keyring().map_or(Seq(0), |keyring| keyring.followed(id)));
+        let after = fetch.cursor.max(self.table.keyring().map_or(Seq(0), |keyring| keyring.followed(id)));
         let offset = u32::try_from(fetch.record.len()).unwrap_or(u32::MAX);
         match fetch.goal {
             Goal::Start => self.ask_for(job, Method::FindWelcome, &FindWelcome::new(id)),
@@ -137,7 +135,7 @@ impl Conversations {
         }
         let Some(fetch) = self.encryption.fetches.remove(&id) else { return };
         let body = Some(response.body.clone()).filter(|_| response.code == ErrorCode::None);
-        if fetch.cursor != self.conv(id).row.held.cursor || self.healing.doubts(id) {
+        if fetch.cursor != self.table.get_or_add(id).row.held.cursor || self.healing.doubts(id) {
             return self.wake(io, id);
         }
         let is_taken = match fetch.goal {
@@ -154,7 +152,7 @@ impl Conversations {
         } else if !self.encryption.holds_stream(id) {
             self.open_stream_now(id);
         }
-        self.row_changed(io, id);
+        self.table.store_row(io, id);
     }
 
     /// Moves the empty range of a conversation to the Welcome of this device, or else to the head.
@@ -162,28 +160,27 @@ impl Conversations {
         self.encryption.placed.insert(id);
         let last = if found.welcome > Seq(0) { Seq(found.welcome.0 - 1) } else { found.head };
         let skips = Seq(0) < found.first && found.first <= last;
-        let start = Seq(if skips { found.first.0 - 1 } else { last.0.saturating_sub(self.initial_events) });
-        let conv = self.conv(id);
+        let start = Seq(if skips { found.first.0 - 1 } else { last.0.saturating_sub(self.table.initial_events()) });
+        let conv = self.table.edit(id);
         conv.row.held.raise_head(found.head.max(start));
         if !conv.may_start_anywhere() {
             return;
         }
         (conv.row.held.floor, conv.row.held.cursor) = (start, start);
-        if let Some(keyring) = self.encryption.keyring_mut().filter(|_| skips) {
+        if let Some(keyring) = self.table.keyring_mut().filter(|_| skips) {
             keyring.skip(id, found.first, last);
-            self.unavailable(
+            self.table.append_unavailable(
                 io,
                 id,
                 &Unavailable { from: found.first, to: last, reason: UnavailableReason::BeforeDevice },
             );
         }
-        self.updated.insert(id);
     }
 
     /// Handles a part of a commit's record. Returns `None` if the answer is useless.
     fn commit_found(&mut self, io: &mut Io, id: ConversationId, mut fetch: Fetch, found: &FoundCommit) -> Option<()> {
         let now_ms = self.expiry_time_ms(io);
-        let keyring = self.encryption.keyring_mut()?;
+        let keyring = self.table.keyring_mut()?;
         let epoch = keyring.epoch(id);
         match fetch.goal {
             Goal::Commits(until) if found.seq == Seq(0) => keyring.pass(id, until),
@@ -218,7 +215,7 @@ impl Conversations {
 
     /// Handles the loss of a conversation's events after `common`.
     pub(in super::super) fn keys_outlived_log(&mut self, id: ConversationId, common: Seq) {
-        if let Some(keyring) = self.encryption.keyring_mut() {
+        if let Some(keyring) = self.table.keyring_mut() {
             keyring.log_replaced(id, common);
             self.encryption.fetches.remove(&id);
             self.encryption.works.remove(&id);

@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
-use rove_protocol::message::{self, Presence, SetProfile, Status};
+use rove_protocol::message::{self, Event, Presence, SetProfile, Status};
+use rove_protocol::registry::PostExtension;
 
 use crate::client::Action;
 use crate::client::io::Io;
@@ -50,13 +51,13 @@ pub(crate) struct Profiles {
 }
 
 impl Profiles {
-    pub(super) fn new(names: Vec<AccountInfo>) -> Self {
+    pub(crate) fn new(names: Vec<AccountInfo>) -> Self {
         let mut profiles = Self { look_alikes: LookAlikes::new(&names), ..Self::default() };
         profiles.names.extend(names.into_iter().map(|info| (info.account, info)));
         profiles
     }
 
-    pub(super) fn set_own(&mut self, account: AccountId) {
+    pub(crate) fn set_own(&mut self, account: AccountId) {
         self.own = account;
     }
 
@@ -85,7 +86,7 @@ impl Profiles {
         self.left_out.get(&account).is_some_and(|until_ms| io.now_ms() < *until_ms)
     }
 
-    pub(super) fn is_deleted(&self, account: AccountId) -> bool {
+    pub(crate) fn is_deleted(&self, account: AccountId) -> bool {
         self.names.get(&account).is_some_and(AccountInfo::is_deleted)
     }
 
@@ -94,7 +95,7 @@ impl Profiles {
     }
 
     /// Requests an account's names, unless they are known and fresh.
-    pub(super) fn request_name(&mut self, io: &Io, account: AccountId) {
+    pub(crate) fn request_name(&mut self, io: &Io, account: AccountId) {
         if account.0 == 0 || self.is_fresh(io, account) || self.is_left_out(io, account) {
             return;
         }
@@ -105,23 +106,23 @@ impl Profiles {
         }
     }
 
-    pub(super) fn needs_names(&self) -> bool {
+    pub(crate) fn needs_names(&self) -> bool {
         !self.nameless.is_empty()
     }
 
     /// Returns the accounts for the next request of names.
-    pub(super) fn take_nameless(&mut self, limit: usize) -> Vec<AccountId> {
+    pub(crate) fn take_nameless(&mut self, limit: usize) -> Vec<AccountId> {
         std::iter::from_fn(|| self.nameless.pop_first()).take(limit).collect()
     }
 
     /// Requests names again whose request has no answer.
-    pub(super) fn names_lost(&mut self, accounts: Vec<AccountId>) {
+    pub(crate) fn names_lost(&mut self, accounts: Vec<AccountId>) {
         self.nameless.extend(accounts);
     }
 
     /// Stores the names of an answer that has no avatars. If the server `has_profiles`, it requests
     /// the avatars that are not fresh.
-    pub(super) fn take_accounts(&mut self, io: &mut Io, accounts: message::Accounts, has_profiles: bool) {
+    pub(crate) fn take_accounts(&mut self, io: &mut Io, accounts: message::Accounts, has_profiles: bool) {
         for info in accounts.accounts.into_vec().into_iter().map(AccountInfo::from) {
             let account = info.account;
             let is_fresh = self.is_fresh(io, account) && !self.nameless.contains(&account);
@@ -134,7 +135,7 @@ impl Profiles {
     }
 
     /// Remembers which of the requested accounts are still unknown.
-    pub(super) fn note_left_out(&mut self, io: &Io, requested: impl IntoIterator<Item = AccountId>) {
+    pub(crate) fn note_left_out(&mut self, io: &Io, requested: impl IntoIterator<Item = AccountId>) {
         let now_ms = io.now_ms();
         self.left_out.retain(|_, until_ms| now_ms < *until_ms);
         for account in requested.into_iter().filter(|account| !self.names.contains_key(account)) {
@@ -143,11 +144,11 @@ impl Profiles {
         }
     }
 
-    pub(super) fn forget_left_out(&mut self) {
+    pub(crate) fn forget_left_out(&mut self) {
         self.left_out.clear();
     }
 
-    pub(super) fn store_name(&mut self, io: &mut Io, info: AccountInfo) {
+    pub(crate) fn store_name(&mut self, io: &mut Io, info: AccountInfo) {
         self.nameless.remove(&info.account);
         self.fresh_until_ms.insert(info.account, io.now_ms() + NAME_FRESH_MS);
         // A replica that lags may still send the name of an erased account.
@@ -164,16 +165,16 @@ impl Profiles {
         io.write(Change::Name(info));
     }
 
-    pub(super) fn show_again(&mut self, account: AccountId) {
+    pub(crate) fn show_again(&mut self, account: AccountId) {
         self.outdated.insert(account);
     }
 
-    pub(super) fn take_outdated(&mut self) -> BTreeSet<AccountId> {
+    pub(crate) fn take_outdated(&mut self) -> BTreeSet<AccountId> {
         std::mem::take(&mut self.outdated)
     }
 
     /// Shows the account's new avatar at once. The server's report of the change may come later.
-    pub(super) fn avatar_changed(&mut self, io: &mut Io, avatar: Option<AvatarId>) {
+    pub(crate) fn avatar_changed(&mut self, io: &mut Io, avatar: Option<AvatarId>) {
         match self.names.get(&self.own) {
             Some(info) => self.store_name(io, AccountInfo { avatar, ..info.clone() }),
             None => self.request_name(io, self.own),
@@ -181,7 +182,7 @@ impl Profiles {
     }
 
     /// Shows the account's new name or status at once, like a new avatar.
-    pub(super) fn own_changed(&mut self, io: &mut Io, set: SetProfile) {
+    pub(crate) fn own_changed(&mut self, io: &mut Io, set: SetProfile) {
         if let (Some(name), Some(info)) = (set.name, self.names.get(&self.own)) {
             self.store_name(io, AccountInfo { name, ..info.clone() });
         }
@@ -200,7 +201,7 @@ impl Profiles {
 
     /// Deletes all names, and requests them again. After a restore, an erased account may be back,
     /// and the handle of a lost account may belong to another one.
-    pub(super) fn forget_names(&mut self, io: &mut Io) {
+    pub(crate) fn forget_names(&mut self, io: &mut Io) {
         self.nameless.extend(std::mem::take(&mut self.names).into_keys());
         self.left_out.clear();
         self.look_alikes.clear();
@@ -208,7 +209,7 @@ impl Profiles {
         io.write(Change::ForgetNames);
     }
 
-    pub(super) fn watch(&mut self, io: &mut Io, mut accounts: Vec<AccountId>) {
+    pub(crate) fn watch(&mut self, io: &mut Io, mut accounts: Vec<AccountId>) {
         small::sort_short(&mut accounts, |account| *account);
         accounts.dedup();
         self.presence.retain(&accounts);
@@ -218,52 +219,52 @@ impl Profiles {
         io.act(Action::PresenceUpdated);
     }
 
-    pub(super) fn is_watch_sent(&self) -> bool {
+    pub(crate) fn is_watch_sent(&self) -> bool {
         self.sent_watched == self.watched
     }
 
     /// Returns the watched accounts for a request.
-    pub(super) fn send_watch(&mut self) -> &[AccountId] {
+    pub(crate) fn send_watch(&mut self) -> &[AccountId] {
         self.sent_watched.clone_from(&self.watched);
         &self.watched
     }
 
     /// Records that the server has accepted the present set of watched accounts.
-    pub(super) fn follow(&mut self) {
+    pub(crate) fn follow(&mut self) {
         self.stale.extend(self.watched.iter().filter(|account| self.followed.insert(**account)));
     }
 
-    pub(super) fn session_began(&mut self) {
+    pub(crate) fn session_began(&mut self) {
         self.presence.new_session();
     }
 
-    pub(super) fn session_over(&mut self) {
+    pub(crate) fn session_over(&mut self) {
         self.sent_watched.clear();
         self.followed.clear();
         self.stale.clear();
     }
 
-    pub(super) fn presence_received(&mut self, io: &mut Io, messages: &[Presence]) {
+    pub(crate) fn presence_received(&mut self, io: &mut Io, messages: &[Presence]) {
         if self.presence.datagram(messages) {
             io.act(Action::PresenceUpdated);
         }
     }
 
-    pub(super) fn changed(&mut self, changed: &message::ProfilesChanged) {
+    pub(crate) fn changed(&mut self, changed: &message::ProfilesChanged) {
         let is_wanted = |account: &AccountId| *account == self.own || self.watched.contains(account);
         self.stale.extend(changed.accounts.iter().map(|one| one.account).filter(is_wanted));
     }
 
-    pub(super) fn needs_profiles(&self) -> bool {
+    pub(crate) fn needs_profiles(&self) -> bool {
         !self.stale.is_empty()
     }
 
     /// Returns the accounts for the next request of profiles.
-    pub(super) fn take_stale(&mut self) -> Vec<AccountId> {
+    pub(crate) fn take_stale(&mut self) -> Vec<AccountId> {
         std::iter::from_fn(|| self.stale.pop_first()).take(limits::PROFILES_PER_REQUEST).collect()
     }
 
-    pub(super) fn take_profiles(&mut self, io: &mut Io, profiles: message::Profiles) {
+    pub(crate) fn take_profiles(&mut self, io: &mut Io, profiles: message::Profiles) {
         for Profile { info, status, .. } in Profile::all(profiles) {
             self.set_status(info.account, status);
             self.store_name(io, info);
@@ -272,7 +273,7 @@ impl Profiles {
     }
 
     /// Removes each status at its end.
-    pub(super) fn end_statuses(&mut self, io: &mut Io) {
+    pub(crate) fn end_statuses(&mut self, io: &mut Io) {
         let (before, wall_ms) = (self.statuses.len(), io.wall_ms());
         self.statuses.retain(|_, status| !status.has_ended(wall_ms));
         if self.statuses.len() < before {
@@ -281,6 +282,22 @@ impl Profiles {
         if let Some(left_ms) = self.statuses.values().filter_map(|status| status.until_ms.checked_sub(wall_ms)).min() {
             // Another account has chosen the time, which may be too late for a timer.
             io.wake_at(io.now_ms() + left_ms.min(u32::MAX.into()));
+        }
+    }
+
+    /// Requests the names that an event's item shows.
+    pub(crate) fn request_names(&mut self, io: &Io, event: &Event) {
+        self.request_name(io, event.author);
+        let me = self.own;
+        for mention in event.mentions.iter().filter(|mention| mention.account != me) {
+            self.request_name(io, mention.account);
+        }
+    }
+
+    /// Requests the names that the edits among these events mention.
+    pub(crate) fn request_edited_names(&mut self, io: &Io, references: &[Event]) {
+        for edit in references.iter().filter(|event| event.extensions.has(PostExtension::Mentions)) {
+            self.request_names(io, edit);
         }
     }
 }

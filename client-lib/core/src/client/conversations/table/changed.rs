@@ -1,0 +1,46 @@
+//! The changes of a conversation to which the upper layers react.
+
+use rove_protocol::ids::Seq;
+use rove_protocol::message::{Event, LineDetails};
+
+use crate::outbox::Outcome;
+use crate::timeline::{ItemId, LocalId, UnavailableRange};
+
+#[derive(Debug)]
+pub(crate) enum Changed {
+    /// The row goes to the store.
+    Row,
+    /// The log has this new event. It is decrypted, if the device can do that.
+    Event(Event),
+    /// The log has seqs whose events the account may not see.
+    Unavailable(UnavailableRange),
+    /// An inbox entry and its events were taken.
+    Listed(Box<Listing>),
+    /// All events are deleted, because the server has another log.
+    Forgotten,
+    /// The events after this seq are deleted, because the server has lost them.
+    Truncated(Seq),
+    /// The thread of this message may have become read or unread.
+    Thread(Seq),
+    /// The outbox has taken a step. These posts have their outcome now.
+    Outbox(Vec<(LocalId, Outcome)>),
+    /// The user has queued a post.
+    Queued,
+    /// There may be something new to send.
+    Sendable,
+    /// More bytes of this item's files are uploaded.
+    Uploaded(ItemId),
+    /// A preference or a flag has to be sent.
+    Preference,
+    /// The other account of this direct conversation was blocked or unblocked.
+    Block,
+}
+
+/// What an inbox entry says beyond the row.
+#[derive(Debug)]
+pub(crate) struct Listing {
+    pub(crate) head: Seq,
+    /// The seqs that the list may show, ascending, each with whether the entry contains its event.
+    pub(crate) named: Vec<(Seq, bool)>,
+    pub(crate) details: LineDetails,
+}

@@ -1,0 +1,246 @@
+//! The state of one conversation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{Body as _, Event, KnownEvent, Mark};
+use rove_protocol::registry::{ContentType, EventKind, Role};
+
+use crate::client::{CallId, ConnectionId};
+use crate::consent::Standing;
+use crate::encryption::is_meant_for;
+use crate::outbox::{Outbox, Privacy};
+use crate::preference::Flag;
+use crate::receipts::Receipts;
+use crate::store::ConversationRow;
+use crate::timeline::{self, LocalId, is_line};
+use crate::unread::{self, Unread};
+
+/// The shortest time between two `Mark`s of a conversation. Each is forwarded to every other
+/// member, so a fast reader sends a few per second and not one per event.
+const MARK_EVERY_MS: u64 = 300;
+
+#[derive(Debug)]
+pub struct Conversation {
+    pub row: ConversationRow,
+    pub outbox: Outbox,
+    pub receipts: Receipts,
+    /// The newest known event that is an item of its own, in its newest version. Events before it
+    /// may be missing. If it was deleted, it has no body, and its kind is [`EventKind::Deletion`].
+    pub last: Option<Event>,
+    /// This account's read position at the server.
+    pub read_confirmed: Seq,
+    /// Accounts that are typing, and when each entry expires.
+    pub(crate) typing: BTreeMap<AccountId, u64>,
+    pub(crate) transit: Transit,
+    pub(super) unread: Unread,
+    /// The head of the last inbox entry with the mentions. Older events do not change them.
+    pub(super) listed: Seq,
+    /// Commands that wait for the outcome of a post.
+    pub(super) calls: BTreeMap<LocalId, Vec<CallId>>,
+    /// Retries that are not stored yet, each with the refused original.
+    pub(super) retried: BTreeMap<LocalId, LocalId>,
+}
+
+/// What is on its way between a conversation and the server or the disk. No list shows it.
+#[derive(Debug, Default)]
+pub(crate) struct Transit {
+    /// Whether the stream brings no events, because the group is large (D14).
+    pub(crate) pulls: bool,
+    /// The last fence that the server has sent.
+    pub(crate) fence: u64,
+    /// The cursor in the store.
+    pub(crate) stored: Seq,
+    /// The last seq that `MarkDelivered` has named in this session.
+    pub(crate) reported: Seq,
+    /// When this device last sent that its user is typing.
+    pub(crate) typing_sent_ms: Option<u64>,
+    /// Whether the client has asked the server to create the conversation, since the last post.
+    pub(crate) was_requested: bool,
+    /// When the server accepts posts on the current stream again, after a rate limit.
+    pub(super) limited_until_ms: u64,
+    /// The last session in which the server has opened the conversation, and so has compared its
+    /// log.
+    pub(super) compared: Option<ConnectionId>,
+    /// The last `Mark` on the current stream.
+    pub(super) marked: Option<Mark>,
+    marked_at_ms: u64,
+}
+
+impl Conversation {
+    /// Applies an edit or a deletion to the last event, if it refers to that.
+    pub(crate) fn change_last(&mut self, change: &Event) {
+        let Some(last) = self.last.as_mut().filter(|last| last.seq == change.refers_to) else { return };
+        match change.kind {
+            EventKind::Edit if !timeline::is_understood(change) => return,
+            EventKind::Edit if change.author != last.author || !is_meant_for(change, last) => return,
+            EventKind::Edit if last.kind != EventKind::Deletion && change.content_type != ContentType::Erased => {
+                timeline::edit_event(last, change);
+            }
+            EventKind::Deletion => (last.kind, last.body) = (EventKind::Deletion, Bytes::new()),
+            _ => return,
+        }
+        self.row.last_event = last.encode_body().into();
+    }
+
+    pub(super) fn new(mut row: ConversationRow, mut outbox: Outbox) -> Self {
+        if row.settings.is_encrypted() {
+            outbox.set_privacy(Privacy::Encrypted);
+        } else if row.partition == PartitionId(0) {
+            // No inbox entry has told the settings.
+            outbox.set_privacy(Privacy::Unknown);
+        }
+        let last = (!row.last_event.is_empty()).then(|| Event::decode_body(row.last_event.clone()).ok()).flatten();
+        // Stores of older versions have no known event.
+        if let Some(last) = last.as_ref().filter(|last| last.seq <= row.held.cursor) {
+            row.held.remember(KnownEvent { seq: last.seq, message_id: last.message_id }, false);
+        }
+        Self {
+            transit: Transit { stored: row.held.cursor, ..Transit::default() },
+            row,
+            outbox,
+            receipts: Receipts::default(),
+            last,
+            read_confirmed: Seq(0),
+            typing: BTreeMap::new(),
+            unread: Unread::default(),
+            listed: Seq(0),
+            calls: BTreeMap::new(),
+            retried: BTreeMap::new(),
+        }
+    }
+
+    /// Returns whether anything can be unread: the account is a member, and wants the conversation.
+    pub(crate) fn has_counts(&self) -> bool {
+        self.row.role != Role::None && !self.row.standing.is_unwanted()
+    }
+
+    /// Returns the number of unread messages for the account `me`. Missing events count as
+    /// messages, unless the server has counted them.
+    pub fn unread(&self, me: AccountId) -> u64 {
+        if !self.has_counts() {
+            return 0;
+        }
+        let (read, cursor) = (self.row.read, self.row.held.cursor);
+        // The newest event may be known from the inbox although events before it are missing. If it
+        // does not count as a message, it must not be counted among the missing ones.
+        let is_none = |event: &Event| event.seq > read.max(cursor) && !unread::counts(event, me);
+        let surplus = u64::from(self.last.as_ref().is_some_and(is_none));
+        self.row.server_count.count(self.unread.count(read), self.row.held.missing_after(read).saturating_sub(surplus))
+    }
+
+    pub(crate) fn has_unsent(&self) -> bool {
+        self.outbox.needs_stream() || (self.row.role != Role::None && self.row.read > self.row.read_sent)
+    }
+
+    pub(crate) fn is_settled(&self) -> bool {
+        !self.has_unsent() && self.transit.marked.as_ref().is_none_or(|marked| marked.read <= self.read_confirmed)
+    }
+
+    pub fn typing(&self, now_ms: u64) -> Vec<AccountId> {
+        self.typing.iter().filter(|(_, until_ms)| now_ms < **until_ms).map(|(account, _)| *account).collect()
+    }
+
+    /// Returns whether the range may begin near the head of the log, without the older events.
+    pub(crate) fn may_start_anywhere(&self) -> bool {
+        // If the store is a copy, queued posts may be in the part of the log that would be skipped.
+        self.row.held.cursor == Seq(0) && !self.outbox.is_unchecked()
+    }
+
+    /// Returns the `Mark` that is due, or when one will be.
+    pub(super) fn mark(&mut self, now_ms: u64) -> Result<Mark, Option<u64>> {
+        let Some(marked) = &self.transit.marked else { return Err(None) };
+        // `Mark` confirms that this device has the events, so they must be in the store.
+        let delivered = self.transit.stored;
+        let read = self.row.read.min(delivered);
+        // Large groups have no delivery receipts.
+        let has_receipts = self.row.member_count <= limits::RECEIPT_MEMBERS;
+        if read <= marked.read && (!has_receipts || delivered <= marked.delivered) {
+            return Err(None);
+        }
+        let due_ms = self.transit.marked_at_ms.saturating_add(MARK_EVERY_MS);
+        if now_ms < due_ms {
+            return Err(Some(due_ms));
+        }
+        let mark = Mark { delivered, read };
+        self.transit.marked_at_ms = now_ms;
+        self.transit.marked = Some(mark.clone());
+        self.row.read_sent = self.row.read_sent.max(read);
+        Ok(mark)
+    }
+
+    /// Handles the loss of the stream. Returns whether the read position has to be sent again.
+    pub(super) fn mark_lost(&mut self) -> bool {
+        let is_lost = self.transit.marked.is_some() && self.row.read_sent > self.read_confirmed;
+        if is_lost {
+            self.row.read_sent = self.read_confirmed;
+        }
+        is_lost
+    }
+
+    /// Counts events that are older than all others. `blocked` has the blocked accounts.
+    pub(super) fn older(&mut self, events: &[Event], me: AccountId, blocked: &BTreeSet<AccountId>) {
+        let before = self.unread.count(self.row.read);
+        for event in events.iter().rev() {
+            self.unread.older(event, me);
+        }
+        self.unread.hide(&|author| blocked.contains(&author));
+        self.unread.read(self.row.read);
+        self.row.server_count.received(before, self.unread.count(self.row.read));
+    }
+
+    /// Counts an event after the read position that is newer than all others. `was_counted` is true
+    /// if the number of the server includes its effect.
+    pub(super) fn newer(&mut self, event: &Event, me: AccountId, blocked: &BTreeSet<AccountId>, was_counted: bool) {
+        let before = self.unread.count(self.row.read);
+        self.unread.newer(event, me);
+        if blocked.contains(&event.author) {
+            self.unread.hide(&|author| blocked.contains(&author));
+        }
+        if was_counted {
+            self.row.server_count.received(before, self.unread.count(self.row.read));
+        }
+        if event.seq > self.listed {
+            self.row.server_count.event(event, me, &self.unread);
+        }
+    }
+
+    /// Returns whether events are missing that the server has not counted.
+    pub(crate) fn is_uncounted(&self) -> bool {
+        !self.row.held.is_up_to_date() && self.row.server_count.unheld.is_none()
+    }
+
+    /// Returns whether the account has never taken part, and has nothing to answer. A withdrawn
+    /// invitation leaves such a row, and so do the end of a block without a conversation, and a
+    /// backup without the conversation.
+    pub fn is_absent(&self) -> bool {
+        self.row.standing == Standing::Normal && self.row.role == Role::None && self.row.held.head == Seq(0)
+    }
+
+    /// Returns whether the conversation is absent, and has no message of the outbox to show.
+    pub fn is_placeholder(&self) -> bool {
+        self.is_absent() && !self.outbox.pending().iter().any(|post| is_line(post.draft.kind))
+    }
+
+    /// Returns whether a stream is useless until the user accepts: the server would only close it.
+    pub(crate) fn awaits_consent(&self) -> bool {
+        let row = &self.row;
+        row.standing != Standing::Normal
+            && row.role == Role::None
+            && row.held.is_up_to_date()
+            && self.outbox.queued() == 0
+    }
+
+    /// Returns the key by which lists are sorted, descending: favourites, then the newest message.
+    pub fn rank(&self) -> MessageId {
+        // Message ids do not use their highest bit (D10).
+        MessageId(self.row.last_message_id.0 | (u64::from(self.row.flags.has(Flag::Favourite)) << 63))
+    }
+
+    /// Returns whether the conversation is encrypted end to end.
+    pub fn is_encrypted(&self) -> bool {
+        self.row.settings.is_encrypted()
+    }
+}

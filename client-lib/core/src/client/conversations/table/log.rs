@@ -1,0 +1,304 @@
+//! How events enter and leave the range of a log that the device has.
+
+use bytes::Bytes;
+use rove_protocol::ids::{ConversationId, MessageId, PostNo, Seq};
+use rove_protocol::message::{self, Body as _, Event, KnownEvent, Unavailable};
+use rove_protocol::registry::{ContentType, EventKind};
+
+use super::Table;
+use super::changed::Changed;
+use crate::archive::Merged;
+use crate::client::ConnectionId;
+use crate::client::io::Io;
+use crate::outbox::Effects;
+use crate::store::Change;
+use crate::sync::{Arrival, Held};
+use crate::timeline::{self, UnavailableRange, is_in_timeline};
+use crate::types::AccountInfo;
+use crate::unread::{self, ServerCount, Unread};
+
+/// What to do with a conversation's stream after a frame.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Next {
+    Continue,
+    Reopen,
+}
+
+impl Table {
+    /// Appends an event, if it is the one after the cursor. It has arrived in this session.
+    pub(crate) fn append(
+        &mut self,
+        io: &mut Io,
+        id: ConversationId,
+        event: Event,
+        session: Option<ConnectionId>,
+    ) -> Next {
+        let (me, device) = (self.me.account, self.me.device);
+        self.remember(id, &event);
+        self.erase_author(io, id, &event);
+        let Some(conv) = self.all.edit_known(id) else { return Next::Reopen };
+        let was_counted = event.seq <= conv.row.held.head;
+        match conv.row.held.event(event.seq) {
+            Arrival::Gap { .. } => return Next::Reopen,
+            Arrival::Duplicate => {
+                self.stats.duplicates += 1;
+                return Next::Continue;
+            }
+            Arrival::Append => {}
+        }
+        self.stats.events += 1;
+        let known = KnownEvent { seq: event.seq, message_id: event.message_id };
+        conv.row.held.remember(known, session.is_some() && conv.transit.compared == session);
+        conv.typing.remove(&event.author);
+        if event.seq > conv.row.read {
+            conv.newer(&event, me, &self.blocked, was_counted);
+        }
+        conv.row.last_message_id = conv.row.last_message_id.max(event.message_id);
+        let mut effects = Effects::default();
+        if event.author == me && event.post_no > PostNo(0) {
+            conv.outbox.own_event(&event, &mut effects);
+        }
+        // If the user had read everything before, an own post or commit counts as read too.
+        if (event.author, event.device) == (me, device) && conv.row.read.next() == event.seq {
+            conv.row.read = event.seq;
+        }
+        let encoded = self.store_event(io, id, &event);
+        if event.kind == EventKind::Deletion {
+            io.write(Change::Erase { conversation: id, seq: event.refers_to });
+        }
+        let conv = self.all.edit(id);
+        if !timeline::is_in_timeline(&event) {
+            conv.change_last(&event);
+        } else if conv.last.as_ref().is_none_or(|last| last.seq <= event.seq) {
+            // An inbox entry may have brought a newer one, and the stream may end before it.
+            conv.row.last_event = encoded;
+            conv.last = Some(event.clone());
+        }
+        self.record(id, Changed::Event(event));
+        if effects != Effects::default() {
+            self.outbox_effects(io, id, effects);
+        }
+        Next::Continue
+    }
+
+    pub(crate) fn append_unavailable(&mut self, io: &mut Io, id: ConversationId, range: &Unavailable) -> Next {
+        let Some(conv) = self.all.edit_known(id) else { return Next::Reopen };
+        let from = range.from.max(conv.row.held.cursor.next());
+        match conv.row.held.unavailable(range.from, range.to) {
+            Arrival::Gap { .. } => Next::Reopen,
+            Arrival::Duplicate => Next::Continue,
+            Arrival::Append => {
+                let range = UnavailableRange { from, to: range.to, reason: range.reason };
+                self.record(id, Changed::Unavailable(range));
+                io.write(Change::Unavailable { conversation: id, range });
+                Next::Continue
+            }
+        }
+    }
+
+    /// Takes a page that ends where the device's range begins. Returns false if it adds nothing.
+    pub(crate) fn prepend(
+        &mut self,
+        io: &mut Io,
+        end: &message::Page,
+        events: &[Event],
+        unavailable: &[Unavailable],
+    ) -> bool {
+        let id = end.conversation;
+        let Some(conv) = self.all.edit_known(id) else { return false };
+        let floor = conv.row.held.floor;
+        if !conv.row.held.page(end.first, end.last) {
+            return false;
+        }
+        // Pages overlap if two commands have asked at the same time.
+        let events = &events[..events.partition_point(|event| event.seq <= floor)];
+        conv.older(events, self.me.account, &self.blocked);
+        for event in events {
+            self.store_event(io, id, event);
+        }
+        for range in unavailable {
+            let range = UnavailableRange { from: range.from, to: range.to, reason: range.reason };
+            io.write(Change::Unavailable { conversation: id, range });
+        }
+        self.store_row(io, id);
+        true
+    }
+
+    /// Takes an event for the list: the head of an inbox entry, or its last message. It does not
+    /// follow the cursor.
+    pub(crate) fn take_last(&mut self, io: &mut Io, id: ConversationId, event: Event) {
+        let (event, opens) = (self.without_keys(id, event), self.opens(id));
+        let Some(conv) = self.all.edit_known(id) else { return };
+        let (held, is_erased) = (conv.row.held, event.content_type == ContentType::Erased);
+        if (event.seq > held.cursor || event.seq <= held.floor || (opens && conv.last.is_none()))
+            && conv.last.as_ref().is_none_or(|last| last.seq < event.seq || (last.seq == event.seq && is_erased))
+            && is_in_timeline(&event)
+        {
+            // The event is outside of the device's range, but the conversation list shows it.
+            conv.row.last_event = Bytes::from(event.encode_body());
+            if unread::erases_author(&event) {
+                conv.newer(&event, self.me.account, &self.blocked, true);
+            }
+            self.erase_author(io, id, &event);
+            self.schedule_expiry(io, id, &event);
+            self.all.edit(id).last = Some(event);
+        } else if is_erased && !held.is_up_to_date() && conv.last.as_ref().is_some_and(|last| last.seq == event.seq) {
+            // The device has the message, but not its deletion.
+            conv.row.last_event = Bytes::from(event.encode_body());
+            conv.last = Some(event);
+        } else {
+            conv.change_last(&event);
+        }
+    }
+
+    /// Writes a part of an import, unless the log has changed since the store was read for it.
+    pub(crate) fn import(&mut self, io: &mut Io, merged: &Merged) -> bool {
+        let conversation = merged.conversation;
+        let Some(held) = self.all.edit_known(conversation).map(|conv| &mut conv.row.held) else { return false };
+        if held.epoch != merged.epoch || merged.to < held.floor || merged.to > held.cursor {
+            return false;
+        }
+        held.floor = held.floor.min(Seq(merged.from.0 - 1));
+        for seq in &merged.dropped {
+            io.write(Change::Remove { conversation, from: *seq, to: *seq });
+        }
+        for run in merged.events.chunk_by(|event, next| event.seq.next() == next.seq) {
+            let (from, to) = (run[0].seq, run[run.len() - 1].seq);
+            self.expiring.retain(|(_, of, seq)| *of != conversation || !(from..=to).contains(seq));
+            io.write(Change::Remove { conversation, from, to });
+        }
+        for range in &merged.unavailable {
+            io.write(Change::Unavailable { conversation, range: *range });
+        }
+        let conv = self.all.edit(conversation);
+        let is_replaced = |last: &mut Event| merged.events.iter().any(|event| event.seq == last.seq);
+        if conv.last.take_if(is_replaced).is_some() {
+            conv.row.last_event = Bytes::new();
+        }
+        let before = conv.unread.count(conv.row.read);
+        for event in &merged.events {
+            self.import_event(io, conversation, event);
+        }
+        if let Some(conv) = self.all.edit_known(conversation) {
+            conv.unread.hide(&|author| self.blocked.contains(&author));
+            conv.row.server_count.received(before, conv.unread.count(conv.row.read));
+        }
+        self.request_last_author(io, conversation);
+        self.store_row(io, conversation);
+        true
+    }
+
+    fn import_event(&mut self, io: &mut Io, id: ConversationId, event: &Event) {
+        let (encoded, me) = (self.store_event(io, id, event), self.me.account);
+        let conv = self.all.edit(id);
+        if event.seq > conv.row.read {
+            conv.unread.replace(event, me);
+        }
+        if !is_in_timeline(event) {
+            conv.change_last(event);
+        } else if conv.last.as_ref().is_none_or(|last| last.seq < event.seq) {
+            (conv.row.last_event, conv.last) = (encoded, Some(event.clone()));
+        }
+    }
+
+    /// Remembers the seq of an own message. If several have the same tag, the first one counts.
+    pub(crate) fn remember(&mut self, id: ConversationId, event: &Event) {
+        if let Some(tag) = event.extensions.tag().filter(|_| event.author == self.me.account) {
+            self.own_messages.insert(tag, id, event.seq);
+        }
+    }
+
+    /// Writes an event to the store. Returns its bytes.
+    fn store_event(&mut self, io: &mut Io, conversation: ConversationId, event: &Event) -> Bytes {
+        let (encoded, refers_to) = (Bytes::from(event.encode_body()), timeline::target(event));
+        io.write(Change::Event { conversation, seq: event.seq, refers_to, encoded: encoded.clone() });
+        self.schedule_expiry(io, conversation, event);
+        encoded
+    }
+
+    /// Erases the author's name and texts, if the event reports that its account was erased.
+    fn erase_author(&mut self, io: &mut Io, id: ConversationId, event: &Event) {
+        if unread::erases_author(event) {
+            io.write(Change::EraseAuthor { conversation: id, author: event.author });
+            self.profiles.store_name(io, AccountInfo::deleted(event.author));
+        }
+    }
+
+    /// Schedules the erasure of a message or an edit that is being stored, if it has an expiry.
+    fn schedule_expiry(&mut self, io: &mut Io, conversation: ConversationId, event: &Event) {
+        if let Some(at_ms) = event.expires_ms() {
+            self.expiring.insert((at_ms, conversation, event.seq));
+            io.write(Change::Expires { conversation, seq: event.seq, at_ms });
+        }
+    }
+
+    /// Erases the stored messages that have expired. Returns when the next one does, or `u64::MAX`.
+    pub(crate) fn expire_until(&mut self, io: &mut Io, now_ms: u64) -> u64 {
+        while let Some((_, id, seq)) = self.expiring.first().copied().filter(|(at_ms, ..)| *at_ms <= now_ms) {
+            self.expiring.pop_first();
+            self.expire(io, id, seq);
+        }
+        self.expiring.first().map_or(u64::MAX, |(at_ms, ..)| *at_ms)
+    }
+
+    fn expire(&mut self, io: &mut Io, conversation: ConversationId, seq: Seq) {
+        let conv = self.all.edit(conversation);
+        if conv.last.take_if(|last| last.seq == seq).is_some() {
+            conv.row.last_event = Bytes::new();
+        }
+        let threads = conv.row.server_count.threads.clone();
+        conv.unread.remove(seq);
+        conv.row.server_count.expired(seq);
+        self.threads_changed(conversation, &threads);
+        io.write(Change::Erase { conversation, seq });
+        io.write(Change::Expired { conversation, seq });
+        self.store_row(io, conversation);
+    }
+
+    /// Deletes all events, because the server has another log. Queued posts and the draft stay.
+    pub(crate) fn forget(&mut self, io: &mut Io, id: ConversationId) {
+        let Some(conv) = self.all.edit_known(id) else { return };
+        conv.row.held.replaced();
+        (conv.transit.stored, conv.transit.reported) = (Seq(0), Seq(0));
+        conv.row.last_event = Bytes::new();
+        conv.row.last_message_id = MessageId(0);
+        (conv.row.read, conv.row.read_sent, conv.read_confirmed) = (Seq(0), Seq(0), Seq(0));
+        conv.row.server_count = ServerCount::default();
+        conv.last = None;
+        (conv.unread, conv.listed) = (Unread::default(), Seq(0));
+        conv.receipts.clear();
+        self.expiring.retain(|(_, of, _)| *of != id);
+        self.own_messages.forget(id, Seq(0));
+        self.record(id, Changed::Forgotten);
+        io.write(Change::Forget(id));
+        self.store_row(io, id);
+    }
+
+    /// Deletes the events after `common`, which the server has lost. An encrypted conversation
+    /// keeps the others: the device could not open them again.
+    pub(crate) fn truncate(&mut self, io: &mut Io, id: ConversationId, common: KnownEvent) {
+        let Some(conv) = self.all.edit_known(id) else { return };
+        let (held, last) = (&mut conv.row.held, common.seq);
+        let known = if last <= held.cursor { Some(common) } else { held.known };
+        let (floor, cursor) = (held.floor.min(last), held.cursor.min(last));
+        *held = Held { floor, cursor, head: last, known, epoch: held.epoch + 1 };
+        (conv.transit.stored, conv.transit.reported, conv.listed) = (conv.transit.stored.min(cursor), Seq(0), Seq(0));
+        (conv.row.last_message_id, conv.row.server_count) = (common.message_id, ServerCount::default());
+        if conv.last.take_if(|event| event.seq > last).is_some() {
+            conv.row.last_event = Bytes::new();
+        }
+        conv.unread.truncate(last);
+        conv.receipts.clear();
+        self.expiring.retain(|(_, of, seq)| *of != id || *seq <= last);
+        self.own_messages.forget(id, last);
+        self.record(id, Changed::Truncated(last));
+        io.write(Change::Remove { conversation: id, from: last.next(), to: Seq(u64::MAX) });
+    }
+
+    /// Lowers the head to `common`. The server has lost only events that the device does not have.
+    pub(crate) fn lower_head(&mut self, id: ConversationId, common: KnownEvent) {
+        let conv = self.all.edit(id);
+        (conv.row.held.head, conv.row.last_message_id) = (common.seq, common.message_id);
+        (conv.row.server_count, conv.listed) = (ServerCount::default(), Seq(0));
+    }
+}

@@ -1,0 +1,94 @@
+//! Mentions and unread threads, as the app sees them.
+
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::UnreadMention;
+use rove_protocol::registry::PostExtension;
+
+use super::Table;
+use super::conversation::Conversation;
+use crate::format::SpanKind;
+use crate::mention;
+use crate::outbox::Draft;
+use crate::small;
+use crate::timeline::TimelineItem;
+
+/// Returns the unread mentions, and the first unread reply of each followed thread, ascending.
+pub(crate) fn unread_mentions(table: &Table, conv: &Conversation) -> Vec<UnreadMention> {
+    if !conv.has_counts() {
+        return Vec::new();
+    }
+    let count = &conv.row.server_count;
+    let mentions = count.mentions.iter().map(|&(seq, author)| UnreadMention { seq, thread: Seq(0), author });
+    let mut all: Vec<UnreadMention> = count.threads.iter().cloned().chain(mentions).collect();
+    all.retain(|one| !table.hides(conv.row.id, one.author) && !table.profiles.is_deleted(one.author));
+    small::sort_short(&mut all, |one| one.seq);
+    all
+}
+
+/// Returns the key of an account's handle; empty if it is unknown.
+fn handle_of(table: &Table, account: AccountId) -> String {
+    let own = (account == table.me.account).then_some(&table.me.handle);
+    table
+        .profiles
+        .names()
+        .get(&account)
+        .map(|info| &info.handle)
+        .or(own)
+        .map(|handle| rove_text::handle_key(handle))
+        .unwrap_or_default()
+}
+
+/// Returns the accounts on this device with the keys of their handles, if a text can mention
+/// any.
+pub(crate) fn handles_for(table: &Table, text: &str) -> Vec<(AccountId, String)> {
+    if !text.contains(rove_text::AT) {
+        return Vec::new();
+    }
+    table.profiles.names().values().map(|info| (info.account, rove_text::handle_key(&info.handle))).collect()
+}
+
+fn with_handles(table: &Table, accounts: &[AccountId]) -> Vec<(AccountId, String)> {
+    accounts.iter().map(|account| (*account, handle_of(table, *account))).collect()
+}
+
+/// Adds the spans of an item's text, and whether its thread is unread.
+pub(crate) fn with_spans(table: &Table, id: ConversationId, mut item: TimelineItem) -> TimelineItem {
+    // A highlight promises a notification, so the text alone is not enough.
+    let accounts = with_handles(table, &item.mentions);
+    item.spans = mention::spans(item.text().unwrap_or_default(), item.formatted, &accounts, item.everyone);
+    if let (Some(replies), Some(conv)) = (&mut item.replies, table.get(id)) {
+        replies.unread = conv.row.server_count.threads.iter().any(|one| Some(one.thread) == item.seq);
+    }
+    item
+}
+
+/// Returns the mentions of a message after an edit. A reply keeps the author that it
+/// answers, who is not in its text.
+pub(crate) fn after_edit(table: &Table, old: &Draft, new: &Draft) -> Vec<AccountId> {
+    let named = mention::named(&old.caption(), old.extensions.is_formatted(), &with_handles(table, &old.mentions));
+    let stays = |account: &&AccountId| !new.mentions.contains(account) && !named.contains(account);
+    new.mentions.iter().chain(old.mentions.iter().filter(stays)).copied().take(limits::MENTIONS).collect()
+}
+
+/// Gives an edit of a posted message the mentions of its text, read in the format of the
+/// message. A forwarded text mentions nobody.
+pub(crate) fn with_mentions(table: &Table, message: &Draft, mut edit: Draft) -> Draft {
+    if message.forwarded {
+        return edit;
+    }
+    let (text, formatted) = (edit.caption(), message.extensions.is_formatted());
+    let handles = handles_for(table, &text);
+    let spans = mention::spans(&text, formatted, &handles, true);
+    edit.mentions = mention::mentioned(&spans);
+    edit.mentions = after_edit(table, message, &edit);
+    if message.caption().contains(rove_text::AT) && mention::unknown(&text, formatted, &handles).is_empty() {
+        // Another device has named accounts that this one does not know, and the edit has only
+        // known handles. The last mention of a reply is the author that it answers.
+        let answered = message.mentions.last().filter(|_| message.refers_to > Seq(0));
+        edit.mentions.retain(|account| Some(account) == answered || !handle_of(table, *account).is_empty());
+    }
+    let everyone = spans.iter().any(|span| span.kind == SpanKind::Everyone);
+    let extensions = edit.extensions.with_flag(PostExtension::Mentions, true);
+    Draft { extensions: extensions.with_flag(PostExtension::Everyone, everyone), ..edit }
+}

@@ -1,0 +1,267 @@
+//! The lowest layer: what the device knows. These are the conversations, the names and the keys.
+//!
+//! Every change of a conversation goes through [`Table::edit`], or a method that does the same. So
+//! the table knows what the app has to read again, and no caller can forget to tell it. The table
+//! calls no upper layer. It queues each [`Changed`], and the upper layers react to these.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `conversation`, `tracked` | one conversation; all of them, and which have changed |
+//! | `rows` | how inbox entries and answers change a row |
+//! | `log` | how events enter and leave the device's range |
+//! | `outboxes` | queued posts, and the commands that wait for them |
+//! | `streams` | how a conversation's stream begins and ends |
+//! | `profiles`, `own` | the names and the presence of accounts; own messages by tag |
+//! | `view`, `mentions` | items and summaries, as the app sees them |
+
+mod changed;
+mod conversation;
+mod log;
+pub(crate) mod mentions;
+mod outboxes;
+mod own;
+mod profiles;
+mod rows;
+mod streams;
+mod tracked;
+pub(crate) mod view;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
+use rove_protocol::message::Event;
+use rove_protocol::registry::{ConversationKind, Role};
+
+use crate::client::io::Io;
+use crate::client::{Action, Options};
+use crate::consent::Standing;
+use crate::encryption::{EncryptionStatus, IS_BUILT, Keyring, unopened};
+use crate::store::{AccountRow, Expiring, Loaded};
+use crate::timeline::LocalId;
+use crate::types::ClientStats;
+pub(crate) use changed::{Changed, Listing};
+pub use conversation::Conversation;
+use conversation::Transit;
+pub(crate) use log::Next;
+pub(crate) use outboxes::Location;
+use own::OwnMessages;
+use profiles::Profiles;
+use tracked::Tracked;
+pub use view::Filter;
+
+/// The account and device of the store, without their secrets.
+#[derive(Debug, Default)]
+pub(crate) struct Me {
+    pub(crate) account: AccountId,
+    pub(crate) device: DeviceId,
+    handle: String,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Table {
+    all: Tracked,
+    /// Emptied after each event of a log, each frame and each command.
+    changes: VecDeque<(ConversationId, Changed)>,
+    list_updated: bool,
+    me: Me,
+    initial_events: u64,
+    last_local: u64,
+    /// The accounts whose direct conversations have [`Standing::Blocked`].
+    blocked: BTreeSet<AccountId>,
+    expiring: Expiring,
+    own_messages: OwnMessages,
+    /// The sent bytes of the posts that wait for their files.
+    uploaded: BTreeMap<LocalId, u64>,
+    profiles: Profiles,
+    keyring: Option<Box<Keyring>>,
+    stats: ClientStats,
+}
+
+impl Table {
+    pub(crate) fn new(options: &Options, loaded: Loaded) -> Self {
+        let mut new = Self {
+            all: Tracked::new(loaded.writer, options.outbox_posts),
+            initial_events: options.initial_events,
+            last_local: loaded.last_local,
+            expiring: loaded.expiring,
+            profiles: Profiles::new(loaded.names),
+            stats: ClientStats { writers_minted: u64::from(loaded.was_copy), ..ClientStats::default() },
+            ..Self::default()
+        };
+        let mut rows = loaded.conversations;
+        while let Some(row) = rows.pop() {
+            // The rows would otherwise be in memory twice.
+            if rows.len() < rows.capacity() / 4 * 3 {
+                rows.shrink_to_fit();
+            }
+            if row.notify.is_unsent() || row.flags.is_unsent() {
+                new.record(row.id, Changed::Preference);
+            }
+            if let Standing::Blocked(account) = row.standing {
+                new.blocked.insert(account);
+            }
+            new.all.load(row);
+        }
+        for (id, mut unread) in loaded.unread {
+            unread.hide(&|author| new.blocked.contains(&author));
+            new.all.untracked(id).unread = unread;
+        }
+        for (id, writer, last) in loaded.numbers {
+            new.all.untracked(id).outbox.restore_number(writer, last);
+        }
+        for row in loaded.outbox {
+            new.all.untracked(row.conversation).outbox.restore_item(row.item, row.refused);
+        }
+        new
+    }
+
+    pub(crate) fn get(&self, id: ConversationId) -> Option<&Conversation> {
+        self.all.get(id)
+    }
+
+    pub(crate) fn get_or_add(&mut self, id: ConversationId) -> &Conversation {
+        self.all.untracked(id)
+    }
+
+    /// Returns all conversations, ascending by id.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Conversation> {
+        self.all.iter()
+    }
+
+    pub(crate) fn ids(&self) -> Vec<ConversationId> {
+        self.iter().map(|conv| conv.row.id).collect()
+    }
+
+    /// Returns a conversation for a change, and records this for the app. Adds an unknown one.
+    pub(crate) fn edit(&mut self, id: ConversationId) -> &mut Conversation {
+        self.all.edit(id)
+    }
+
+    pub(crate) fn transit(&mut self, id: ConversationId) -> &mut Transit {
+        &mut self.all.untracked(id).transit
+    }
+
+    /// Adds an edited row to the next transaction, with the counts that follow from it.
+    pub(crate) fn store_row(&mut self, io: &mut Io, id: ConversationId) {
+        let conv = self.all.untracked(id);
+        conv.unread.read(conv.row.read);
+        conv.row.server_count.read(conv.row.read);
+        if conv.row.held.is_up_to_date() {
+            conv.row.server_count.caught_up();
+        }
+        if conv.row.role == Role::None {
+            // The server takes no marks of an account that has left.
+            conv.read_confirmed = conv.read_confirmed.max(conv.row.read);
+        }
+        io.write_row(id);
+        self.record(id, Changed::Row);
+    }
+
+    pub(crate) fn record(&mut self, id: ConversationId, changed: Changed) {
+        self.changes.push_back((id, changed));
+    }
+
+    pub(crate) fn next_change(&mut self) -> Option<(ConversationId, Changed)> {
+        self.changes.pop_front()
+    }
+
+    /// Lets the app read a conversation again that has not changed itself: a feed of it has.
+    pub(crate) fn show_again(&mut self, id: ConversationId) {
+        self.all.show_again(id);
+    }
+
+    pub(crate) fn show_list_again(&mut self) {
+        self.list_updated = true;
+    }
+
+    /// Returns the conversations that have changed since [`Self::tell_app`].
+    pub(crate) fn updated(&self) -> impl Iterator<Item = &Conversation> {
+        self.all.updated()
+    }
+
+    /// Tells the app what it has to read again.
+    pub(crate) fn tell_app(&mut self, io: &mut Io) {
+        for id in self.all.take_updated() {
+            io.act(Action::Updated(id));
+        }
+        if std::mem::take(&mut self.list_updated) {
+            io.act(Action::ListUpdated);
+        }
+    }
+
+    pub(crate) fn me(&self) -> &Me {
+        &self.me
+    }
+
+    pub(crate) fn set_account(&mut self, row: &AccountRow) {
+        self.me = Me { account: row.account, device: row.device, handle: row.handle.clone() };
+        self.profiles.set_own(row.account);
+        if let Some(keyring) = self.keyring_mut() {
+            keyring.set_device(row.account, row.device);
+        }
+    }
+
+    pub(crate) fn stats(&self) -> ClientStats {
+        self.stats
+    }
+
+    pub(crate) fn initial_events(&self) -> u64 {
+        self.initial_events
+    }
+
+    pub(crate) fn profiles(&self) -> &Profiles {
+        &self.profiles
+    }
+
+    pub(crate) fn profiles_mut(&mut self) -> &mut Profiles {
+        &mut self.profiles
+    }
+
+    /// Requests the name that a list shows with the last message of a group.
+    pub(crate) fn request_last_author(&mut self, io: &Io, id: ConversationId) {
+        let author = self.all.get(id).and_then(|conv| conv.last.as_ref()).map(|last| last.author);
+        if let Some(author) = author.filter(|author| *author != self.me.account) {
+            self.profiles.request_name(io, author);
+        }
+    }
+
+    pub(crate) fn blocked(&self) -> impl Iterator<Item = AccountId> {
+        self.blocked.iter().copied()
+    }
+
+    pub(crate) fn hides(&self, id: ConversationId, author: AccountId) -> bool {
+        self.blocked.contains(&author) && self.all.get(id).is_none_or(|conv| conv.row.kind != ConversationKind::Direct)
+    }
+
+    pub(crate) fn set_keyring(&mut self, mut keyring: Keyring) {
+        keyring.set_device(self.me.account, self.me.device);
+        self.keyring = Some(Box::new(keyring));
+    }
+
+    /// Returns `None` in a build without the feature, so the compiler removes what follows.
+    pub(crate) fn keyring(&self) -> Option<&Keyring> {
+        self.keyring.as_deref().filter(|_| IS_BUILT)
+    }
+
+    pub(crate) fn keyring_mut(&mut self) -> Option<&mut Keyring> {
+        self.keyring.as_deref_mut().filter(|_| IS_BUILT)
+    }
+
+    pub(crate) fn encryption_status(&self) -> EncryptionStatus {
+        self.keyring().map_or(EncryptionStatus::Unsupported, Keyring::status)
+    }
+
+    /// Returns whether the device opens the conversation's events, one after the other.
+    pub(crate) fn opens(&self, id: ConversationId) -> bool {
+        self.keyring().is_some() && self.all.get(id).is_some_and(Conversation::is_encrypted)
+    }
+
+    /// Returns an event from outside of the device's range, as it may be shown.
+    pub(crate) fn without_keys(&self, id: ConversationId, event: Event) -> Event {
+        if !self.all.get(id).is_some_and(Conversation::is_encrypted) {
+            return event;
+        }
+        let forbids_plain = self.keyring().is_some_and(|keyring| keyring.forbids_plain(id, event.seq));
+        unopened(event, forbids_plain)
+    }
+}

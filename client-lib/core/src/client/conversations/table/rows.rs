@@ -1,0 +1,216 @@
+//! How inbox entries, answers of the server and the user change the row of a conversation.
+//!
+//! Only inbox entries change a standing, so all devices of the account agree.
+
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::message::{ConversationInfo, InboxLine, LineDetails, Notify, Preferences, UnreadMention};
+use rove_protocol::registry::{ConversationKind, Role, Setting};
+
+use super::Table;
+use super::changed::Changed;
+use crate::client::io::Io;
+use crate::consent::Standing;
+use crate::outbox::Privacy;
+use crate::preference::Flag;
+
+impl Table {
+    /// Takes an inbox entry, without its events. Returns whether the device's range has changed.
+    /// A server that is too old for encryption stores any value of that setting, without effect.
+    pub(crate) fn take_line(
+        &mut self,
+        io: &Io,
+        line: &InboxLine,
+        details: &LineDetails,
+        knows_encryption: bool,
+    ) -> bool {
+        let id = line.conversation;
+        if self.all.get(id).is_none_or(|conv| conv.row.role != line.role) {
+            // The account may see the names of other accounts now.
+            self.profiles.forget_left_out();
+        }
+        self.profiles.request_name(io, line.peer);
+        let asking: Vec<_> = details.asking.iter().flat_map(|all| all.accounts.iter()).map(|one| one.account).collect();
+        for account in &asking {
+            self.profiles.request_name(io, *account);
+        }
+        let is_new = self.get(id).is_none();
+        let standing = details.standing.map_or(Standing::Normal, Standing::from_line);
+        self.set_standing(io, id, standing);
+        let mut settings = details.settings.clone().unwrap_or_default();
+        let has_moved = self.set_encrypted(id, knows_encryption && settings.is_encrypted());
+        let encrypted = Setting::Encrypted;
+        settings.set(if self.all.edit(id).is_encrypted() { encrypted.to(&true) } else { encrypted.to_default() });
+        let row = &mut self.all.edit(id).row;
+        if matches!(standing, Standing::Request(_) | Standing::Asked) && line.role == Role::None {
+            // An invitation has no event that gives it a rank in the list.
+            row.last_message_id = row.last_message_id.max(details.changed.unwrap_or_default());
+        }
+        row.partition = line.partition;
+        row.kind = if line.kind == ConversationKind::Direct { line.kind } else { ConversationKind::Group };
+        row.role = line.role;
+        row.member_count = line.member_count().unwrap_or(row.member_count);
+        row.title.clone_from(&line.title);
+        row.peer = line.peer;
+        row.settings = settings;
+        row.asking = asking;
+        row.last_message_id = row.last_message_id.max(line.last_message_id);
+        row.read = row.read.max(line.read);
+        row.held.raise_head(line.head);
+        if is_new {
+            self.choose_start(id);
+        }
+        let threads = self.all.edit(id).row.server_count.threads.clone();
+        self.counted(id, (line.head, line.read), details);
+        self.threads_changed(id, &threads);
+        has_moved
+    }
+
+    /// Handles the account's own state in an inbox entry. Servers without the extension `Unread` do
+    /// not send it.
+    fn counted(&mut self, id: ConversationId, (head, read): (Seq, Seq), details: &LineDetails) {
+        let conv = self.all.edit(id);
+        conv.read_confirmed = conv.read_confirmed.max(read);
+        conv.row.read_sent = conv.row.read_sent.max(read);
+        conv.unread.read(conv.row.read);
+        let Some(unread) = &details.unread else {
+            conv.row.server_count.unheld = None;
+            return;
+        };
+        // The stream of the conversation may be ahead of the inbox.
+        let held = conv.unread.count(conv.row.read).saturating_sub(conv.unread.count_newest(head));
+        conv.listed = head;
+        conv.row.server_count.line(unread, head, held);
+        conv.row.server_count.read(conv.row.read);
+        if conv.row.read > read {
+            // The server does not know yet what was read here, so its number is too high.
+            conv.row.server_count.unheld = None;
+        }
+        conv.row.flags.received(details.preferences.as_ref());
+        conv.row.notify.received(details.preferences.as_ref().and_then(Preferences::notify).unwrap_or_default());
+    }
+
+    pub(crate) fn described(&mut self, io: &mut Io, info: &ConversationInfo, peer: Option<AccountId>) {
+        let me = self.me.account;
+        let row = &mut self.all.edit(info.conversation).row;
+        row.kind = if info.kind == ConversationKind::Direct { info.kind } else { ConversationKind::Group };
+        row.title.clone_from(&info.title);
+        row.member_count = info.member_count;
+        row.held.raise_head(info.head);
+        if let Some(mine) = info.members.iter().find(|member| member.account == me) {
+            row.role = mine.role;
+        } else if row.role == Role::None && row.standing == Standing::Normal {
+            row.role = Role::Member;
+        }
+        if row.kind == ConversationKind::Direct {
+            let other = peer.or_else(|| info.members.iter().map(|member| member.account).find(|other| *other != me));
+            row.peer = other.unwrap_or(row.peer);
+        }
+        let peer = row.peer;
+        self.profiles.request_name(io, peer);
+        self.store_row(io, info.conversation);
+    }
+
+    pub(crate) fn set_standing(&mut self, io: &Io, id: ConversationId, standing: Standing) {
+        let before = std::mem::replace(&mut self.all.edit(id).row.standing, standing);
+        if let Some(by) = standing.asked_by() {
+            self.profiles.request_name(io, by);
+        }
+        match (before, standing) {
+            _ if before == standing => {}
+            (_, Standing::Blocked(account)) => {
+                self.blocked.insert(account);
+                self.block_changed(id, account);
+            }
+            (Standing::Blocked(account), _) => {
+                self.blocked.remove(&account);
+                self.block_changed(id, account);
+            }
+            _ => {}
+        }
+    }
+
+    /// Shows the items of an account again, and counts the messages that the device has anew. The
+    /// server sends new numbers for the others.
+    fn block_changed(&mut self, direct: ConversationId, account: AccountId) {
+        self.record(direct, Changed::Block);
+        self.profiles.show_again(account);
+        let mut counted = Vec::new();
+        for conv in self.all.all_untracked() {
+            let before = conv.unread.count(conv.row.read);
+            conv.unread.hide(&|author| self.blocked.contains(&author));
+            if conv.unread.count(conv.row.read) != before {
+                counted.push(conv.row.id);
+            }
+        }
+        for id in counted {
+            self.show_again(id);
+        }
+    }
+
+    /// Notes what the server says about a conversation. An encrypted one stays encrypted, whatever
+    /// the server says later. Returns whether the range of the device has changed.
+    pub(crate) fn set_encrypted(&mut self, id: ConversationId, is_encrypted: bool) -> bool {
+        let has_keyring = self.keyring().is_some();
+        let conv = self.all.edit(id);
+        let was_encrypted = conv.is_encrypted();
+        conv.outbox.set_privacy(if is_encrypted || was_encrypted { Privacy::Encrypted } else { Privacy::Plain });
+        if !is_encrypted || was_encrypted {
+            return false;
+        }
+        conv.row.settings.set(Setting::Encrypted.to(&true));
+        let held = &mut conv.row.held;
+        // A range near the head might begin after the Welcome.
+        let moves = has_keyring && held.is_empty() && held.cursor > Seq(0);
+        if moves {
+            (held.floor, held.cursor) = (Seq(0), Seq(0));
+        }
+        moves
+    }
+
+    /// Chooses where the range of a new conversation begins.
+    pub(super) fn choose_start(&mut self, id: ConversationId) {
+        let (events, opens) = (self.initial_events, self.opens(id));
+        let conv = self.all.untracked(id);
+        if conv.may_start_anywhere() && !opens {
+            conv.row.held.start_near_head(events);
+        }
+    }
+
+    /// Records the roots of unread threads as changed, if these differ from `before`.
+    pub(crate) fn threads_changed(&mut self, id: ConversationId, before: &[UnreadMention]) {
+        let threads = self.all.get(id).map(|conv| &conv.row.server_count.threads);
+        let Some(threads) = threads.filter(|threads| *threads != before) else { return };
+        for one in threads.iter().chain(before) {
+            self.changes.push_back((id, Changed::Thread(one.thread)));
+        }
+    }
+
+    /// Moves the read position forwards. The user cannot have read events that the device lacks.
+    pub(crate) fn mark_read(&mut self, io: &mut Io, id: ConversationId, seq: Seq) {
+        let row = &self.get_or_add(id).row;
+        let read = seq.min(row.held.cursor);
+        if read > row.read {
+            self.edit(id).row.read = read;
+            self.store_row(io, id);
+            self.record(id, Changed::Sendable);
+        }
+    }
+
+    pub(crate) fn set_flag(&mut self, io: &mut Io, id: ConversationId, flag: Flag, value: u64) {
+        if self.all.untracked(id).row.flags.set(flag, value) {
+            self.preference_changed(io, id);
+        }
+    }
+
+    pub(crate) fn set_notify(&mut self, io: &mut Io, id: ConversationId, notify: Notify) {
+        if self.all.untracked(id).row.notify.set(notify) {
+            self.preference_changed(io, id);
+        }
+    }
+
+    fn preference_changed(&mut self, io: &mut Io, id: ConversationId) {
+        self.show_again(id);
+        self.record(id, Changed::Preference);
+        self.store_row(io, id);
+    }
+}

@@ -1,0 +1,217 @@
+//! Conversations and items, as the app sees them.
+//!
+//! The store keeps the messages of blocked accounts. They are hidden here.
+
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::Right;
+use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role};
+
+use super::conversation::Conversation;
+use super::{Table, mentions};
+use crate::consent::Standing;
+use crate::error::{Error, describe};
+use crate::files::Progress;
+use crate::preference::{Flag, Preference};
+use crate::search::{Found, Wanted};
+use crate::settings::{self, notes_id};
+use crate::timeline::{self, Content, LocalId, TimelineItem};
+use crate::types::{ConversationSummary, NotifyPreference, Unsent};
+
+/// Selects the conversations of a list. The first four leave out requests, and declined, blocked
+/// and archived conversations.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Filter {
+    #[default]
+    All,
+    /// Conversations that have unread messages or threads, or are marked as unread.
+    Unread,
+    /// Conversations of two accounts.
+    Direct,
+    Groups,
+    /// Requests and invitations that wait for an answer.
+    Requests,
+    Declined,
+    /// Also requests, and declined, blocked and archived conversations.
+    AnyStanding,
+    Archived,
+    /// Also archived favourites.
+    Favourites,
+}
+
+pub(crate) fn belongs(table: &Table, filter: Filter, conv: &Conversation) -> bool {
+    let standing = standing(table, conv);
+    match filter {
+        _ if conv.is_placeholder() => false,
+        Filter::AnyStanding => true,
+        Filter::Requests => matches!(standing, Standing::Request(_)),
+        Filter::Declined => matches!(standing, Standing::Declined(_)),
+        _ if !matches!(standing, Standing::Normal | Standing::Asked) => false,
+        Filter::Archived => conv.row.flags.has(Flag::Archived),
+        Filter::Favourites => conv.row.flags.has(Flag::Favourite),
+        _ if conv.row.flags.has(Flag::Archived) => false,
+        Filter::All => true,
+        Filter::Unread => {
+            conv.unread(table.me.account) > 0
+                || conv.row.flags.has(Flag::MarkedUnread)
+                || !mentions::unread_mentions(table, conv).is_empty()
+        }
+        Filter::Direct => conv.row.kind == ConversationKind::Direct,
+        Filter::Groups => conv.row.kind != ConversationKind::Direct,
+    }
+}
+
+pub(crate) fn summary(table: &Table, conv: &Conversation, wall_ms: u64) -> ConversationSummary {
+    let (row, me) = (&conv.row, table.me.account);
+    let peer = (row.peer.0 > 0).then(|| table.profiles.info(row.peer));
+    let last = conv.last.as_ref().map(|event| shown(table, row.id, timeline::line(event, me)));
+    let unread_mentions = mentions::unread_mentions(table, conv);
+    ConversationSummary {
+        id: row.id,
+        kind: row.kind,
+        role: row.role,
+        title: row.title.clone(),
+        peer,
+        standing: standing(table, conv),
+        asked_by: row.standing.asked_by().map(|by| table.profiles.info(by)),
+        head: row.held.head,
+        read: row.read,
+        unread: conv.unread(me),
+        mentions: unread_mentions.len() as u64,
+        unread_mentions,
+        notify: notify(&row.notify, wall_ms),
+        last,
+        queued: conv.outbox.queued(),
+        draft: row.draft.clone(),
+        settings: row.settings.clone(),
+        member_count: row.member_count,
+        asking: row.asking.iter().map(|account| table.profiles.info(*account)).collect(),
+        archived: row.flags.has(Flag::Archived),
+        favourite: row.flags.has(Flag::Favourite),
+        marked_unread: row.flags.has(Flag::MarkedUnread),
+        flags_unsent: row.flags.is_unsent(),
+        is_notes: row.role == Role::Owner && row.id == notes_id(me),
+    }
+}
+
+/// Returns the standing that the app sees. An invitation by a blocked account counts as
+/// declined, also if it came before the block.
+fn standing(table: &Table, conv: &Conversation) -> Standing {
+    match conv.row.standing {
+        Standing::Request(by) if table.blocked.contains(&by) => Standing::Declined(by),
+        standing => standing,
+    }
+}
+
+/// Prepares an item for the app: adds names and spans, and hides what blocked accounts wrote.
+pub(crate) fn shown(table: &Table, id: ConversationId, item: TimelineItem) -> TimelineItem {
+    let mut item = mentions::with_spans(table, id, with_author_name(table, with_progress(table, id, item)));
+    item.reactions.retain(|(account, _)| !table.hides(id, *account));
+    let content = match item.content {
+        // An open timeline still has the texts that were erased in the store.
+        Content::Text(_) if table.profiles.is_deleted(item.author) => Content::Deleted,
+        // A block hides no notice about keys.
+        Content::Other { kind: EventKind::Commit, .. } => return item,
+        Content::Text(_) | Content::Other { .. } if table.hides(id, item.author) => Content::Blocked,
+        _ => return item,
+    };
+    item.clear(content);
+    TimelineItem { refers_to: Seq(0), ..item }
+}
+
+fn with_author_name(table: &Table, item: TimelineItem) -> TimelineItem {
+    let author_name = match table.profiles.names().get(&item.author) {
+        Some(info) => table.profiles.label(info),
+        None if item.mine => table.me.handle.clone(),
+        None => String::new(),
+    };
+    let author_avatar = table.profiles.names().get(&item.author).and_then(|info| info.avatar);
+    TimelineItem { author_name, author_avatar, ..item }
+}
+
+/// Adds the progress to an item that waits for its files.
+fn with_progress(table: &Table, id: ConversationId, item: TimelineItem) -> TimelineItem {
+    let waits = |local: &LocalId| table.get(id).is_some_and(|conv| conv.outbox.waits_for_files(*local));
+    let upload = item
+        .local
+        .filter(waits)
+        .map(|local| Progress { sent: table.uploaded(local), total: item.files.iter().map(|one| one.file.size).sum() });
+    TimelineItem { upload, ..item }
+}
+
+pub(crate) fn unsent(table: &Table) -> Unsent {
+    let mut unsent = Unsent::default();
+    for outbox in table.iter().map(|conv| &conv.outbox).filter(|outbox| !outbox.is_empty()) {
+        unsent.posts += outbox.queued();
+        for post in outbox.pending().iter().filter(|post| outbox.waits_for_files(post.local)) {
+            let files = post.draft.files();
+            let sent = table.uploaded(post.local);
+            unsent.files += files.len();
+            unsent.bytes += files.iter().map(|file| file.size).sum::<u64>().saturating_sub(sent);
+        }
+    }
+    unsent
+}
+
+pub(crate) fn found(table: &Table, wanted: &Wanted, found: Found, now_ms: u64) -> Option<Found> {
+    let item = shown(table, found.conversation, found.item);
+    let is_unwanted = table.get(found.conversation).is_some_and(|conv| conv.row.standing.is_unwanted());
+    let has_expired = item.expires_ms.is_some_and(|at_ms| at_ms <= now_ms);
+    let is_shown = item.text().is_some() && !has_expired && (!is_unwanted || wanted.conversation.is_some());
+    is_shown.then_some(Found { item, ..found })
+}
+
+/// Returns an error if the user must accept or unblock before a post.
+pub(crate) fn check_consent(table: &Table, id: ConversationId) -> Result<(), Error> {
+    match table.get(id).and_then(missing_consent) {
+        Some(why) => Err(Error::Server { code: ErrorCode::Forbidden, message: why.to_owned(), retry_after_ms: 0 }),
+        None => Ok(()),
+    }
+}
+
+pub(crate) fn explain_refusal(table: &Table, id: ConversationId, code: ErrorCode) -> String {
+    if code == ErrorCode::LimitExceeded {
+        return "this account has no room for more files: delete some messages with files".to_owned();
+    }
+    if let Some(why) = table.encryption_status().obstacle().filter(|_| code == ErrorCode::NoKeys) {
+        return why.to_owned();
+    }
+    let Some(conv) = table.get(id).filter(|_| code == ErrorCode::Forbidden) else {
+        return describe(code);
+    };
+    let lowest = conv.row.settings.lowest_role(Right::Post, conv.row.member_count);
+    match missing_consent(conv) {
+        Some(why) => why.to_owned(),
+        None if table.profiles.is_deleted(conv.row.peer) => "the other account was deleted".to_owned(),
+        // The server does not tell the asking account that its request is open. But a direct
+        // conversation has no other reason for this code.
+        None if conv.row.kind == ConversationKind::Direct => {
+            format!(
+                "only {} messages, without files, can be sent until the other account accepts",
+                limits::REQUEST_EVENTS
+            )
+        }
+        None if conv.row.role.may_post() && conv.row.role < lowest => {
+            format!("{} can post in this group", settings::holders(lowest))
+        }
+        None => describe(code),
+    }
+}
+
+fn missing_consent(conv: &Conversation) -> Option<&'static str> {
+    match conv.row.standing {
+        Standing::Asked => Some("you have asked to join this group: wait for an admin"),
+        Standing::Blocked(_) => Some("you have blocked this account: unblock it first"),
+        Standing::Request(_) | Standing::Declined(_) if conv.row.role == Role::None => {
+            Some("you are only invited to this group: accept first")
+        }
+        _ => None,
+    }
+}
+
+fn notify(preference: &Preference, now_ms: u64) -> NotifyPreference {
+    let current = preference.current();
+    let level = current.level_at(now_ms);
+    let until_ms = (level != NotifyLevel::Default && current.until_ms > 0).then_some(current.until_ms);
+    NotifyPreference { level, until_ms, unsent: preference.is_unsent() }
+}
