@@ -35,22 +35,28 @@ impl Client {
                 }
                 Frame::Control(ControlDown::Response(response), _) => conversations.answered(io, response)?,
                 Frame::Control(ControlDown::ProfilesChanged(changed), _) => {
-                    conversations.table_mut().profiles_mut().changed(&changed);
+                    conversations.base.table.profiles_mut().changed(&changed);
                 }
                 Frame::Control(ControlDown::GoAway(going), _) => link.going_away(io, connection, &going),
                 Frame::Control(ControlDown::Closed(closed), _) => link.refused(io, connection, closed.code),
                 Frame::Inbox(InboxDown::Closed(closed)) => {
-                    if !conversations.reopens_inbox(io, id, closed.code) {
+                    if !conversations.base.exchange.inbox.reopens(io, id, closed.code) {
                         link.refused(io, connection, closed.code);
                     }
                 }
                 Frame::Inbox(InboxDown::InboxLine(line)) => conversations.inbox_line(io, line),
-                Frame::Inbox(InboxDown::InboxSynced(synced)) => conversations.inbox_synced(synced.version),
+                Frame::Inbox(InboxDown::InboxSynced(synced)) => {
+                    conversations.base.exchange.inbox.synced(&mut conversations.base.table, synced.version);
+                }
                 Frame::Conversation(conversation, frame) => {
                     moved |= conversations.conversation_frame(io, conversation, frame);
                     read = Some(conversation);
                 }
-                Frame::Fetch(frame) => conversations.fetch_frame(io, frame),
+                Frame::Fetch(frame) => {
+                    if let Some(fetched) = conversations.base.exchange.fetches.frame(io, frame) {
+                        conversations.fetched(io, fetched);
+                    }
+                }
             }
             self.conversations.react(&mut self.io);
         }
@@ -88,7 +94,7 @@ impl Client {
 
     pub(super) fn sent(&mut self, id: StreamId) {
         if let Some(&mut Kind::Conversation(conversation, _)) = self.io.stream(id).map(|stream| &mut stream.kind) {
-            self.conversations.sent(conversation);
+            self.conversations.base.exchange.subscriptions.touch(conversation);
         }
         self.io.sent(id);
     }
@@ -108,8 +114,14 @@ impl Client {
         match stream.kind {
             // A session needs both of these streams.
             Kind::Control(_) | Kind::Inbox(_) => link.refused(io, connection, code),
-            Kind::Conversation(conversation, _) => conversations.conversation_closed(io, conversation, code),
-            Kind::Fetch(_) => conversations.fetch_closed(io, code),
+            Kind::Conversation(conversation, _) => {
+                conversations.base.exchange.stream_closed(io, &mut conversations.base.table, conversation, code);
+            }
+            Kind::Fetch(_) => {
+                if let Some(fetched) = conversations.base.exchange.fetches.closed(io, code) {
+                    conversations.fetched(io, fetched);
+                }
+            }
         }
     }
 
@@ -130,14 +142,14 @@ impl Client {
         for frame in datagram_frames(bytes)? {
             match DatagramDown::decode(frame)? {
                 Some(DatagramDown::HeartbeatAck(ack)) => {
-                    link.heartbeat_answered(io, &ack, conversations.inbox_version());
+                    link.heartbeat_answered(io, &ack, conversations.base.exchange.inbox.version());
                 }
                 Some(DatagramDown::Presence(message)) => presence.push(message),
                 Some(DatagramDown::Typing(typing)) => conversations.typing_received(io, &typing),
                 None => {}
             }
         }
-        conversations.table_mut().profiles_mut().presence_received(io, &presence);
+        conversations.base.table.profiles_mut().presence_received(io, &presence);
         Ok(())
     }
 }

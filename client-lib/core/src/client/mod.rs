@@ -100,7 +100,7 @@ impl Client {
         let restore = loaded.inbox.iter().find(|(partition, _)| *partition == crate::store::RESTORE);
         let io = Io::new(restore.map_or(0, |(_, time)| time.0));
         let mut conversations = Conversations::new(&options, loaded);
-        conversations.table_mut().set_account(account.row());
+        conversations.base.table.set_account(account.row());
         let link = Link::new(options, nodes, networks);
         Self { io, link, account, conversations, actions: VecDeque::new() }
     }
@@ -157,8 +157,8 @@ impl Client {
 
     /// Lets each part do the work that is due. A part first gets the events of the others.
     fn advance(&mut self) {
-        let presence_version = self.conversations.table().profiles().presence().version();
-        self.link.advance_liveness(&mut self.io, self.conversations.inbox_version(), presence_version);
+        let presence_version = self.conversations.base.table.profiles().presence().version();
+        self.link.advance_liveness(&mut self.io, self.conversations.base.exchange.inbox.version(), presence_version);
         self.link.advance_connections(&mut self.io);
         self.relay();
         let places = Some(self.link.places()).filter(|_| !self.link.is_stopping());
@@ -170,7 +170,7 @@ impl Client {
         self.link.advance_roaming(&mut self.io);
         self.relay();
         self.conversations.store_keys(&mut self.io);
-        self.io.advance_writes(|id| self.conversations.table().get(id).map(|conv| &conv.row));
+        self.io.advance_writes(|id| self.conversations.base.table.get(id).map(|conv| &conv.row));
         self.link.advance_pause(&mut self.io);
         self.relay();
         let is_busy = self.io.is_writing() || self.conversations.is_reading();
@@ -227,8 +227,10 @@ impl Client {
             Command::Keys(command) => return conversations.keys_command(io, call, command),
             Command::History(command) => return conversations.history_command(io, call, command),
             Command::Settle => return conversations.settle(call),
-            Command::Open(id) => conversations.open(id),
-            Command::Release(id) => conversations.release(id),
+            Command::Open(id) => {
+                conversations.base.exchange.subscriptions.open(conversations.base.table.get_or_add(id));
+            }
+            Command::Release(id) => conversations.base.exchange.subscriptions.release(id),
             Command::Post(id, draft) => return conversations.post(io, call, id, draft),
             Command::Cancel(id, item) => return conversations.cancel(io, call, id, item),
             Command::Change(id, item, change) => return conversations.change_item(io, call, id, item, change),
@@ -248,13 +250,13 @@ impl Client {
             Command::SaveDraft(id, text) => return conversations.save_draft(io, call, id, text),
             Command::SetNotify(id, notify) => return conversations.set_notify(io, call, id, notify),
             Command::SetFlag(id, flag, is_set) => return conversations.set_flag(io, call, id, flag, is_set),
-            Command::Request(method, body) => return conversations.call(io, call, method, body),
+            Command::Request(method, body) => return conversations.base.exchange.requests.call(io, call, method, body),
             Command::Upload(id, file) => return conversations.upload(io, call, id, file),
             Command::OpenFeed(feed, shows) => conversations.open_feed(io, feed, shows),
             Command::More(feed, end, items) => return conversations.more(io, call, feed, end, items),
             Command::CloseFeed(feed) => conversations.close_feed(feed),
             Command::Typing(id, typing) => conversations.set_typing(io, id, typing),
-            Command::Watch(accounts) => conversations.table_mut().profiles_mut().watch(io, accounts),
+            Command::Watch(accounts) => conversations.base.table.profiles_mut().watch(io, accounts),
         }
         io.done(call, Ok(Answer::Done));
     }

@@ -23,7 +23,7 @@ use crate::types::{AccountInfo, Carrier, ClientStats, ConversationSummary, Perso
 
 impl Client {
     fn table(&self) -> &Table {
-        self.conversations.table()
+        &self.conversations.base.table
     }
 
     pub fn stats(&self) -> ClientStats {
@@ -96,7 +96,7 @@ impl Client {
 
     /// Prepares a match of a search for the app. Returns `None` if the message is hidden.
     pub fn found(&self, wanted: &Wanted, found: Found) -> Option<Found> {
-        view::found(self.table(), wanted, found, self.conversations.expiry_time_ms(&self.io))
+        view::found(self.table(), wanted, found, self.conversations.base.exchange.time_ms(&self.io))
     }
 
     /// Explains to a user why the server refuses a message in this conversation.

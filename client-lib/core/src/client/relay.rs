@@ -21,17 +21,19 @@ impl Client {
                     if let LinkEvent::Closed(code) = event {
                         account.closed(io, code);
                     }
-                    conversations.link_event(io, event);
+                    conversations.link_event(io, &event);
                 }
                 Output::Account(event) => match event {
-                    AccountEvent::Entered => conversations.table_mut().set_account(account.row()),
+                    AccountEvent::Entered => conversations.base.table.set_account(account.row()),
                     AccountEvent::Leaving(is_leaving) => link.set_leaving(is_leaving),
-                    AccountEvent::NeedsTokens if link.is_started() => conversations.request_tokens(io),
+                    AccountEvent::NeedsTokens if link.is_started() => {
+                        conversations.base.exchange.requests.request_tokens(io);
+                    }
                     // A client for notifications never gets a session, so only a log-in gives it
                     // tokens.
                     AccountEvent::NeedsTokens => io.done(NEW_TOKENS, Err(Error::Closed(ErrorCode::Unauthenticated))),
                     AccountEvent::AvatarChanged(avatar) => {
-                        conversations.table_mut().profiles_mut().avatar_changed(io, avatar);
+                        conversations.base.table.profiles_mut().avatar_changed(io, avatar);
                     }
                 },
                 Output::Conversations(event) => match event {

@@ -17,17 +17,20 @@
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{
-    AnswerRequest, Block, Body as _, ChangeMembers, ChangeSettings, Join, Joined, MarkThread, UnreadMention,
+    Accounts, AnswerRequest, Block, Body, ChangeMembers, ChangeSettings, ConversationInfo, CreateDirect,
+    CreateGroupWith, GetAccounts, Join, Joined, MarkThread, Profiles, Response, SetProfile, UnreadMention,
 };
-use rove_protocol::registry::{Method, RequestAnswer, Role};
+use rove_protocol::registry::{ErrorCode, Method, RequestAnswer, Role};
 
 use super::Conversations;
-use super::requests::{PATIENCE_MS, activity};
+use super::exchange::{Asked, PATIENCE_MS, refusal_of, timed_out};
+use super::requests::WITH_PROFILES;
 use crate::client::io::{ConversationsEvent, Io, Output};
 use crate::client::{Answer, CallId, ConnectionId};
 use crate::consent::Standing;
-use crate::error::Error;
+use crate::people::FoundPeople;
 use crate::settings;
+use crate::types::Profile;
 
 /// The wait before each heartbeat that asks for the inbox version. A node raises the version just
 /// after its response. 3 s: far longer than that, and most commands need no heartbeat.
@@ -98,14 +101,19 @@ impl Decisions {
 }
 
 impl Conversations {
-    /// Answers a command whose request has succeeded. If its effect arrives in an inbox entry, the
+    /// Answers a command with the server's response. If its effect arrives in an inbox entry, the
     /// answer waits for that.
-    pub(super) fn done_when_listed(&mut self, io: &mut Io, call: CallId, method: Method, body: Bytes, response: Bytes) {
+    pub(super) fn call_answered(&mut self, io: &mut Io, call: CallId, asked: Asked, response: Response) {
+        if response.code != ErrorCode::None {
+            return io.done(call, Err(refusal_of(asked.method, &response)));
+        }
+        self.take_answer(io, &asked, &response.body);
+        let (Asked { method, body, .. }, response) = (asked, response.body);
         let Some(decision) = Decision::of(method, body, &response) else {
             return self.done_when_stored(io, call, Answer::Body(response));
         };
         let now_ms = io.now_ms();
-        let session = self.session_id();
+        let session = self.base.exchange.session_id();
         self.decisions.0.push(Waiting {
             call,
             method,
@@ -121,8 +129,9 @@ impl Conversations {
     pub(super) fn advance_decisions(&mut self, io: &mut Io) {
         let now_ms = io.now_ms();
         for mut waiting in std::mem::take(&mut self.decisions.0) {
-            let is_same_session = waiting.session == self.session_id();
-            let is_replaced = is_same_session && self.inbox.has_all_before(waiting.accepted_ms + ASK_AFTER_MS);
+            let is_same_session = waiting.session == self.base.exchange.session_id();
+            let is_replaced =
+                is_same_session && self.base.exchange.inbox.has_all_before(waiting.accepted_ms + ASK_AFTER_MS);
             if is_replaced || self.is_listed(&waiting.decision) {
                 self.done_when_stored(io, waiting.call, Answer::Body(waiting.response));
             } else if let Decision::Thread(mark) = &waiting.decision
@@ -131,7 +140,7 @@ impl Conversations {
                 self.apply_mark(io, mark);
                 self.done_when_stored(io, waiting.call, Answer::Body(waiting.response));
             } else if waiting.deadline_ms <= now_ms {
-                self.done(io, waiting.call, Err(Error::Timeout(activity(waiting.method))));
+                self.done(io, waiting.call, Err(timed_out(waiting.method)));
             } else {
                 if waiting.next_heartbeat_ms <= now_ms {
                     waiting.next_heartbeat_ms = now_ms + ASK_AFTER_MS;
@@ -145,15 +154,15 @@ impl Conversations {
 
     fn apply_mark(&mut self, io: &mut Io, mark: &MarkThread) {
         let id = mark.conversation;
-        let threads = &mut self.table.edit(id).row.server_count.threads;
+        let threads = &mut self.base.table.edit(id).row.server_count.threads;
         let before = threads.clone();
         threads.retain(|reply| !removes(mark, reply));
-        self.table.threads_changed(id, &before);
-        self.table.store_row(io, id);
+        self.base.table.threads_changed(id, &before);
+        self.base.table.store_row(io, id);
     }
 
     fn is_listed(&self, decision: &Decision) -> bool {
-        let row = |id: ConversationId| self.table.get(id).map(|conv| &conv.row);
+        let row = |id: ConversationId| self.base.table.get(id).map(|conv| &conv.row);
         match decision {
             Decision::Settings(request) => row(request.conversation).is_some_and(|row| {
                 request.changes.iter().all(|change| settings::is_applied(change, &row.title, &row.settings))
@@ -166,10 +175,10 @@ impl Conversations {
             Decision::Thread(mark) => row(mark.conversation)
                 .is_none_or(|row| !row.server_count.threads.iter().any(|reply| removes(mark, reply))),
             Decision::Block(block) => {
-                self.table.blocked().any(|account| account == block.account) == block.blocked
-                    && !self.inbox.awaits_counts
+                self.base.table.blocked().any(|account| account == block.account) == block.blocked
+                    && !self.base.exchange.inbox.awaits_counts()
             }
-            Decision::Answer(answer) => self.table.get(answer.conversation).is_some_and(|conv| {
+            Decision::Answer(answer) => self.base.table.get(answer.conversation).is_some_and(|conv| {
                 let standing = conv.row.standing;
                 if answer.answer == RequestAnswer::Accept {
                     standing.asked_by().is_none()
@@ -177,6 +186,56 @@ impl Conversations {
                     standing.is_unwanted()
                 }
             }),
+        }
+    }
+
+    /// Stores the conversations and accounts in an answer for the app, and a change of the own
+    /// profile. An invalid body is ignored here: the app gets the same body, and an error.
+    fn take_answer(&mut self, io: &mut Io, asked: &Asked, body: &Bytes) {
+        let has_profiles = self.base.exchange.has_minor(WITH_PROFILES);
+        match asked.method {
+            Method::CreateDirect
+            | Method::CreateGroup
+            | Method::CreateGroupWith
+            | Method::ChangeMembers
+            | Method::GetConversation => {
+                let peer = (asked.method == Method::CreateDirect)
+                    .then(|| CreateDirect::decode_body(asked.body.clone()).ok().map(|create| create.peer))
+                    .flatten();
+                if let Ok(info) = ConversationInfo::decode_body(body.clone()) {
+                    let create = || CreateGroupWith::decode_body(asked.body.clone());
+                    if asked.method == Method::CreateGroupWith && create().is_ok_and(|create| create.is_encrypted) {
+                        self.base.table.set_encrypted(info.conversation, true);
+                    }
+                    self.base.table.described(io, &info, peer);
+                }
+            }
+            Method::SetProfile => {
+                if let Ok(set) = SetProfile::decode_body(asked.body.clone()) {
+                    self.base.table.profiles_mut().own_changed(io, set);
+                }
+            }
+            Method::GetProfiles => {
+                for profile in Profiles::decode_body(body.clone()).into_iter().flat_map(Profile::all) {
+                    self.base.table.profiles_mut().store_name(io, profile.info);
+                }
+            }
+            Method::FindPeople => {
+                for person in Body::decode_body(body.clone()).into_iter().flat_map(|all| FoundPeople::of(all).people) {
+                    self.base.table.profiles_mut().store_name(io, person.info);
+                }
+            }
+            Method::FindAccounts | Method::GetAccounts => {
+                if let Ok(accounts) = Accounts::decode_body(body.clone()) {
+                    self.base.table.profiles_mut().take_accounts(io, accounts, has_profiles);
+                }
+                if asked.method == Method::GetAccounts
+                    && let Ok(get) = GetAccounts::decode_body(asked.body.clone())
+                {
+                    self.base.table.profiles_mut().note_left_out(io, get.accounts.iter().map(|one| one.account));
+                }
+            }
+            _ => {}
         }
     }
 }

@@ -13,7 +13,7 @@ use rove_protocol::message::{Body as _, Delivered, MarkDelivered};
 use rove_protocol::registry::{ConversationKind, Method, Role};
 
 use super::Conversations;
-use super::requests::Purpose;
+use super::exchange::{FetchTicket, RequestTicket};
 use super::table::Conversation;
 use crate::client::io::Io;
 use crate::consent::Standing;
@@ -56,8 +56,9 @@ impl Conversation {
 impl Conversations {
     /// Returns the wait before a report, if a conversation needs one.
     fn report_wait_ms(&self, id: ConversationId) -> Option<u64> {
-        let conv = self.table.get(id)?;
-        let is_news = conv.row.held.head > conv.row.read.max(conv.transit.reported) && !self.has_stream(id);
+        let conv = self.base.table.get(id)?;
+        let is_news = conv.row.held.head > conv.row.read.max(conv.transit.reported)
+            && !self.base.exchange.subscriptions.has_stream(id);
         conv.members_with_receipts().filter(|_| is_news).map(|members| WAIT_PER_MEMBER_MS * u64::from(members))
     }
 
@@ -72,11 +73,11 @@ impl Conversations {
     /// Plans the reports of the newest unread conversations. A new device does not fetch all.
     fn begin_reports(&mut self, io: &mut Io) {
         self.deliveries.has_begun = true;
-        for id in self.table.ids() {
-            self.table.transit(id).reported = Seq(0);
+        for id in self.base.table.ids() {
+            self.base.table.transit(id).reported = Seq(0);
         }
         let mut newest: Vec<(MessageId, ConversationId)> = Vec::new();
-        for conv in self.table.iter().filter(|conv| self.report_wait_ms(conv.row.id).is_some()) {
+        for conv in self.base.table.iter().filter(|conv| self.report_wait_ms(conv.row.id).is_some()) {
             let last = conv.row.last_message_id;
             newest.insert(newest.partition_point(|(other, _)| *other > last), (last, conv.row.id));
             newest.truncate(limits::DELIVERIES);
@@ -89,14 +90,14 @@ impl Conversations {
     /// Fetches the missing events of one conversation that is due, and reports those that are
     /// stored. Before the client closes, it reports what it has without a wait.
     pub(super) fn advance_deliveries(&mut self, io: &mut Io) {
-        let is_supported = self.session.as_ref().is_some_and(|session| session.minor >= WITH_DELIVERIES);
-        if !is_supported || !self.inbox.is_synced || !self.healing.is_done() {
+        let is_supported = self.base.exchange.has_minor(WITH_DELIVERIES);
+        if !is_supported || !self.base.exchange.has_all_lines() {
             return;
         }
         if !self.deliveries.has_begun {
             self.begin_reports(io);
         }
-        if self.deliveries.due.is_empty() || self.requests.has(&Purpose::Delivered) {
+        if self.deliveries.due.is_empty() || self.base.exchange.requests.has(RequestTicket::Delivered) {
             return;
         }
         let (now_ms, is_closing) = (io.now_ms(), !self.settling.is_empty());
@@ -112,7 +113,7 @@ impl Conversations {
         if !reports.is_empty() {
             self.deliveries.not_before_ms = now_ms + REPORT_EVERY_MS;
             let body = MarkDelivered::new(reports.into()).encode_body();
-            self.request(Purpose::Delivered, Method::MarkDelivered, body.into());
+            self.base.exchange.requests.ask(RequestTicket::Delivered, Method::MarkDelivered, body.into());
         }
     }
 
@@ -122,16 +123,18 @@ impl Conversations {
             self.deliveries.due.remove(&id);
             return None;
         }
-        if let Some(missing) = self.missing(id).filter(|_| due.fetched == Seq(0) && !is_closing) {
+        if let Some(missing) =
+            self.base.exchange.missing(&self.base.table, id).filter(|_| due.fetched == Seq(0) && !is_closing)
+        {
             if self.deliveries.fetching.is_none() {
                 self.deliveries.fetching = Some(id);
-                self.deliveries.due.insert(id, Due { fetched: missing.2, ..due });
-                self.fetch_to_deliver(id, missing);
+                self.deliveries.due.insert(id, Due { fetched: missing.seen, ..due });
+                self.base.exchange.fetches.fetch(FetchTicket::Deliver, missing);
             }
             return None;
         }
         let is_fetching = self.deliveries.fetching == Some(id) && !is_closing;
-        let conv = self.table.get(id)?;
+        let conv = self.base.table.get(id)?;
         let is_news = conv.transit.stored > conv.transit.reported.max(conv.row.read);
         // The end of a write leads here again. A busy conversation reports the part that is stored.
         if is_fetching
@@ -140,7 +143,7 @@ impl Conversations {
             return None;
         }
         let (delivered, held) = (conv.transit.stored, conv.row.held);
-        self.table.transit(id).reported = conv.transit.reported.max(delivered);
+        self.base.table.transit(id).reported = conv.transit.reported.max(delivered);
         self.deliveries.due.remove(&id);
         // Events that could not be fetched wait for the next inbox entry.
         if !is_closing && (delivered < held.cursor || (due.fetched > Seq(0) && held.head > due.fetched)) {
@@ -150,6 +153,6 @@ impl Conversations {
     }
 
     pub(super) fn is_reporting(&self) -> bool {
-        self.requests.has(&Purpose::Delivered)
+        self.base.exchange.requests.has(RequestTicket::Delivered)
     }
 }

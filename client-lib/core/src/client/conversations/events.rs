@@ -1,40 +1,44 @@
 //! The one path on which an event enters the table, from a stream, a page or an inbox entry.
 
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::message::{Body as _, Event, InboxLine, LastMessage, LineDetails, Unavailable};
-use rove_protocol::registry::LineExtension;
+use rove_protocol::message::{
+    Body as _, ConversationDown, Event, InboxLine, LastMessage, LineDetails, Opened, Unavailable,
+};
+use rove_protocol::registry::{ErrorCode, LineExtension, StreamMode};
 
 use super::Conversations;
 use super::encryption::WITH_ENCRYPTION;
+use super::exchange::FetchedPage;
 use super::table::{Changed, Listing, Next};
 use crate::client::io::Io;
+use crate::outbox::Effects;
 
 impl Conversations {
     /// Decrypts an event, appends it to its log, and lets the features react.
     pub(super) fn event(&mut self, io: &mut Io, id: ConversationId, event: Event) -> Next {
-        let is_next = self.table.get(id).is_some_and(|conv| event.seq == conv.row.held.cursor.next());
+        let is_next = self.base.table.get(id).is_some_and(|conv| event.seq == conv.row.held.cursor.next());
         let Some(event) = (if is_next { self.open_event(io, id, event) } else { Some(event) }) else {
             return Next::Reopen;
         };
-        let next = self.table.append(io, id, event, self.session_id());
+        let next = self.base.table.append(io, id, event, self.base.exchange.session_id());
         self.react(io);
         next
     }
 
     pub(super) fn unavailable(&mut self, io: &mut Io, id: ConversationId, range: &Unavailable) -> Next {
-        let cursor = self.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
+        let cursor = self.base.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
         if (range.from..=range.to).contains(&cursor.next()) && self.hides_commits(io, id, range) {
             return Next::Reopen;
         }
-        self.table.append_unavailable(io, id, range)
+        self.base.table.append_unavailable(io, id, range)
     }
 
     /// Takes an inbox entry and its events.
     pub(super) fn take_line(&mut self, io: &mut Io, line: InboxLine, details: LineDetails) {
         let id = line.conversation;
-        let knows_encryption = self.session.as_ref().is_some_and(|session| session.minor >= WITH_ENCRYPTION);
-        if self.table.take_line(io, &line, &details, knows_encryption) {
-            self.reopen(io, id);
+        let knows_encryption = self.base.exchange.has_minor(WITH_ENCRYPTION);
+        if self.base.table.take_line(io, &line, &details, knows_encryption) {
+            self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
         }
         let edit = line.extensions.get(LineExtension::LastEdit.0);
         let edit = edit.and_then(|edit| LastMessage::decode_body(edit.clone()).ok());
@@ -48,20 +52,120 @@ impl Conversations {
             self.listed_event(io, id, event);
         }
         if let Some(edit) = edit.and_then(|edit| Event::decode_body(edit.event?).ok()) {
-            let edit = self.table.without_keys(id, edit);
-            self.table.edit(id).change_last(&edit);
+            let edit = self.base.table.without_keys(id, edit);
+            self.base.table.edit(id).change_last(&edit);
         }
-        self.table.caught_up(io, id);
-        self.table.record(id, Changed::Listed(Box::new(Listing { head: line.head, named, details })));
+        self.base.table.caught_up(io, id);
+        self.base.table.record(id, Changed::Listed(Box::new(Listing { head: line.head, named, details })));
         self.react(io);
     }
 
     /// Handles the event at the head of an inbox entry, or its last message.
     pub(super) fn listed_event(&mut self, io: &mut Io, id: ConversationId, event: Event) {
-        if self.table.get(id).is_some_and(|conv| event.seq == conv.row.held.cursor.next()) {
+        if self.base.table.get(id).is_some_and(|conv| event.seq == conv.row.held.cursor.next()) {
             self.event(io, id, event);
         } else {
-            self.table.take_last(io, id, event);
+            self.base.table.take_last(io, id, event);
         }
+    }
+
+    /// Appends a page that continues at the cursor. Returns false if it does not.
+    pub(super) fn append(&mut self, io: &mut Io, id: ConversationId, page: FetchedPage) -> bool {
+        let mut ranges = page.unavailable.into_iter().peekable();
+        for event in page.events {
+            while let Some(range) = ranges.next_if(|range| range.from < event.seq) {
+                if self.unavailable(io, id, &range) == Next::Reopen {
+                    return false;
+                }
+            }
+            if self.event(io, id, event) == Next::Reopen {
+                return false;
+            }
+        }
+        for range in ranges {
+            if self.unavailable(io, id, &range) == Next::Reopen {
+                return false;
+            }
+        }
+        self.base.table.edit(id).row.held.raise_head(page.end.head);
+        self.base.table.caught_up(io, id);
+        true
+    }
+
+    pub(crate) fn inbox_line(&mut self, io: &mut Io, line: InboxLine) {
+        let details = LineDetails::of(&line.extensions);
+        self.base.exchange.inbox.line(&line, &details);
+        if let Some(line) = self.unless_doubted(io, line) {
+            self.take_line(io, line, details);
+        }
+    }
+
+    /// Handles a frame of a conversation's stream. Returns whether the outbox has to be updated.
+    pub(crate) fn conversation_frame(&mut self, io: &mut Io, id: ConversationId, frame: ConversationDown) -> bool {
+        let (now_ms, random) = (io.now_ms(), io.random());
+        let mut effects = Effects::default();
+        let (next, moved) = match frame {
+            ConversationDown::Opened(opened) => (self.opened(io, id, &opened), false),
+            ConversationDown::Confirmed(confirmed) => {
+                self.base.table.confirmed(io, id, &confirmed);
+                (Next::Continue, true)
+            }
+            ConversationDown::Fence(fence) => {
+                self.base.exchange.subscriptions.repeat_fence(io, &mut self.base.table, id, fence.number);
+                (Next::Continue, false)
+            }
+            ConversationDown::Event(event) => {
+                let age_ms = self.base.exchange.time_ms(io).saturating_sub(event.time_ms);
+                self.base.exchange.subscriptions.active(io, id, age_ms);
+                (self.event(io, id, event), true)
+            }
+            ConversationDown::Unavailable(range) => (self.unavailable(io, id, &range), true),
+            ConversationDown::Posted(posted) => {
+                self.base.table.edit(id).outbox.posted(&posted, &mut effects);
+                (Next::Continue, false)
+            }
+            ConversationDown::Refused(refused) => {
+                self.base.table.edit(id).outbox.refused(&refused, now_ms, random, &mut effects);
+                if refused.code == ErrorCode::WrongEpoch {
+                    self.wrong_epoch(id);
+                }
+                if refused.code == ErrorCode::RateLimited && !refused.consumed {
+                    self.base.table.posts_limited(io, id, refused.retry_after_ms);
+                }
+                (Next::Continue, true)
+            }
+            ConversationDown::Receipt(receipt) => {
+                self.base.table.edit(id).receipts.update(receipt.account, receipt.delivered, receipt.read);
+                (Next::Continue, false)
+            }
+            ConversationDown::Closed(closed) => {
+                self.base.exchange.stream_closed(io, &mut self.base.table, id, closed.code);
+                (Next::Continue, false)
+            }
+        };
+        if effects != Effects::default() {
+            self.base.table.outbox_effects(io, id, effects);
+        }
+        if next == Next::Reopen {
+            self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
+        }
+        moved
+    }
+
+    fn opened(&mut self, io: &mut Io, id: ConversationId, opened: &Opened) -> Next {
+        let has_moved = self.base.table.set_encrypted(id, opened.mode == StreamMode::Encrypted);
+        if has_moved || (self.base.table.opens(id) && self.seeks_welcome(io, id, opened.head)) {
+            return Next::Reopen;
+        }
+        self.base.table.opened(io, id, opened, self.base.exchange.session_id())
+    }
+
+    /// Completes the frames that a stream has brought at once. `moved`: one of them requires an
+    /// update of the outbox.
+    pub(crate) fn frames_read(&mut self, io: &mut Io, id: ConversationId, moved: bool) {
+        if moved {
+            self.base.table.caught_up(io, id);
+        }
+        self.base.exchange.subscriptions.touch(id);
     }
 }

@@ -8,32 +8,24 @@ use crate::client::io::Io;
 const LONGEST_WAIT_MS: u64 = 3_600_000;
 
 impl Conversations {
-    /// Returns the time for expiries, in milliseconds of the Unix epoch. A session uses the
-    /// server's clock: a device whose clock is ahead would erase messages as they arrive.
-    pub(crate) fn expiry_time_ms(&self, io: &Io) -> u64 {
-        self.session.as_ref().filter(|session| session.server_time_ms > 0).map_or(io.wall_ms(), |session| {
-            session.server_time_ms.saturating_add(io.now_ms().saturating_sub(session.welcomed_at_ms))
-        })
-    }
-
     pub(super) fn advance_expiry(&mut self, io: &mut Io) {
-        if self.closed.is_some() {
+        if self.base.exchange.closed().is_some() {
             return;
         }
-        let now_ms = self.expiry_time_ms(io);
-        let mut next_ms = self.table.expire_until(io, now_ms);
+        let now_ms = self.base.exchange.time_ms(io);
+        let mut next_ms = self.base.table.expire_until(io, now_ms);
         // Feeds also have messages that are not stored.
         for (id, timeline) in self.feeds.timelines.values_mut() {
             if timeline.expire(now_ms) {
-                self.table.show_again(*id);
+                self.base.table.show_again(*id);
             }
             next_ms = next_ms.min(timeline.next_expiry_ms());
-            let Some(conv) = self.table.get(*id) else { continue };
+            let Some(conv) = self.base.table.get(*id) else { continue };
             // Older servers count expired messages, which leave no item that the app could mark.
             let (row, held) = (&conv.row, conv.row.held);
             let is_counted = row.server_count.unheld > Some(0) && held.is_up_to_date() && row.read < held.cursor;
             if is_counted && timeline.ends_by(row.read) {
-                self.table.mark_read(io, *id, held.cursor);
+                self.base.table.mark_read(io, *id, held.cursor);
             }
         }
         if next_ms < u64::MAX {

@@ -69,7 +69,7 @@ impl Feeds {
         }
         match changed {
             Changed::Event(event) if self.shows_authors(id) => table.profiles_mut().request_names(io, event),
-            Changed::Listed(_) if self.shows_authors(id) => table.request_last_author(io, id),
+            Changed::Listed(_) | Changed::LastMessage if self.shows_authors(id) => table.request_last_author(io, id),
             _ => {}
         }
     }
@@ -84,7 +84,7 @@ impl Feeds {
         }
     }
 
-    pub(super) fn shows_authors(&self, id: ConversationId) -> bool {
+    fn shows_authors(&self, id: ConversationId) -> bool {
         !self.lists.is_empty() || self.timelines.values().any(|(of, _)| *of == id)
     }
 
@@ -98,32 +98,32 @@ impl Conversations {
         match shows {
             Shows::Conversations(filter, limit) => {
                 let mut list = List::new(limit);
-                for conv in self.table.iter() {
-                    list.update(conv.row.id, view::belongs(&self.table, filter, conv).then_some(conv.rank()));
+                for conv in self.base.table.iter() {
+                    list.update(conv.row.id, view::belongs(&self.base.table, filter, conv).then_some(conv.rank()));
                 }
                 self.feeds.lists.insert(feed, (filter, list));
-                let named = self.table.iter().flat_map(|conv| conv.row.asking.iter().chain([&conv.row.peer]));
+                let named = self.base.table.iter().flat_map(|conv| conv.row.asking.iter().chain([&conv.row.peer]));
                 for account in named.copied().collect::<Vec<_>>() {
-                    self.table.profiles_mut().request_name(io, account);
+                    self.base.table.profiles_mut().request_name(io, account);
                 }
-                for id in self.table.ids() {
-                    self.table.request_last_author(io, id);
+                for id in self.base.table.ids() {
+                    self.base.table.request_last_author(io, id);
                 }
-                self.table.show_list_again();
+                self.base.table.show_list_again();
             }
             Shows::Timeline(id) => {
-                self.feeds.timelines.insert(feed, (id, Timeline::new(self.table.me().account)));
+                self.feeds.timelines.insert(feed, (id, Timeline::new(self.base.table.me().account)));
             }
             Shows::TimelineAt(id, seq) => {
-                self.feeds.timelines.insert(feed, (id, Timeline::at(self.table.me().account, seq)));
+                self.feeds.timelines.insert(feed, (id, Timeline::at(self.base.table.me().account, seq)));
             }
             Shows::Thread(id, root) => {
-                self.feeds.timelines.insert(feed, (id, Timeline::of_thread(self.table.me().account, root)));
+                self.feeds.timelines.insert(feed, (id, Timeline::of_thread(self.base.table.me().account, root)));
             }
             Shows::People(conversation) => {
                 let people = People { conversation, known: BTreeMap::new(), feed: Feed::default() };
                 self.feeds.people.insert(feed, people);
-                self.table.show_again(conversation);
+                self.base.table.show_again(conversation);
             }
         }
     }
@@ -140,7 +140,7 @@ impl Conversations {
         let items = items.max(1);
         if let Some((_, list)) = self.feeds.lists.get_mut(&feed) {
             let is_all = list.more(items);
-            self.table.show_list_again();
+            self.base.table.show_list_again();
             return self.done(io, call, Ok(Answer::End(is_all)));
         }
         let Some((id, timeline)) = self.feeds.timelines.get_mut(&feed) else {
@@ -153,7 +153,7 @@ impl Conversations {
         if !timeline.extends_store() {
             return self.load_anywhere(io, call, feed, end, items);
         }
-        let is_connected = self.session.is_some();
+        let is_connected = self.base.exchange.session().is_some();
         match (end, range) {
             (End::Newer, Some((_, to))) => {
                 self.prepare_lines(call, id, Lines::after(to.next(), items).for_feed(feed));
@@ -183,16 +183,16 @@ impl Conversations {
         failed: Option<Error>,
     ) {
         let More { feed, loading, end, items } = more;
-        let now_ms = self.expiry_time_ms(io);
+        let now_ms = self.base.exchange.time_ms(io);
         let is_shown = |event: &Event| timeline::is_in_timeline(event) && !timeline::has_expired(event, now_ms);
         let is_empty = !page.events.iter().any(is_shown) && page.unavailable.is_empty();
         let thread = self.feeds.timelines.get(&feed).and_then(|(_, timeline)| timeline.thread());
         let replies = page.references.iter().filter(|event| thread.is_some() && timeline::thread_of(event) == thread);
         for event in page.events.iter().chain(replies) {
-            self.table.profiles_mut().request_names(io, event);
-            self.table.remember(id, event);
+            self.base.table.profiles_mut().request_names(io, event);
+            self.base.table.remember(id, event);
         }
-        self.table.profiles_mut().request_edited_names(io, &page.references);
+        self.base.table.profiles_mut().request_edited_names(io, &page.references);
         let Some((_, timeline)) = self.feeds.timelines.get_mut(&feed) else {
             return self.done(io, call, Ok(Answer::End(true)));
         };
@@ -205,7 +205,7 @@ impl Conversations {
             is_empty && thread.is_none() && page.from <= page.to && page.from < Seq(u64::MAX) && items < LINES;
         timeline.load(loading, page, end);
         let is_at_end = is_at(end, timeline.range());
-        self.table.show_again(id);
+        self.base.table.show_again(id);
         match failed {
             // The store may have had enough events, or all.
             Some(error) if is_empty && !is_at_end && !is_first => self.done(io, call, Err(error)),
@@ -216,7 +216,7 @@ impl Conversations {
 
     /// Updates the feeds after changes of conversations and names.
     pub(super) fn advance_feeds(&mut self, io: &mut Io) {
-        let changed = self.table.profiles_mut().take_outdated();
+        let changed = self.base.table.profiles_mut().take_outdated();
         if !changed.is_empty() {
             let shows = |conv: &&Conversation| {
                 changed.contains(&conv.row.peer)
@@ -226,19 +226,19 @@ impl Conversations {
                     || conv.row.server_count.threads.iter().any(|one| changed.contains(&one.author))
                     || conv.last.as_ref().is_some_and(|last| changed.contains(&last.author))
             };
-            for id in self.table.iter().filter(shows).map(|conv| conv.row.id).collect::<Vec<_>>() {
-                self.table.show_again(id);
+            for id in self.base.table.iter().filter(shows).map(|conv| conv.row.id).collect::<Vec<_>>() {
+                self.base.table.show_again(id);
             }
             for (id, timeline) in self.feeds.timelines.values_mut() {
                 for account in &changed {
                     timeline.account_changed(*account);
                 }
-                self.table.show_again(*id);
+                self.base.table.show_again(*id);
             }
         }
         for (filter, list) in self.feeds.lists.values_mut() {
-            for conv in self.table.updated() {
-                list.update(conv.row.id, view::belongs(&self.table, *filter, conv).then_some(conv.rank()));
+            for conv in self.base.table.updated() {
+                list.update(conv.row.id, view::belongs(&self.base.table, *filter, conv).then_some(conv.rank()));
             }
         }
         self.end_typing(io);
@@ -247,19 +247,19 @@ impl Conversations {
     fn end_typing(&mut self, io: &mut Io) {
         let now_ms = io.now_ms();
         for id in self.feeds.people.values().map(|people| people.conversation) {
-            while let Some(next_ms) = self.table.get(id).and_then(|conv| conv.typing.values().min().copied()) {
+            while let Some(next_ms) = self.base.table.get(id).and_then(|conv| conv.typing.values().min().copied()) {
                 if now_ms < next_ms {
                     io.wake_at(next_ms);
                     break;
                 }
-                self.table.edit(id).typing.retain(|_, until_ms| now_ms < *until_ms);
+                self.base.table.edit(id).typing.retain(|_, until_ms| now_ms < *until_ms);
             }
         }
     }
 
     pub(crate) fn list_changes(&mut self, feed: FeedId, wall_ms: u64) -> Vec<Change<ConversationSummary>> {
         let Some((_, list)) = self.feeds.lists.get_mut(&feed) else { return Vec::new() };
-        list.changes(|id| self.table.get(id).map(|conv| view::summary(&self.table, conv, wall_ms)))
+        list.changes(|id| self.base.table.get(id).map(|conv| view::summary(&self.base.table, conv, wall_ms)))
     }
 
     pub(crate) fn is_newest(&self, feed: FeedId) -> bool {
@@ -268,16 +268,16 @@ impl Conversations {
 
     pub(crate) fn timeline_changes(&mut self, feed: FeedId) -> Vec<Change<TimelineItem>> {
         let Some((id, timeline)) = self.feeds.timelines.get_mut(&feed) else { return Vec::new() };
-        let pending = self.table.get(*id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+        let pending = self.base.table.get(*id).map(|conv| conv.outbox.pending()).unwrap_or_default();
         let changes = timeline.changes(&pending).unwrap_or_default();
         let id = *id;
-        changes.into_iter().map(|change| change.map(|item| view::shown(&self.table, id, item))).collect()
+        changes.into_iter().map(|change| change.map(|item| view::shown(&self.base.table, id, item))).collect()
     }
 
     pub(crate) fn people_changes(&mut self, io: &Io, feed: FeedId) -> Vec<Change<Person>> {
         let Some(people) = self.feeds.people.get_mut(&feed) else { return Vec::new() };
         let mut now: BTreeMap<AccountId, Person> = BTreeMap::new();
-        if let Some(conv) = self.table.get(people.conversation) {
+        if let Some(conv) = self.base.table.get(people.conversation) {
             let person = |account| Person { account, delivered: Seq(0), read: Seq(0), is_typing: false };
             for (account, marks) in conv.receipts.iter() {
                 now.insert(account, Person { delivered: marks.delivered, read: marks.read, ..person(account) });

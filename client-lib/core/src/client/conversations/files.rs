@@ -148,15 +148,15 @@ impl Conversations {
             (post.draft.kind, post.draft.content_type, post.draft.refers_to)
                 == (EventKind::Edit, ContentType::Files, seq)
         };
-        let pending = self.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+        let pending = self.base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
         for local in pending.iter().filter(is_caption).map(|post| post.local).collect::<Vec<_>>() {
-            self.table.cancel_post(io, id, local);
+            self.base.table.cancel_post(io, id, local);
         }
     }
 
     pub(super) fn advance_files(&mut self, io: &mut Io, places: Option<&Places>, token: &str) {
         let is_running = places.is_some();
-        let session = self.session_id().filter(|_| is_running);
+        let session = self.base.exchange.session_id().filter(|_| is_running);
         // Requests outlive their session: TCP may still work when QUIC does not.
         if session != self.files.session && (session.is_some() || !is_running) {
             self.files.session = session;
@@ -180,7 +180,7 @@ impl Conversations {
 
     fn end_late_uploads(&mut self, io: &mut Io) {
         for (call, deadline_ms) in self.files.calls.clone() {
-            match self.closed {
+            match self.base.exchange.closed() {
                 Some(code) => self.end_upload(io, call, Err(Error::Closed(code))),
                 None if deadline_ms <= io.now_ms() => self.end_upload(io, call, Err(Error::Timeout("the upload"))),
                 None => io.wake_at(deadline_ms),
@@ -209,15 +209,15 @@ impl Conversations {
                 upload::Output::Stored(Owner::Post(local)) => {
                     let Some(post) = self.files.posts.get_mut(&local) else { continue };
                     post.is_stored = true;
-                    self.table.set_uploaded(post.conversation, (local, post.item), post.total);
+                    self.base.table.set_uploaded(post.conversation, (local, post.item), post.total);
                     self.files.changed.insert(post.conversation);
                 }
                 upload::Output::Failed(Owner::Post(local), error) => {
                     let Some(Post { conversation, item, .. }) = self.files.posts.remove(&local) else { continue };
-                    self.table.end_wait(io, conversation, local, Err(error.code()));
+                    self.base.table.end_wait(io, conversation, local, Err(error.code()));
                     self.files.changed.insert(conversation);
-                    self.table.set_uploaded(conversation, (local, item), 0);
-                    self.table.record(conversation, Changed::Uploaded(item));
+                    self.base.table.set_uploaded(conversation, (local, item), 0);
+                    self.base.table.record(conversation, Changed::Uploaded(item));
                 }
                 upload::Output::Stored(Owner::Nobody) | upload::Output::Failed(Owner::Nobody, _) => {}
             }
@@ -227,10 +227,10 @@ impl Conversations {
     /// Starts and stops uploads so that exactly the waiting posts of a conversation have them.
     /// Queues the posts whose files are stored.
     fn follow_outbox(&mut self, io: &mut Io, id: ConversationId) {
-        self.create_again(id);
+        self.base.exchange.create_again(&mut self.base.table, id);
         // The server refuses uploads for a conversation that it has lost.
-        let may_upload = !self.is_healing(id);
-        let (Some(conv), Files { uploads, sealed, posts, .. }) = (self.table.get(id), &mut self.files) else {
+        let may_upload = !self.base.exchange.is_healing(id);
+        let (Some(conv), Files { uploads, sealed, posts, .. }) = (self.base.table.get(id), &mut self.files) else {
             return;
         };
         let waiting: BTreeSet<LocalId> =
@@ -239,12 +239,12 @@ impl Conversations {
             let stays = post.conversation != id || waiting.contains(local);
             if !stays {
                 uploads.remove(Owner::Post(*local));
-                self.table.set_uploaded(id, (*local, post.item), 0);
+                self.base.table.set_uploaded(id, (*local, post.item), 0);
             }
             stays
         });
         let (mut ready, mut keeps_order) = (Vec::new(), false);
-        for item in self.table.get_or_add(id).outbox.uploadable().filter(|_| may_upload) {
+        for item in self.base.table.get_or_add(id).outbox.uploadable().filter(|_| may_upload) {
             let post = posts.entry(item.local).or_insert_with(|| {
                 let is_new = sealed.get_mut(&item.local).is_some_and(|sealed| std::mem::take(&mut sealed.is_new));
                 let own = if is_new { Step::Send } else { Step::Ask };
@@ -267,7 +267,7 @@ impl Conversations {
             }
         }
         for local in ready {
-            self.table.end_wait(io, id, local, Ok(()));
+            self.base.table.end_wait(io, id, local, Ok(()));
             self.files.changed.insert(id);
         }
     }
@@ -328,7 +328,7 @@ impl Conversations {
                 && let Some(post) = self.files.posts.get_mut(&local)
             {
                 post.total = progress.total;
-                self.table.set_uploaded(post.conversation, (local, post.item), progress.sent);
+                self.base.table.set_uploaded(post.conversation, (local, post.item), progress.sent);
             }
         }
     }

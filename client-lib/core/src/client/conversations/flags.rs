@@ -9,7 +9,7 @@ use rove_protocol::message::{Body as _, ConversationInfo, Event, GetConversation
 use rove_protocol::registry::{ContentType, ConversationKind, EventKind, Method, NotifyLevel, PostExtension};
 
 use super::Conversations;
-use super::requests::Purpose;
+use super::exchange::RequestTicket;
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::error::Error;
@@ -18,19 +18,19 @@ use crate::unread;
 
 impl Conversations {
     pub(crate) fn set_flag(&mut self, io: &mut Io, call: CallId, id: ConversationId, flag: Flag, is_set: bool) {
-        let Some(conv) = self.table.get(id) else {
+        let Some(conv) = self.base.table.get(id) else {
             return self.done(io, call, Err(Error::NotFound(format!("conversation {id} in the list of this account"))));
         };
         let value = if is_set && flag == Flag::Archived { conv.row.held.head.0.max(1) } else { u64::from(is_set) };
-        self.table.set_flag(io, id, flag, value);
+        self.base.table.set_flag(io, id, flag, value);
         self.done_when_stored(io, call, Answer::Done);
     }
 
     /// Takes a conversation out of the archive, if a new event notifies.
     pub(super) fn unarchive_by_event(&mut self, io: &mut Io, id: ConversationId, event: &Event) {
-        let me = self.table.me().account;
-        let is_unread = self.table.get(id).is_some_and(|conv| event.seq > conv.row.read);
-        if is_unread && unread::counts(event, me) && !self.table.hides(id, event.author) {
+        let me = self.base.table.me().account;
+        let is_unread = self.base.table.get(id).is_some_and(|conv| event.seq > conv.row.read);
+        if is_unread && unread::counts(event, me) && !self.base.table.hides(id, event.author) {
             let is_named = event.mentions.iter().any(|mention| mention.account == me);
             self.unarchive(io, id, event.seq, is_named || event.extensions.has(PostExtension::Everyone));
         }
@@ -39,21 +39,21 @@ impl Conversations {
     /// Takes a conversation out of the archive, if its inbox entry has a message that notifies.
     pub(super) fn unarchive_by_line(&mut self, io: &mut Io, id: ConversationId, head: Seq, details: &LineDetails) {
         let Some(unread) = &details.unread else { return };
-        let mentions = unread.mentions.iter().filter(|mention| !self.table.hides(id, mention.author));
+        let mentions = unread.mentions.iter().filter(|mention| !self.base.table.hides(id, mention.author));
         if let Some(seq) = mentions.map(|mention| mention.seq).max() {
             self.unarchive(io, id, seq, true);
         }
         let newest = details.last_message.as_ref().map_or(head, |last| last.seq);
-        let last = self.table.get(id).and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == newest);
+        let last = self.base.table.get(id).and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == newest);
         let is_gone = |last: &Event| last.kind == EventKind::Deletion || last.content_type == ContentType::Erased;
-        if unread.messages > 0 && !last.is_some_and(|last| is_gone(last) || self.table.hides(id, last.author)) {
+        if unread.messages > 0 && !last.is_some_and(|last| is_gone(last) || self.base.table.hides(id, last.author)) {
             self.unarchive(io, id, newest, false);
         }
     }
 
     fn unarchive(&mut self, io: &mut Io, id: ConversationId, message: Seq, is_mention: bool) {
         let wall_ms = io.wall_ms();
-        let row = &self.table.get_or_add(id).row;
+        let row = &self.base.table.get_or_add(id).row;
         if row.flags.archived_at().is_none_or(|head| message <= head) {
             return;
         }
@@ -63,10 +63,14 @@ impl Conversations {
             // This device has never opened the group, and inbox entries do not have its size.
             if self.preferences.unsized_groups.insert(id, message).is_none() {
                 let get = GetConversation { conversation: id, after: AccountId(0) };
-                self.request(Purpose::Size(id), Method::GetConversation, get.encode_body().into());
+                self.base.exchange.requests.ask(
+                    RequestTicket::Size(id),
+                    Method::GetConversation,
+                    get.encode_body().into(),
+                );
             }
         } else if level.allows(row.member_count, is_mention) {
-            self.table.set_flag(io, id, Flag::Archived, 0);
+            self.base.table.set_flag(io, id, Flag::Archived, 0);
         }
     }
 
@@ -74,8 +78,8 @@ impl Conversations {
     pub(super) fn size_answered(&mut self, io: &mut Io, id: ConversationId, info: Option<ConversationInfo>) {
         let message = self.preferences.unsized_groups.remove(&id);
         if let Some((message, info)) = message.zip(info.filter(|info| info.member_count > 0)) {
-            self.table.edit(id).row.member_count = info.member_count;
-            self.table.store_row(io, id);
+            self.base.table.edit(id).row.member_count = info.member_count;
+            self.base.table.store_row(io, id);
             self.unarchive(io, id, message, false);
         }
     }

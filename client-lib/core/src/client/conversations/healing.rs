@@ -16,27 +16,22 @@
 //! A cluster that was restored from copies of its disks names no restore. There, `LogReplaced` or
 //! `NotFound` starts the comparison of one conversation.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, MessageId, PostTag, Seq};
 use rove_protocol::message::{
-    Body as _, ConversationInfo, CreateDirect, Event, InboxLine, KnownEvent, LineDetails, Restore, Settings,
+    Body as _, ConversationInfo, Event, InboxLine, KnownEvent, LineDetails, Restore, Settings,
 };
-use rove_protocol::registry::{ConversationKind, ErrorCode, Method, Role};
+use rove_protocol::registry::{ErrorCode, Role};
 
 use super::Conversations;
-use super::history::Page;
+use super::exchange::{Doubt, FetchTicket, FetchedPage, overload_ms};
 use super::reading::Query;
-use super::requests::{Purpose, overload_ms};
 use crate::client::io::Io;
 use crate::client::{Action, CallId, Note};
 use crate::comparison::{Comparison, Difference, Step, id_of};
 use crate::consent::Standing;
 use crate::outbox::Effects;
 use crate::preference::{Flags, Preference};
-use crate::settings::{create_notes, notes_id};
-use crate::small;
 use crate::store::{Change, RESTORE};
 use crate::timeline::has_expired;
 
@@ -49,30 +44,12 @@ const RETRY_MS: u32 = 1_000;
 pub(super) struct Healing {
     /// True until the restore is in the store, which happens after the last comparison.
     is_unfinished: bool,
-    doubted: BTreeMap<ConversationId, Doubt>,
     current: Option<Comparison>,
     /// True while the current comparison waits for a read of the store or a page of the server.
     is_waiting: bool,
 }
 
-#[derive(Debug, Default)]
-struct Doubt {
-    /// The newest inbox entry.
-    line: Option<InboxLine>,
-    /// Whether the server has refused the stored log.
-    is_refused: bool,
-    not_before_ms: u64,
-}
-
 impl Healing {
-    pub(super) fn doubts(&self, id: ConversationId) -> bool {
-        self.doubted.contains_key(&id)
-    }
-
-    pub(super) fn is_done(&self) -> bool {
-        self.doubted.is_empty()
-    }
-
     /// Drops the current comparison. The node of the next session may lag, so it begins again.
     pub(super) fn session_over(&mut self) {
         (self.current, self.is_waiting) = (None, false);
@@ -85,49 +62,22 @@ impl Conversations {
         if std::mem::replace(&mut io.restored_ms, restore.restored_ms) == restore.restored_ms {
             return false;
         }
-        let is_empty = self.table.iter().next().is_none() && self.inbox.cursors.cursors().next().is_none();
-        let doubted = small::tree(self.table.iter().map(|conv| (conv.row.id, Doubt::default())));
-        self.healing = Healing { is_unfinished: true, doubted, ..Healing::default() };
-        for (partition, _) in std::mem::take(&mut self.inbox.cursors).cursors() {
-            io.write(Change::Inbox(partition, MessageId(0)));
-        }
-        for id in self.table.ids() {
+        let is_empty = !self.base.exchange.inbox.forget_cursors(io) && self.base.table.iter().next().is_none();
+        self.base.exchange.doubts.doubt_all(&self.base.table);
+        self.healing = Healing { is_unfinished: true, ..Healing::default() };
+        for id in self.base.table.ids() {
             self.files.outbox_changed(id, &[]);
         }
-        self.table.profiles_mut().forget_names(io);
+        self.base.table.profiles_mut().forget_names(io);
         self.doubt_packages();
         io.act(Action::Note(Note::Restored(restore)));
         !is_empty
     }
 
-    /// Compares a conversation with the server if `code` says that stored events are not in its
-    /// log.
-    pub(super) fn doubt(&mut self, id: ConversationId, code: ErrorCode) {
-        let has_log = self.table.get(id).is_some_and(|conv| conv.row.held.head > Seq(0));
-        if code == ErrorCode::LogReplaced || (code == ErrorCode::NotFound && has_log) {
-            self.healing.doubted.entry(id).or_default().is_refused = true;
-        }
-    }
-
-    /// Returns whether a conversation waits for its comparison, or to be created again.
-    pub(super) fn is_healing(&self, id: ConversationId) -> bool {
-        self.healing.doubts(id) || self.requests.has(&Purpose::Create(id))
-    }
-
-    /// Returns whether a conversation must not get a stream yet.
-    pub(super) fn holds_stream(&self, id: ConversationId) -> bool {
-        // `Open` proves the log only up to the known event, and a post must not name a lost seq.
-        let needs_welcome = || {
-            let conv = self.table.get(id);
-            conv.is_some_and(|conv| conv.outbox.refers_after(conv.row.held.known.map_or(Seq(0), |known| known.seq)))
-        };
-        self.is_healing(id) || self.encryption.holds_stream(id) || (self.session.is_none() && needs_welcome())
-    }
-
     /// Returns an inbox entry, unless it has to wait for the comparison of its conversation.
     pub(super) fn unless_doubted(&mut self, io: &mut Io, line: InboxLine) -> Option<InboxLine> {
         let id = line.conversation;
-        let (Some(doubt), Some(conv)) = (self.healing.doubted.get_mut(&id), self.table.get(id)) else {
+        let (Some(doubt), Some(conv)) = (self.base.exchange.doubts.get_mut(id), self.base.table.get(id)) else {
             return Some(line);
         };
         let head = KnownEvent { seq: line.head, message_id: line.last_message_id };
@@ -143,7 +93,9 @@ impl Conversations {
 
     pub(super) fn advance_healing(&mut self, io: &mut Io) {
         // Until the inbox is complete, its entries may make comparisons unnecessary.
-        if self.session.is_none() || (self.healing.is_unfinished && !self.inbox.is_synced) {
+        if self.base.exchange.session().is_none()
+            || (self.healing.is_unfinished && !self.base.exchange.inbox.is_synced())
+        {
             return;
         }
         // A read of an earlier session may still be under way.
@@ -152,7 +104,7 @@ impl Conversations {
             let id = comparison.conversation;
             match comparison.step() {
                 Step::Read(before, limit) => self.read_rows(io, COMPARE, id, Query::Before(before, limit)),
-                Step::Fetch(fetch) => self.fetch_to_compare(fetch),
+                Step::Fetch(fetch) => self.base.exchange.fetches.fetch(FetchTicket::Compare, fetch),
                 Step::Done => {
                     self.heal(io, id, &comparison.difference);
                     continue;
@@ -160,22 +112,22 @@ impl Conversations {
             }
             (self.healing.current, self.healing.is_waiting) = (Some(comparison), true);
         }
-        if self.healing.is_done() && std::mem::take(&mut self.healing.is_unfinished) {
+        if self.base.exchange.doubts.is_empty() && std::mem::take(&mut self.healing.is_unfinished) {
             io.write(Change::Inbox(RESTORE, MessageId(io.restored_ms)));
         }
     }
 
     /// Begins to compare a doubted conversation. Those that need a stream go first.
     fn next_comparison(&mut self, io: &mut Io) -> Option<Comparison> {
-        let doubted = &self.healing.doubted;
+        let doubted = self.base.exchange.doubts.all();
         let is_due = |id: &ConversationId| doubted.get(id).is_some_and(|doubt| doubt.not_before_ms <= io.now_ms());
-        let Some(id) = self.subscriptions.ids().chain(doubted.keys().copied()).find(is_due) else {
+        let Some(id) = self.base.exchange.subscriptions.ids().chain(doubted.keys().copied()).find(is_due) else {
             io.wake_at(doubted.values().map(|doubt| doubt.not_before_ms).min()?);
             return None;
         };
         let is_refused = doubted.get(&id).is_some_and(|doubt| doubt.is_refused);
-        let (me, limit) = ((self.table.me().account, self.table.me().device), self.table.outbox_posts());
-        let conv = self.table.get_or_add(id);
+        let (me, limit) = ((self.base.table.me().account, self.base.table.me().device), self.base.table.outbox_posts());
+        let conv = self.base.table.get_or_add(id);
         let held = conv.row.held;
         let last = conv.last.as_ref().filter(|last| last.seq > held.cursor || held.is_empty()).map(id_of);
         // If the server names no restore, inbox entries may have added new events to the old log.
@@ -198,15 +150,15 @@ impl Conversations {
         }
     }
 
-    pub(super) fn compare_page(&mut self, page: &Page) {
-        if let Some(comparison) = self.answered_comparison() {
-            comparison.page(&page.events, &page.unavailable);
-        }
-    }
-
-    pub(super) fn comparison_refused(&mut self, io: &mut Io, code: ErrorCode) {
-        if !self.answered_comparison().is_some_and(|comparison| comparison.refused(code)) {
-            self.compare_later(io);
+    pub(super) fn comparison_fetched(&mut self, io: &mut Io, page: Result<FetchedPage, ErrorCode>) {
+        match (self.answered_comparison(), page) {
+            (Some(comparison), Ok(page)) => comparison.page(&page.events, &page.unavailable),
+            (comparison, Err(code)) => {
+                if !comparison.is_some_and(|comparison| comparison.refused(code)) {
+                    self.compare_later(io);
+                }
+            }
+            (None, Ok(_)) => {}
         }
     }
 
@@ -215,33 +167,33 @@ impl Conversations {
         let not_before_ms = io.now_ms() + overload_ms(io, RETRY_MS);
         let id = self.answered_comparison().map(|comparison| comparison.conversation);
         self.healing.current = None;
-        if let Some(doubt) = id.and_then(|id| self.healing.doubted.get_mut(&id)) {
+        if let Some(doubt) = id.and_then(|id| self.base.exchange.doubts.get_mut(id)) {
             doubt.not_before_ms = not_before_ms;
         }
     }
 
     /// Removes what the server has lost from a conversation, and ends the doubt.
     fn heal(&mut self, io: &mut Io, id: ConversationId, difference: &Difference) {
-        let Doubt { line, is_refused, .. } = self.healing.doubted.remove(&id).unwrap_or_default();
+        let Doubt { line, is_refused, .. } = self.base.exchange.doubts.end(id);
         let common = difference.common.unwrap_or(KnownEvent { seq: Seq(0), message_id: MessageId(0) });
         self.keep_lost_posts(io, id, common.seq, difference);
-        let row = &self.table.edit(id).row;
+        let row = &self.base.table.edit(id).row;
         let (read, newest) = (row.read.min(common.seq), row.last_message_id);
         let has_lost = is_refused || difference.has_lost || row.held.cursor > common.seq;
         if is_refused {
             self.doubt_packages();
         }
-        if self.table.opens(id) {
+        if self.base.table.opens(id) {
             self.keys_outlived_log(id, common.seq);
         }
-        if has_lost && self.table.opens(id) && common.seq > Seq(0) {
-            self.table.truncate(io, id, common);
+        if has_lost && self.base.table.opens(id) && common.seq > Seq(0) {
+            self.base.table.truncate(io, id, common);
         } else if has_lost {
-            self.table.forget(io, id);
+            self.base.table.forget(io, id);
         } else {
-            self.table.lower_head(id, common);
+            self.base.table.lower_head(id, common);
         }
-        let conv = self.table.edit(id);
+        let conv = self.base.table.edit(id);
         // The server may have lost the read position and the fence too.
         (conv.row.read, conv.row.read_sent, conv.read_confirmed, conv.transit.fence) = (read, Seq(0), Seq(0), 0);
         conv.transit.was_requested = false;
@@ -251,53 +203,35 @@ impl Conversations {
             (row.role, row.member_count, row.last_message_id) = (Role::None, 0, newest);
             (row.flags, row.notify) = (Flags::default(), Preference::default());
             (row.settings, row.asking) = (Settings::default(), Vec::new());
-            self.table.set_encrypted(id, is_encrypted);
-            self.table.set_standing(io, id, Standing::Normal);
+            self.base.table.set_encrypted(id, is_encrypted);
+            self.base.table.set_standing(io, id, Standing::Normal);
         }
         if let Some(line) = line {
             let details = LineDetails::of(&line.extensions);
             self.take_line(io, line, details);
         }
-        self.table.store_row(io, id);
-        self.wake(io, id);
-        self.table.show_list_again();
+        self.base.table.store_row(io, id);
+        self.base.exchange.subscriptions.wake(io, id);
+        self.base.table.show_list_again();
     }
 
     fn keep_lost_posts(&mut self, io: &mut Io, id: ConversationId, common: Seq, difference: &Difference) {
-        let (now_ms, mut effects) = (self.expiry_time_ms(io), Effects::default());
+        let (now_ms, mut effects) = (self.base.exchange.time_ms(io), Effects::default());
         for message in difference.own_messages().filter(|message| !has_expired(message, now_ms)) {
-            let ids = (self.table.next_local(), PostTag(io.random_bytes()));
-            self.table.edit(id).outbox.keep_lost(ids, message, &mut effects);
+            let ids = (self.base.table.next_local(), PostTag(io.random_bytes()));
+            self.base.table.edit(id).outbox.keep_lost(ids, message, &mut effects);
         }
-        self.table.edit(id).outbox.log_replaced(common, &difference.unstored, &mut effects);
-        self.table.outbox_effects(io, id, effects);
+        self.base.table.edit(id).outbox.log_replaced(common, &difference.unstored, &mut effects);
+        self.base.table.outbox_effects(io, id, effects);
     }
 
-    /// Creates a lost direct conversation or the lost notes again, if posts are queued for it.
-    pub(super) fn create_again(&mut self, id: ConversationId) {
-        let is_notes = id == notes_id(self.table.me().account);
-        let Some(conv) = self.table.get(id).filter(|_| !self.healing.doubted.contains_key(&id)) else {
-            return;
-        };
-        if conv.transit.was_requested || !conv.is_absent() || !conv.outbox.has_unanswered() {
-            return;
-        }
-        let (method, body) = match conv.row.kind {
-            ConversationKind::Direct => (Method::CreateDirect, CreateDirect { peer: conv.row.peer }.encode_body()),
-            _ if is_notes => (Method::CreateGroup, create_notes().encode_body()),
-            _ => return,
-        };
-        self.table.transit(id).was_requested = true;
-        self.request(Purpose::Create(id), method, body.into());
-    }
-
-    /// Handles the answer to [`Self::create_again`]. If it is a refusal, the next stream refuses
+    /// Handles the answer to `Exchange::create_again`. If it is a refusal, the next stream refuses
     /// the posts.
     pub(super) fn created_again(&mut self, io: &mut Io, id: ConversationId, info: Option<ConversationInfo>) {
         if let Some(info) = info {
-            self.table.described(io, &info, None);
+            self.base.table.described(io, &info, None);
         }
         self.files.outbox_changed(id, &[]);
-        self.wake(io, id);
+        self.base.exchange.subscriptions.wake(io, id);
     }
 }

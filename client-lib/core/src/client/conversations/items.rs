@@ -60,31 +60,31 @@ impl Conversations {
     }
 
     fn try_post(&mut self, io: &mut Io, call: CallId, id: ConversationId, draft: Draft) -> Result<LocalId, Error> {
-        if let Some(code) = self.closed {
+        if let Some(code) = self.base.exchange.closed() {
             return Err(Error::Closed(code));
         }
         if draft.body.len() > limits::BODY {
             return Err(Error::TooLong { what: "the message", limit: limits::BODY });
         }
-        view::check_consent(&self.table, id)?;
+        view::check_consent(&self.base.table, id)?;
         self.check_keys(id, draft.kind)?;
         let tag = self.tag.unwrap_or_else(|| PostTag(io.random_bytes()));
-        self.table.enqueue(io, call, id, tag, draft)
+        self.base.table.enqueue(io, call, id, tag, draft)
     }
 
     pub(crate) fn save_draft(&mut self, io: &mut Io, call: CallId, id: ConversationId, text: String) {
         if text.len() > limits::BODY {
             return self.done(io, call, Err(Error::TooLong { what: "the draft", limit: limits::BODY }));
         }
-        if self.table.get_or_add(id).row.draft != text {
-            self.table.edit(id).row.draft = text;
-            self.table.store_row(io, id);
+        if self.base.table.get_or_add(id).row.draft != text {
+            self.base.table.edit(id).row.draft = text;
+            self.base.table.store_row(io, id);
         }
         self.done_when_stored(io, call, Answer::Done);
     }
 
     pub(crate) fn posted_seq(&self, id: ConversationId, item: ItemId) -> Result<Seq, Error> {
-        match self.table.find_item(id, item) {
+        match self.base.table.find_item(id, item) {
             Some(Location::Log(seq)) => Ok(seq),
             Some(Location::Outbox(..)) => Err(refused("the message is being sent: wait until it is posted")),
             None => Err(not_found(item)),
@@ -101,14 +101,14 @@ impl Conversations {
     }
 
     pub(crate) fn mark_read(&mut self, io: &mut Io, call: CallId, id: ConversationId, item: ItemId) {
-        let seq = match self.table.find_item(id, item) {
+        let seq = match self.base.table.find_item(id, item) {
             Some(Location::Log(seq)) => seq,
             // An own message that is not posted has no position.
             Some(Location::Outbox(..)) => Seq(0),
             None => return self.done(io, call, Err(not_found(item))),
         };
-        self.table.set_flag(io, id, Flag::MarkedUnread, 0);
-        self.table.mark_read(io, id, seq);
+        self.base.table.set_flag(io, id, Flag::MarkedUnread, 0);
+        self.base.table.mark_read(io, id, seq);
         self.done_when_stored(io, call, Answer::Done);
     }
 
@@ -120,10 +120,10 @@ impl Conversations {
         item: ItemId,
         change: ItemChange,
     ) {
-        if let Some(code) = self.closed {
+        if let Some(code) = self.base.exchange.closed() {
             return self.done(io, call, Err(Error::Closed(code)));
         }
-        let Some(location) = self.table.find_item(id, item) else {
+        let Some(location) = self.base.table.find_item(id, item) else {
             return self.done(io, call, Err(not_found(item)));
         };
         match (location, change) {
@@ -140,10 +140,12 @@ impl Conversations {
             (Location::Log(seq), ItemChange::React(text)) => {
                 self.post(io, call, id, Draft::text(EventKind::Reaction, seq, &rove_text::emoji(&text)));
             }
-            (Location::Outbox(local, Delivery::Refused(_)), ItemChange::Retry) if !self.table.has_retry(id, local) => {
+            (Location::Outbox(local, Delivery::Refused(_)), ItemChange::Retry)
+                if !self.base.table.has_retry(id, local) =>
+            {
                 self.retry(io, call, id, local);
             }
-            (Location::Outbox(local, _), ItemChange::Delete) => self.table.take_back(io, call, id, local, item),
+            (Location::Outbox(local, _), ItemChange::Delete) => self.base.table.take_back(io, call, id, local, item),
             (Location::Outbox(local, Delivery::Queued), ItemChange::Edit(draft)) => {
                 self.rewrite(io, call, id, (local, item), draft);
             }
@@ -159,7 +161,7 @@ impl Conversations {
     /// Queues an edit. It depends on the files and the format of its message, so the message is
     /// loaded first, unless it is in memory or out of reach.
     fn edit(&mut self, io: &mut Io, call: CallId, id: ConversationId, draft: Draft) {
-        let (seq, conv) = (draft.refers_to, self.table.get(id));
+        let (seq, conv) = (draft.refers_to, self.base.table.get(id));
         let posts = conv.map(|conv| conv.outbox.pending()).unwrap_or_default();
         if let Some(post) = posts.iter().find(|post| post.seq == Some(seq)) {
             let edit = self.edit_of(post.draft, draft);
@@ -194,7 +196,7 @@ impl Conversations {
     /// Returns an edit with the files of its message, and with the mentions of its text.
     fn edit_of(&self, message: &Draft, edit: Draft) -> Result<Draft, Error> {
         let edit = Draft { extensions: Extensions::default().with_files(&message.files()), ..edit };
-        edited(mentions::with_mentions(&self.table, message, edit), message.content_type, &message.body)
+        edited(mentions::with_mentions(&self.base.table, message, edit), message.content_type, &message.body)
     }
 
     fn post_if_valid(&mut self, io: &mut Io, call: CallId, id: ConversationId, draft: Result<Draft, Error>) {
@@ -207,10 +209,11 @@ impl Conversations {
     /// Queues a refused post again, as the newest one. The refused post is shown until the new one
     /// is stored.
     fn retry(&mut self, io: &mut Io, call: CallId, id: ConversationId, refused: LocalId) {
-        let pending = self.table.get_or_add(id).outbox.pending().into_iter().find(|pending| pending.local == refused);
+        let pending =
+            self.base.table.get_or_add(id).outbox.pending().into_iter().find(|pending| pending.local == refused);
         let Some(draft) = pending.map(|pending| pending.draft.clone()) else { return };
         match self.try_post(io, call, id, draft) {
-            Ok(again) => self.table.set_retry(id, again, refused),
+            Ok(again) => self.base.table.set_retry(id, again, refused),
             Err(error) => self.done(io, call, Err(error)),
         }
     }
@@ -224,9 +227,9 @@ impl Conversations {
         (local, item): (LocalId, ItemId),
         mut draft: Draft,
     ) {
-        let pending = self.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+        let pending = self.base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
         if let Some(old) = pending.iter().find(|pending| pending.local == local) {
-            draft.mentions = mentions::after_edit(&self.table, old.draft, &draft);
+            draft.mentions = mentions::after_edit(&self.base.table, old.draft, &draft);
             draft = match edited(draft, old.draft.content_type, &old.draft.body) {
                 Ok(draft) => draft,
                 Err(error) => return self.done(io, call, Err(error)),
@@ -235,7 +238,7 @@ impl Conversations {
         if draft.body.len() > limits::BODY {
             return self.done(io, call, Err(Error::TooLong { what: "the message", limit: limits::BODY }));
         }
-        if !self.table.rewrite(io, call, id, local, draft) {
+        if !self.base.table.rewrite(io, call, id, local, draft) {
             return self.done(io, call, Err(refused("the message is being sent: wait until it is posted")));
         }
 
@@ -243,8 +246,8 @@ impl Conversations {
     }
 
     pub(crate) fn cancel(&mut self, io: &mut Io, call: CallId, id: ConversationId, item: ItemId) {
-        let cancelled = match self.table.find_item(id, item) {
-            Some(Location::Outbox(local, _)) => self.table.cancel_post(io, id, local),
+        let cancelled = match self.base.table.find_item(id, item) {
+            Some(Location::Outbox(local, _)) => self.base.table.cancel_post(io, id, local),
             Some(Location::Log(_)) | None => Cancel::TooLate,
         };
         self.done_when_stored(io, call, Answer::Cancelled(cancelled));

@@ -8,14 +8,13 @@ use std::collections::BTreeMap;
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{self, Event, Fetch, FetchRelated};
+use rove_protocol::message::{self, Event, Fetch, FetchRelated, FetchUp};
 use rove_protocol::registry::{Anchor, ErrorCode, EventKind};
 
 use super::Conversations;
+use super::exchange::{FetchTicket, FetchedPage, PATIENCE_MS, events_from, is_overload, overload_ms};
 use super::feeds::More;
-use super::history::{self, Request};
 use super::reading::Lines;
-use super::requests::{PATIENCE_MS, is_overload, overload_ms};
 use super::table::view;
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
@@ -46,7 +45,7 @@ enum Goal {
 pub(super) struct Jump {
     goal: Goal,
     /// The request to send, or to repeat after a failure.
-    request: Request,
+    request: FetchUp,
     page: Page,
     related_bytes: usize,
     pub(super) deadline_ms: u64,
@@ -56,9 +55,10 @@ pub(super) struct Jump {
 
 impl Jump {
     /// Adds the answer to the request. Returns the next request, or `None` if the page is complete.
-    fn take(&mut self, answer: history::Page, end: &message::Page) -> Option<FetchRelated> {
+    fn take(&mut self, answer: FetchedPage) -> Option<FetchRelated> {
+        let end = &answer.end;
         match &self.request {
-            Request::Page(fetch) => {
+            FetchUp::Fetch(fetch) => {
                 let (from, to) = if fetch.backward {
                     (end.first.max(Seq(1)), Seq(fetch.at - 1))
                 } else {
@@ -71,7 +71,7 @@ impl Jump {
                 self.page = Page { from, to, events, references: Vec::new(), unavailable };
                 self.related(Seq(0), end)
             }
-            Request::Related(fetch) => {
+            FetchUp::FetchRelated(fetch) => {
                 self.related_bytes += answer.events.iter().map(size).sum::<usize>();
                 self.page.references.extend(answer.events);
                 if is_last(end) {
@@ -102,19 +102,20 @@ fn is_last(page: &message::Page) -> bool {
 
 impl Conversations {
     pub(crate) fn can_load_before(&self, id: ConversationId, seq: Seq) -> bool {
-        self.session.is_some() || self.table.get(id).is_some_and(|conv| conv.row.held.floor.next() < seq)
+        self.base.exchange.session().is_some()
+            || self.base.table.get(id).is_some_and(|conv| conv.row.held.floor.next() < seq)
     }
 
     /// Returns whether the server can send related events. `None` without a session.
     pub(super) fn has_related(&self) -> Option<bool> {
-        Some(self.session.as_ref()?.minor >= WITH_RELATED)
+        Some(self.base.exchange.session()?.minor >= WITH_RELATED)
     }
 
     /// Returns whether to read a seq from the store. A device that is behind prefers the server,
     /// which may have newer edits, unless only the store has the texts.
     fn reads_store(&self, id: ConversationId, seq: Seq) -> bool {
-        self.table.get(id).map(|conv| conv.row.held).is_some_and(|held| {
-            let is_best = held.is_up_to_date() || self.has_related() != Some(true) || self.table.opens(id);
+        self.base.table.get(id).map(|conv| conv.row.held).is_some_and(|held| {
+            let is_best = held.is_up_to_date() || self.has_related() != Some(true) || self.base.table.opens(id);
             held.floor < seq && seq <= held.cursor && is_best
         })
     }
@@ -147,7 +148,7 @@ impl Conversations {
         let Some((id, timeline)) = self.feeds.timelines.get(&feed) else { return };
         let (id, (from, to)) = (*id, timeline.range().unwrap_or_default());
         let limit = u32::try_from(items).unwrap_or(u32::MAX).min(limits::PAGE_EVENTS);
-        let cursor = self.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
+        let cursor = self.base.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
         let (needed, lines, fetch) = match (timeline.thread(), end) {
             (Some(root), _) => (root, Lines::only(root, end, items), self.fetch_one(id, root.0)),
             (None, End::Older) => {
@@ -169,14 +170,14 @@ impl Conversations {
     }
 
     fn fetch_one(&self, conversation: ConversationId, at: u64) -> Fetch {
-        let seen = self.table.get(conversation).map_or(Seq(0), |conv| conv.row.held.head);
-        Fetch { conversation, anchor: Anchor::Seq, at, backward: false, limit: 1, seen }
+        let seen = self.base.table.get(conversation).map_or(Seq(0), |conv| conv.row.held.head);
+        events_from(conversation, Seq(at), 1, seen)
     }
 
     fn jump(&mut self, io: &Io, call: CallId, goal: Goal, fetch: Fetch) {
         let jump = Jump {
             goal,
-            request: Request::Page(fetch),
+            request: FetchUp::Fetch(fetch),
             page: Page::default(),
             related_bytes: 0,
             deadline_ms: io.now_ms() + PATIENCE_MS,
@@ -189,18 +190,18 @@ impl Conversations {
     pub(super) fn advance_jumps(&mut self, io: &mut Io) {
         let now_ms = io.now_ms();
         for (call, mut jump) in std::mem::take(&mut self.jumps) {
-            if let Some(code) = self.closed {
+            if let Some(code) = self.base.exchange.closed() {
                 self.fail_jump(io, call, &jump, Error::Closed(code));
             } else if jump.deadline_ms <= now_ms {
                 self.fail_jump(io, call, &jump, Error::Timeout("loading old messages"));
-            } else if self.has_related() == Some(false) && matches!(jump.request, Request::Related(_)) {
+            } else if self.has_related() == Some(false) && matches!(jump.request, FetchUp::FetchRelated(_)) {
                 let why = "the server is too old for jumps: scroll back to the message instead";
                 self.fail_jump(io, call, &jump, refused(ErrorCode::Unsupported, why));
             } else {
                 if jump.not_before_ms > now_ms {
                     io.wake_at(jump.not_before_ms);
-                } else if self.session.is_some() && !std::mem::replace(&mut jump.is_fetching, true) {
-                    self.fetch_for_jump(call, jump.request.clone());
+                } else if self.base.exchange.session().is_some() && !std::mem::replace(&mut jump.is_fetching, true) {
+                    self.base.exchange.fetches.ask(FetchTicket::Jump(call), jump.request.clone());
                 }
                 io.wake_at(jump.deadline_ms);
                 self.jumps.insert(call, jump);
@@ -208,9 +209,14 @@ impl Conversations {
         }
     }
 
-    pub(super) fn jump_answered(&mut self, io: &mut Io, call: CallId, answer: history::Page, end: &message::Page) {
+    pub(super) fn jump_fetched(&mut self, io: &mut Io, call: CallId, page: Result<FetchedPage, ErrorCode>) {
+        let answer = match page {
+            Ok(page) => page,
+            Err(code) => return self.jump_refused(io, call, code),
+        };
+        let end = answer.end.clone();
         let Some(mut jump) = self.jumps.remove(&call) else { return };
-        match (jump.take(answer, end), jump.goal) {
+        match (jump.take(answer), jump.goal) {
             (_, Goal::Seq) => {
                 self.done(io, call, Ok(Answer::Seq(if end.first == Seq(0) { end.head } else { end.first })));
             }
@@ -220,7 +226,7 @@ impl Conversations {
                 self.fail_jump(io, call, &jump, refused(ErrorCode::LimitExceeded, why));
             }
             (Some(next), _) => {
-                self.jumps.insert(call, Jump { request: Request::Related(next), is_fetching: false, ..jump });
+                self.jumps.insert(call, Jump { request: FetchUp::FetchRelated(next), is_fetching: false, ..jump });
             }
             (None, Goal::Feed(more)) => self.page_read(io, call, end.conversation, more, jump.page, None),
             (None, Goal::Message(seq)) => {
@@ -229,7 +235,7 @@ impl Conversations {
         }
     }
 
-    pub(super) fn jump_refused(&mut self, io: &mut Io, call: CallId, code: ErrorCode) {
+    fn jump_refused(&mut self, io: &mut Io, call: CallId, code: ErrorCode) {
         let Some(jump) = self.jumps.remove(&call) else { return };
         if is_overload(code) {
             let not_before_ms = io.now_ms() + overload_ms(io, 0);
@@ -262,17 +268,17 @@ impl Conversations {
             self.tag = None;
             return;
         }
-        let (me, now_ms) = (self.table.me().account, self.expiry_time_ms(io));
+        let (me, now_ms) = (self.base.table.me().account, self.base.exchange.time_ms(io));
         let mut items = Vec::new();
         if let Some(event) = events.iter().find(|event| event.seq == seq && !timeline::has_expired(event, now_ms)) {
-            self.table.remember(id, event);
-            self.table.profiles_mut().request_names(io, event);
-            self.table.profiles_mut().request_edited_names(io, references);
+            self.base.table.remember(id, event);
+            self.base.table.profiles_mut().request_names(io, event);
+            self.base.table.profiles_mut().request_edited_names(io, references);
             let references: Vec<Event> =
                 references.iter().filter(|event| !timeline::has_expired(event, now_ms)).cloned().collect();
             let events = std::slice::from_ref(event);
             let source = Source { me, events, references: &references, unavailable: &[], pending: &[] };
-            items.extend(timeline::fold(&source).into_iter().map(|item| view::shown(&self.table, id, item)));
+            items.extend(timeline::fold(&source).into_iter().map(|item| view::shown(&self.base.table, id, item)));
         }
         self.done(io, call, Ok(Answer::Timeline(items)));
     }

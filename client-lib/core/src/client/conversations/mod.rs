@@ -4,10 +4,9 @@
 //! | module | contents |
 //! |---|---|
 //! | `requests` | requests on the control stream |
-//! | `inbox` | the inbox stream |
+//! | `exchange`, `answers` | the streams of the session; who gets an answer |
 //! | `previews` | last messages that inbox entries name and do not contain |
 //! | `healing` | the store after the cluster was restored from a backup |
-//! | `subscriptions` | the streams of conversations |
 //! | `history` | the fetch stream: older pages, large groups, counting |
 //! | `jumps` | old messages and threads, which are shown and not stored |
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
@@ -24,17 +23,19 @@
 //! | `reading` | reads from the store for the app |
 //! | `feeds` | lists that the app receives as changes |
 
+mod answers;
+mod base;
 mod decisions;
 mod deliveries;
 mod encryption;
 mod events;
+mod exchange;
 mod expiry;
 mod feeds;
 mod files;
 mod flags;
 mod healing;
-pub(super) mod history;
-mod inbox;
+mod history;
 mod items;
 mod jumps;
 mod preferences;
@@ -42,24 +43,24 @@ mod previews;
 mod reading;
 mod requests;
 mod stored;
-mod subscriptions;
 mod table;
 mod typing;
 
-use rove_protocol::ids::PostTag;
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::ids::{AccountId, PostTag};
 
 use crate::client::io::{Io, LinkEvent, Session};
-use crate::client::{Answer, CallId, ConnectionId, Options};
+use crate::client::{Answer, CallId, Options};
 use crate::encryption::IS_BUILT;
 use crate::error::Error;
-use crate::inbox::InboxCursors;
 use crate::places::Places;
-use crate::store::{Loaded, RESTORE};
+use crate::store::Loaded;
+use base::Base;
+use deliveries::Deliveries;
+use exchange::{Exchange, PATIENCE_MS};
 pub use feeds::{FeedId, Shows};
 use healing::Healing;
-use inbox::Inbox;
 pub use items::ItemChange;
+use previews::Previews;
 pub use reading::{Query, Rows};
 use table::Changed;
 pub use table::{Conversation, Filter};
@@ -67,27 +68,21 @@ pub(super) use table::{Table, mentions, view};
 
 #[derive(Debug, Default)]
 pub(super) struct Conversations {
-    table: Table,
-    /// The connection on which streams may be opened, also before `Welcome`.
-    connection: Option<ConnectionId>,
-    session: Option<Session>,
-    closed: Option<ErrorCode>,
+    pub(super) base: Base,
+    /// The accounts of the unanswered request for names.
+    asked_names: Vec<AccountId>,
 
     /// The tag of [`Command::Tagged`](super::Command::Tagged), while its command runs.
     tag: Option<PostTag>,
     /// Unanswered calls of [`Command::Settle`](super::Command::Settle).
     settling: Vec<CallId>,
 
-    inbox: Inbox,
     previews: previews::Previews,
     healing: Healing,
-    requests: requests::Requests,
     decisions: decisions::Decisions,
     deliveries: deliveries::Deliveries,
     encryption: encryption::Encryption,
     preferences: preferences::Preferences,
-    subscriptions: subscriptions::Subscriptions,
-    fetches: history::Fetches,
     older: Vec<history::Older>,
     counting: history::Counting,
     jumps: jumps::Jumps,
@@ -99,30 +94,21 @@ pub(super) struct Conversations {
 
 impl Conversations {
     pub(super) fn new(options: &Options, mut loaded: Loaded) -> Self {
-        let mut cursors = std::mem::take(&mut loaded.inbox);
-        cursors.retain(|(partition, _)| *partition != RESTORE);
-        let mut new = Self { inbox: Inbox::new(InboxCursors::new(cursors)), ..Self::default() };
+        let mut files = files::Files::default();
         for row in &loaded.outbox {
-            new.files.keep(row.conversation, &row.item, false);
+            files.keep(row.conversation, &row.item, false);
         }
-        new.table = Table::new(options, loaded);
-        for id in new.table.ids() {
-            new.want_stream(id);
-        }
-        new
-    }
-
-    pub(super) fn table(&self) -> &Table {
-        &self.table
-    }
-
-    pub(super) fn table_mut(&mut self) -> &mut Table {
-        &mut self.table
+        let cursors = std::mem::take(&mut loaded.inbox);
+        let table = Table::new(options, loaded);
+        let exchange = Exchange::new(&table, cursors);
+        Self { base: Base { table, exchange }, files, ..Self::default() }
     }
 
     /// Gives the changes of the table to the upper layers. Their reactions may add more.
     pub(super) fn react(&mut self, io: &mut Io) {
-        while let Some((id, changed)) = self.table.next_change() {
+        while let Some((id, changed)) = self.base.table.next_change() {
+            self.base.exchange.inbox.changed(&changed);
+            self.base.exchange.subscriptions.changed(io, &mut self.base.table, id, &changed);
             match &changed {
                 Changed::Row => {
                     self.want_stream(id);
@@ -134,35 +120,26 @@ impl Conversations {
                 Changed::Listed(listing) => {
                     self.want_previews(io, id, &listing.named);
                     self.unarchive_by_line(io, id, listing.head, &listing.details);
-                    if self.table.get(id).is_some_and(Conversation::is_uncounted) {
+                    if self.base.table.get(id).is_some_and(Conversation::is_uncounted) {
                         self.counting.uncounted.insert(id);
                     }
                     self.plan_report(io, id);
-                    self.wake(io, id);
                 }
                 Changed::Outbox(resolved) => {
                     self.files.outbox_changed(id, resolved);
                     self.want_stream(id);
                 }
-                Changed::Queued => {
-                    self.subscriptions.wanted.used(id);
-                    self.wake(io, id);
-                }
-                Changed::Sendable => self.wake(io, id),
+                Changed::Unsubscribed => self.plan_report(io, id),
                 Changed::Preference => _ = self.preferences.unsent.insert(id),
-                Changed::Block => self.inbox.awaits_counts = true,
+
                 _ => {}
             }
-            self.feeds.changed(io, &mut self.table, id, &changed);
+            self.feeds.changed(io, &mut self.base.table, id, &changed);
         }
     }
 
     pub(super) fn is_up_to_date(&self) -> bool {
-        self.counting.is_done_once && self.previews.is_done_once && self.healing.is_done()
-    }
-
-    pub(super) fn inbox_version(&self) -> u64 {
-        self.inbox.version
+        self.counting.is_done_once && self.previews.is_done_once && self.base.exchange.doubts.is_empty()
     }
 
     pub(super) fn is_reading(&self) -> bool {
@@ -173,49 +150,32 @@ impl Conversations {
         self.tag = tag;
     }
 
-    pub(super) fn link_event(&mut self, io: &mut Io, event: LinkEvent) {
-        match event {
-            LinkEvent::Began(connection, inbox) => {
-                self.connection = Some(connection);
-                self.open_inbox(io, inbox);
-                self.subscriptions.reselect = true;
-            }
-            LinkEvent::Welcomed(session) => {
-                self.session = Some(session);
-                self.table.profiles_mut().session_began();
-                self.subscriptions.welcomed();
-            }
-            // The next session repeats what was not answered.
+    pub(super) fn link_event(&mut self, io: &mut Io, event: &LinkEvent) {
+        self.base.exchange.link_event(io, &mut self.base.table, event);
+        match *event {
+            LinkEvent::Began(..) => {}
+            LinkEvent::Welcomed(_) => self.base.table.profiles_mut().session_began(),
             LinkEvent::Ended => {
-                (self.connection, self.session) = (None, None);
-                self.inbox.session_over();
-                self.previews = previews::Previews::default();
-                self.subscriptions_lost(io);
-                self.requests_lost();
+                self.previews = Previews::default();
+                self.names_lost();
                 self.fetches_lost();
-                self.deliveries = deliveries::Deliveries::default();
+                self.counts_lost();
+                self.deliveries = Deliveries::default();
                 self.preferences_lost();
-                self.table.profiles_mut().session_over();
                 self.healing.session_over();
                 self.encryption.session_over();
-                self.table.store_acknowledged(io);
             }
-            LinkEvent::Answered { sent_ms, inbox_version } => {
-                self.inbox.announced = Some((sent_ms, inbox_version));
-                self.files.uploads.round_trip(sent_ms, io.now_ms());
-            }
+            LinkEvent::Answered { sent_ms, .. } => self.files.uploads.round_trip(sent_ms, io.now_ms()),
             LinkEvent::NetworkChanged => self.files.uploads.interrupt(),
             // Commands from the time of the pause get their full time-out.
             LinkEvent::Resumed => {
-                self.renew_requests(io);
+                self.decisions.renew(io.now_ms() + PATIENCE_MS);
                 self.renew_older(io);
             }
-            // Queued posts stay in the store.
             LinkEvent::Closed(code) => {
-                self.closed = Some(code);
-                self.table.end_calls(io, code);
-                for call in self.unanswered_calls() {
-                    self.done(io, call, Err(Error::Closed(code)));
+                let older = std::mem::take(&mut self.older).into_iter().map(|older| older.call);
+                for call in older.chain(self.take_keys_calls()).chain(self.decisions.take_calls()) {
+                    io.done(call, Err(Error::Closed(code)));
                 }
             }
         }
@@ -224,29 +184,45 @@ impl Conversations {
     /// Does the work that is due, except for the control stream. Uploads go to `places` with the
     /// access token. They stop without `places`.
     pub(super) fn advance(&mut self, io: &mut Io, places: Option<&Places>, token: &str) {
-        self.advance_inbox(io);
+        self.base.exchange.advance_inbox(io);
         self.advance_expiry(io);
         self.react(io);
         self.advance_healing(io);
         self.react(io);
         self.advance_encryption(io);
         self.react(io);
-        self.advance_subscriptions(io);
+        for id in self.base.exchange.due_streams(io, &mut self.base.table, |id| self.encryption.holds_stream(id)) {
+            self.base.exchange.open_stream(io, &mut self.base.table, id);
+            self.advance_group(io, id);
+            self.base.exchange.send_posts(io, &mut self.base.table, id);
+        }
         self.react(io);
         self.advance_files(io, places, token);
         self.react(io);
         self.advance_preferences(io);
         self.advance_deliveries(io);
         self.advance_previews(io);
-        self.advance_fetches(io);
-        self.time_out_calls(io);
+        self.advance_older(io);
+        self.advance_jumps(io);
+        self.count(io);
+        if let Some(connection) = self.base.exchange.session_id() {
+            self.base.exchange.fetches.send(io, connection);
+        }
+        self.base.exchange.requests.time_out_calls(io);
     }
 
     /// Sends the requests that are due, and answers commands whose effect has arrived.
     pub(super) fn advance_control(&mut self, io: &mut Io) {
-        self.advance_requests(io);
+        if let Some(&Session { control, minor, .. }) = self.base.exchange.session() {
+            self.advance_names();
+            while let Some(refusal) = self.base.exchange.requests.unsupported(minor) {
+                // Only the body of a success can be invalid.
+                _ = self.answered(io, refusal);
+            }
+            self.base.exchange.requests.send(io, control);
+        }
         self.advance_decisions(io);
-        self.table.profiles_mut().end_statuses(io);
+        self.base.table.profiles_mut().end_statuses(io);
     }
 
     pub(super) fn settle(&mut self, call: CallId) {
@@ -256,8 +232,8 @@ impl Conversations {
     /// Answers [`Command::Settle`](super::Command::Settle) when the server has acknowledged
     /// everything, or if there is no session.
     pub(super) fn advance_settling(&mut self, io: &mut Io) {
-        let is_settled = || !self.is_reporting() && self.table.iter().all(Conversation::is_settled);
-        if !self.settling.is_empty() && (self.session.is_none() || is_settled()) {
+        let is_settled = || !self.is_reporting() && self.base.table.iter().all(Conversation::is_settled);
+        if !self.settling.is_empty() && (self.base.exchange.session().is_none() || is_settled()) {
             for call in std::mem::take(&mut self.settling) {
                 io.done(call, Ok(Answer::Done));
             }
@@ -267,11 +243,7 @@ impl Conversations {
     /// Updates the feeds, and tells the app what it has to read again.
     pub(super) fn report_updates(&mut self, io: &mut Io) {
         self.advance_feeds(io);
-        self.table.tell_app(io);
-    }
-
-    fn session_id(&self) -> Option<ConnectionId> {
-        self.session.as_ref().map(|session| session.id)
+        self.base.table.tell_app(io);
     }
 
     fn done(&mut self, io: &mut Io, call: CallId, result: Result<Answer, Error>) {

@@ -8,7 +8,7 @@ use rove_protocol::message::{Body as _, Field, Notify, SetPreferences};
 use rove_protocol::registry::{ErrorCode, Method, Preference};
 
 use super::Conversations;
-use super::requests::{Purpose, overload_ms};
+use super::exchange::{RequestTicket, overload_ms};
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::error::Error;
@@ -31,17 +31,17 @@ pub(super) struct Preferences {
 
 impl Conversations {
     pub(crate) fn set_notify(&mut self, io: &mut Io, call: CallId, id: ConversationId, notify: Notify) {
-        if self.table.get(id).is_none() {
+        if self.base.table.get(id).is_none() {
             return self.done(io, call, Err(Error::NotFound(format!("conversation {id} in the list of this account"))));
         }
-        self.table.set_notify(io, id, notify);
+        self.base.table.set_notify(io, id, notify);
         self.done_when_stored(io, call, Answer::Done);
     }
 
     pub(super) fn preferences_lost(&mut self) {
         let unsent = std::mem::take(&mut self.preferences.unsent);
         for id in &unsent {
-            let row = &mut self.table.edit(*id).row;
+            let row = &mut self.base.table.edit(*id).row;
             row.notify.unanswered();
             row.flags.unanswered();
         }
@@ -50,14 +50,14 @@ impl Conversations {
     }
 
     pub(super) fn advance_preferences(&mut self, io: &mut Io) {
-        if !self.inbox.is_synced || self.preferences.is_sending {
+        if !self.base.exchange.inbox.is_synced() || self.preferences.is_sending {
             return;
         }
         if self.preferences.not_before_ms > io.now_ms() {
             return io.wake_at(self.preferences.not_before_ms);
         }
         while let Some(id) = self.preferences.unsent.difference(&self.preferences.unsupported).next().copied() {
-            let row = &mut self.table.edit(id).row;
+            let row = &mut self.base.table.edit(id).row;
             let fields: Vec<Field> =
                 row.notify.send_field(Preference::Notify).into_iter().chain(row.flags.send_fields()).collect();
             if fields.is_empty() {
@@ -67,7 +67,7 @@ impl Conversations {
             }
             let body = SetPreferences { conversation: id, preferences: fields.into() }.encode_body();
             self.preferences.is_sending = true;
-            return self.request(Purpose::Preference(id), Method::SetPreferences, body.into());
+            return self.base.exchange.requests.ask(RequestTicket::Preference(id), Method::SetPreferences, body.into());
         }
     }
 
@@ -92,7 +92,7 @@ impl Conversations {
                 None
             }
         };
-        let row = &mut self.table.edit(id).row;
+        let row = &mut self.base.table.edit(id).row;
         if let Some(taken) = taken {
             row.notify.answered(taken);
             row.flags.answered(taken);
@@ -103,6 +103,6 @@ impl Conversations {
         if !row.notify.is_unsent() && !row.flags.is_unsent() {
             self.preferences.unsent.remove(&id);
         }
-        self.table.store_row(io, id);
+        self.base.table.store_row(io, id);
     }
 }

@@ -8,11 +8,9 @@ use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::registry::ErrorCode;
 
 use super::Conversations;
-use super::history::Page;
-use super::requests::is_overload;
+use super::exchange::{FetchTicket, events_from, is_overload};
 use super::table::Conversation;
 use crate::client::io::Io;
-use crate::store::Change;
 
 /// Limit of the conversations that wait for events: the newest ones, about two screens. Each needs
 /// a round trip before the list of a new device is up to date.
@@ -58,7 +56,9 @@ impl Conversations {
         let Previews { wanted, not_before_ms, .. } = &mut self.previews;
         let earlier = wanted.iter().position(|one| one.conversation == id).map(|at| wanted.remove(at));
         // An encrypted conversation gets a stream whenever it is behind.
-        let Some(conv) = self.table.get(id).filter(|conv| conv.has_counts() && !conv.is_encrypted()) else { return };
+        let Some(conv) = self.base.table.get(id).filter(|conv| conv.has_counts() && !conv.is_encrypted()) else {
+            return;
+        };
         // An edit in the entry had no effect if its message was missing, so it is fetched too.
         let from_first_missing = named.iter().skip_while(|(seq, is_contained)| *is_contained || !conv.lacks(*seq));
         let seqs: Vec<Seq> = from_first_missing.map(|(seq, _)| *seq).collect();
@@ -74,60 +74,49 @@ impl Conversations {
 
     /// Moves the inbox cursors that wait for nothing, and fetches the next event that is due.
     pub(super) fn advance_previews(&mut self, io: &mut Io) {
-        if !self.inbox.is_synced {
+        if !self.base.exchange.inbox.is_synced() {
             return;
         }
         self.previews.wanted.retain_mut(|one| {
-            one.seqs.retain(|seq| self.table.get(one.conversation).is_some_and(|conv| conv.lacks(*seq)));
+            one.seqs.retain(|seq| self.base.table.get(one.conversation).is_some_and(|conv| conv.lacks(*seq)));
             !one.seqs.is_empty()
         });
         let is_held = |partition| self.previews.wanted.iter().any(|one| one.partition == partition);
-        for (partition, id) in self.inbox.cursors.advance(is_held) {
-            io.write(Change::Inbox(partition, id));
-        }
-        if self.previews.is_fetching || !self.healing.is_done() {
+        self.base.exchange.inbox.store_cursors(io, is_held);
+        if self.previews.is_fetching || !self.base.exchange.doubts.is_empty() {
             return;
         }
         let mut is_done = true;
         for one in &self.previews.wanted {
             let id = one.conversation;
-            let (Some(conv), Some(&seq)) = (self.table.get(id), one.seqs.first()) else { continue };
+            let (Some(conv), Some(&seq)) = (self.base.table.get(id), one.seqs.first()) else { continue };
             let held = conv.row.held;
             if one.at_ms > io.now_ms() {
                 io.wake_at(one.at_ms);
-            } else if self.has_stream(id) && seq > held.cursor {
+            } else if self.base.exchange.subscriptions.has_stream(id) && seq > held.cursor {
                 is_done = false;
             } else {
                 (self.previews.is_fetching, self.previews.not_before_ms) = (true, io.now_ms() + FETCH_EVERY_MS);
-                return self.fetch_to_preview(id, seq, held.head);
+                return self
+                    .base
+                    .exchange
+                    .fetches
+                    .fetch(FetchTicket::LastMessage(seq), events_from(id, seq, 1, held.head));
             }
         }
         if is_done && !std::mem::replace(&mut self.previews.is_done_once, true) {
-            self.table.show_list_again();
+            self.base.table.show_list_again();
         }
     }
 
-    /// Handles the page with the event `seq`, or the code with which the server has refused it.
-    pub(super) fn preview_fetched(&mut self, io: &mut Io, id: ConversationId, seq: Seq, page: Result<Page, ErrorCode>) {
+    /// Handles the end of the fetch for the event `seq`.
+    pub(super) fn preview_fetched(&mut self, io: &Io, id: ConversationId, seq: Seq, refusal: Option<ErrorCode>) {
         self.previews.is_fetching = false;
-        if let Some(one) = self.previews.wanted.iter_mut().find(|one| one.conversation == id) {
-            match page {
-                Err(code) if is_overload(code) => one.at_ms = io.now_ms() + FETCH_EVERY_MS,
-                _ => one.seqs.retain(|wanted| *wanted != seq),
-            }
-        }
-        match page {
-            Err(code) => self.doubt(id, code),
-            Ok(_) if self.healing.doubts(id) => {}
-            Ok(page) => {
-                for event in page.events {
-                    self.listed_event(io, id, event);
-                }
-                if self.feeds.shows_authors(id) {
-                    self.table.request_last_author(io, id);
-                }
-                self.table.caught_up(io, id);
-            }
+        let Some(one) = self.previews.wanted.iter_mut().find(|one| one.conversation == id) else { return };
+        if refusal.is_some_and(is_overload) {
+            one.at_ms = io.now_ms() + FETCH_EVERY_MS;
+        } else {
+            one.seqs.retain(|wanted| *wanted != seq);
         }
     }
 }

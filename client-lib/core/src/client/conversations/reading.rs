@@ -251,7 +251,7 @@ impl Conversations {
     pub(super) fn begin_reading(&mut self, call: CallId) {
         let Some(read) = self.reads.0.get_mut(&call) else { return };
         let Some(lines) = read.lines.as_mut().filter(|lines| lines.begun.is_none()) else { return };
-        let conv = self.table.get(read.conversation);
+        let conv = self.base.table.get(read.conversation);
         match lines.feed {
             Some(feed) => {
                 let floor = conv.map_or(Seq(0), |conv| conv.row.held.floor);
@@ -296,7 +296,7 @@ impl Conversations {
             Ok(Rows::Unavailable(unavailable)) => return self.lines_read(io, call, read, unavailable),
             Err(error) => return self.not_read(io, call, &read, error),
         };
-        let (conversation, now_ms) = (read.conversation, self.expiry_time_ms(io));
+        let (conversation, now_ms) = (read.conversation, self.base.exchange.time_ms(io));
         let Some(lines) = &mut read.lines else {
             return self.done(io, call, self.stored_events(conversation, rows).map(Answer::Events));
         };
@@ -316,13 +316,13 @@ impl Conversations {
                 return self.message_read(io, call, read.conversation, lines.from, &lines.events, &lines.references);
             }
             for event in &lines.events {
-                self.table.remember(read.conversation, event);
+                self.base.table.remember(read.conversation, event);
             }
             return self.done(io, call, Ok(Answer::Timeline(self.fold(read.conversation, &lines, &unavailable))));
         };
         let Some((loading, floor)) = lines.begun else { return self.done(io, call, Ok(Answer::End(true))) };
         // The floor has risen if the conversation was opened for the first time in the meantime.
-        let present = self.table.get(read.conversation).map_or(Seq(0), |conv| conv.row.held.floor);
+        let present = self.base.table.get(read.conversation).map_or(Seq(0), |conv| conv.row.held.floor);
         let floor = floor.max(present);
         let is_empty = lines.reached.is_none() && unavailable.is_empty();
         let (from, to) = (lines.from.max(floor.next()), lines.to);
@@ -334,7 +334,7 @@ impl Conversations {
     }
 
     fn stored_events(&self, id: ConversationId, rows: Vec<(Seq, Bytes)>) -> Result<Vec<StoredEvent>, Error> {
-        let cursor = self.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
+        let cursor = self.base.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
         let events = decode(&rows)?.into_iter().zip(rows);
         let stored = events.map(|(event, (seq, encoded))| StoredEvent { seq, encoded, event });
         Ok(stored.filter(|stored| stored.seq <= cursor).collect())
@@ -343,12 +343,16 @@ impl Conversations {
     fn fold(&self, id: ConversationId, lines: &Lines, unavailable: &[UnavailableRange]) -> Vec<TimelineItem> {
         let pending = lines.outbox.as_ref().map(Outbox::pending).unwrap_or_default();
         let items = timeline::fold(&Source {
-            me: self.table.me().account,
+            me: self.base.table.me().account,
             events: &lines.events,
             references: &lines.references,
             unavailable,
             pending: &pending,
         });
-        items.into_iter().filter(|item| item.thread.is_none()).map(|item| view::shown(&self.table, id, item)).collect()
+        items
+            .into_iter()
+            .filter(|item| item.thread.is_none())
+            .map(|item| view::shown(&self.base.table, id, item))
+            .collect()
     }
 }

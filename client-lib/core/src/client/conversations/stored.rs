@@ -16,7 +16,9 @@ impl Conversations {
     pub(crate) fn stored(&mut self, io: &mut Io, changes: &[Change]) {
         for change in changes {
             self.files_stored(io, change);
-            self.subscriptions.touched.extend(self.table.stored(change));
+            if let Some(id) = self.base.table.stored(change) {
+                self.base.exchange.subscriptions.touch(id);
+            }
             if matches!(change, Change::Keys { .. }) {
                 self.keys_stored();
             }
@@ -24,12 +26,12 @@ impl Conversations {
     }
 
     pub(crate) fn written(&mut self, io: &mut Io, waiting: Waiting) {
-        self.table.post_written(io, &waiting, true);
+        self.base.table.post_written(io, &waiting, true);
         self.read_or_answer(io, waiting.call, waiting.answer);
     }
 
     pub(crate) fn not_written(&mut self, io: &mut Io, waiting: &Waiting, error: Error) {
-        self.table.post_written(io, waiting, false);
+        self.base.table.post_written(io, waiting, false);
         self.fail_read(io, waiting.call, error);
     }
 }

@@ -14,12 +14,12 @@ const TYPING_EVERY_MS: u64 = 3_000;
 impl Conversations {
     pub(crate) fn typing_received(&mut self, io: &mut Io, typing: &Typing) {
         let until_ms = io.now_ms() + TYPING_MS;
-        if typing.account == self.table.me().account {
+        if typing.account == self.base.table.me().account {
             return;
         }
-        self.conversation_active(io, typing.conversation, 0);
-        if self.table.get(typing.conversation).is_some() {
-            let conv = self.table.edit(typing.conversation);
+        self.base.exchange.subscriptions.active(io, typing.conversation, 0);
+        if self.base.table.get(typing.conversation).is_some() {
+            let conv = self.base.table.edit(typing.conversation);
             if typing.typing {
                 conv.typing.insert(typing.account, until_ms);
             } else {
@@ -30,13 +30,13 @@ impl Conversations {
 
     pub(crate) fn set_typing(&mut self, io: &mut Io, id: ConversationId, typing: bool) {
         let now_ms = io.now_ms();
-        let transit = self.table.transit(id);
+        let transit = self.base.table.transit(id);
         let recently_sent = transit.typing_sent_ms.is_some_and(|sent_ms| now_ms < sent_ms + TYPING_EVERY_MS);
         if typing == recently_sent || (!typing && transit.typing_sent_ms.is_none()) {
             return;
         }
         transit.typing_sent_ms = typing.then_some(now_ms);
-        if let Some(session) = self.session_id() {
+        if let Some(session) = self.base.exchange.session_id() {
             io.send_datagram(session, &Typing { conversation: id, account: AccountId(0), typing });
         }
     }

@@ -43,7 +43,7 @@ pub(crate) enum LinkEvent {
 }
 
 /// The facts about a session that the other parts need.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Session {
     pub(crate) id: ConnectionId,
     pub(crate) control: StreamId,

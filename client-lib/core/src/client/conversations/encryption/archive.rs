@@ -30,13 +30,13 @@ pub(super) struct Transfer {
 
 impl Conversations {
     pub(crate) fn history_progress(&self) -> Option<HistoryProgress> {
-        self.table.keyring().and(self.encryption.transfer.progress)
+        self.base.table.keyring().and(self.encryption.transfer.progress)
     }
 
     /// Returns the time by which the server dates a vault. The clock of `Welcome` may be behind it.
     pub(crate) fn server_time_ms(&self, io: &Io) -> u64 {
-        let times = self.table.iter().filter_map(|conv| conv.last.as_ref()).map(|last| last.time_ms);
-        times.fold(self.expiry_time_ms(io), u64::max)
+        let times = self.base.table.iter().filter_map(|conv| conv.last.as_ref()).map(|last| last.time_ms);
+        times.fold(self.base.exchange.time_ms(io), u64::max)
     }
 
     pub(crate) fn timelines(&self, id: ConversationId) -> Vec<FeedId> {
@@ -51,7 +51,7 @@ impl Conversations {
     }
 
     pub(crate) fn history_command(&mut self, io: &mut Io, call: CallId, command: HistoryCommand) {
-        let Some(keyring) = self.table.keyring_mut() else {
+        let Some(keyring) = self.base.table.keyring_mut() else {
             return io.done(call, EncryptionStatus::Unsupported.check().map(|()| Answer::Done));
         };
         match command {
@@ -71,18 +71,19 @@ impl Conversations {
                 io.done(call, Ok(Answer::Done));
             }
             HistoryCommand::Follow(id) => {
-                if self.table.set_encrypted(id, true) {
-                    self.reopen(io, id);
+                if self.base.table.set_encrypted(id, true) {
+                    self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
                 }
-                self.table.store_row(io, id);
-                self.wake(io, id);
+                self.base.table.store_row(io, id);
+                self.base.exchange.subscriptions.wake(io, id);
                 io.done(call, Ok(Answer::Done));
             }
             HistoryCommand::Ranges(id, from, to) => self.read_rows(io, call, id, Query::Unavailable(from, to)),
             HistoryCommand::Fetch(id, last, limit) => self.fetch_page(io, call, id, last, limit),
             HistoryCommand::Write(merged) => {
                 let erased_at = self.encryption.transfer.erased_at.get(&merged.conversation);
-                let is_written = erased_at.is_none_or(|seq| *seq <= merged.checked) && self.table.import(io, &merged);
+                let is_written =
+                    erased_at.is_none_or(|seq| *seq <= merged.checked) && self.base.table.import(io, &merged);
                 io.done_when_stored(call, Answer::End(is_written));
             }
             HistoryCommand::Reload(feed) => {

@@ -4,9 +4,9 @@ use bytes::Bytes;
 use rove_protocol::message::{AccountKeys, Body as _, GetKeys, Response};
 use rove_protocol::registry::{ErrorCode, Method};
 
-use super::{Job, REFUSED_MS, WITH_ENCRYPTION};
+use super::{REFUSED_MS, WITH_ENCRYPTION};
 use crate::client::conversations::Conversations;
-use crate::client::conversations::requests::{PATIENCE_MS, Purpose, overload_ms};
+use crate::client::conversations::exchange::{Job, PATIENCE_MS, RequestTicket, overload_ms};
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::consent::Standing;
@@ -76,7 +76,7 @@ fn refusal(code: ErrorCode) -> Error {
 
 impl Conversations {
     pub(crate) fn keys_command(&mut self, io: &mut Io, call: CallId, command: KeysCommand) {
-        let Some(keyring) = self.table.keyring_mut() else {
+        let Some(keyring) = self.base.table.keyring_mut() else {
             return io.done(call, EncryptionStatus::Unsupported.check().map(|()| Answer::Done));
         };
         let wish = match command {
@@ -95,7 +95,7 @@ impl Conversations {
         if wish.is_none() {
             self.keys_changed();
             io.done_when_stored(call, Answer::Done);
-        } else if let Some(code) = self.closed {
+        } else if let Some(code) = self.base.exchange.closed() {
             io.done(call, Err(Error::Closed(code)));
         } else {
             let keys = &mut self.encryption.keys;
@@ -122,7 +122,7 @@ impl Conversations {
     /// Replaces the key packages, because the cluster was restored.
     pub(in super::super) fn doubt_packages(&mut self) {
         if !std::mem::replace(&mut self.encryption.keys.was_doubted, true)
-            && let Some(keyring) = self.table.keyring_mut()
+            && let Some(keyring) = self.base.table.keyring_mut()
         {
             keyring.doubt_packages();
             self.check_keys_now();
@@ -131,12 +131,12 @@ impl Conversations {
 
     fn keys_changed(&mut self) {
         self.want_encrypted_streams();
-        self.table.show_list_again();
+        self.base.table.show_list_again();
     }
 
     pub(super) fn advance_keys(&mut self, io: &mut Io) {
-        let (writer, now_ms) = (self.table.writer(), io.now_ms());
-        if let Some(keyring) = self.table.keyring_mut().filter(|keyring| keyring.needs_leaf(writer)) {
+        let (writer, now_ms) = (self.base.table.writer(), io.now_ms());
+        if let Some(keyring) = self.base.table.keyring_mut().filter(|keyring| keyring.needs_leaf(writer)) {
             keyring.new_leaf(writer, secret(io));
             self.encryption.works.clear();
             self.check_keys_now();
@@ -149,11 +149,11 @@ impl Conversations {
         for (_, deadline_ms, _) in calls {
             io.wake_at(*deadline_ms);
         }
-        let Some(minor) = self.session.as_ref().map(|session| session.minor) else { return };
+        let Some(minor) = self.base.exchange.session().map(|session| session.minor) else { return };
         if minor < WITH_ENCRYPTION {
             return self.end_keys_calls(io, &Err(refusal(ErrorCode::Unsupported)));
         }
-        let Some(keyring) = self.table.keyring() else { return };
+        let Some(keyring) = self.base.table.keyring() else { return };
         let keys = &self.encryption.keys;
         match &keys.step {
             Step::Idle if !keyring.has_keys() && !keys.has_calls() => {}
@@ -161,11 +161,15 @@ impl Conversations {
             Step::Idle => {
                 let number = io.next_id();
                 (self.encryption.keys.step, self.encryption.keys.due_ms) = (Step::Asking(number), u64::MAX);
-                self.ask_for(Job::Keys(number), Method::GetKeys, &GetKeys::new(self.table.me().account));
+                self.ask_for(Job::Keys(number), Method::GetKeys, &GetKeys::new(self.base.table.me().account));
             }
             Step::Storing(request, change) if keyring.is_stored(*change) => {
                 let number = io.next_id();
-                self.request(Purpose::Encryption(Job::Keys(number)), Method::PutKeys, request.clone());
+                self.base.exchange.requests.ask(
+                    RequestTicket::Encryption(Job::Keys(number)),
+                    Method::PutKeys,
+                    request.clone(),
+                );
                 self.encryption.keys.step = Step::Putting(number);
             }
             Step::Asking(_) | Step::Storing(..) | Step::Putting(_) => {}
@@ -175,10 +179,10 @@ impl Conversations {
 
     /// Deletes old packages, once the device has read all commits from before its last look.
     fn forget_packages(&mut self) {
-        let is_reading = !self.inbox.is_synced || !self.healing.is_done() || self.subscriptions.wanted.follows_keys();
+        let is_reading = !self.base.exchange.has_all_lines() || self.base.exchange.subscriptions.follows_keys();
         let Some(read_ms) = self.encryption.keys.forgets_after.take_if(|_| !is_reading) else { return };
         let has_hidden = self.encrypted().any(|conv| matches!(conv.row.standing, Standing::Blocked(_)));
-        if let Some(keyring) = self.table.keyring_mut() {
+        if let Some(keyring) = self.base.table.keyring_mut() {
             keyring.forget_packages(read_ms, has_hidden);
         }
     }
@@ -189,10 +193,10 @@ impl Conversations {
             return;
         }
         keys.step = Step::Idle;
-        let now_ms = self.expiry_time_ms(io);
+        let now_ms = self.base.exchange.time_ms(io);
         match (response.code, method) {
             (ErrorCode::None, Method::PutKeys) => {
-                if let Some(keyring) = self.table.keyring_mut() {
+                if let Some(keyring) = self.base.table.keyring_mut() {
                     keyring.registered(now_ms);
                 }
                 self.keys_checked(io);
@@ -210,9 +214,9 @@ impl Conversations {
     }
 
     fn compare_keys(&mut self, io: &mut Io, keys: &AccountKeys) {
-        let (writer, now_ms) = (self.table.writer(), self.expiry_time_ms(io));
+        let (writer, now_ms) = (self.base.table.writer(), self.base.exchange.time_ms(io));
         let mut calls = std::mem::take(&mut self.encryption.keys.calls);
-        let Some(keyring) = self.table.keyring_mut() else { return };
+        let Some(keyring) = self.base.table.keyring_mut() else { return };
         calls.retain_mut(|(call, _, wish)| {
             let is_granted =
                 wish.take().is_none_or(|wish| keyring.grant(&wish, keys, writer, [secret(io), secret(io)]));
@@ -235,14 +239,14 @@ impl Conversations {
         match check {
             Ok(Check::Done) => self.keys_checked(io),
             Ok(Check::Put(request, change)) => self.encryption.keys.step = Step::Storing(request, change),
-            Ok(Check::IsCopy) => self.table.mint_writer(io),
+            Ok(Check::IsCopy) => self.base.table.mint_writer(io),
             Err(error) => self.keys_failed(io, Error::Store(format!("the keys could not be made: {error}"))),
         }
     }
 
     fn keys_checked(&mut self, io: &mut Io) {
-        let (status, now_ms) = (self.table.encryption_status(), self.expiry_time_ms(io));
-        let every_ms = self.table.keyring().map(Keyring::rules).map_or(u64::MAX, |rules| rules.check_every_ms);
+        let (status, now_ms) = (self.base.table.encryption_status(), self.base.exchange.time_ms(io));
+        let every_ms = self.base.table.keyring().map(Keyring::rules).map_or(u64::MAX, |rules| rules.check_every_ms);
         let keys = &mut self.encryption.keys;
         (keys.is_checked, keys.checked_ms, keys.forgets_after) = (true, now_ms, Some(now_ms));
         keys.due_ms = keys.due_ms.min(io.now_ms().saturating_add(every_ms));

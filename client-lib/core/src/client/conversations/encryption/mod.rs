@@ -23,7 +23,7 @@ use rove_protocol::registry::{ConversationKind, Method, Role};
 
 pub(super) use self::sending::READ_TARGET;
 use super::Conversations;
-use super::requests::Purpose;
+use super::exchange::{Job, RequestTicket};
 use super::table::Conversation;
 use crate::client::io::Io;
 use crate::consent::Standing;
@@ -34,14 +34,6 @@ use crate::store::Change;
 pub(super) const WITH_ENCRYPTION: u16 = 3;
 /// The wait after a refusal that a quick repeat would get again.
 pub(super) const REFUSED_MS: u64 = 15_000;
-
-/// The work that a request belongs to. An answer for work that has ended is ignored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Job {
-    Keys(u64),
-    Reading(ConversationId, u64),
-    Sending(ConversationId, u64),
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Encryption {
@@ -73,21 +65,22 @@ impl Encryption {
 
 impl Conversations {
     pub(crate) fn set_keyring(&mut self, keyring: Keyring) {
-        self.table.set_keyring(keyring);
+        self.base.table.set_keyring(keyring);
         self.want_encrypted_streams();
     }
 
-    /// Returns whether a conversation needs a stream although the app may not show it: to read it
-    /// to its end, or to commit.
-    pub(super) fn follows_keys(&self, conv: &Conversation) -> bool {
-        self.table.keyring().is_some_and(|keyring| {
-            conv.is_encrypted() && keyring.has_keys() && (!conv.row.held.is_up_to_date() || self.needs_care(conv))
-        })
+    /// Requests a stream for a conversation that the app may not show: to read it to its end, or to
+    /// commit.
+    pub(super) fn want_stream(&mut self, id: ConversationId) {
+        let Some(keyring) = self.base.table.keyring() else { return };
+        let Some(conv) = self.base.table.get(id).filter(|conv| conv.is_encrypted()) else { return };
+        let follows = keyring.has_keys() && (!conv.row.held.is_up_to_date() || self.needs_care(conv));
+        self.base.exchange.subscriptions.set_follows_keys(conv, follows);
     }
 
     fn needs_care(&self, conv: &Conversation) -> bool {
         let is_group = conv.row.kind != ConversationKind::Direct;
-        self.table.keyring().is_some_and(|keyring| {
+        self.base.table.keyring().is_some_and(|keyring| {
             keyring.status() == EncryptionStatus::On
                 && may_commit_unasked(conv)
                 && keyring.needs_care(conv.row.id, is_group, self.encryption.keys.checked_ms)
@@ -95,18 +88,18 @@ impl Conversations {
     }
 
     fn encrypted(&self) -> impl Iterator<Item = &Conversation> {
-        self.table.iter().filter(|conv| conv.is_encrypted())
+        self.base.table.iter().filter(|conv| conv.is_encrypted())
     }
 
     fn want_encrypted_streams(&mut self) {
         for id in self.encrypted().map(|conv| conv.row.id).collect::<Vec<_>>() {
             self.want_stream(id);
-            self.subscriptions.touched.insert(id);
+            self.base.exchange.subscriptions.touch(id);
         }
     }
 
     pub(super) fn advance_encryption(&mut self, io: &mut Io) {
-        if self.table.keyring().is_some() {
+        if self.base.table.keyring().is_some() {
             self.advance_keys(io);
             self.advance_works(io);
         }
@@ -115,26 +108,28 @@ impl Conversations {
     /// Adds the changed keys to the transaction that begins next.
     pub(crate) fn store_keys(&mut self, io: &mut Io) {
         if !io.is_in_transaction()
-            && let Some((rows, is_durable)) = self.table.keyring_mut().and_then(Keyring::take_change)
+            && let Some((rows, is_durable)) = self.base.table.keyring_mut().and_then(Keyring::take_change)
         {
             io.write(Change::Keys { rows, is_durable });
         }
     }
 
     pub(super) fn keys_stored(&mut self) {
-        if let Some(keyring) = self.table.keyring_mut() {
+        if let Some(keyring) = self.base.table.keyring_mut() {
             keyring.change_stored();
-            self.subscriptions.touched.extend(self.encryption.works.keys());
+            for id in self.encryption.works.keys() {
+                self.base.exchange.subscriptions.touch(*id);
+            }
         }
     }
 
     fn ask_for(&mut self, job: Job, method: Method, body: &impl Body) {
-        self.request(Purpose::Encryption(job), method, Bytes::from(body.encode_body()));
+        self.base.exchange.requests.ask(RequestTicket::Encryption(job), method, Bytes::from(body.encode_body()));
     }
 
     pub(super) fn encryption_answered(&mut self, io: &mut Io, job: Job, method: Method, response: &Response) {
         match job {
-            _ if self.table.keyring().is_none() => {}
+            _ if self.base.table.keyring().is_none() => {}
             Job::Keys(number) => self.keys_answered(io, number, method, response),
             Job::Reading(id, number) => self.fetch_answered(io, id, number, response),
             Job::Sending(id, number) => self.work_answered(io, id, number, response),

@@ -11,8 +11,8 @@ use rove_protocol::message::{
 };
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, Setting, UnavailableReason};
 
-use super::Job;
 use crate::client::conversations::Conversations;
+use crate::client::conversations::exchange::Job;
 use crate::client::conversations::table::Conversation;
 use crate::client::io::Io;
 use crate::encryption::{Committed, EncryptionNotice, Keyring, Reading};
@@ -43,16 +43,16 @@ impl Conversations {
     /// wait for a fetch.
     pub(in super::super) fn open_event(&mut self, io: &mut Io, id: ConversationId, event: Event) -> Option<Event> {
         if event.kind == EventKind::Commit {
-            self.table.edit(id).row.settings.set(Setting::Encrypted.to(&true));
-            self.table.set_encrypted(id, true);
+            self.base.table.edit(id).row.settings.set(Setting::Encrypted.to(&true));
+            self.base.table.set_encrypted(id, true);
         }
-        if !self.table.opens(id) {
-            return Some(self.table.without_keys(id, event));
+        if !self.base.table.opens(id) {
+            return Some(self.base.table.without_keys(id, event));
         }
-        let (me, now_ms) = (self.table.me().account, self.expiry_time_ms(io));
+        let (me, now_ms) = (self.base.table.me().account, self.base.exchange.time_ms(io));
         let is_own = event.author == me && event.content_type == ContentType::Mls;
-        let own = self.table.get(id).filter(|_| is_own).and_then(|conv| conv.outbox.plain_post_of(&event));
-        let keyring = self.table.keyring_mut()?;
+        let own = self.base.table.get(id).filter(|_| is_own).and_then(|conv| conv.outbox.plain_post_of(&event));
+        let keyring = self.base.table.keyring_mut()?;
         let epoch = keyring.epoch(id);
         let reading = keyring.read(id, &event, own, now_ms);
         if keyring.epoch(id) != epoch {
@@ -73,9 +73,9 @@ impl Conversations {
 
     fn request_noted_names(&mut self, io: &Io, event: &Event) {
         if event.content_type == ContentType::Notice {
-            let notice = timeline::line(event, self.table.me().account).encryption_notice();
+            let notice = timeline::line(event, self.base.table.me().account).encryption_notice();
             for account in notice.iter().flat_map(EncryptionNotice::accounts) {
-                self.table.profiles_mut().request_name(io, account);
+                self.base.table.profiles_mut().request_name(io, account);
             }
         }
     }
@@ -83,9 +83,9 @@ impl Conversations {
     /// Returns whether the range after the cursor has to wait for the commits that it hides.
     pub(in super::super) fn hides_commits(&mut self, io: &mut Io, id: ConversationId, range: &Unavailable) -> bool {
         let is_unread = |keyring: &Keyring| keyring.has_keys() && keyring.followed(id) < range.to;
-        let hides = self.table.opens(id)
+        let hides = self.base.table.opens(id)
             && range.reason != UnavailableReason::NotMember
-            && self.table.keyring().is_some_and(is_unread);
+            && self.base.table.keyring().is_some_and(is_unread);
         if hides {
             self.begin_fetch(io, id, Goal::Commits(range.to));
         }
@@ -94,8 +94,8 @@ impl Conversations {
 
     /// Asks where to begin a long log. Returns whether the stream has to wait for the answer.
     pub(in super::super) fn seeks_welcome(&mut self, io: &mut Io, id: ConversationId, head: Seq) -> bool {
-        let seeks = self.table.keyring().is_some_and(|keyring| head.0 > keyring.rules().short_log)
-            && self.table.get(id).is_some_and(Conversation::may_start_anywhere)
+        let seeks = self.base.table.keyring().is_some_and(|keyring| head.0 > keyring.rules().short_log)
+            && self.base.table.get(id).is_some_and(Conversation::may_start_anywhere)
             && !self.encryption.placed.contains(&id);
         if seeks {
             self.begin_fetch(io, id, Goal::Start);
@@ -107,7 +107,7 @@ impl Conversations {
         if !self.encryption.fetches.contains_key(&id) {
             let fetch = Fetch {
                 number: io.next_id(),
-                cursor: self.table.get_or_add(id).row.held.cursor,
+                cursor: self.base.table.get_or_add(id).row.held.cursor,
                 goal,
                 record: Vec::new(),
             };
@@ -117,7 +117,7 @@ impl Conversations {
 
     fn continue_fetch(&mut self, id: ConversationId, fetch: Fetch) {
         let job = Job::Reading(id, fetch.number);
-        let after = fetch.cursor.max(self.table.keyring().map_or(Seq(0), |keyring| keyring.followed(id)));
+        let after = fetch.cursor.max(self.base.table.keyring().map_or(Seq(0), |keyring| keyring.followed(id)));
         let offset = u32::try_from(fetch.record.len()).unwrap_or(u32::MAX);
         match fetch.goal {
             Goal::Start => self.ask_for(job, Method::FindWelcome, &FindWelcome::new(id)),
@@ -135,8 +135,8 @@ impl Conversations {
         }
         let Some(fetch) = self.encryption.fetches.remove(&id) else { return };
         let body = Some(response.body.clone()).filter(|_| response.code == ErrorCode::None);
-        if fetch.cursor != self.table.get_or_add(id).row.held.cursor || self.healing.doubts(id) {
-            return self.wake(io, id);
+        if fetch.cursor != self.base.table.get_or_add(id).row.held.cursor || self.base.exchange.doubts.has(id) {
+            return self.base.exchange.subscriptions.wake(io, id);
         }
         let is_taken = match fetch.goal {
             Goal::Start => {
@@ -150,9 +150,9 @@ impl Conversations {
             // The next stream asks again, after its backoff.
             self.rest(io, id, 0);
         } else if !self.encryption.holds_stream(id) {
-            self.open_stream_now(id);
+            self.base.exchange.subscriptions.open_now(id);
         }
-        self.table.store_row(io, id);
+        self.base.table.store_row(io, id);
     }
 
     /// Moves the empty range of a conversation to the Welcome of this device, or else to the head.
@@ -160,16 +160,17 @@ impl Conversations {
         self.encryption.placed.insert(id);
         let last = if found.welcome > Seq(0) { Seq(found.welcome.0 - 1) } else { found.head };
         let skips = Seq(0) < found.first && found.first <= last;
-        let start = Seq(if skips { found.first.0 - 1 } else { last.0.saturating_sub(self.table.initial_events()) });
-        let conv = self.table.edit(id);
+        let start =
+            Seq(if skips { found.first.0 - 1 } else { last.0.saturating_sub(self.base.table.initial_events()) });
+        let conv = self.base.table.edit(id);
         conv.row.held.raise_head(found.head.max(start));
         if !conv.may_start_anywhere() {
             return;
         }
         (conv.row.held.floor, conv.row.held.cursor) = (start, start);
-        if let Some(keyring) = self.table.keyring_mut().filter(|_| skips) {
+        if let Some(keyring) = self.base.table.keyring_mut().filter(|_| skips) {
             keyring.skip(id, found.first, last);
-            self.table.append_unavailable(
+            self.base.table.append_unavailable(
                 io,
                 id,
                 &Unavailable { from: found.first, to: last, reason: UnavailableReason::BeforeDevice },
@@ -179,8 +180,8 @@ impl Conversations {
 
     /// Handles a part of a commit's record. Returns `None` if the answer is useless.
     fn commit_found(&mut self, io: &mut Io, id: ConversationId, mut fetch: Fetch, found: &FoundCommit) -> Option<()> {
-        let now_ms = self.expiry_time_ms(io);
-        let keyring = self.table.keyring_mut()?;
+        let now_ms = self.base.exchange.time_ms(io);
+        let keyring = self.base.table.keyring_mut()?;
         let epoch = keyring.epoch(id);
         match fetch.goal {
             Goal::Commits(until) if found.seq == Seq(0) => keyring.pass(id, until),
@@ -215,7 +216,7 @@ impl Conversations {
 
     /// Handles the loss of a conversation's events after `common`.
     pub(in super::super) fn keys_outlived_log(&mut self, id: ConversationId, common: Seq) {
-        if let Some(keyring) = self.table.keyring_mut() {
+        if let Some(keyring) = self.base.table.keyring_mut() {
             keyring.log_replaced(id, common);
             self.encryption.fetches.remove(&id);
             self.encryption.works.remove(&id);

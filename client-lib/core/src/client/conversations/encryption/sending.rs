@@ -14,10 +14,10 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Method, Setting};
 
 use super::reading::Goal;
-use super::{Job, REFUSED_MS, may_commit_unasked};
+use super::{REFUSED_MS, may_commit_unasked};
 use crate::client::conversations::Conversations;
+use crate::client::conversations::exchange::{Job, is_overload, overload_ms};
 use crate::client::conversations::reading::Query;
-use crate::client::conversations::requests::{is_overload, overload_ms};
 use crate::client::conversations::table::Conversation;
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
@@ -73,14 +73,18 @@ impl Target {
 impl Conversations {
     /// Returns an error if this device could never send a post of this kind.
     pub(in super::super) fn check_keys(&self, id: ConversationId, kind: EventKind) -> Result<(), Error> {
-        let needs_keys = kind != EventKind::Deletion && self.table.get(id).is_some_and(Conversation::is_encrypted);
-        if needs_keys && !self.encryption.keys.has_calls() { self.table.encryption_status().check() } else { Ok(()) }
+        let needs_keys = kind != EventKind::Deletion && self.base.table.get(id).is_some_and(Conversation::is_encrypted);
+        if needs_keys && !self.encryption.keys.has_calls() {
+            self.base.table.encryption_status().check()
+        } else {
+            Ok(())
+        }
     }
 
     /// Seals the posts that get the next numbers, or prepares that.
     pub(in super::super) fn advance_group(&mut self, io: &mut Io, id: ConversationId) {
-        match self.table.encryption_status() {
-            _ if !self.table.get_or_add(id).is_encrypted() => {}
+        match self.base.table.encryption_status() {
+            _ if !self.base.table.get_or_add(id).is_encrypted() => {}
             EncryptionStatus::On => {
                 self.seal_posts(io, id);
                 self.advance_work(io, id);
@@ -92,37 +96,37 @@ impl Conversations {
 
     fn refuse_unsealed(&mut self, io: &mut Io, id: ConversationId, code: ErrorCode) {
         let mut effects = Effects::default();
-        self.table.outbox(id).refuse_unsealed(code, &mut effects);
+        self.base.table.outbox(id).refuse_unsealed(code, &mut effects);
         if effects != Effects::default() {
-            self.table.outbox_effects(io, id, effects);
+            self.base.table.outbox_effects(io, id, effects);
         }
     }
 
     fn seal_posts(&mut self, io: &mut Io, id: ConversationId) {
-        let (now_ms, mut effects) = (self.expiry_time_ms(io), Effects::default());
-        self.table.outbox(id).number(&mut effects);
-        while let Some(post) = self.table.outbox(id).next_to_seal() {
-            let epoch = self.table.keyring().map(|keyring| keyring.epoch(id));
-            if epoch.is_some_and(|epoch| self.table.outbox(id).has_other_epoch(epoch)) {
+        let (now_ms, mut effects) = (self.base.exchange.time_ms(io), Effects::default());
+        self.base.table.outbox(id).number(&mut effects);
+        while let Some(post) = self.base.table.outbox(id).next_to_seal() {
+            let epoch = self.base.table.keyring().map(|keyring| keyring.epoch(id));
+            if epoch.is_some_and(|epoch| self.base.table.outbox(id).has_other_epoch(epoch)) {
                 break;
             }
-            let Some(keyring) = self.table.keyring_mut() else { break };
+            let Some(keyring) = self.base.table.keyring_mut() else { break };
             if !keyring.may_seal(id, now_ms) {
                 // An identity may have changed.
                 if !keyring.must_compare(id, now_ms) {
-                    self.table.show_list_again();
+                    self.base.table.show_list_again();
                 }
                 break;
             }
             let Ok(target) = self.target_of(io, id, &post) else { break };
-            let Some((epoch, body)) = self.table.keyring_mut().and_then(|keyring| keyring.seal(id, &post, target))
+            let Some((epoch, body)) = self.base.table.keyring_mut().and_then(|keyring| keyring.seal(id, &post, target))
             else {
                 break;
             };
-            self.table.outbox(id).seal(epoch, &body, &mut effects);
+            self.base.table.outbox(id).seal(epoch, &body, &mut effects);
         }
         if effects != Effects::default() {
-            self.table.outbox_effects(io, id, effects);
+            self.base.table.outbox_effects(io, id, effects);
         }
     }
 
@@ -132,7 +136,7 @@ impl Conversations {
         if !needs_target(post.kind) || seq == Seq(0) {
             return Ok(None);
         }
-        let last = self.table.get(id).and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
+        let last = self.base.table.get(id).and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
         if let Some(message) = self.shown_event(id, seq).or(last) {
             return Ok(message.extensions.tag());
         }
@@ -152,14 +156,13 @@ impl Conversations {
         let events = if let Ok(Answer::Events(events)) = result { events } else { Vec::new() };
         let tag = events.iter().find(|stored| stored.seq == seq).and_then(|stored| stored.event.extensions.tag());
         self.encryption.target.known = Some((id, seq, tag));
-        let ids: Vec<ConversationId> = self.subscriptions.ids().collect();
-        self.subscriptions.touched.extend(ids);
+        self.base.exchange.subscriptions.touch_all();
     }
 
     /// Handles `WrongEpoch` for a post.
     pub(in super::super) fn wrong_epoch(&mut self, id: ConversationId) {
-        self.table.set_encrypted(id, true);
-        if let Some(keyring) = self.table.keyring_mut() {
+        self.base.table.set_encrypted(id, true);
+        if let Some(keyring) = self.base.table.keyring_mut() {
             keyring.post_refused(id);
         }
     }
@@ -168,18 +171,17 @@ impl Conversations {
         if !self.encryption.works.get(&id).is_some_and(|work| matches!(work.step, Step::Reading(_))) {
             self.encryption.works.remove(&id);
         }
-        if self.table.get(id).is_some_and(|conv| self.needs_care(conv)) {
+        if self.base.table.get(id).is_some_and(|conv| self.needs_care(conv)) {
             self.check_keys_soon(io);
         }
-        self.subscriptions.touched.insert(id);
+        self.base.exchange.subscriptions.touch(id);
     }
 
     /// Ends the rests that are over.
     pub(super) fn advance_works(&mut self, io: &mut Io) {
-        let touched = &mut self.subscriptions.touched;
         self.encryption.works.retain(|id, work| match work.step {
             Step::Resting(until_ms) if until_ms <= io.now_ms() => {
-                touched.insert(*id);
+                self.base.exchange.subscriptions.touch(*id);
                 false
             }
             Step::Resting(until_ms) => {
@@ -193,7 +195,7 @@ impl Conversations {
     fn set_step(&mut self, io: &mut Io, id: ConversationId, step: Step) -> Job {
         let number = io.next_id();
         self.encryption.works.insert(id, Work { number, step });
-        self.subscriptions.touched.insert(id);
+        self.base.exchange.subscriptions.touch(id);
         Job::Sending(id, number)
     }
 
@@ -210,8 +212,8 @@ impl Conversations {
     }
 
     fn advance_work(&mut self, io: &mut Io, id: ConversationId) {
-        let now_ms = self.expiry_time_ms(io);
-        let Some(conv) = self.table.get(id) else { return };
+        let now_ms = self.base.exchange.time_ms(io);
+        let Some(conv) = self.base.table.get(id) else { return };
         match self.encryption.works.get(&id).map(|work| &work.step) {
             Some(Step::Storing) => return self.send_commit(io, id),
             Some(Step::Reading(head)) if *head <= conv.row.held.cursor => _ = self.encryption.works.remove(&id),
@@ -221,11 +223,13 @@ impl Conversations {
         let is_free = self.encryption.keys.is_checked
             && conv.outbox.is_verified()
             && !conv.outbox.has_numbered()
-            && !self.is_healing(id)
+            && !self.base.exchange.is_healing(id)
             && !self.encryption.holds_stream(id);
         let cares = conv.row.held.is_up_to_date() && self.needs_care(conv);
         let posts = conv.outbox.next_to_seal().is_some();
-        if is_free && (cares || (posts && self.table.keyring_mut().is_some_and(|keys| keys.must_compare(id, now_ms)))) {
+        if is_free
+            && (cares || (posts && self.base.table.keyring_mut().is_some_and(|keys| keys.must_compare(id, now_ms))))
+        {
             let job = self.set_step(io, id, Step::Roster(None));
             self.ask_for(job, Method::GetRoster, &GetRoster::new(id, AccountId(0)));
         }
@@ -236,7 +240,7 @@ impl Conversations {
             return;
         }
         let Some(Work { step, .. }) = self.encryption.works.remove(&id) else { return };
-        self.subscriptions.touched.insert(id);
+        self.base.exchange.subscriptions.touch(id);
         let body = response.body.clone();
         match step {
             step if response.code != ErrorCode::None => self.work_refused(io, id, &step, response),
@@ -271,10 +275,10 @@ impl Conversations {
         if is_overload(code) || [ErrorCode::Internal, ErrorCode::Gap].contains(&code) {
             return self.rest(io, id, response.retry_after_ms);
         }
-        if let Some(keyring) = self.table.keyring_mut().filter(|_| matches!(step, Step::Sending(_))) {
+        if let Some(keyring) = self.base.table.keyring_mut().filter(|_| matches!(step, Step::Sending(_))) {
             keyring.commit_refused(id);
         }
-        let is_direct = self.table.get_or_add(id).row.kind == ConversationKind::Direct;
+        let is_direct = self.base.table.get_or_add(id).row.kind == ConversationKind::Direct;
         match (step, code) {
             // The wait keeps senders that collide apart.
             (_, ErrorCode::WrongEpoch) => self.rest(io, id, 0),
@@ -308,10 +312,10 @@ impl Conversations {
     }
 
     fn roster_read(&mut self, io: &mut Io, id: ConversationId, roster: &Roster) {
-        let now_ms = self.expiry_time_ms(io);
-        let (Some(keyring), Some(conv)) = (self.table.keyring(), self.table.get(id)) else { return };
+        let now_ms = self.base.exchange.time_ms(io);
+        let (Some(keyring), Some(conv)) = (self.base.table.keyring(), self.base.table.get(id)) else { return };
         if keyring.epoch(id) != roster.epoch {
-            let held = &mut self.table.edit(id).row.held;
+            let held = &mut self.base.table.edit(id).row.held;
             held.raise_head(roster.head);
             if held.cursor < roster.head {
                 self.set_step(io, id, Step::Reading(roster.head));
@@ -324,7 +328,7 @@ impl Conversations {
         if !posts && !may_commit_unasked(conv) {
             return;
         }
-        let Some(keyring) = self.table.keyring_mut() else { return };
+        let Some(keyring) = self.base.table.keyring_mut() else { return };
         match keyring.plan(id, roster, (posts, is_group), now_ms) {
             Plan::Nothing => {}
             Plan::Unlisted => {
@@ -346,7 +350,7 @@ impl Conversations {
     }
 
     fn propose(&mut self, io: &mut Io, id: ConversationId, draw: &Draw, claimed: (u64, &[ClaimedKey])) {
-        let Some(keyring) = self.table.keyring_mut() else { return };
+        let Some(keyring) = self.base.table.keyring_mut() else { return };
         if keyring.propose(id, draw, claimed, io.random_bytes()).is_err() {
             self.give_up_work(io, id, ErrorCode::Internal);
         } else if keyring.pending(id).is_some() {
@@ -356,7 +360,7 @@ impl Conversations {
 
     /// Sends the commit that waits, once it is on the disk.
     fn send_commit(&mut self, io: &mut Io, id: ConversationId) {
-        let request: Bytes = match self.table.keyring().and_then(|keyring| keyring.pending(id)) {
+        let request: Bytes = match self.base.table.keyring().and_then(|keyring| keyring.pending(id)) {
             Some((request, true)) => request.clone(),
             Some((_, false)) => return,
             None => return drop(self.encryption.works.remove(&id)),

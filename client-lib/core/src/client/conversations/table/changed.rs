@@ -16,6 +16,8 @@ pub(crate) enum Changed {
     Unavailable(UnavailableRange),
     /// An inbox entry and its events were taken.
     Listed(Box<Listing>),
+    /// The last message was fetched, because its inbox entry did not contain it.
+    LastMessage,
     /// All events are deleted, because the server has another log.
     Forgotten,
     /// The events after this seq are deleted, because the server has lost them.
@@ -28,6 +30,8 @@ pub(crate) enum Changed {
     Queued,
     /// There may be something new to send.
     Sendable,
+    /// The conversation has given up its stream, which may not have sent its last `Mark`.
+    Unsubscribed,
     /// More bytes of this item's files are uploaded.
     Uploaded(ItemId),
     /// A preference or a flag has to be sent.

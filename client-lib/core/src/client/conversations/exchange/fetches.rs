@@ -1,0 +1,112 @@
+//! The fetch stream, which loads pages of a log, one at a time.
+
+use std::collections::VecDeque;
+
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::message::{self, Event, Fetch, FetchDown, FetchUp, Unavailable};
+use rove_protocol::registry::{Anchor, ErrorCode};
+use rove_protocol::session::client as machines;
+
+use super::tickets::FetchTicket;
+use crate::client::io::{Io, Kind};
+use crate::client::{Action, ConnectionId, StreamId};
+
+#[derive(Debug)]
+pub(crate) struct FetchedPage {
+    /// Ascending by seq.
+    pub(crate) events: Vec<Event>,
+    /// Ascending by seq, between the events.
+    pub(crate) unavailable: Vec<Unavailable>,
+    pub(crate) end: message::Page,
+}
+
+/// The answer to a fetch.
+#[derive(Debug)]
+pub(crate) struct Fetched {
+    pub(crate) ticket: FetchTicket,
+    pub(crate) conversation: ConversationId,
+    pub(crate) page: Result<FetchedPage, ErrorCode>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Fetches {
+    stream: Option<StreamId>,
+    /// Each command, each stream and each other feature has at most one fetch here.
+    queue: VecDeque<(FetchTicket, FetchUp)>,
+    /// Whether the first request of the queue was sent.
+    is_sent: bool,
+    events: Vec<Event>,
+    unavailable: Vec<Unavailable>,
+}
+
+/// Returns the request for the events from `at`. The device knows that the log reaches `seen`.
+pub(crate) fn events_from(conversation: ConversationId, at: Seq, limit: u32, seen: Seq) -> Fetch {
+    Fetch { conversation, anchor: Anchor::Seq, at: at.0, backward: false, limit, seen }
+}
+
+impl Fetches {
+    pub(crate) fn ask(&mut self, ticket: FetchTicket, request: FetchUp) {
+        self.queue.push_back((ticket, request));
+    }
+
+    pub(crate) fn fetch(&mut self, ticket: FetchTicket, fetch: Fetch) {
+        self.ask(ticket, FetchUp::Fetch(fetch));
+    }
+
+    /// Sends the next request, unless one is unanswered.
+    pub(crate) fn send(&mut self, io: &mut Io, connection: ConnectionId) {
+        if self.is_sent {
+            return;
+        }
+        let Some((_, request)) = self.queue.front() else { return };
+        let id = match self.stream {
+            Some(id) => id,
+            None => io.open_stream(connection, Kind::Fetch(machines::Fetch::new())),
+        };
+        self.stream = Some(id);
+        self.is_sent = true;
+        if let Some(Kind::Fetch(machine)) = io.stream(id).map(|stream| &mut stream.kind) {
+            // There is one request at a time, so the limit is never reached.
+            let _ = match request {
+                FetchUp::Fetch(fetch) => machine.sent(fetch),
+                FetchUp::FetchRelated(fetch) => machine.sent_related(fetch),
+            };
+        }
+        match request {
+            FetchUp::Fetch(fetch) => io.put(id, fetch),
+            FetchUp::FetchRelated(fetch) => io.put(id, fetch),
+        }
+    }
+
+    /// Handles a frame. The last one of a page returns the page.
+    pub(crate) fn frame(&mut self, io: &mut Io, frame: FetchDown) -> Option<Fetched> {
+        match frame {
+            FetchDown::Event(event) => self.events.push(event),
+            FetchDown::Unavailable(range) => self.unavailable.push(range),
+            FetchDown::Page(end) => return self.answered(Ok(end)),
+            FetchDown::Closed(closed) => return self.closed(io, closed.code),
+        }
+        None
+    }
+
+    /// Handles the end of the stream: the server has refused the requested page.
+    pub(crate) fn closed(&mut self, io: &mut Io, code: ErrorCode) -> Option<Fetched> {
+        if let Some(stream) = self.stream.take() {
+            io.end_stream(stream, Action::Finish);
+        }
+        self.answered(Err(code))
+    }
+
+    fn answered(&mut self, end: Result<message::Page, ErrorCode>) -> Option<Fetched> {
+        let (events, unavailable) = (std::mem::take(&mut self.events), std::mem::take(&mut self.unavailable));
+        if !std::mem::take(&mut self.is_sent) {
+            return None;
+        }
+        let (ticket, request) = self.queue.pop_front()?;
+        let conversation = match request {
+            FetchUp::Fetch(fetch) => fetch.conversation,
+            FetchUp::FetchRelated(fetch) => fetch.conversation,
+        };
+        Some(Fetched { ticket, conversation, page: end.map(|end| FetchedPage { events, unavailable, end }) })
+    }
+}

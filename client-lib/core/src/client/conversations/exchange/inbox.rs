@@ -1,0 +1,135 @@
+//! The inbox stream. It brings one entry for each conversation that has changed.
+
+use rove_protocol::ids::{MessageId, PartitionId};
+use rove_protocol::message::{InboxLine, InboxOpen, LineDetails, PartitionCursor};
+use rove_protocol::registry::ErrorCode;
+use rove_protocol::session::client as machines;
+
+use crate::client::conversations::table::{Changed, Table};
+use crate::client::io::{Io, Kind};
+use crate::client::{Action, ConnectionId, StreamId};
+use crate::inbox::InboxCursors;
+use crate::store::{Change, RESTORE};
+
+/// The shortest wait before an inbox is opened again that the server has closed. It doubles each
+/// time.
+const REOPEN_MS: u64 = 100;
+/// Limit of attempts in a row: 6 to 13 s in all. After them another node may serve better.
+const REOPENS: u32 = 6;
+
+#[derive(Debug, Default)]
+pub(crate) struct Inbox {
+    cursors: InboxCursors,
+    version: u64,
+    /// Whether all changes from before the session have arrived.
+    is_synced: bool,
+    /// True from a block or an unblock until the next `InboxSynced`. The server sends the groups'
+    /// new unread counts in this time.
+    awaits_counts: bool,
+    /// When the last answered heartbeat of the session was sent, and the version in its answer.
+    announced: Option<(u64, u64)>,
+    /// How often the server has closed the inbox since the last `InboxSynced` of the session.
+    closures: u32,
+    reopen_ms: Option<u64>,
+}
+
+impl Inbox {
+    pub(super) fn new(cursors: Vec<(PartitionId, MessageId)>) -> Self {
+        let cursors = InboxCursors::new(cursors.into_iter().filter(|(partition, _)| *partition != RESTORE));
+        Self { cursors, ..Self::default() }
+    }
+
+    pub(crate) fn version(&self) -> u64 {
+        self.version
+    }
+
+    pub(crate) fn is_synced(&self) -> bool {
+        self.is_synced
+    }
+
+    pub(crate) fn awaits_counts(&self) -> bool {
+        self.awaits_counts
+    }
+
+    pub(crate) fn changed(&mut self, changed: &Changed) {
+        self.awaits_counts |= matches!(changed, Changed::Block);
+    }
+
+    pub(super) fn heartbeat_answered(&mut self, sent_ms: u64, version: u64) {
+        self.announced = Some((sent_ms, version));
+    }
+
+    pub(super) fn session_over(&mut self) {
+        (self.is_synced, self.announced, self.closures, self.reopen_ms) = (false, None, 0, None);
+    }
+
+    /// Returns whether all changes are known to have arrived that the node had at this time.
+    pub(crate) fn has_all_before(&self, at_ms: u64) -> bool {
+        self.is_synced && self.announced.is_some_and(|(sent_ms, version)| at_ms <= sent_ms && version <= self.version)
+    }
+
+    pub(super) fn open(&mut self, io: &mut Io, stream: StreamId) {
+        self.is_synced = false;
+        self.cursors.opened();
+        let cursor = |(partition, message_id)| PartitionCursor { partition, message_id };
+        let open = InboxOpen { cursors: self.cursors.cursors().map(cursor).collect() };
+        io.put(stream, &open);
+    }
+
+    /// Handles `Closed`, which older servers send when they have no room for a read. Returns false
+    /// if the session has to end.
+    pub(crate) fn reopens(&mut self, io: &mut Io, stream: StreamId, code: ErrorCode) -> bool {
+        if !matches!(code, ErrorCode::Busy | ErrorCode::Unavailable | ErrorCode::Behind) || self.closures >= REOPENS {
+            return false;
+        }
+        io.end_stream(stream, Action::Finish);
+        let wait_ms = REOPEN_MS << self.closures;
+        self.closures += 1;
+        self.reopen_ms = Some(io.now_ms() + wait_ms + io.random() % wait_ms);
+        // The new stream counts its versions from the beginning.
+        (self.is_synced, self.announced) = (false, None);
+        true
+    }
+
+    pub(super) fn advance(&mut self, io: &mut Io, connection: Option<ConnectionId>) {
+        let (Some(at_ms), Some(connection)) = (self.reopen_ms, connection) else { return };
+        if io.now_ms() < at_ms {
+            return io.wake_at(at_ms);
+        }
+        self.reopen_ms = None;
+        let stream = io.open_stream(connection, Kind::Inbox(machines::Inbox::new()));
+        self.open(io, stream);
+    }
+
+    pub(crate) fn synced(&mut self, table: &mut Table, version: u64) {
+        // The version may be lower than before: each node starts to count with the session.
+        self.version = version;
+        self.is_synced = true;
+        self.awaits_counts = false;
+        self.closures = 0;
+        self.cursors.synced();
+        table.show_list_again();
+    }
+
+    pub(crate) fn line(&mut self, line: &InboxLine, details: &LineDetails) {
+        // A read position or a preference from another device has an id too, which may be newer
+        // than that of the last event.
+        self.cursors.line(line.partition, line.last_message_id.max(details.changed.unwrap_or_default()));
+    }
+
+    /// Moves and stores the inbox cursors, except for those of held partitions.
+    pub(crate) fn store_cursors(&mut self, io: &mut Io, is_held: impl Fn(PartitionId) -> bool) {
+        for (partition, id) in self.cursors.advance(is_held) {
+            io.write(Change::Inbox(partition, id));
+        }
+    }
+
+    /// Deletes the inbox cursors, so that all entries come again. Returns whether there were any.
+    pub(crate) fn forget_cursors(&mut self, io: &mut Io) -> bool {
+        let cursors = std::mem::take(&mut self.cursors);
+        for (partition, _) in cursors.cursors() {
+            io.write(Change::Inbox(partition, MessageId(0)));
+        }
+        cursors.cursors().next().is_some()
+    }
+}

@@ -1,0 +1,268 @@
+//! The middle layer: the streams of the session, and the questions that wait for the server.
+//!
+//! The exchange calls only the table. It returns each answer with the ticket of its question, and
+//! does not know what the answer means.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `tickets` | who has asked |
+//! | `requests`, `refusals` | the control stream, and the texts of its errors |
+//! | `inbox`, `subscriptions`, `fetches` | the three other types of streams |
+//! | `doubts` | conversations that have to be compared with the server first |
+
+mod doubts;
+mod fetches;
+mod inbox;
+mod refusals;
+mod requests;
+mod subscriptions;
+mod tickets;
+
+use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{Body as _, Confirmed, CreateDirect, Fetch, Limits};
+use rove_protocol::registry::{ConversationKind, ErrorCode, Method};
+
+use super::table::{Conversation, Table};
+use crate::client::io::{Io, LinkEvent, Session};
+use crate::client::{Action, ConnectionId, Note};
+use crate::encryption::Keyring;
+use crate::outbox::Effects;
+use crate::settings::{create_notes, notes_id};
+pub(crate) use doubts::Doubt;
+use doubts::Doubts;
+use fetches::Fetches;
+pub(crate) use fetches::{Fetched, FetchedPage, events_from};
+use inbox::Inbox;
+pub(crate) use refusals::{refusal_of, timed_out};
+use requests::Requests;
+pub(crate) use requests::{Asked, PATIENCE_MS, is_overload, overload_ms};
+use subscriptions::Subscriptions;
+pub(crate) use tickets::{FetchTicket, Job, RequestTicket};
+
+/// The wait before a conversation is opened again if the account is not a member. An inbox entry
+/// reports a change earlier, unless it is lost.
+const SHUT_OUT_MS: u64 = 60_000;
+
+#[derive(Debug, Default)]
+pub(crate) struct Exchange {
+    /// The connection on which streams may be opened, also before `Welcome`.
+    connection: Option<ConnectionId>,
+    session: Option<Session>,
+    closed: Option<ErrorCode>,
+    pub(crate) requests: Requests,
+    pub(crate) inbox: Inbox,
+    pub(crate) subscriptions: Subscriptions,
+    pub(crate) fetches: Fetches,
+    pub(crate) doubts: Doubts,
+}
+
+impl Exchange {
+    pub(crate) fn new(table: &Table, cursors: Vec<(PartitionId, MessageId)>) -> Self {
+        let mut new = Self { inbox: Inbox::new(cursors), ..Self::default() };
+        for conv in table.iter() {
+            new.subscriptions.want(conv);
+        }
+        new
+    }
+
+    pub(crate) fn session(&self) -> Option<&Session> {
+        self.session.as_ref()
+    }
+
+    pub(crate) fn session_id(&self) -> Option<ConnectionId> {
+        self.session().map(|session| session.id)
+    }
+
+    /// Returns whether there is a session with at least this minor version of the protocol.
+    pub(crate) fn has_minor(&self, minor: u16) -> bool {
+        self.session().is_some_and(|session| session.minor >= minor)
+    }
+
+    /// Returns the reason why the client will never connect again.
+    pub(crate) fn closed(&self) -> Option<ErrorCode> {
+        self.closed
+    }
+
+    /// Returns the limits of the session. Before `Welcome`, these are the limits that every server
+    /// grants.
+    fn limits(&self) -> Limits {
+        self.session.as_ref().map_or_else(Limits::default, |session| session.limits.clone())
+    }
+
+    /// Returns the time for expiries, in milliseconds of the Unix epoch. A session uses the
+    /// server's clock: a device whose clock is ahead would erase messages as they arrive.
+    pub(crate) fn time_ms(&self, io: &Io) -> u64 {
+        self.session.as_ref().filter(|session| session.server_time_ms > 0).map_or(io.wall_ms(), |session| {
+            session.server_time_ms.saturating_add(io.now_ms().saturating_sub(session.welcomed_at_ms))
+        })
+    }
+
+    pub(crate) fn link_event(&mut self, io: &mut Io, table: &mut Table, event: &LinkEvent) {
+        match *event {
+            LinkEvent::Began(connection, inbox) => {
+                self.connection = Some(connection);
+                self.inbox.open(io, inbox);
+                self.subscriptions.connected();
+            }
+            LinkEvent::Welcomed(ref session) => {
+                self.session = Some(session.clone());
+                self.subscriptions.welcomed();
+            }
+            // The next session repeats what was not answered.
+            LinkEvent::Ended => {
+                (self.connection, self.session) = (None, None);
+                self.inbox.session_over();
+                self.subscriptions.session_over(io, table);
+                self.requests.session_over();
+                self.fetches = Fetches::default();
+                table.store_acknowledged(io);
+            }
+            LinkEvent::Answered { sent_ms, inbox_version } => self.inbox.heartbeat_answered(sent_ms, inbox_version),
+            LinkEvent::NetworkChanged => {}
+            // Commands from the time of the pause get their full time-out.
+            LinkEvent::Resumed => self.requests.renew(io.now_ms() + PATIENCE_MS),
+            LinkEvent::Closed(code) => {
+                self.closed = Some(code);
+                table.end_calls(io, code);
+                self.requests.close(io, code);
+            }
+        }
+    }
+
+    pub(crate) fn advance_inbox(&mut self, io: &mut Io) {
+        self.inbox.advance(io, self.connection);
+    }
+
+    /// Returns whether the table has taken all inbox entries from before the session.
+    pub(crate) fn has_all_lines(&self) -> bool {
+        self.inbox.is_synced() && self.doubts.is_empty()
+    }
+
+    /// Returns whether a conversation waits for its comparison, or to be created again.
+    pub(crate) fn is_healing(&self, id: ConversationId) -> bool {
+        self.doubts.has(id) || self.requests.has(RequestTicket::Create(id))
+    }
+
+    /// Creates a lost direct conversation or the lost notes again, if posts are queued for it.
+    pub(crate) fn create_again(&mut self, table: &mut Table, id: ConversationId) {
+        let is_notes = id == notes_id(table.me().account);
+        let Some(conv) = table.get(id).filter(|_| !self.doubts.has(id)) else {
+            return;
+        };
+        if conv.transit.was_requested || !conv.is_absent() || !conv.outbox.has_unanswered() {
+            return;
+        }
+        let (method, body) = match conv.row.kind {
+            ConversationKind::Direct => (Method::CreateDirect, CreateDirect { peer: conv.row.peer }.encode_body()),
+            _ if is_notes => (Method::CreateGroup, create_notes().encode_body()),
+            _ => return,
+        };
+        table.transit(id).was_requested = true;
+        self.requests.ask(RequestTicket::Create(id), method, body.into());
+    }
+
+    /// Selects the conversations that have a stream. Returns those that may send now, or get their
+    /// stream. A feature may hold back a new stream.
+    pub(crate) fn due_streams(
+        &mut self,
+        io: &mut Io,
+        table: &mut Table,
+        is_held: impl Fn(ConversationId) -> bool,
+    ) -> Vec<ConversationId> {
+        let touched = self.subscriptions.take_touched();
+        if self.connection.is_none() {
+            return Vec::new();
+        }
+        self.subscriptions.select(io, table, self.limits().conversation_streams);
+        self.subscriptions
+            .due(io, &touched, |id| is_held(id) || table.get(id).is_some_and(|conv| self.holds_stream(conv)))
+    }
+
+    /// Returns whether a conversation must not get a stream yet.
+    fn holds_stream(&self, conv: &Conversation) -> bool {
+        // `Open` proves the log only up to the known event, and a post must not name a lost seq.
+        let known = conv.row.held.known.map_or(Seq(0), |known| known.seq);
+        conv.awaits_consent()
+            || self.is_healing(conv.row.id)
+            || (self.session.is_none() && conv.outbox.refers_after(known))
+    }
+
+    /// Returns false for a server that is too old for `Confirm`.
+    fn may_confirm(&self) -> bool {
+        self.session().is_none_or(|session| session.minor > 0)
+    }
+
+    /// Gives a conversation that is due its stream, unless it has one.
+    pub(crate) fn open_stream(&mut self, io: &mut Io, table: &mut Table, id: ConversationId) {
+        self.create_again(table, id);
+        if let Some(connection) = self.connection
+            && !self.subscriptions.has_stream(id)
+            && !self.is_healing(id)
+        {
+            self.subscriptions.open_stream(io, table, id, connection, &self.limits());
+        }
+        if !self.may_confirm()
+            && let Some((last_post_no, head)) = table.outbox(id).unconfirmed()
+        {
+            table.confirmed(io, id, &Confirmed { head, last_post_no });
+            table.caught_up(io, id);
+        }
+    }
+
+    /// Numbers posts, sends what is due, and fetches new events of a large group.
+    pub(crate) fn send_posts(&mut self, io: &mut Io, table: &mut Table, id: ConversationId) {
+        let mut effects = Effects::default();
+        table.outbox(id).number(&mut effects);
+        if !effects.changes.is_empty() {
+            table.outbox_effects(io, id, effects);
+        }
+        if self.subscriptions.send(io, table, id, self.may_confirm()) {
+            let held = table.get_or_add(id).row.held;
+            self.fetches.fetch(FetchTicket::Pull, events_from(id, held.cursor.next(), limits::PAGE_EVENTS, held.head));
+        }
+    }
+
+    /// Ends the fetch for a large group. A failure counts as the end of its stream.
+    pub(crate) fn pulled(&mut self, io: &mut Io, table: &mut Table, id: ConversationId, failure: Option<ErrorCode>) {
+        if self.subscriptions.pulled(io, id)
+            && let Some(code) = failure
+        {
+            self.stream_closed(io, table, id, code);
+        }
+    }
+
+    /// Handles a conversation's stream that the server has ended.
+    pub(crate) fn stream_closed(&mut self, io: &mut Io, table: &mut Table, id: ConversationId, code: ErrorCode) {
+        io.act(Action::Note(Note::StreamClosed { conversation: id, code }));
+        self.doubts.refused(table, id, code);
+        // In pull mode, the stream has not brought the last events before its end. The next one
+        // brings them.
+        let unseen = table.edit(id).transit.pulls && code == ErrorCode::Forbidden;
+        let is_shut_out =
+            [ErrorCode::Forbidden, ErrorCode::NotFound].contains(&code) && !unseen && !self.is_healing(id);
+        if let Some(stream) = self.subscriptions.stream_lost(io, table, id, is_shut_out.then_some(SHUT_OUT_MS)) {
+            io.end_stream(stream, Action::Finish);
+        }
+        if is_shut_out {
+            table.refuse_posts(io, id, code);
+        }
+        if code == ErrorCode::WriterTaken {
+            // The writer belongs to another device, whose store was copied to this one or from it.
+            table.mint_writer(io);
+        }
+    }
+
+    /// Returns the request for the events after the cursor. `None` if the device has all or has
+    /// read all, if a stream brings them, or if they are more than a page.
+    pub(crate) fn missing(&self, table: &Table, id: ConversationId) -> Option<Fetch> {
+        let conv = table.get(id)?;
+        let held = conv.row.held;
+        let limit = u32::try_from(held.head.0.saturating_sub(held.cursor.0)).ok()?;
+        // An encrypted conversation gets a stream whenever it is behind.
+        let has_stream = self.subscriptions.has_stream(id)
+            || (table.keyring().is_some_and(Keyring::has_keys) && conv.is_encrypted());
+        let is_wanted = !has_stream && held.head > conv.row.read && (1..=limits::PAGE_EVENTS).contains(&limit);
+        is_wanted.then(|| events_from(id, held.cursor.next(), limit, held.head))
+    }
+}

@@ -1,0 +1,126 @@
+//! The errors that the app gets for its requests.
+
+use rove_protocol::message::Response;
+use rove_protocol::registry::{ErrorCode, Method};
+
+use crate::error::{Error, describe};
+
+/// Returns what a request does, as the subject of an error message.
+fn activity(method: Method) -> &'static str {
+    match method {
+        Method::CreateDirect => "opening the direct conversation",
+        Method::CreateGroup | Method::CreateGroupWith => "creating the group",
+        Method::PreviewLink => "loading the group of the link",
+        Method::GetThreads => "loading the threads",
+        Method::ChangeMembers => "changing the members",
+        Method::ChangeSettings => "changing the settings",
+        Method::Join => "joining the group",
+        Method::GetConversation => "loading the conversation",
+        Method::FindAccounts => "finding the account",
+        Method::FindPeople => "finding people",
+        Method::GetAccounts => "loading the account",
+        Method::MarkThread => "marking the thread",
+        Method::RegisterPush => "changing the push registration",
+        Method::AnswerRequest => "answering the request",
+        Method::Block => "changing the block",
+        Method::Report | Method::ReportWith => "reporting the account",
+        Method::SetPrivacy => "changing the privacy settings",
+        Method::GetPrivacy => "loading the privacy settings",
+        Method::SetProfile => "changing the profile",
+        Method::GetProfiles => "loading the profile",
+        Method::GetKeys => "loading the keys",
+        Method::PutVault | Method::PutArchive => "sending the keys and the history",
+        Method::GetVault | Method::MarkVault => "checking the code",
+        Method::GetArchive => "receiving the history",
+        Method::Search => "the search",
+        Method::NewTokens => "renewing the access to the server",
+        _ => "a request",
+    }
+}
+
+/// Explains to an app why the server refused a request.
+fn reason(method: Method, code: ErrorCode) -> String {
+    // These methods fail for the same reasons.
+    let method = match method {
+        Method::CreateGroupWith => Method::CreateGroup,
+        Method::PreviewLink => Method::Join,
+        Method::ReportWith => Method::Report,
+        _ => method,
+    };
+    let reason = match (method, code) {
+        (Method::CreateGroup | Method::ChangeSettings, ErrorCode::Unsupported) => {
+            "this server cannot encrypt, or show the history to new members, until all its nodes are upgraded"
+        }
+        (_, ErrorCode::NoKeys) => "every member of an encrypted conversation must turn on encryption first",
+        (Method::GetKeys | Method::GetVault | Method::PutVault | Method::MarkVault, ErrorCode::Unsupported) => {
+            "this server has no end-to-end encryption"
+        }
+        (Method::PutVault | Method::PutArchive, ErrorCode::Gap) => {
+            "another device does the same, or the code has ended"
+        }
+        (Method::PutVault | Method::MarkVault | Method::GetArchive, ErrorCode::NotFound) => {
+            "the code has ended, or was replaced"
+        }
+        (Method::Join | Method::GetThreads, ErrorCode::Unsupported) => "the server is too old for this",
+        (Method::CreateDirect, ErrorCode::InvalidArgument) => {
+            "an account cannot chat with itself; use a group for notes"
+        }
+        (Method::CreateDirect | Method::CreateGroup | Method::Block, ErrorCode::NotFound) => "there is no such account",
+        (Method::CreateGroup, ErrorCode::InvalidArgument) => {
+            "name each account only once; the creator is a member anyway"
+        }
+        (Method::ChangeMembers, ErrorCode::NotFound) => "there is no such conversation or account",
+        (Method::ChangeMembers, ErrorCode::InvalidArgument) => {
+            "only groups can change, and each account may be named only once"
+        }
+        (Method::ChangeMembers, ErrorCode::Forbidden) => {
+            "admins may add and remove members, only owners may change admins and owners, and a \
+             group needs an owner"
+        }
+        (Method::ChangeSettings, ErrorCode::Forbidden) => "this account may not change this setting; ask an admin",
+        (Method::ChangeSettings, ErrorCode::NotFound) => "there is no such conversation or message",
+        (Method::ChangeSettings, ErrorCode::InvalidArgument) => {
+            "a value is invalid, the message cannot be pinned, or only groups have this setting"
+        }
+        (Method::CreateGroup | Method::ChangeMembers, ErrorCode::LimitExceeded) => {
+            "the group would be too large, or too many strangers are invited at once"
+        }
+        (Method::ChangeSettings, ErrorCode::LimitExceeded) => "there are too many pins or settings; remove one first",
+        (Method::Join, ErrorCode::NotFound) => "the link is wrong, revoked or for another server; ask for a new one",
+        (Method::Join, ErrorCode::Forbidden) => "the link has ended or is used up; ask for a new one",
+        (Method::Join, ErrorCode::LimitExceeded) => "too many accounts wait for approval; try again later",
+        (Method::GetConversation, ErrorCode::NotFound) => {
+            "there is no conversation with this id, or this account was never a member"
+        }
+        (Method::FindPeople, ErrorCode::NotFound | ErrorCode::Forbidden) => "this account is not a member",
+        (Method::FindPeople, ErrorCode::Unsupported) => "the server is too old; it finds only whole handles",
+        (Method::MarkThread, ErrorCode::InvalidArgument) => "no thread can begin at this position",
+        (Method::MarkThread, ErrorCode::LimitExceeded) => "the thread has too many followers",
+        (Method::RegisterPush, ErrorCode::Unsupported) => {
+            "the server is not configured for this push service or this app"
+        }
+        (Method::RegisterPush, ErrorCode::InvalidArgument) => "the token, the URL or a key is invalid",
+        (Method::AnswerRequest, ErrorCode::NotFound | ErrorCode::InvalidArgument | ErrorCode::Forbidden) => {
+            "there is no request or invitation for this conversation"
+        }
+        (Method::Block, ErrorCode::InvalidArgument) => "an account cannot block itself",
+        (Method::Report, ErrorCode::Unsupported) => {
+            "this server is too old for copies of encrypted messages; report without them, and quote them in the comment"
+        }
+        (Method::Report, ErrorCode::InvalidArgument) => "a message does not exist, or is not visible",
+        (Method::Report, ErrorCode::LimitExceeded) => "the messages are too large; report fewer",
+        (Method::SetProfile, ErrorCode::InvalidArgument) => "line breaks and control characters are not allowed",
+        (_, ErrorCode::RateLimited) => "a limit is reached",
+        (_, code) => return describe(code),
+    };
+    reason.to_owned()
+}
+
+pub(crate) fn timed_out(method: Method) -> Error {
+    Error::Timeout(activity(method))
+}
+
+pub(crate) fn refusal_of(method: Method, response: &Response) -> Error {
+    let Response { code, retry_after_ms, .. } = *response;
+    Error::Server { code, message: format!("{} failed: {}", activity(method), reason(method, code)), retry_after_ms }
+}

@@ -1,0 +1,332 @@
+//! The streams of conversations. They bring events, and send posts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rove_protocol::ids::ConversationId;
+use rove_protocol::limits;
+use rove_protocol::message::{Confirm, Fence, Limits, Message as _};
+use rove_protocol::session::client as machines;
+
+use crate::client::conversations::table::{Changed, Conversation, Table};
+use crate::client::io::{ConversationsEvent, Io, Kind, Output};
+use crate::client::{Action, ConnectionId, StreamId};
+use crate::reconnect::Backoff;
+use crate::streams::Streams;
+
+/// More posts are added to a transmission until it has this many bytes.
+const SEND_BYTES: usize = limits::FRAME;
+/// Bound of the wait before a stream is opened again that the server has ended.
+const REOPEN_CAP_MS: u64 = 15_000;
+/// An inbox entry or a new post ends a wait that is longer than this: the reason for it may be
+/// gone.
+const LONG_MS: u64 = 1_000;
+
+/// A conversation that has or gets a stream in this session.
+#[derive(Debug)]
+struct Subscription {
+    /// The stream, or when to open one.
+    stream: Result<StreamId, u64>,
+    backoff: Backoff,
+    opened_at_ms: u64,
+    /// When to check for something to send, if nothing happens before.
+    look_at_ms: Option<u64>,
+    is_pulling: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Subscriptions {
+    all: BTreeMap<ConversationId, Subscription>,
+    wanted: Streams,
+    /// Conversations that may have something to send.
+    touched: BTreeSet<ConversationId>,
+    /// Whether the conversations have to be selected again.
+    reselect: bool,
+}
+
+impl Subscriptions {
+    pub(crate) fn ids(&self) -> impl Iterator<Item = ConversationId> {
+        self.all.keys().copied()
+    }
+
+    pub(super) fn welcomed(&mut self) {
+        self.reselect = true;
+        // `Opened` may have overtaken `Welcome`, and may need no confirmation.
+        self.touch_all();
+    }
+
+    pub(super) fn connected(&mut self) {
+        self.reselect = true;
+    }
+
+    pub(crate) fn changed(&mut self, io: &Io, table: &mut Table, id: ConversationId, changed: &Changed) {
+        match changed {
+            Changed::Row | Changed::Outbox(_) => self.want(table.get_or_add(id)),
+            Changed::Queued => {
+                self.wanted.used(id);
+                self.wake(io, id);
+            }
+            // After an inbox entry, there may be a `Mark` to send, or new events of a large group.
+            Changed::Sendable | Changed::Listed(_) => self.wake(io, id),
+            _ => {}
+        }
+    }
+
+    /// Requests a stream for the conversation if something has to be sent or received.
+    pub(super) fn want(&mut self, conv: &Conversation) {
+        self.reselect |= self.wanted.set_unsent(conv.row.id, conv.has_unsent());
+        self.reselect |= self.wanted.set_behind(conv.row.id, !conv.row.held.is_up_to_date());
+    }
+
+    /// Sets whether an encrypted conversation needs a stream although the app may not show it.
+    pub(crate) fn set_follows_keys(&mut self, conv: &Conversation, follows: bool) {
+        self.reselect |= self.wanted.set_follows_keys(conv.row.id, follows);
+        self.want(conv);
+    }
+
+    pub(crate) fn follows_keys(&self) -> bool {
+        self.wanted.follows_keys()
+    }
+
+    /// Notes that a conversation may have something to send.
+    pub(crate) fn touch(&mut self, id: ConversationId) {
+        self.touched.insert(id);
+    }
+
+    pub(crate) fn touch_all(&mut self) {
+        self.touched.extend(self.all.keys());
+    }
+
+    pub(super) fn take_touched(&mut self) -> BTreeSet<ConversationId> {
+        std::mem::take(&mut self.touched)
+    }
+
+    /// Notes that the app shows a conversation.
+    pub(crate) fn open(&mut self, conv: &Conversation) {
+        self.wanted.opened(conv.row.id);
+        self.want(conv);
+        self.reselect = true;
+    }
+
+    pub(crate) fn release(&mut self, id: ConversationId) {
+        self.wanted.dropped(id);
+        self.reselect = true;
+    }
+
+    /// Reports an event of this age, or typing. Only conversations with a stream count: in a large
+    /// group, all members that are online would otherwise send heartbeats after each message.
+    pub(crate) fn active(&self, io: &mut Io, id: ConversationId, age_ms: u64) {
+        if self.all.contains_key(&id) {
+            io.emit(Output::Conversations(ConversationsEvent::Active { age_ms }));
+        }
+    }
+
+    pub(crate) fn has_stream(&self, id: ConversationId) -> bool {
+        self.all.get(&id).is_some_and(|subscription| subscription.stream.is_ok())
+    }
+
+    /// Checks the conversation's stream again. Ends a long wait for a new one, because its reason
+    /// may be gone.
+    pub(crate) fn wake(&mut self, io: &Io, id: ConversationId) {
+        self.touched.insert(id);
+        let now_ms = io.now_ms();
+        if let Some(Subscription { stream: Err(at_ms), .. }) = self.all.get_mut(&id)
+            && *at_ms > now_ms + LONG_MS
+        {
+            *at_ms = now_ms;
+        }
+    }
+
+    /// Ends the wait for a new stream: the last one has not failed.
+    pub(crate) fn open_now(&mut self, id: ConversationId) {
+        self.touched.insert(id);
+        if let Some(subscription) = self.all.get_mut(&id).filter(|one| one.stream.is_err()) {
+            (subscription.stream, subscription.backoff) = (Err(0), Backoff::new(REOPEN_CAP_MS));
+        }
+    }
+
+    pub(super) fn session_over(&mut self, io: &mut Io, table: &mut Table) {
+        for id in std::mem::take(&mut self.all).into_keys() {
+            table.session_lost(io, id);
+        }
+    }
+
+    /// Ends and plans streams, so that at most `limit` conversations have one.
+    pub(super) fn select(&mut self, io: &mut Io, table: &mut Table, limit: u16) {
+        if !std::mem::take(&mut self.reselect) {
+            return;
+        }
+        let selection = self.wanted.selection(usize::from(limit));
+        let all: Vec<ConversationId> = self.all.keys().copied().collect();
+        for id in all.into_iter().filter(|id| !selection.contains(id)) {
+            if let Some(Subscription { stream: Ok(stream), .. }) = self.all.remove(&id) {
+                io.end_stream(stream, Action::Finish);
+            }
+            table.outbox(id).stream_lost();
+            table.record(id, Changed::Unsubscribed);
+        }
+        for id in selection {
+            self.all.entry(id).or_insert_with(|| Subscription {
+                stream: Err(0),
+                backoff: Backoff::new(REOPEN_CAP_MS),
+                opened_at_ms: 0,
+                look_at_ms: None,
+                is_pulling: false,
+            });
+        }
+    }
+
+    pub(super) fn open_stream(
+        &mut self,
+        io: &mut Io,
+        table: &mut Table,
+        id: ConversationId,
+        connection: ConnectionId,
+        limits: &Limits,
+    ) {
+        let open = table.stream_opening(id, usize::from(limits.unanswered_posts));
+        let machine = machines::Conversation::with_limits(open.after, limits);
+        let stream = io.open_stream(connection, Kind::Conversation(id, machine));
+        if let Some(stream) = io.stream(stream) {
+            // Posts with stored numbers follow in the same flight.
+            open.put_frame(&mut stream.out);
+        }
+        let now_ms = io.now_ms();
+        if let Some(subscription) = self.all.get_mut(&id) {
+            subscription.stream = Ok(stream);
+            subscription.opened_at_ms = now_ms;
+            subscription.is_pulling = false;
+        }
+    }
+
+    /// Sends the posts whose numbers are stored, and a `Mark` that is due. Returns whether new
+    /// events of a large group have to be fetched.
+    pub(super) fn send(&mut self, io: &mut Io, table: &mut Table, id: ConversationId, may_confirm: bool) -> bool {
+        let now_ms = io.now_ms();
+        let Some(subscription) = self.all.get_mut(&id) else { return false };
+        subscription.look_at_ms = None;
+        let Ok(stream_id) = subscription.stream else { return false };
+        let Some(stream) = io.stream(stream_id).filter(|stream| !stream.is_sending()) else { return false };
+        let Kind::Conversation(_, machine) = &mut stream.kind else { return false };
+        let Some((fence, read_sent)) = table.get(id).map(|conv| (conv.transit.fence, conv.row.read_sent)) else {
+            return false;
+        };
+        let outbox = table.outbox(id);
+        let mut is_misused = false;
+        if may_confirm && outbox.needs_confirmation() {
+            is_misused |= machine.confirms().is_err();
+            if outbox.has_old_posts() {
+                Fence { number: fence, raise: true }.put_frame(&mut stream.out);
+            }
+            Confirm {}.put_frame(&mut stream.out);
+        }
+        while stream.out.len() < SEND_BYTES
+            && let Some(post) = outbox.next_to_send(now_ms)
+        {
+            // The outbox has the same limit. If they ever disagree, a new stream resolves it.
+            is_misused |= machine.posted(post.post_no).is_err();
+            post.put_frame(&mut stream.out);
+        }
+        let mark_ms = match table.next_mark(id, now_ms) {
+            Ok(mark) => {
+                mark.put_frame(&mut stream.out);
+                None
+            }
+            Err(due_ms) => due_ms,
+        };
+        let conv = table.get_or_add(id);
+        let has_marked = conv.row.read_sent > read_sent;
+        subscription.look_at_ms = [conv.outbox.retry_at_ms(now_ms), mark_ms].into_iter().flatten().min();
+        let look_at_ms = subscription.look_at_ms;
+        let is_behind = machine.is_open() && conv.transit.pulls && !conv.row.held.is_up_to_date();
+        let pulls = is_behind && !subscription.is_pulling;
+        subscription.is_pulling |= pulls;
+        if is_misused || conv.outbox.wants_reopen() {
+            self.reopen(io, table, id);
+            return false;
+        }
+        if has_marked {
+            table.store_row(io, id);
+        }
+        if let Some(look_at_ms) = look_at_ms {
+            io.wake_at(look_at_ms);
+        }
+        if io.stream(stream_id).is_some_and(|stream| !stream.out.is_empty()) {
+            io.emit(Output::Conversations(ConversationsEvent::Awaits));
+            io.transmit(stream_id);
+        }
+        pulls
+    }
+
+    /// Names a new fence for the following posts. This proves that the program still runs.
+    pub(crate) fn repeat_fence(&mut self, io: &mut Io, table: &mut Table, id: ConversationId, number: u64) {
+        if std::mem::replace(&mut table.edit(id).transit.fence, number) == number {
+            return;
+        }
+        let stream = self.all.get(&id).and_then(|subscription| subscription.stream.ok());
+        if let Some(stream) = stream.and_then(|stream| io.stream(stream)) {
+            Fence { number, raise: false }.put_frame(&mut stream.out);
+        }
+    }
+
+    /// Opens the stream again: after a gap, for another writer, or to begin near the head.
+    pub(crate) fn reopen(&mut self, io: &mut Io, table: &mut Table, id: ConversationId) {
+        if let Some(stream) = self.stream_lost(io, table, id, None) {
+            io.end_stream(stream, Action::Reset);
+        }
+    }
+
+    /// Returns the stream, which the caller ends. Another one is opened after `wait_ms`, or
+    /// after a backoff.
+    pub(super) fn stream_lost(
+        &mut self,
+        io: &mut Io,
+        table: &mut Table,
+        id: ConversationId,
+        wait_ms: Option<u64>,
+    ) -> Option<StreamId> {
+        let (now_ms, random) = (io.now_ms(), io.random());
+        table.outbox(id).stream_lost();
+        let subscription = self.all.get_mut(&id)?;
+        subscription.backoff.session_ended(now_ms.saturating_sub(subscription.opened_at_ms));
+        let wait_ms = wait_ms.unwrap_or_else(|| subscription.backoff.next_ms(random) / 4);
+        let stream = std::mem::replace(&mut subscription.stream, Err(now_ms + wait_ms)).ok()?;
+        io.wake_at(now_ms + wait_ms);
+        Some(stream)
+    }
+
+    /// Returns the conversations that may send now, or get their stream unless they are held.
+    pub(super) fn due(
+        &self,
+        io: &mut Io,
+        touched: &BTreeSet<ConversationId>,
+        is_held: impl Fn(ConversationId) -> bool,
+    ) -> Vec<ConversationId> {
+        let now_ms = io.now_ms();
+        let mut due = Vec::new();
+        let mut next_ms = u64::MAX;
+        for (id, subscription) in &self.all {
+            let at_ms = match subscription.stream {
+                Ok(_) if touched.contains(id) => now_ms,
+                Ok(_) => subscription.look_at_ms.unwrap_or(u64::MAX),
+                Err(_) if is_held(*id) => u64::MAX,
+                Err(at_ms) => at_ms,
+            };
+            if at_ms <= now_ms {
+                due.push(*id);
+            } else {
+                next_ms = next_ms.min(at_ms);
+            }
+        }
+        io.wake_at(next_ms);
+        due
+    }
+
+    /// Ends the fetch for a large group. Returns false if the group no longer has a subscription.
+    pub(super) fn pulled(&mut self, io: &mut Io, id: ConversationId) -> bool {
+        let Some(subscription) = self.all.get_mut(&id) else { return false };
+        subscription.is_pulling = false;
+        self.touch(id);
+        self.active(io, id, 0);
+        true
+    }
+}
