@@ -23,11 +23,12 @@
 //! | `conversations` | the part for messages, files, names, and the lists of the app |
 //! | `io` | the time, random numbers, streams and writes, and the events between the parts |
 //! | `event` | the events, commands and actions of the shell |
-//! | `frames`, `relay` | which part gets a received frame, or an event of another part |
+//! | `commands`, `frames`, `relay` | which part gets a command, a frame, or an event of another part |
 //! | `queries` | the state that the shell may read |
 //! | `trace` | the history of the connection, for app developers |
 
 mod account;
+mod commands;
 mod conversations;
 mod event;
 mod frames;
@@ -45,7 +46,7 @@ use crate::encryption::{Keyring, Mls, Rules};
 use crate::error::Error;
 pub use crate::ids::{CallId, ConnectionId, StreamId};
 pub use crate::store::Expiring;
-use crate::store::{Change, Loaded};
+use crate::store::Loaded;
 use account::Account;
 pub use account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
 use conversations::Conversations;
@@ -185,79 +186,5 @@ impl Client {
     /// Returns when to send [`Event::Woke`], as [`Now::clock_ms`].
     pub fn next_wake_ms(&self) -> Option<u64> {
         self.io.next_wake_ms()
-    }
-
-    /// Gives a command to its part. Commands that do not return early are answered at once.
-    fn command(&mut self, call: CallId, command: Command) {
-        let Self { io, link, account, conversations, .. } = self;
-        if let (Command::Request(..) | Command::FetchOlder(..), Some(code)) = (&command, link.closed()) {
-            return io.done(call, Err(Error::Closed(code)));
-        }
-        match command {
-            Command::Start => link.start(io),
-            Command::Close => return link.end(io, call),
-            Command::Pause => return link.pause(io, call),
-            Command::Resume => link.resume(io),
-            Command::Foreground(foreground) => link.set_foreground(io, foreground),
-            Command::SetNetwork(name) => link.set_network(name),
-            Command::NetworkChanged => link.network_reported(io),
-            Command::NetworkNoticed => link.network_noticed(io),
-            Command::SetNodes(nodes) => {
-                io.write(Change::Nodes(nodes));
-                return io.done_when_stored(call, Answer::Done);
-            }
-
-            Command::SignUp(credentials) => return account.enter(io, call, true, credentials),
-            Command::LogIn(credentials) => return account.enter(io, call, false, credentials),
-            Command::LogInWithIdToken(log_in) => return account.log_in_with_id_token(io, call, log_in),
-            Command::DeleteAccount(proof) => return account.delete_account(io, call, &proof),
-            Command::ChangePassword(change) => return account.change_password(io, call, &change),
-            Command::ResetPassword { code, new_password } => {
-                return account.reset_password(io, call, &code, &new_password);
-            }
-            Command::RecoveryCodes(password) => return account.recovery_codes(io, call, password),
-            Command::Export(after) => return account.export(io, call, after.as_deref()),
-            Command::LogOut => return account.log_out(io, call),
-            Command::Devices => return account.devices(io, call),
-            Command::Revoke(device) => return account.revoke(io, call, device),
-            Command::Renew(access) => return account.renew(io, call, access),
-            Command::TransferToken => return account.transfer_token(io, call),
-            Command::SetAvatar(jpeg) => return account.set_avatar(io, call, jpeg),
-
-            Command::Keys(command) => return conversations.keys_command(io, call, command),
-            Command::History(command) => return conversations.history_command(io, call, command),
-            Command::Settle => return conversations.settle(call),
-            Command::Open(id) => {
-                conversations.base.exchange.subscriptions.open(conversations.base.table.get_or_add(id));
-            }
-            Command::Release(id) => conversations.base.exchange.subscriptions.release(id),
-            Command::Post(id, draft) => return conversations.post(io, call, id, draft),
-            Command::Cancel(id, item) => return conversations.cancel(io, call, id, item),
-            Command::Change(id, item, change) => return conversations.change_item(io, call, id, item, change),
-            Command::Tagged(tag, command) => {
-                conversations.set_tag(Some(tag));
-                self.command(call, *command);
-                return self.conversations.set_tag(None);
-            }
-            Command::MarkRead(id, item) => return conversations.mark_read(io, call, id, item),
-            Command::Timeline(id, before, limit) => return conversations.read_timeline(io, call, id, before, limit),
-            Command::Message(id, seq) => return conversations.load_message(io, call, id, seq),
-            Command::SeqAt(id, time_ms) => return conversations.find_time(io, call, id, time_ms),
-            Command::Events(id, after, limit) => {
-                return conversations.read_rows(io, call, id, Query::After(after, limit));
-            }
-            Command::FetchOlder(id, before, limit) => return conversations.fetch_older(io, call, id, before, limit),
-            Command::SaveDraft(id, text) => return conversations.save_draft(io, call, id, text),
-            Command::SetNotify(id, notify) => return conversations.set_notify(io, call, id, notify),
-            Command::SetFlag(id, flag, is_set) => return conversations.set_flag(io, call, id, flag, is_set),
-            Command::Request(method, body) => return conversations.base.exchange.requests.call(io, call, method, body),
-            Command::Upload(id, file) => return conversations.upload(io, call, id, file),
-            Command::OpenFeed(feed, shows) => conversations.open_feed(io, feed, shows),
-            Command::More(feed, end, items) => return conversations.more(io, call, feed, end, items),
-            Command::CloseFeed(feed) => conversations.close_feed(feed),
-            Command::Typing(id, typing) => conversations.set_typing(io, id, typing),
-            Command::Watch(accounts) => conversations.base.table.profiles_mut().watch(io, accounts),
-        }
-        io.done(call, Ok(Answer::Done));
     }
 }

@@ -17,7 +17,7 @@ impl Conversations {
         match asked.ticket {
             RequestTicket::Call(call, _) => self.call_answered(io, call, asked, response),
             RequestTicket::Names | RequestTicket::Profiles | RequestTicket::Watch => {
-                self.names_answered(io, &asked, response)?;
+                self.names.answered(io, &mut self.base, &asked, response)?;
             }
             RequestTicket::Delivered => {}
             RequestTicket::Preference(id) => self.preference_answered(io, id, response.code),

@@ -23,8 +23,7 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ErrorCode, Method, RequestAnswer, Role};
 
 use super::Conversations;
-use super::exchange::{Asked, PATIENCE_MS, refusal_of, timed_out};
-use super::requests::WITH_PROFILES;
+use super::exchange::{Asked, PATIENCE_MS, WITH_PROFILES, refusal_of, timed_out};
 use crate::client::io::{ConversationsEvent, Io, Output};
 use crate::client::{Answer, CallId, ConnectionId};
 use crate::consent::Standing;

@@ -3,7 +3,6 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `requests` | requests on the control stream |
 //! | `exchange`, `answers` | the streams of the session; who gets an answer |
 //! | `previews` | last messages that inbox entries name and do not contain |
 //! | `healing` | the store after the cluster was restored from a backup |
@@ -31,6 +30,7 @@ mod encryption;
 mod events;
 mod exchange;
 mod expiry;
+pub(super) mod features;
 mod feeds;
 mod files;
 mod flags;
@@ -41,12 +41,11 @@ mod jumps;
 mod preferences;
 mod previews;
 mod reading;
-mod requests;
 mod stored;
 mod table;
 mod typing;
 
-use rove_protocol::ids::{AccountId, PostTag};
+use rove_protocol::ids::PostTag;
 
 use crate::client::io::{Io, LinkEvent, Session};
 use crate::client::{Answer, CallId, Options};
@@ -57,6 +56,8 @@ use crate::store::Loaded;
 use base::Base;
 use deliveries::Deliveries;
 use exchange::{Exchange, PATIENCE_MS};
+use features::Feature;
+use features::names::Names;
 pub use feeds::{FeedId, Shows};
 use healing::Healing;
 pub use items::ItemChange;
@@ -69,8 +70,6 @@ pub(super) use table::{Table, mentions, view};
 #[derive(Debug, Default)]
 pub(super) struct Conversations {
     pub(super) base: Base,
-    /// The accounts of the unanswered request for names.
-    asked_names: Vec<AccountId>,
 
     /// The tag of [`Command::Tagged`](super::Command::Tagged), while its command runs.
     tag: Option<PostTag>,
@@ -90,6 +89,7 @@ pub(super) struct Conversations {
     files: files::Files,
     reads: reading::Reads,
     feeds: feeds::Feeds,
+    names: Names,
 }
 
 impl Conversations {
@@ -104,11 +104,20 @@ impl Conversations {
         Self { base: Base { table, exchange }, files, ..Self::default() }
     }
 
+    /// Returns the features that react to changes, and what they work with.
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 1]) {
+        (&mut self.base, [&mut self.names])
+    }
+
     /// Gives the changes of the table to the upper layers. Their reactions may add more.
     pub(super) fn react(&mut self, io: &mut Io) {
         while let Some((id, changed)) = self.base.table.next_change() {
             self.base.exchange.inbox.changed(&changed);
             self.base.exchange.subscriptions.changed(io, &mut self.base.table, id, &changed);
+            let (base, features) = self.features();
+            for feature in features {
+                feature.changed(io, base, id, &changed);
+            }
             match &changed {
                 Changed::Row => {
                     self.want_stream(id);
@@ -152,12 +161,14 @@ impl Conversations {
 
     pub(super) fn link_event(&mut self, io: &mut Io, event: &LinkEvent) {
         self.base.exchange.link_event(io, &mut self.base.table, event);
+        let (base, features) = self.features();
+        for feature in features {
+            feature.link_event(io, base, event);
+        }
         match *event {
-            LinkEvent::Began(..) => {}
-            LinkEvent::Welcomed(_) => self.base.table.profiles_mut().session_began(),
+            LinkEvent::Began(..) | LinkEvent::Welcomed(_) => {}
             LinkEvent::Ended => {
                 self.previews = Previews::default();
-                self.names_lost();
                 self.fetches_lost();
                 self.counts_lost();
                 self.deliveries = Deliveries::default();
@@ -214,7 +225,7 @@ impl Conversations {
     /// Sends the requests that are due, and answers commands whose effect has arrived.
     pub(super) fn advance_control(&mut self, io: &mut Io) {
         if let Some(&Session { control, minor, .. }) = self.base.exchange.session() {
-            self.advance_names();
+            self.names.advance(&mut self.base);
             while let Some(refusal) = self.base.exchange.requests.unsupported(minor) {
                 // Only the body of a success can be invalid.
                 _ = self.answered(io, refusal);

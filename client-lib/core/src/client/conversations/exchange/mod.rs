@@ -36,7 +36,7 @@ pub(crate) use fetches::{Fetched, FetchedPage, events_from};
 use inbox::Inbox;
 pub(crate) use refusals::{refusal_of, timed_out};
 use requests::Requests;
-pub(crate) use requests::{Asked, PATIENCE_MS, is_overload, overload_ms};
+pub(crate) use requests::{Asked, PATIENCE_MS, WITH_PROFILES, is_overload, overload_ms};
 use subscriptions::Subscriptions;
 pub(crate) use tickets::{FetchTicket, Job, RequestTicket};
 

@@ -21,6 +21,8 @@ pub(crate) const PATIENCE_MS: u64 = 20_000;
 /// The shortest wait before a retry at an overloaded server. A replica that lags by a few entries
 /// has caught up by then.
 const OVERLOAD_MS: u64 = 100;
+/// The first minor version of the protocol in which every server has `GetProfiles`.
+pub(crate) const WITH_PROFILES: u16 = 2;
 /// The first minor version with `Setting::History` and `Setting::Encrypted`. Older servers store
 /// them without an effect.
 const WITH_NEW_SETTINGS: u16 = 3;

@@ -1,0 +1,22 @@
+//! The top layer. Each feature has private state, and acts through the table and the exchange.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `names` | requests for names, profiles and presence |
+
+pub(crate) mod names;
+
+use rove_protocol::ids::ConversationId;
+
+use super::base::Base;
+use super::table::Changed;
+use crate::client::io::{Io, LinkEvent};
+
+/// What a feature reacts to. Its commands, its answers and its timed work are methods of its own.
+pub(super) trait Feature {
+    /// Reacts to a change in the table.
+    fn changed(&mut self, _: &mut Io, _: &mut Base, _: ConversationId, _: &Changed) {}
+
+    /// Reacts to the beginning or the end of a session, after the exchange.
+    fn link_event(&mut self, _: &mut Io, _: &mut Base, _: &LinkEvent) {}
+}
