@@ -1,5 +1,6 @@
 //! Gives each command of the app to its part or feature.
 
+use super::conversations::features::typing;
 use super::{Answer, CallId, Client, Command, Query};
 use crate::error::Error;
 use crate::store::Change;
@@ -74,7 +75,7 @@ impl Client {
             Command::OpenFeed(feed, shows) => conversations.open_feed(io, feed, shows),
             Command::More(feed, end, items) => return conversations.more(io, call, feed, end, items),
             Command::CloseFeed(feed) => conversations.close_feed(feed),
-            Command::Typing(id, typing) => conversations.set_typing(io, id, typing),
+            Command::Typing(id, typing) => typing::set(io, base, id, typing),
             Command::Watch(accounts) => base.table.profiles_mut().watch(io, accounts),
         }
         io.done(call, Ok(Answer::Done));

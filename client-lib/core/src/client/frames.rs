@@ -9,6 +9,7 @@ use rove_protocol::frame::datagram_frames;
 use rove_protocol::message::{ControlDown, DatagramDown, InboxDown, Restore, Welcome};
 use rove_protocol::registry::ErrorCode;
 
+use super::conversations::features::typing;
 use super::io::{Frame, Kind};
 use super::{Client, ConnectionId, StreamId};
 
@@ -145,7 +146,7 @@ impl Client {
                     link.heartbeat_answered(io, &ack, conversations.base.exchange.inbox.version());
                 }
                 Some(DatagramDown::Presence(message)) => presence.push(message),
-                Some(DatagramDown::Typing(typing)) => conversations.typing_received(io, &typing),
+                Some(DatagramDown::Typing(typing)) => typing::received(io, &mut conversations.base, &typing),
                 None => {}
             }
         }

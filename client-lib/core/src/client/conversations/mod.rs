@@ -13,7 +13,6 @@
 //! | `table`, `events` | the conversations; the path of an event into them |
 //! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
-//! | `typing` | who is typing |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `decisions` | commands that wait until the list shows their effect |
 //! | `preferences` | preferences that have to be sent |
@@ -43,7 +42,6 @@ mod previews;
 mod reading;
 mod stored;
 mod table;
-mod typing;
 
 use rove_protocol::ids::PostTag;
 

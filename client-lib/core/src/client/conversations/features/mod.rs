@@ -2,9 +2,11 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `typing` | who is typing |
 //! | `names` | requests for names, profiles and presence |
 
 pub(crate) mod names;
+pub(crate) mod typing;
 
 use rove_protocol::ids::ConversationId;
 
