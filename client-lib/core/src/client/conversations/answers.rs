@@ -15,7 +15,7 @@ impl Conversations {
         let Some(asked) = self.base.exchange.requests.answered(io, &response) else { return Ok(()) };
         let info = || ConversationInfo::decode_body(response.body.clone()).ok();
         match asked.ticket {
-            RequestTicket::Call(call, _) => self.call_answered(io, call, asked, response),
+            RequestTicket::Call(call, _) => self.calls.answered(io, &mut self.base, call, asked, response),
             RequestTicket::Names | RequestTicket::Profiles | RequestTicket::Watch => {
                 self.names.answered(io, &mut self.base, &asked, response)?;
             }

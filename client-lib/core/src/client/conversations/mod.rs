@@ -14,7 +14,6 @@
 //! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
-//! | `decisions` | commands that wait until the list shows their effect |
 //! | `preferences` | preferences that have to be sent |
 //! | `flags` | the archive, favourites, and the mark "unread" |
 //! | `stored` | the effects of a completed write |
@@ -23,7 +22,6 @@
 
 mod answers;
 mod base;
-mod decisions;
 mod deliveries;
 mod encryption;
 mod events;
@@ -53,8 +51,9 @@ use crate::places::Places;
 use crate::store::Loaded;
 use base::Base;
 use deliveries::Deliveries;
-use exchange::{Exchange, PATIENCE_MS};
+use exchange::Exchange;
 use features::Feature;
+use features::calls::Calls;
 use features::names::Names;
 pub use feeds::{FeedId, Shows};
 use healing::Healing;
@@ -76,7 +75,6 @@ pub(super) struct Conversations {
 
     previews: previews::Previews,
     healing: Healing,
-    decisions: decisions::Decisions,
     deliveries: deliveries::Deliveries,
     encryption: encryption::Encryption,
     preferences: preferences::Preferences,
@@ -88,6 +86,7 @@ pub(super) struct Conversations {
     reads: reading::Reads,
     feeds: feeds::Feeds,
     names: Names,
+    calls: Calls,
 }
 
 impl Conversations {
@@ -103,8 +102,8 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 1]) {
-        (&mut self.base, [&mut self.names])
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 2]) {
+        (&mut self.base, [&mut self.calls, &mut self.names])
     }
 
     /// Gives the changes of the table to the upper layers. Their reactions may add more.
@@ -178,12 +177,11 @@ impl Conversations {
             LinkEvent::NetworkChanged => self.files.uploads.interrupt(),
             // Commands from the time of the pause get their full time-out.
             LinkEvent::Resumed => {
-                self.decisions.renew(io.now_ms() + PATIENCE_MS);
                 self.renew_older(io);
             }
             LinkEvent::Closed(code) => {
                 let older = std::mem::take(&mut self.older).into_iter().map(|older| older.call);
-                for call in older.chain(self.take_keys_calls()).chain(self.decisions.take_calls()) {
+                for call in older.chain(self.take_keys_calls()) {
                     io.done(call, Err(Error::Closed(code)));
                 }
             }
@@ -230,7 +228,7 @@ impl Conversations {
             }
             self.base.exchange.requests.send(io, control);
         }
-        self.advance_decisions(io);
+        self.calls.advance(io, &mut self.base);
         self.base.table.profiles_mut().end_statuses(io);
     }
 

@@ -2,9 +2,11 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `calls` | requests of the app, which wait until the list shows their effect |
 //! | `typing` | who is typing |
 //! | `names` | requests for names, profiles and presence |
 
+pub(crate) mod calls;
 pub(crate) mod names;
 pub(crate) mod typing;
 
