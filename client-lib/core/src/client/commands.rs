@@ -1,6 +1,6 @@
 //! Gives each command of the app to its part or feature.
 
-use super::conversations::features::typing;
+use super::conversations::features::{flags, typing};
 use super::{Answer, CallId, Client, Command, Query};
 use crate::error::Error;
 use crate::store::Change;
@@ -69,7 +69,7 @@ impl Client {
             Command::FetchOlder(id, before, limit) => return conversations.fetch_older(io, call, id, before, limit),
             Command::SaveDraft(id, text) => return conversations.save_draft(io, call, id, text),
             Command::SetNotify(id, notify) => return conversations.set_notify(io, call, id, notify),
-            Command::SetFlag(id, flag, is_set) => return conversations.set_flag(io, call, id, flag, is_set),
+            Command::SetFlag(id, flag, is_set) => return flags::set(io, base, call, id, flag, is_set),
             Command::Request(method, body) => return base.exchange.requests.call(io, call, method, body),
             Command::Upload(id, file) => return conversations.upload(io, call, id, file),
             Command::OpenFeed(feed, shows) => conversations.open_feed(io, feed, shows),

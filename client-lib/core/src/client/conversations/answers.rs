@@ -21,7 +21,7 @@ impl Conversations {
             }
             RequestTicket::Delivered => {}
             RequestTicket::Preference(id) => self.preference_answered(io, id, response.code),
-            RequestTicket::Size(id) => self.size_answered(io, id, info()),
+            RequestTicket::Size(id) => self.flags.size_answered(io, &mut self.base, id, info()),
             RequestTicket::Create(id) => self.created_again(io, id, info()),
             RequestTicket::Encryption(job) => self.encryption_answered(io, job, asked.method, &response),
         }

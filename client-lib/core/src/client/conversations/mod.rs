@@ -15,7 +15,6 @@
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `preferences` | preferences that have to be sent |
-//! | `flags` | the archive, favourites, and the mark "unread" |
 //! | `stored` | the effects of a completed write |
 //! | `reading` | reads from the store for the app |
 //! | `feeds` | lists that the app receives as changes |
@@ -30,7 +29,6 @@ mod expiry;
 pub(super) mod features;
 mod feeds;
 mod files;
-mod flags;
 mod healing;
 mod history;
 mod items;
@@ -54,6 +52,7 @@ use deliveries::Deliveries;
 use exchange::Exchange;
 use features::Feature;
 use features::calls::Calls;
+use features::flags::Flags;
 use features::names::Names;
 pub use feeds::{FeedId, Shows};
 use healing::Healing;
@@ -87,6 +86,7 @@ pub(super) struct Conversations {
     feeds: feeds::Feeds,
     names: Names,
     calls: Calls,
+    flags: Flags,
 }
 
 impl Conversations {
@@ -102,8 +102,8 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 2]) {
-        (&mut self.base, [&mut self.calls, &mut self.names])
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 3]) {
+        (&mut self.base, [&mut self.flags, &mut self.calls, &mut self.names])
     }
 
     /// Gives the changes of the table to the upper layers. Their reactions may add more.
@@ -120,12 +120,10 @@ impl Conversations {
                     self.want_stream(id);
                 }
                 Changed::Event(event) => {
-                    self.unarchive_by_event(io, id, event);
                     self.note_erasure(id, event);
                 }
                 Changed::Listed(listing) => {
                     self.want_previews(io, id, &listing.named);
-                    self.unarchive_by_line(io, id, listing.head, &listing.details);
                     if self.base.table.get(id).is_some_and(Conversation::is_uncounted) {
                         self.counting.uncounted.insert(id);
                     }

@@ -1,9 +1,9 @@
 //! Sends the preferences that were set on this device, after the inbox has brought those of other
 //! devices.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::ids::ConversationId;
 use rove_protocol::message::{Body as _, Field, Notify, SetPreferences};
 use rove_protocol::registry::{ErrorCode, Method, Preference};
 
@@ -25,8 +25,6 @@ pub(super) struct Preferences {
     unsupported: BTreeSet<ConversationId>,
     is_sending: bool,
     not_before_ms: u64,
-    /// Archived groups whose size was requested, each with its newest message.
-    pub(super) unsized_groups: BTreeMap<ConversationId, Seq>,
 }
 
 impl Conversations {
@@ -45,8 +43,7 @@ impl Conversations {
             row.notify.unanswered();
             row.flags.unanswered();
         }
-        let unsized_groups = std::mem::take(&mut self.preferences.unsized_groups);
-        self.preferences = Preferences { unsent, unsized_groups, ..Preferences::default() };
+        self.preferences = Preferences { unsent, ..Preferences::default() };
     }
 
     pub(super) fn advance_preferences(&mut self, io: &mut Io) {

@@ -2,11 +2,13 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `flags` | the archive, favourites, and the mark "unread" |
 //! | `calls` | requests of the app, which wait until the list shows their effect |
 //! | `typing` | who is typing |
 //! | `names` | requests for names, profiles and presence |
 
 pub(crate) mod calls;
+pub(crate) mod flags;
 pub(crate) mod names;
 pub(crate) mod typing;
 
