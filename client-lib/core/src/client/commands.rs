@@ -1,6 +1,6 @@
 //! Gives each command of the app to its part or feature.
 
-use super::conversations::features::{flags, typing};
+use super::conversations::features::{flags, preferences, typing};
 use super::{Answer, CallId, Client, Command, Query};
 use crate::error::Error;
 use crate::store::Change;
@@ -68,7 +68,7 @@ impl Client {
             }
             Command::FetchOlder(id, before, limit) => return conversations.fetch_older(io, call, id, before, limit),
             Command::SaveDraft(id, text) => return conversations.save_draft(io, call, id, text),
-            Command::SetNotify(id, notify) => return conversations.set_notify(io, call, id, notify),
+            Command::SetNotify(id, notify) => return preferences::set_notify(io, base, call, id, notify),
             Command::SetFlag(id, flag, is_set) => return flags::set(io, base, call, id, flag, is_set),
             Command::Request(method, body) => return base.exchange.requests.call(io, call, method, body),
             Command::Upload(id, file) => return conversations.upload(io, call, id, file),

@@ -20,7 +20,7 @@ impl Conversations {
                 self.names.answered(io, &mut self.base, &asked, response)?;
             }
             RequestTicket::Delivered => {}
-            RequestTicket::Preference(id) => self.preference_answered(io, id, response.code),
+            RequestTicket::Preference(id) => self.preferences.answered(io, &mut self.base, id, response.code),
             RequestTicket::Size(id) => self.flags.size_answered(io, &mut self.base, id, info()),
             RequestTicket::Create(id) => self.created_again(io, id, info()),
             RequestTicket::Encryption(job) => self.encryption_answered(io, job, asked.method, &response),

@@ -14,7 +14,6 @@
 //! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
-//! | `preferences` | preferences that have to be sent |
 //! | `stored` | the effects of a completed write |
 //! | `reading` | reads from the store for the app |
 //! | `feeds` | lists that the app receives as changes |
@@ -33,7 +32,6 @@ mod healing;
 mod history;
 mod items;
 mod jumps;
-mod preferences;
 mod previews;
 mod reading;
 mod stored;
@@ -54,6 +52,7 @@ use features::Feature;
 use features::calls::Calls;
 use features::flags::Flags;
 use features::names::Names;
+use features::preferences::Preferences;
 pub use feeds::{FeedId, Shows};
 use healing::Healing;
 pub use items::ItemChange;
@@ -76,7 +75,6 @@ pub(super) struct Conversations {
     healing: Healing,
     deliveries: deliveries::Deliveries,
     encryption: encryption::Encryption,
-    preferences: preferences::Preferences,
     older: Vec<history::Older>,
     counting: history::Counting,
     jumps: jumps::Jumps,
@@ -87,6 +85,7 @@ pub(super) struct Conversations {
     names: Names,
     calls: Calls,
     flags: Flags,
+    preferences: Preferences,
 }
 
 impl Conversations {
@@ -102,8 +101,8 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 3]) {
-        (&mut self.base, [&mut self.flags, &mut self.calls, &mut self.names])
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 4]) {
+        (&mut self.base, [&mut self.preferences, &mut self.flags, &mut self.calls, &mut self.names])
     }
 
     /// Gives the changes of the table to the upper layers. Their reactions may add more.
@@ -134,7 +133,6 @@ impl Conversations {
                     self.want_stream(id);
                 }
                 Changed::Unsubscribed => self.plan_report(io, id),
-                Changed::Preference => _ = self.preferences.unsent.insert(id),
 
                 _ => {}
             }
@@ -167,7 +165,6 @@ impl Conversations {
                 self.fetches_lost();
                 self.counts_lost();
                 self.deliveries = Deliveries::default();
-                self.preferences_lost();
                 self.healing.session_over();
                 self.encryption.session_over();
             }
@@ -204,7 +201,7 @@ impl Conversations {
         self.react(io);
         self.advance_files(io, places, token);
         self.react(io);
-        self.advance_preferences(io);
+        self.preferences.advance(io, &mut self.base);
         self.advance_deliveries(io);
         self.advance_previews(io);
         self.advance_older(io);

@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `preferences` | preferences that have to be sent |
 //! | `flags` | the archive, favourites, and the mark "unread" |
 //! | `calls` | requests of the app, which wait until the list shows their effect |
 //! | `typing` | who is typing |
@@ -10,6 +11,7 @@
 pub(crate) mod calls;
 pub(crate) mod flags;
 pub(crate) mod names;
+pub(crate) mod preferences;
 pub(crate) mod typing;
 
 use rove_protocol::ids::ConversationId;
