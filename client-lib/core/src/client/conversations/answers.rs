@@ -56,7 +56,7 @@ impl Conversations {
             }
             FetchTicket::Count => {
                 let is_taken = page.is_ok_and(|page| self.append_missing(io, id, page));
-                self.count_fetched(is_taken);
+                self.counting.fetched(&mut self.base, is_taken);
             }
             FetchTicket::Deliver => {
                 self.deliveries.fetching = None;

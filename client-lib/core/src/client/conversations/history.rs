@@ -1,6 +1,4 @@
-//! Fetches older messages, and the events that have to be counted.
-
-use std::collections::{BTreeSet, VecDeque};
+//! Fetches older messages.
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
@@ -13,10 +11,6 @@ use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::error::Error;
 
-/// The shortest time between two counts. A busy conversation causes one page in this time, and not
-/// one for each inbox entry.
-const COUNT_EVERY_MS: u64 = 10_000;
-
 #[derive(Debug)]
 pub(super) struct Older {
     pub(super) call: CallId,
@@ -28,30 +22,12 @@ pub(super) struct Older {
     is_fetching: bool,
 }
 
-/// The conversations whose unread messages have to be counted.
-#[derive(Debug, Default)]
-pub(super) struct Counting {
-    /// Conversations with missing events that the server has not counted.
-    pub(super) uncounted: BTreeSet<ConversationId>,
-    /// Whether the first count of this session is complete.
-    pub(super) is_done_once: bool,
-    /// The conversations of the current count, each with the first seq of its last page.
-    round: VecDeque<(ConversationId, Option<u64>)>,
-    is_fetching: bool,
-    not_before_ms: u64,
-}
-
 impl Conversations {
     pub(super) fn fetches_lost(&mut self) {
         for older in &mut self.older {
             older.is_fetching = false;
         }
         self.jumps.values_mut().for_each(|jump| jump.is_fetching = false);
-    }
-
-    pub(super) fn counts_lost(&mut self) {
-        let uncounted = self.base.table.iter().filter(|conv| conv.is_uncounted()).map(|conv| conv.row.id).collect();
-        self.counting = Counting { uncounted, ..Counting::default() };
     }
 
     pub(crate) fn fetch_older(&mut self, io: &Io, call: CallId, conversation: ConversationId, before: Seq, limit: u32) {
@@ -100,51 +76,6 @@ impl Conversations {
             true
         });
         self.older = older;
-    }
-
-    /// Fetches the missing events of the next conversation that has to be counted.
-    pub(super) fn count(&mut self, io: &mut Io) {
-        while self.base.exchange.has_all_lines() && !self.counting.is_fetching {
-            if let Some((id, last)) = self.counting.round.front().copied() {
-                match self.base.exchange.missing(&self.base.table, id).filter(|fetch| last != Some(fetch.at)) {
-                    Some(fetch) => {
-                        self.counting.round[0].1 = Some(fetch.at);
-                        self.counting.is_fetching = true;
-                        self.base.exchange.fetches.fetch(FetchTicket::Count, fetch);
-                    }
-                    None => self.counted_one(),
-                }
-                continue;
-            }
-            let is_early = self.counting.not_before_ms > io.now_ms();
-            if !self.counting.uncounted.is_empty() && !is_early {
-                let round = std::mem::take(&mut self.counting.uncounted);
-                self.counting.round = round.into_iter().map(|id| (id, None)).collect();
-                self.counting.not_before_ms = io.now_ms() + COUNT_EVERY_MS;
-                continue;
-            }
-            if !std::mem::replace(&mut self.counting.is_done_once, true) {
-                self.base.table.show_list_again();
-            }
-            if is_early && !self.counting.uncounted.is_empty() {
-                io.wake_at(self.counting.not_before_ms);
-            }
-            return;
-        }
-    }
-
-    /// Handles the end of a fetch. A conversation whose page was not taken counts as done.
-    pub(super) fn count_fetched(&mut self, is_taken: bool) {
-        self.counting.is_fetching = false;
-        if !is_taken {
-            self.counted_one();
-        }
-    }
-
-    fn counted_one(&mut self) {
-        if let Some((id, _)) = self.counting.round.pop_front() {
-            self.base.table.show_again(id);
-        }
     }
 
     /// Handles a page that ends where the device's range begins, or its refusal.

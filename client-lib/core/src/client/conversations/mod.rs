@@ -50,6 +50,7 @@ use deliveries::Deliveries;
 use exchange::Exchange;
 use features::Feature;
 use features::calls::Calls;
+use features::counting::Counting;
 use features::flags::Flags;
 use features::names::Names;
 use features::preferences::Preferences;
@@ -76,7 +77,6 @@ pub(super) struct Conversations {
     deliveries: deliveries::Deliveries,
     encryption: encryption::Encryption,
     older: Vec<history::Older>,
-    counting: history::Counting,
     jumps: jumps::Jumps,
     edits: items::Edits,
     files: files::Files,
@@ -86,6 +86,7 @@ pub(super) struct Conversations {
     calls: Calls,
     flags: Flags,
     preferences: Preferences,
+    counting: Counting,
 }
 
 impl Conversations {
@@ -101,8 +102,8 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 4]) {
-        (&mut self.base, [&mut self.preferences, &mut self.flags, &mut self.calls, &mut self.names])
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 5]) {
+        (&mut self.base, [&mut self.counting, &mut self.preferences, &mut self.flags, &mut self.calls, &mut self.names])
     }
 
     /// Gives the changes of the table to the upper layers. Their reactions may add more.
@@ -123,9 +124,6 @@ impl Conversations {
                 }
                 Changed::Listed(listing) => {
                     self.want_previews(io, id, &listing.named);
-                    if self.base.table.get(id).is_some_and(Conversation::is_uncounted) {
-                        self.counting.uncounted.insert(id);
-                    }
                     self.plan_report(io, id);
                 }
                 Changed::Outbox(resolved) => {
@@ -141,7 +139,7 @@ impl Conversations {
     }
 
     pub(super) fn is_up_to_date(&self) -> bool {
-        self.counting.is_done_once && self.previews.is_done_once && self.base.exchange.doubts.is_empty()
+        self.counting.is_done_once() && self.previews.is_done_once && self.base.exchange.doubts.is_empty()
     }
 
     pub(super) fn is_reading(&self) -> bool {
@@ -163,7 +161,6 @@ impl Conversations {
             LinkEvent::Ended => {
                 self.previews = Previews::default();
                 self.fetches_lost();
-                self.counts_lost();
                 self.deliveries = Deliveries::default();
                 self.healing.session_over();
                 self.encryption.session_over();
@@ -206,7 +203,7 @@ impl Conversations {
         self.advance_previews(io);
         self.advance_older(io);
         self.advance_jumps(io);
-        self.count(io);
+        self.counting.advance(io, &mut self.base);
         if let Some(connection) = self.base.exchange.session_id() {
             self.base.exchange.fetches.send(io, connection);
         }

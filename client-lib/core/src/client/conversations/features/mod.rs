@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `counting` | missing events that may be unread messages |
 //! | `preferences` | preferences that have to be sent |
 //! | `flags` | the archive, favourites, and the mark "unread" |
 //! | `calls` | requests of the app, which wait until the list shows their effect |
@@ -9,6 +10,7 @@
 //! | `names` | requests for names, profiles and presence |
 
 pub(crate) mod calls;
+pub(crate) mod counting;
 pub(crate) mod flags;
 pub(crate) mod names;
 pub(crate) mod preferences;
