@@ -59,7 +59,7 @@ impl Conversations {
                 self.counting.fetched(&mut self.base, is_taken);
             }
             FetchTicket::Deliver => {
-                self.deliveries.fetching = None;
+                self.deliveries.fetched();
                 if let Ok(page) = page
                     && !self.base.exchange.doubts.has(id)
                 {

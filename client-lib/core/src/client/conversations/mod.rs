@@ -11,7 +11,6 @@
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
 //! | `expiry` | disappearing messages |
 //! | `table`, `events` | the conversations; the path of an event into them |
-//! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `stored` | the effects of a completed write |
@@ -20,7 +19,6 @@
 
 mod answers;
 mod base;
-mod deliveries;
 mod encryption;
 mod events;
 mod exchange;
@@ -46,11 +44,11 @@ use crate::error::Error;
 use crate::places::Places;
 use crate::store::Loaded;
 use base::Base;
-use deliveries::Deliveries;
-use exchange::Exchange;
+use exchange::{Exchange, RequestTicket};
 use features::Feature;
 use features::calls::Calls;
 use features::counting::Counting;
+use features::deliveries::Deliveries;
 use features::flags::Flags;
 use features::names::Names;
 use features::preferences::Preferences;
@@ -74,7 +72,6 @@ pub(super) struct Conversations {
 
     previews: previews::Previews,
     healing: Healing,
-    deliveries: deliveries::Deliveries,
     encryption: encryption::Encryption,
     older: Vec<history::Older>,
     jumps: jumps::Jumps,
@@ -87,6 +84,7 @@ pub(super) struct Conversations {
     flags: Flags,
     preferences: Preferences,
     counting: Counting,
+    deliveries: Deliveries,
 }
 
 impl Conversations {
@@ -102,8 +100,18 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 5]) {
-        (&mut self.base, [&mut self.counting, &mut self.preferences, &mut self.flags, &mut self.calls, &mut self.names])
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 6]) {
+        (
+            &mut self.base,
+            [
+                &mut self.deliveries,
+                &mut self.counting,
+                &mut self.preferences,
+                &mut self.flags,
+                &mut self.calls,
+                &mut self.names,
+            ],
+        )
     }
 
     /// Gives the changes of the table to the upper layers. Their reactions may add more.
@@ -124,13 +132,11 @@ impl Conversations {
                 }
                 Changed::Listed(listing) => {
                     self.want_previews(io, id, &listing.named);
-                    self.plan_report(io, id);
                 }
                 Changed::Outbox(resolved) => {
                     self.files.outbox_changed(id, resolved);
                     self.want_stream(id);
                 }
-                Changed::Unsubscribed => self.plan_report(io, id),
 
                 _ => {}
             }
@@ -161,7 +167,6 @@ impl Conversations {
             LinkEvent::Ended => {
                 self.previews = Previews::default();
                 self.fetches_lost();
-                self.deliveries = Deliveries::default();
                 self.healing.session_over();
                 self.encryption.session_over();
             }
@@ -199,7 +204,7 @@ impl Conversations {
         self.advance_files(io, places, token);
         self.react(io);
         self.preferences.advance(io, &mut self.base);
-        self.advance_deliveries(io);
+        self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
         self.advance_previews(io);
         self.advance_older(io);
         self.advance_jumps(io);
@@ -231,7 +236,10 @@ impl Conversations {
     /// Answers [`Command::Settle`](super::Command::Settle) when the server has acknowledged
     /// everything, or if there is no session.
     pub(super) fn advance_settling(&mut self, io: &mut Io) {
-        let is_settled = || !self.is_reporting() && self.base.table.iter().all(Conversation::is_settled);
+        let is_settled = || {
+            !self.base.exchange.requests.has(RequestTicket::Delivered)
+                && self.base.table.iter().all(Conversation::is_settled)
+        };
         if !self.settling.is_empty() && (self.base.exchange.session().is_none() || is_settled()) {
             for call in std::mem::take(&mut self.settling) {
                 io.done(call, Ok(Answer::Done));

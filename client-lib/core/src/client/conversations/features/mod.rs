@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `counting` | missing events that may be unread messages |
 //! | `preferences` | preferences that have to be sent |
 //! | `flags` | the archive, favourites, and the mark "unread" |
@@ -11,6 +12,7 @@
 
 pub(crate) mod calls;
 pub(crate) mod counting;
+pub(crate) mod deliveries;
 pub(crate) mod flags;
 pub(crate) mod names;
 pub(crate) mod preferences;
