@@ -67,7 +67,7 @@ impl Conversations {
                 }
             }
             FetchTicket::LastMessage(seq) => {
-                self.preview_fetched(io, id, seq, page.as_ref().err().copied());
+                self.last_messages.fetched(io, id, seq, page.as_ref().err().copied());
                 if let Ok(page) = page
                     && !self.base.exchange.doubts.has(id)
                 {

@@ -4,7 +4,6 @@
 //! | module | contents |
 //! |---|---|
 //! | `exchange`, `answers` | the streams of the session; who gets an answer |
-//! | `previews` | last messages that inbox entries name and do not contain |
 //! | `healing` | the store after the cluster was restored from a backup |
 //! | `history` | the fetch stream: older pages, large groups, counting |
 //! | `jumps` | old messages and threads, which are shown and not stored |
@@ -30,7 +29,6 @@ mod healing;
 mod history;
 mod items;
 mod jumps;
-mod previews;
 mod reading;
 mod stored;
 mod table;
@@ -50,12 +48,12 @@ use features::calls::Calls;
 use features::counting::Counting;
 use features::deliveries::Deliveries;
 use features::flags::Flags;
+use features::last_messages::LastMessages;
 use features::names::Names;
 use features::preferences::Preferences;
 pub use feeds::{FeedId, Shows};
 use healing::Healing;
 pub use items::ItemChange;
-use previews::Previews;
 pub use reading::{Query, Rows};
 use table::Changed;
 pub use table::{Conversation, Filter};
@@ -70,7 +68,6 @@ pub(super) struct Conversations {
     /// Unanswered calls of [`Command::Settle`](super::Command::Settle).
     settling: Vec<CallId>,
 
-    previews: previews::Previews,
     healing: Healing,
     encryption: encryption::Encryption,
     older: Vec<history::Older>,
@@ -85,6 +82,7 @@ pub(super) struct Conversations {
     preferences: Preferences,
     counting: Counting,
     deliveries: Deliveries,
+    last_messages: LastMessages,
 }
 
 impl Conversations {
@@ -100,10 +98,11 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 6]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 7]) {
         (
             &mut self.base,
             [
+                &mut self.last_messages,
                 &mut self.deliveries,
                 &mut self.counting,
                 &mut self.preferences,
@@ -130,9 +129,6 @@ impl Conversations {
                 Changed::Event(event) => {
                     self.note_erasure(id, event);
                 }
-                Changed::Listed(listing) => {
-                    self.want_previews(io, id, &listing.named);
-                }
                 Changed::Outbox(resolved) => {
                     self.files.outbox_changed(id, resolved);
                     self.want_stream(id);
@@ -145,7 +141,7 @@ impl Conversations {
     }
 
     pub(super) fn is_up_to_date(&self) -> bool {
-        self.counting.is_done_once() && self.previews.is_done_once && self.base.exchange.doubts.is_empty()
+        self.counting.is_done_once() && self.last_messages.is_done_once() && self.base.exchange.doubts.is_empty()
     }
 
     pub(super) fn is_reading(&self) -> bool {
@@ -165,7 +161,6 @@ impl Conversations {
         match *event {
             LinkEvent::Began(..) | LinkEvent::Welcomed(_) => {}
             LinkEvent::Ended => {
-                self.previews = Previews::default();
                 self.fetches_lost();
                 self.healing.session_over();
                 self.encryption.session_over();
@@ -205,7 +200,7 @@ impl Conversations {
         self.react(io);
         self.preferences.advance(io, &mut self.base);
         self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
-        self.advance_previews(io);
+        self.last_messages.advance(io, &mut self.base);
         self.advance_older(io);
         self.advance_jumps(io);
         self.counting.advance(io, &mut self.base);

@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `last_messages` | last messages that inbox entries name and do not contain |
 //! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `counting` | missing events that may be unread messages |
 //! | `preferences` | preferences that have to be sent |
@@ -14,6 +15,7 @@ pub(crate) mod calls;
 pub(crate) mod counting;
 pub(crate) mod deliveries;
 pub(crate) mod flags;
+pub(crate) mod last_messages;
 pub(crate) mod names;
 pub(crate) mod preferences;
 pub(crate) mod typing;

@@ -7,10 +7,11 @@
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::registry::ErrorCode;
 
-use super::Conversations;
-use super::exchange::{FetchTicket, events_from, is_overload};
-use super::table::Conversation;
-use crate::client::io::Io;
+use super::Feature;
+use crate::client::conversations::base::Base;
+use crate::client::conversations::exchange::{FetchTicket, events_from, is_overload};
+use crate::client::conversations::table::{Changed, Conversation};
+use crate::client::io::{Io, LinkEvent};
 
 /// Limit of the conversations that wait for events: the newest ones, about two screens. Each needs
 /// a round trip before the list of a new device is up to date.
@@ -31,36 +32,34 @@ struct Wanted {
 
 /// The missing events of the present session.
 #[derive(Debug, Default)]
-pub(super) struct Previews {
+pub(crate) struct LastMessages {
     /// The newest conversation first.
     wanted: Vec<Wanted>,
     /// True once the client has received, or failed to fetch, the first missing events of the
     /// session. `is_up_to_date` waits for it.
-    pub(super) is_done_once: bool,
+    is_done_once: bool,
     is_fetching: bool,
     not_before_ms: u64,
 }
 
-impl Conversation {
-    /// Returns whether the list may have to show an event that the device does not have.
-    fn lacks(&self, seq: Seq) -> bool {
-        let held = self.row.held;
-        (seq > held.cursor || seq <= held.floor) && seq > self.last.as_ref().map_or(Seq(0), |last| last.seq)
-    }
+/// Returns whether the list may have to show an event that the device does not have.
+fn lacks(conv: &Conversation, seq: Seq) -> bool {
+    let held = conv.row.held;
+    (seq > held.cursor || seq <= held.floor) && seq > conv.last.as_ref().map_or(Seq(0), |last| last.seq)
 }
 
-impl Conversations {
+impl LastMessages {
     /// Handles the seqs that an inbox entry names, ascending, each with whether the entry contains
     /// its event.
-    pub(super) fn want_previews(&mut self, io: &Io, id: ConversationId, named: &[(Seq, bool)]) {
-        let Previews { wanted, not_before_ms, .. } = &mut self.previews;
+    fn want(&mut self, io: &Io, base: &mut Base, id: ConversationId, named: &[(Seq, bool)]) {
+        let Self { wanted, not_before_ms, .. } = self;
         let earlier = wanted.iter().position(|one| one.conversation == id).map(|at| wanted.remove(at));
         // An encrypted conversation gets a stream whenever it is behind.
-        let Some(conv) = self.base.table.get(id).filter(|conv| conv.has_counts() && !conv.is_encrypted()) else {
+        let Some(conv) = base.table.get(id).filter(|conv| conv.has_counts() && !conv.is_encrypted()) else {
             return;
         };
         // An edit in the entry had no effect if its message was missing, so it is fetched too.
-        let from_first_missing = named.iter().skip_while(|(seq, is_contained)| *is_contained || !conv.lacks(*seq));
+        let from_first_missing = named.iter().skip_while(|(seq, is_contained)| *is_contained || !lacks(conv, *seq));
         let seqs: Vec<Seq> = from_first_missing.map(|(seq, _)| *seq).collect();
         if seqs.is_empty() {
             return;
@@ -73,50 +72,64 @@ impl Conversations {
     }
 
     /// Moves the inbox cursors that wait for nothing, and fetches the next event that is due.
-    pub(super) fn advance_previews(&mut self, io: &mut Io) {
-        if !self.base.exchange.inbox.is_synced() {
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
+        if !base.exchange.inbox.is_synced() {
             return;
         }
-        self.previews.wanted.retain_mut(|one| {
-            one.seqs.retain(|seq| self.base.table.get(one.conversation).is_some_and(|conv| conv.lacks(*seq)));
+        self.wanted.retain_mut(|one| {
+            one.seqs.retain(|seq| base.table.get(one.conversation).is_some_and(|conv| lacks(conv, *seq)));
             !one.seqs.is_empty()
         });
-        let is_held = |partition| self.previews.wanted.iter().any(|one| one.partition == partition);
-        self.base.exchange.inbox.store_cursors(io, is_held);
-        if self.previews.is_fetching || !self.base.exchange.doubts.is_empty() {
+        let is_held = |partition| self.wanted.iter().any(|one| one.partition == partition);
+        base.exchange.inbox.store_cursors(io, is_held);
+        if self.is_fetching || !base.exchange.doubts.is_empty() {
             return;
         }
         let mut is_done = true;
-        for one in &self.previews.wanted {
+        for one in &self.wanted {
             let id = one.conversation;
-            let (Some(conv), Some(&seq)) = (self.base.table.get(id), one.seqs.first()) else { continue };
+            let (Some(conv), Some(&seq)) = (base.table.get(id), one.seqs.first()) else { continue };
             let held = conv.row.held;
             if one.at_ms > io.now_ms() {
                 io.wake_at(one.at_ms);
-            } else if self.base.exchange.subscriptions.has_stream(id) && seq > held.cursor {
+            } else if base.exchange.subscriptions.has_stream(id) && seq > held.cursor {
                 is_done = false;
             } else {
-                (self.previews.is_fetching, self.previews.not_before_ms) = (true, io.now_ms() + FETCH_EVERY_MS);
-                return self
-                    .base
-                    .exchange
-                    .fetches
-                    .fetch(FetchTicket::LastMessage(seq), events_from(id, seq, 1, held.head));
+                (self.is_fetching, self.not_before_ms) = (true, io.now_ms() + FETCH_EVERY_MS);
+                return base.exchange.fetches.fetch(FetchTicket::LastMessage(seq), events_from(id, seq, 1, held.head));
             }
         }
-        if is_done && !std::mem::replace(&mut self.previews.is_done_once, true) {
-            self.base.table.show_list_again();
+        if is_done && !std::mem::replace(&mut self.is_done_once, true) {
+            base.table.show_list_again();
         }
     }
 
     /// Handles the end of the fetch for the event `seq`.
-    pub(super) fn preview_fetched(&mut self, io: &Io, id: ConversationId, seq: Seq, refusal: Option<ErrorCode>) {
-        self.previews.is_fetching = false;
-        let Some(one) = self.previews.wanted.iter_mut().find(|one| one.conversation == id) else { return };
+    pub(crate) fn fetched(&mut self, io: &Io, id: ConversationId, seq: Seq, refusal: Option<ErrorCode>) {
+        self.is_fetching = false;
+        let Some(one) = self.wanted.iter_mut().find(|one| one.conversation == id) else { return };
         if refusal.is_some_and(is_overload) {
             one.at_ms = io.now_ms() + FETCH_EVERY_MS;
         } else {
             one.seqs.retain(|wanted| *wanted != seq);
+        }
+    }
+
+    pub(crate) fn is_done_once(&self) -> bool {
+        self.is_done_once
+    }
+}
+
+impl Feature for LastMessages {
+    fn changed(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
+        if let Changed::Listed(listing) = changed {
+            self.want(io, base, id, &listing.named);
+        }
+    }
+
+    fn link_event(&mut self, _: &mut Io, _: &mut Base, event: &LinkEvent) {
+        if let LinkEvent::Ended = event {
+            *self = Self::default();
         }
     }
 }
