@@ -71,7 +71,7 @@ impl Client {
             Command::SetNotify(id, notify) => return preferences::set_notify(io, base, call, id, notify),
             Command::SetFlag(id, flag, is_set) => return flags::set(io, base, call, id, flag, is_set),
             Command::Request(method, body) => return base.exchange.requests.call(io, call, method, body),
-            Command::Upload(id, file) => return conversations.upload(io, call, id, file),
+            Command::Upload(id, file) => return conversations.files.upload(io, call, id, file),
             Command::OpenFeed(feed, shows) => conversations.open_feed(io, feed, shows),
             Command::More(feed, end, items) => return conversations.more(io, call, feed, end, items),
             Command::CloseFeed(feed) => conversations.close_feed(feed),

@@ -139,9 +139,9 @@ impl Client {
             Event::Stored(result) => io.stored(result, link.closed().is_none()),
             Event::Read { call, rows } => conversations.read(io, call, rows),
             Event::HttpAnswered { call, answer } => account.http_answered(io, call, answer),
-            Event::TransferProgress { id, sent } => conversations.transfer_progress(io, id, sent),
+            Event::TransferProgress { id, sent } => conversations.files.transfer_progress(io, id, sent),
             Event::Transferred { id, result } => {
-                conversations.transferred(io, id, result, link.unanswered_heartbeat_ms());
+                conversations.files.transferred(io, id, result, link.unanswered_heartbeat_ms());
             }
             Event::Rebound { connection } => link.rebound(io, connection),
             Event::KnockAnswered { id, place } => link.knock_answered(io, id, place),

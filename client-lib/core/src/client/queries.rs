@@ -134,7 +134,7 @@ impl Client {
     /// Returns the sealed files that posts need. When the store is opened, the shell deletes all
     /// others: a crash has left them.
     pub fn sealed_files(&self) -> BTreeSet<FileHash> {
-        self.conversations.sealed_files()
+        self.conversations.files.sealed_files()
     }
 
     /// Returns an error with the remaining time, if a limit delays the queued posts for long.

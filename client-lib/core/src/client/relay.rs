@@ -14,7 +14,7 @@ impl Client {
         for output in outputs {
             let Self { io, link, account, conversations, actions } = self;
             match output {
-                Output::Action(Action::Done { call: RENEW, .. }) => conversations.token_renewed(io),
+                Output::Action(Action::Done { call: RENEW, .. }) => conversations.files.token_renewed(io),
                 Output::Action(Action::Done { call: NEW_TOKENS, result }) => account.tokens_answered(io, result),
                 Output::Action(action) => actions.push_back(action),
                 Output::Link(event) => {

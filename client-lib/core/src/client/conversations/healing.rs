@@ -26,6 +26,7 @@ use rove_protocol::registry::{ErrorCode, Role};
 use super::Conversations;
 use super::exchange::{Doubt, FetchTicket, FetchedPage, overload_ms};
 use super::reading::Query;
+use super::table::Changed;
 use crate::client::io::Io;
 use crate::client::{Action, CallId, Note};
 use crate::comparison::{Comparison, Difference, Step, id_of};
@@ -66,7 +67,7 @@ impl Conversations {
         self.base.exchange.doubts.doubt_all(&self.base.table);
         self.healing = Healing { is_unfinished: true, ..Healing::default() };
         for id in self.base.table.ids() {
-            self.files.outbox_changed(id, &[]);
+            self.base.table.record(id, Changed::Healing);
         }
         self.base.table.profiles_mut().forget_names(io);
         self.doubt_packages();
@@ -231,7 +232,7 @@ impl Conversations {
         if let Some(info) = info {
             self.base.table.described(io, &info, None);
         }
-        self.files.outbox_changed(id, &[]);
+        self.base.table.record(id, Changed::Healing);
         self.base.exchange.subscriptions.wake(io, id);
     }
 }

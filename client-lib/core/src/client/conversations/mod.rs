@@ -11,7 +11,6 @@
 //! | `expiry` | disappearing messages |
 //! | `table`, `events` | the conversations; the path of an event into them |
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
-//! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `stored` | the effects of a completed write |
 //! | `reading` | reads from the store for the app |
 //! | `feeds` | lists that the app receives as changes |
@@ -24,7 +23,6 @@ mod exchange;
 mod expiry;
 pub(super) mod features;
 mod feeds;
-mod files;
 mod healing;
 mod history;
 mod items;
@@ -47,6 +45,7 @@ use features::Feature;
 use features::calls::Calls;
 use features::counting::Counting;
 use features::deliveries::Deliveries;
+use features::files::Files;
 use features::flags::Flags;
 use features::last_messages::LastMessages;
 use features::names::Names;
@@ -73,7 +72,6 @@ pub(super) struct Conversations {
     older: Vec<history::Older>,
     jumps: jumps::Jumps,
     edits: items::Edits,
-    files: files::Files,
     reads: reading::Reads,
     feeds: feeds::Feeds,
     names: Names,
@@ -83,14 +81,12 @@ pub(super) struct Conversations {
     counting: Counting,
     deliveries: Deliveries,
     last_messages: LastMessages,
+    pub(super) files: Files,
 }
 
 impl Conversations {
     pub(super) fn new(options: &Options, mut loaded: Loaded) -> Self {
-        let mut files = files::Files::default();
-        for row in &loaded.outbox {
-            files.keep(row.conversation, &row.item, false);
-        }
+        let files = Files::new(&loaded);
         let cursors = std::mem::take(&mut loaded.inbox);
         let table = Table::new(options, loaded);
         let exchange = Exchange::new(&table, cursors);
@@ -98,10 +94,11 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 7]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 8]) {
         (
             &mut self.base,
             [
+                &mut self.files,
                 &mut self.last_messages,
                 &mut self.deliveries,
                 &mut self.counting,
@@ -123,15 +120,11 @@ impl Conversations {
                 feature.changed(io, base, id, &changed);
             }
             match &changed {
-                Changed::Row => {
+                Changed::Row | Changed::Outbox(_) => {
                     self.want_stream(id);
                 }
                 Changed::Event(event) => {
                     self.note_erasure(id, event);
-                }
-                Changed::Outbox(resolved) => {
-                    self.files.outbox_changed(id, resolved);
-                    self.want_stream(id);
                 }
 
                 _ => {}
@@ -159,14 +152,12 @@ impl Conversations {
             feature.link_event(io, base, event);
         }
         match *event {
-            LinkEvent::Began(..) | LinkEvent::Welcomed(_) => {}
+            LinkEvent::Began(..) | LinkEvent::Welcomed(_) | LinkEvent::Answered { .. } | LinkEvent::NetworkChanged => {}
             LinkEvent::Ended => {
                 self.fetches_lost();
                 self.healing.session_over();
                 self.encryption.session_over();
             }
-            LinkEvent::Answered { sent_ms, .. } => self.files.uploads.round_trip(sent_ms, io.now_ms()),
-            LinkEvent::NetworkChanged => self.files.uploads.interrupt(),
             // Commands from the time of the pause get their full time-out.
             LinkEvent::Resumed => {
                 self.renew_older(io);
@@ -196,7 +187,7 @@ impl Conversations {
             self.base.exchange.send_posts(io, &mut self.base.table, id);
         }
         self.react(io);
-        self.advance_files(io, places, token);
+        self.files.advance(io, &mut self.base, places, token);
         self.react(io);
         self.preferences.advance(io, &mut self.base);
         self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());

@@ -15,7 +15,7 @@ impl Conversations {
 
     pub(crate) fn stored(&mut self, io: &mut Io, changes: &[Change]) {
         for change in changes {
-            self.files_stored(io, change);
+            self.files.stored(io, &mut self.base, change);
             if let Some(id) = self.base.table.stored(change) {
                 self.base.exchange.subscriptions.touch(id);
             }

@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `last_messages` | last messages that inbox entries name and do not contain |
 //! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `counting` | missing events that may be unread messages |
@@ -14,6 +15,7 @@
 pub(crate) mod calls;
 pub(crate) mod counting;
 pub(crate) mod deliveries;
+pub(crate) mod files;
 pub(crate) mod flags;
 pub(crate) mod last_messages;
 pub(crate) mod names;

@@ -18,6 +18,8 @@ pub(crate) enum Changed {
     Listed(Box<Listing>),
     /// The last message was fetched, because its inbox entry did not contain it.
     LastMessage,
+    /// The conversation has to be compared with the server, or was created there again.
+    Healing,
     /// All events are deleted, because the server has another log.
     Forgotten,
     /// The events after this seq are deleted, because the server has lost them.

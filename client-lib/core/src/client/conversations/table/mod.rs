@@ -49,6 +49,9 @@ use profiles::Profiles;
 use tracked::Tracked;
 pub use view::Filter;
 
+/// More changes than one frame or command usually causes.
+const USUAL_CHANGES: usize = 16;
+
 /// The account and device of the store, without their secrets.
 #[derive(Debug, Default)]
 pub(crate) struct Me {
@@ -181,6 +184,8 @@ impl Table {
 
     /// Tells the app what it has to read again.
     pub(crate) fn tell_app(&mut self, io: &mut Io) {
+        // A new writer or a restore has queued a change of every conversation.
+        self.changes.shrink_to(USUAL_CHANGES);
         for id in self.all.take_updated() {
             io.act(Action::Updated(id));
         }

@@ -9,9 +9,10 @@ use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::registry::{ContentType, EventKind};
 
-use super::Conversations;
-use super::table::Changed;
-use crate::client::io::{ConversationsEvent, Io, Output};
+use super::Feature;
+use crate::client::conversations::base::Base;
+use crate::client::conversations::table::Changed;
+use crate::client::io::{ConversationsEvent, Io, LinkEvent, Output};
 use crate::client::{Action, Answer, CallId, ConnectionId, TraceEvent};
 use crate::error::Error;
 use crate::files::upload::{self, ALMOST_DONE, Owner, Step, Uploads};
@@ -19,7 +20,7 @@ use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId};
 use crate::outbox::{self, Item, LocalId, Outcome, Pending};
 use crate::places::Places;
 use crate::small;
-use crate::store::Change;
+use crate::store::{Change, Loaded};
 use crate::timeline::ItemId;
 
 /// The shortest time between two reports of progress: a bar looks smooth with 4 steps a second.
@@ -35,8 +36,8 @@ const BEHIND_EVERY_MS: u64 = 125;
 const UPLOAD_MS: u64 = 60_000;
 
 #[derive(Debug, Default)]
-pub(super) struct Files {
-    pub(super) uploads: Uploads,
+pub(crate) struct Files {
+    uploads: Uploads,
     /// The stored posts that have sealed files.
     sealed: BTreeMap<LocalId, Sealed>,
     /// The posts whose files are being uploaded, or are stored and wait for an earlier post.
@@ -73,8 +74,16 @@ struct Post {
 }
 
 impl Files {
+    pub(crate) fn new(loaded: &Loaded) -> Self {
+        let mut files = Self::default();
+        for row in &loaded.outbox {
+            files.keep(row.conversation, &row.item, false);
+        }
+        files
+    }
+
     /// Notes the sealed files of a post that is in the store.
-    pub(super) fn keep(&mut self, conversation: ConversationId, item: &Item, is_new: bool) {
+    fn keep(&mut self, conversation: ConversationId, item: &Item, is_new: bool) {
         if item.draft.needs_upload() && item.draft.source().is_none() && !self.sealed.contains_key(&item.local) {
             let files = item.draft.files();
             let is_new = is_new && !files.iter().any(|file| self.is_needed(file));
@@ -86,7 +95,7 @@ impl Files {
         self.sealed.values().any(|sealed| sealed.files.contains(file))
     }
 
-    pub(super) fn outbox_changed(&mut self, id: ConversationId, resolved: &[(LocalId, Outcome)]) {
+    fn outbox_changed(&mut self, id: ConversationId, resolved: &[(LocalId, Outcome)]) {
         self.changed.insert(id);
         for (local, outcome) in resolved {
             if let (Some(sealed), Outcome::Posted { seq, .. }) = (self.sealed.get_mut(local), outcome) {
@@ -94,30 +103,28 @@ impl Files {
             }
         }
     }
-}
 
-impl Conversations {
     pub(crate) fn sealed_files(&self) -> BTreeSet<FileHash> {
-        small::tree(self.files.sealed.values().flat_map(|sealed| &sealed.files).map(|file| file.sha256))
+        small::tree(self.sealed.values().flat_map(|sealed| &sealed.files).map(|file| file.sha256))
     }
 
     pub(crate) fn upload(&mut self, io: &Io, call: CallId, id: ConversationId, file: FileRef) {
-        self.files.calls.insert(call, io.now_ms() + UPLOAD_MS);
-        self.files.uploads.add(Owner::Call(call), id, file, Step::Send);
+        self.calls.insert(call, io.now_ms() + UPLOAD_MS);
+        self.uploads.add(Owner::Call(call), id, file, Step::Send);
     }
 
     /// Handles a change that is in the store now.
-    pub(super) fn files_stored(&mut self, io: &mut Io, change: &Change) {
+    pub(crate) fn stored(&mut self, io: &mut Io, base: &mut Base, change: &Change) {
         let (conversation, seq) = match *change {
             Change::Outbox { conversation, change: outbox::Change::Put(ref item) } => {
-                self.files.changed.insert(conversation);
-                return self.files.keep(conversation, item, true);
+                self.changed.insert(conversation);
+                return self.keep(conversation, item, true);
             }
             Change::Outbox { change: outbox::Change::Cancel(local) | outbox::Change::Remove(local), .. } => {
                 return self.release_files(io, local);
             }
             Change::Erase { conversation, seq } => {
-                self.cancel_captions(io, conversation, seq);
+                cancel_captions(io, base, conversation, seq);
                 (conversation, Some(seq))
             }
             Change::EraseAuthor { conversation, .. } | Change::Forget(conversation) => (conversation, None),
@@ -127,9 +134,9 @@ impl Conversations {
     }
 
     fn release_files(&mut self, io: &mut Io, local: LocalId) {
-        let Some(Sealed { conversation, files, is_new, seq }) = self.files.sealed.remove(&local) else { return };
+        let Some(Sealed { conversation, files, is_new, seq }) = self.sealed.remove(&local) else { return };
         for file in files {
-            if self.files.is_needed(&file) {
+            if self.is_needed(&file) {
                 continue;
             }
             let sha256 = file.sha256;
@@ -137,50 +144,38 @@ impl Conversations {
                 seq.map_or(FileAction::Discard(sha256), |seq| FileAction::Posted { sha256, conversation, seq });
             io.act(Action::File(action));
             if seq.is_none() && !is_new {
-                self.files.uploads.add(Owner::Nobody, conversation, file, Step::Delete);
+                self.uploads.add(Owner::Nobody, conversation, file, Step::Delete);
             }
         }
     }
 
-    /// Cancels the queued edits of a message that is gone, because they repeat its keys.
-    fn cancel_captions(&mut self, io: &mut Io, id: ConversationId, seq: Seq) {
-        let is_caption = |post: &&Pending<'_>| {
-            (post.draft.kind, post.draft.content_type, post.draft.refers_to)
-                == (EventKind::Edit, ContentType::Files, seq)
-        };
-        let pending = self.base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
-        for local in pending.iter().filter(is_caption).map(|post| post.local).collect::<Vec<_>>() {
-            self.base.table.cancel_post(io, id, local);
-        }
-    }
-
-    pub(super) fn advance_files(&mut self, io: &mut Io, places: Option<&Places>, token: &str) {
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, places: Option<&Places>, token: &str) {
         let is_running = places.is_some();
-        let session = self.base.exchange.session_id().filter(|_| is_running);
+        let session = base.exchange.session_id().filter(|_| is_running);
         // Requests outlive their session: TCP may still work when QUIC does not.
-        if session != self.files.session && (session.is_some() || !is_running) {
-            self.files.session = session;
-            self.files.uploads.interrupt();
+        if session != self.session && (session.is_some() || !is_running) {
+            self.session = session;
+            self.uploads.interrupt();
         }
-        self.end_late_uploads(io);
-        self.take_outputs(io);
-        while let Some(id) = self.files.changed.pop_first() {
-            self.follow_outbox(io, id);
+        self.end_late_uploads(io, base);
+        self.take_outputs(io, base);
+        while let Some(id) = self.changed.pop_first() {
+            self.follow_outbox(io, base, id);
         }
-        if !self.files.uploads.is_empty() {
+        if !self.uploads.is_empty() {
             let places = session.and(places).map(Places::home_first).unwrap_or_default();
             let (now_ms, random) = (io.now_ms(), io.random());
-            let next_ms = self.files.uploads.advance(&places, token, now_ms, random);
+            let next_ms = self.uploads.advance(&places, token, now_ms, random);
             io.wake_at(next_ms.unwrap_or(u64::MAX));
-            self.report_progress(io);
+            self.report_progress(io, base);
         }
-        self.take_outputs(io);
+        self.take_outputs(io, base);
         self.measure_round_trip(io);
     }
 
-    fn end_late_uploads(&mut self, io: &mut Io) {
-        for (call, deadline_ms) in self.files.calls.clone() {
-            match self.base.exchange.closed() {
+    fn end_late_uploads(&mut self, io: &mut Io, base: &mut Base) {
+        for (call, deadline_ms) in self.calls.clone() {
+            match base.exchange.closed() {
                 Some(code) => self.end_upload(io, call, Err(Error::Closed(code))),
                 None if deadline_ms <= io.now_ms() => self.end_upload(io, call, Err(Error::Timeout("the upload"))),
                 None => io.wake_at(deadline_ms),
@@ -189,14 +184,14 @@ impl Conversations {
     }
 
     fn end_upload(&mut self, io: &mut Io, call: CallId, result: Result<Answer, Error>) {
-        self.files.uploads.remove(Owner::Call(call));
-        if self.files.calls.remove(&call).is_some() {
-            self.done(io, call, result);
+        self.uploads.remove(Owner::Call(call));
+        if self.calls.remove(&call).is_some() {
+            io.done(call, result);
         }
     }
 
-    fn take_outputs(&mut self, io: &mut Io) {
-        while let Some(output) = self.files.uploads.poll() {
+    fn take_outputs(&mut self, io: &mut Io, base: &mut Base) {
+        while let Some(output) = self.uploads.poll() {
             match output {
                 upload::Output::Send(id, request) => io.act(Action::Transfer { id, request }),
                 upload::Output::Abort(id) => io.act(Action::AbortTransfer(id)),
@@ -207,17 +202,17 @@ impl Conversations {
                 upload::Output::Stored(Owner::Call(call)) => self.end_upload(io, call, Ok(Answer::Done)),
                 upload::Output::Failed(Owner::Call(call), error) => self.end_upload(io, call, Err(error)),
                 upload::Output::Stored(Owner::Post(local)) => {
-                    let Some(post) = self.files.posts.get_mut(&local) else { continue };
+                    let Some(post) = self.posts.get_mut(&local) else { continue };
                     post.is_stored = true;
-                    self.base.table.set_uploaded(post.conversation, (local, post.item), post.total);
-                    self.files.changed.insert(post.conversation);
+                    base.table.set_uploaded(post.conversation, (local, post.item), post.total);
+                    self.changed.insert(post.conversation);
                 }
                 upload::Output::Failed(Owner::Post(local), error) => {
-                    let Some(Post { conversation, item, .. }) = self.files.posts.remove(&local) else { continue };
-                    self.base.table.end_wait(io, conversation, local, Err(error.code()));
-                    self.files.changed.insert(conversation);
-                    self.base.table.set_uploaded(conversation, (local, item), 0);
-                    self.base.table.record(conversation, Changed::Uploaded(item));
+                    let Some(Post { conversation, item, .. }) = self.posts.remove(&local) else { continue };
+                    base.table.end_wait(io, conversation, local, Err(error.code()));
+                    self.changed.insert(conversation);
+                    base.table.set_uploaded(conversation, (local, item), 0);
+                    base.table.record(conversation, Changed::Uploaded(item));
                 }
                 upload::Output::Stored(Owner::Nobody) | upload::Output::Failed(Owner::Nobody, _) => {}
             }
@@ -226,25 +221,24 @@ impl Conversations {
 
     /// Starts and stops uploads so that exactly the waiting posts of a conversation have them.
     /// Queues the posts whose files are stored.
-    fn follow_outbox(&mut self, io: &mut Io, id: ConversationId) {
-        self.base.exchange.create_again(&mut self.base.table, id);
+    fn follow_outbox(&mut self, io: &mut Io, base: &mut Base, id: ConversationId) {
+        base.exchange.create_again(&mut base.table, id);
         // The server refuses uploads for a conversation that it has lost.
-        let may_upload = !self.base.exchange.is_healing(id);
-        let (Some(conv), Files { uploads, sealed, posts, .. }) = (self.base.table.get(id), &mut self.files) else {
-            return;
-        };
+        let may_upload = !base.exchange.is_healing(id);
+        let Some(conv) = base.table.get(id) else { return };
+        let Self { uploads, sealed, posts, .. } = self;
         let waiting: BTreeSet<LocalId> =
             small::tree(conv.outbox.uploadable().filter(|_| may_upload).map(|item| item.local));
         posts.retain(|local, post| {
             let stays = post.conversation != id || waiting.contains(local);
             if !stays {
                 uploads.remove(Owner::Post(*local));
-                self.base.table.set_uploaded(id, (*local, post.item), 0);
+                base.table.set_uploaded(id, (*local, post.item), 0);
             }
             stays
         });
         let (mut ready, mut keeps_order) = (Vec::new(), false);
-        for item in self.base.table.get_or_add(id).outbox.uploadable().filter(|_| may_upload) {
+        for item in base.table.get_or_add(id).outbox.uploadable().filter(|_| may_upload) {
             let post = posts.entry(item.local).or_insert_with(|| {
                 let is_new = sealed.get_mut(&item.local).is_some_and(|sealed| std::mem::take(&mut sealed.is_new));
                 let own = if is_new { Step::Send } else { Step::Ask };
@@ -267,20 +261,20 @@ impl Conversations {
             }
         }
         for local in ready {
-            self.base.table.end_wait(io, id, local, Ok(()));
-            self.files.changed.insert(id);
+            base.table.end_wait(io, id, local, Ok(()));
+            self.changed.insert(id);
         }
     }
 
     pub(crate) fn transfer_progress(&mut self, io: &Io, id: TransferId, sent: u64) {
         let now_ms = io.now_ms();
-        if self.files.uploads.sent(id, sent, now_ms) && self.files.behind_at_ms <= now_ms {
-            (self.files.measure_at_ms, self.files.behind_at_ms) = (now_ms + BEHIND_MS, now_ms + BEHIND_EVERY_MS);
+        if self.uploads.sent(id, sent, now_ms) && self.behind_at_ms <= now_ms {
+            (self.measure_at_ms, self.behind_at_ms) = (now_ms + BEHIND_MS, now_ms + BEHIND_EVERY_MS);
         }
     }
 
     pub(crate) fn token_renewed(&mut self, io: &mut Io) {
-        self.files.uploads.renewed();
+        self.uploads.renewed();
         io.wake_at(io.now_ms());
     }
 
@@ -295,41 +289,70 @@ impl Conversations {
         let (now_ms, random) = (io.now_ms(), io.random());
         // The answer to the piece may overtake that to the heartbeat behind it.
         if let Some(sent_ms) = heartbeat_ms {
-            self.files.uploads.waited(sent_ms, now_ms);
+            self.uploads.waited(sent_ms, now_ms);
         }
-        self.files.uploads.answered(id, result, now_ms, random);
-        self.files.measure_at_ms = now_ms + MEASURE_MS;
+        self.uploads.answered(id, result, now_ms, random);
+        self.measure_at_ms = now_ms + MEASURE_MS;
     }
 
     fn measure_round_trip(&mut self, io: &mut Io) {
         let now_ms = io.now_ms();
-        if !self.files.uploads.is_sending() {
-            self.files.measure_at_ms = u64::MAX;
+        if !self.uploads.is_sending() {
+            self.measure_at_ms = u64::MAX;
             return;
         }
-        if self.files.measure_at_ms <= now_ms {
-            self.files.measure_at_ms = u64::MAX;
+        if self.measure_at_ms <= now_ms {
+            self.measure_at_ms = u64::MAX;
             io.emit(Output::Conversations(ConversationsEvent::NeedsRoundTrip));
         }
-        self.files.measure_at_ms = self.files.measure_at_ms.min(now_ms + MEASURE_MS);
-        io.wake_at(self.files.measure_at_ms);
+        self.measure_at_ms = self.measure_at_ms.min(now_ms + MEASURE_MS);
+        io.wake_at(self.measure_at_ms);
     }
 
-    fn report_progress(&mut self, io: &mut Io) {
-        if !self.files.uploads.has_progressed() {
+    fn report_progress(&mut self, io: &mut Io, base: &mut Base) {
+        if !self.uploads.has_progressed() {
             return;
         }
-        if io.now_ms() < self.files.report_at_ms {
-            return io.wake_at(self.files.report_at_ms);
+        if io.now_ms() < self.report_at_ms {
+            return io.wake_at(self.report_at_ms);
         }
-        self.files.report_at_ms = io.now_ms() + PROGRESS_MS;
-        for (owner, progress) in self.files.uploads.take_progress() {
+        self.report_at_ms = io.now_ms() + PROGRESS_MS;
+        for (owner, progress) in self.uploads.take_progress() {
             if let Owner::Post(local) = owner
-                && let Some(post) = self.files.posts.get_mut(&local)
+                && let Some(post) = self.posts.get_mut(&local)
             {
                 post.total = progress.total;
-                self.base.table.set_uploaded(post.conversation, (local, post.item), progress.sent);
+                base.table.set_uploaded(post.conversation, (local, post.item), progress.sent);
             }
+        }
+    }
+}
+
+/// Cancels the queued edits of a message that is gone, because they repeat its keys.
+fn cancel_captions(io: &mut Io, base: &mut Base, id: ConversationId, seq: Seq) {
+    let is_caption = |post: &&Pending<'_>| {
+        (post.draft.kind, post.draft.content_type, post.draft.refers_to) == (EventKind::Edit, ContentType::Files, seq)
+    };
+    let pending = base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+    for local in pending.iter().filter(is_caption).map(|post| post.local).collect::<Vec<_>>() {
+        base.table.cancel_post(io, id, local);
+    }
+}
+
+impl Feature for Files {
+    fn changed(&mut self, _: &mut Io, _: &mut Base, id: ConversationId, changed: &Changed) {
+        match changed {
+            Changed::Outbox(resolved) => self.outbox_changed(id, resolved),
+            Changed::Healing => self.outbox_changed(id, &[]),
+            _ => {}
+        }
+    }
+
+    fn link_event(&mut self, io: &mut Io, _: &mut Base, event: &LinkEvent) {
+        match *event {
+            LinkEvent::Answered { sent_ms, .. } => self.uploads.round_trip(sent_ms, io.now_ms()),
+            LinkEvent::NetworkChanged => self.uploads.interrupt(),
+            _ => {}
         }
     }
 }
