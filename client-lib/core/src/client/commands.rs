@@ -72,9 +72,9 @@ impl Client {
             Command::SetFlag(id, flag, is_set) => return flags::set(io, base, call, id, flag, is_set),
             Command::Request(method, body) => return base.exchange.requests.call(io, call, method, body),
             Command::Upload(id, file) => return conversations.files.upload(io, call, id, file),
-            Command::OpenFeed(feed, shows) => conversations.open_feed(io, feed, shows),
+            Command::OpenFeed(feed, shows) => conversations.feeds.open(io, base, feed, shows),
             Command::More(feed, end, items) => return conversations.more(io, call, feed, end, items),
-            Command::CloseFeed(feed) => conversations.close_feed(feed),
+            Command::CloseFeed(feed) => conversations.feeds.close(feed),
             Command::Typing(id, typing) => typing::set(io, base, id, typing),
             Command::Watch(accounts) => base.table.profiles_mut().watch(io, accounts),
         }

@@ -114,21 +114,21 @@ impl Client {
     }
 
     pub fn list_changes(&mut self, feed: FeedId, wall_ms: u64) -> Vec<Change<ConversationSummary>> {
-        self.conversations.list_changes(feed, wall_ms)
+        self.conversations.feeds.list_changes(&mut self.conversations.base, feed, wall_ms)
     }
 
     /// Returns whether a feed contains the newest item. Then new items are added automatically.
     pub fn is_newest(&self, feed: FeedId) -> bool {
-        self.conversations.is_newest(feed)
+        self.conversations.feeds.is_newest(feed)
     }
 
     pub fn timeline_changes(&mut self, feed: FeedId) -> Vec<Change<TimelineItem>> {
-        self.conversations.timeline_changes(feed)
+        self.conversations.feeds.timeline_changes(&mut self.conversations.base, feed)
     }
 
     /// Returns which other members have read, received or typed something since the last call.
     pub fn people_changes(&mut self, feed: FeedId) -> Vec<Change<Person>> {
-        self.conversations.people_changes(&self.io, feed)
+        self.conversations.feeds.people_changes(&self.io, &mut self.conversations.base, feed)
     }
 
     /// Returns the sealed files that posts need. When the store is opened, the shell deletes all
@@ -149,7 +149,7 @@ impl Client {
 
     /// Returns the author and the thread of an item that is in an open feed.
     pub fn author_and_thread(&self, id: ConversationId, seq: Seq) -> Option<(AccountId, Option<Seq>)> {
-        self.conversations.author_and_thread(id, seq)
+        self.conversations.feeds.author_and_thread(id, seq)
     }
 
     /// Returns whether a timeline around `seq` can load older items. Without a session, only the
@@ -232,7 +232,7 @@ impl Client {
 
     /// Returns the open timelines and threads of a conversation.
     pub(crate) fn timelines(&self, id: ConversationId) -> Vec<FeedId> {
-        self.conversations.timelines(id)
+        self.conversations.feeds.timelines(id)
     }
 
     /// Returns the server's time at the last event, in milliseconds of the Unix epoch.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
-use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
+use rove_protocol::ids::{ConversationId, PostTag, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind};
@@ -18,7 +18,7 @@ use crate::error::{Error, not_empty};
 use crate::files;
 use crate::outbox::{Cancel, Delivery, Draft};
 use crate::preference::Flag;
-use crate::timeline::{ItemId, LocalId, thread_of};
+use crate::timeline::{ItemId, LocalId};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ItemChange {
@@ -91,15 +91,6 @@ impl Conversations {
         }
     }
 
-    pub(crate) fn author_and_thread(&self, id: ConversationId, seq: Seq) -> Option<(AccountId, Option<Seq>)> {
-        self.shown_event(id, seq).map(|event| (event.author, thread_of(event)))
-    }
-
-    pub(super) fn shown_event(&self, id: ConversationId, seq: Seq) -> Option<&Event> {
-        let mut timelines = self.feeds.timelines.values().filter(|(of, _)| *of == id);
-        timelines.find_map(|(_, timeline)| timeline.event_at(seq))
-    }
-
     pub(crate) fn mark_read(&mut self, io: &mut Io, call: CallId, id: ConversationId, item: ItemId) {
         let seq = match self.base.table.find_item(id, item) {
             Some(Location::Log(seq)) => seq,
@@ -168,7 +159,7 @@ impl Conversations {
             return self.post_if_valid(io, call, id, edit);
         }
         let last = conv.and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
-        let message = last.or(self.shown_event(id, seq)).cloned();
+        let message = last.or(self.feeds.shown_event(id, seq)).cloned();
         let is_stored = conv.is_some_and(|conv| conv.row.held.floor < seq && seq <= conv.row.held.cursor);
         if message.is_none() && (is_stored || self.has_related() == Some(true)) {
             self.edits.insert(call, (draft, self.tag));

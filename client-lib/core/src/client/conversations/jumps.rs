@@ -13,8 +13,7 @@ use rove_protocol::registry::{Anchor, ErrorCode, EventKind};
 
 use super::Conversations;
 use super::exchange::{FetchTicket, FetchedPage, PATIENCE_MS, events_from, is_overload, overload_ms};
-use super::feeds::More;
-use super::reading::Lines;
+use super::reading::{Lines, More};
 use super::table::view;
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
@@ -145,7 +144,7 @@ impl Conversations {
 
     /// Loads more items of a thread, or of a timeline that began with a jump.
     pub(super) fn load_anywhere(&mut self, io: &mut Io, call: CallId, feed: FeedId, end: End, items: usize) {
-        let Some((id, timeline)) = self.feeds.timelines.get(&feed) else { return };
+        let Some((id, timeline)) = self.feeds.timeline(feed) else { return };
         let (id, (from, to)) = (*id, timeline.range().unwrap_or_default());
         let limit = u32::try_from(items).unwrap_or(u32::MAX).min(limits::PAGE_EVENTS);
         let cursor = self.base.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);

@@ -13,7 +13,6 @@
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `stored` | the effects of a completed write |
 //! | `reading` | reads from the store for the app |
-//! | `feeds` | lists that the app receives as changes |
 
 mod answers;
 mod base;
@@ -22,7 +21,6 @@ mod events;
 mod exchange;
 mod expiry;
 pub(super) mod features;
-mod feeds;
 mod healing;
 mod history;
 mod items;
@@ -45,12 +43,13 @@ use features::Feature;
 use features::calls::Calls;
 use features::counting::Counting;
 use features::deliveries::Deliveries;
+use features::feeds::Feeds;
+pub use features::feeds::{FeedId, Shows};
 use features::files::Files;
 use features::flags::Flags;
 use features::last_messages::LastMessages;
 use features::names::Names;
 use features::preferences::Preferences;
-pub use feeds::{FeedId, Shows};
 use healing::Healing;
 pub use items::ItemChange;
 pub use reading::{Query, Rows};
@@ -73,7 +72,6 @@ pub(super) struct Conversations {
     jumps: jumps::Jumps,
     edits: items::Edits,
     reads: reading::Reads,
-    feeds: feeds::Feeds,
     names: Names,
     calls: Calls,
     flags: Flags,
@@ -82,6 +80,7 @@ pub(super) struct Conversations {
     deliveries: Deliveries,
     last_messages: LastMessages,
     pub(super) files: Files,
+    pub(super) feeds: Feeds,
 }
 
 impl Conversations {
@@ -94,10 +93,11 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 8]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 9]) {
         (
             &mut self.base,
             [
+                &mut self.feeds,
                 &mut self.files,
                 &mut self.last_messages,
                 &mut self.deliveries,
@@ -129,7 +129,6 @@ impl Conversations {
 
                 _ => {}
             }
-            self.feeds.changed(io, &mut self.base.table, id, &changed);
         }
     }
 
@@ -235,7 +234,7 @@ impl Conversations {
 
     /// Updates the feeds, and tells the app what it has to read again.
     pub(super) fn report_updates(&mut self, io: &mut Io) {
-        self.advance_feeds(io);
+        self.feeds.advance(io, &mut self.base);
         self.base.table.tell_app(io);
     }
 

@@ -11,13 +11,12 @@ use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::EventKind;
 
 use super::Conversations;
-use super::feeds::More;
 use super::healing::COMPARE;
 use super::table::view;
 use crate::client::io::Io;
 use crate::client::{Action, Answer, CallId};
 use crate::error::Error;
-use crate::feed::timeline::{End, Loading, Page};
+use crate::feed::timeline::{End, LINES, Loading, Page};
 use crate::ids::FeedId;
 use crate::outbox::Outbox;
 use crate::small;
@@ -355,4 +354,101 @@ impl Conversations {
             .map(|item| view::shown(&self.base.table, id, item))
             .collect()
     }
+
+    /// Loads more items into a feed. The answer is whether the feed has reached this end of the
+    /// list.
+    pub(crate) fn more(&mut self, io: &mut Io, call: CallId, feed: FeedId, end: End, items: usize) {
+        let items = items.max(1);
+        if let Some(list) = self.feeds.list(feed) {
+            let is_all = list.more(items);
+            self.base.table.show_list_again();
+            return self.done(io, call, Ok(Answer::End(is_all)));
+        }
+        let Some((id, timeline)) = self.feeds.timeline(feed) else {
+            return self.done(io, call, Ok(Answer::End(true)));
+        };
+        let (id, range) = (*id, timeline.range());
+        if is_at(end, range) {
+            return self.done(io, call, Ok(Answer::End(true)));
+        }
+        if !timeline.extends_store() {
+            return self.load_anywhere(io, call, feed, end, items);
+        }
+        let is_connected = self.base.exchange.session().is_some();
+        match (end, range) {
+            (End::Newer, Some((_, to))) => {
+                self.prepare_lines(call, id, Lines::after(to.next(), items).for_feed(feed));
+                self.done_when_stored(io, call, Answer::Done);
+            }
+            (_, range) => {
+                let from = range.map_or(Seq(u64::MAX), |(from, _)| from);
+                let to = if from == Seq(u64::MAX) { from } else { Seq(from.0 - 1) };
+                self.prepare_lines(call, id, Lines::before(to, items).for_feed(feed));
+                if is_connected {
+                    self.fetch_older(io, call, id, from, u32::try_from(items).unwrap_or(u32::MAX));
+                } else {
+                    self.not_fetched(io, call, Error::Timeout("loading older messages"));
+                }
+            }
+        }
+    }
+
+    /// Gives a page to its feed, and answers the command.
+    pub(super) fn page_read(
+        &mut self,
+        io: &mut Io,
+        call: CallId,
+        id: ConversationId,
+        more: More,
+        mut page: Page,
+        failed: Option<Error>,
+    ) {
+        let More { feed, loading, end, items } = more;
+        let now_ms = self.base.exchange.time_ms(io);
+        let is_shown = |event: &Event| timeline::is_in_timeline(event) && !timeline::has_expired(event, now_ms);
+        let is_empty = !page.events.iter().any(is_shown) && page.unavailable.is_empty();
+        let thread = self.feeds.timeline(feed).and_then(|(_, timeline)| timeline.thread());
+        let replies = page.references.iter().filter(|event| thread.is_some() && timeline::thread_of(event) == thread);
+        for event in page.events.iter().chain(replies) {
+            self.base.table.profiles_mut().request_names(io, event);
+            self.base.table.remember(id, event);
+        }
+        self.base.table.profiles_mut().request_edited_names(io, &page.references);
+        let Some((_, timeline)) = self.feeds.timeline(feed) else {
+            return self.done(io, call, Ok(Answer::End(true)));
+        };
+        if thread.is_some() {
+            timeline.cut_thread(&mut page, end, items);
+        }
+        let is_first = timeline.range().is_none();
+        // A page may have only replies, reactions and expired messages. Larger ones follow.
+        let continues =
+            is_empty && thread.is_none() && page.from <= page.to && page.from < Seq(u64::MAX) && items < LINES;
+        timeline.load(loading, page, end);
+        let is_at_end = is_at(end, timeline.range());
+        self.base.table.show_again(id);
+        match failed {
+            // The store may have had enough events, or all.
+            Some(error) if is_empty && !is_at_end && !is_first => self.done(io, call, Err(error)),
+            None if continues && !is_first => self.more(io, call, feed, end, 2 * items),
+            _ => self.done(io, call, Ok(Answer::End(is_at_end))),
+        }
+    }
+}
+
+/// A page that is being loaded for a feed.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct More {
+    pub(super) feed: FeedId,
+    pub(super) loading: Loading,
+    pub(super) end: End,
+    pub(super) items: usize,
+}
+
+/// Returns whether a range of seqs reaches this end of the log.
+fn is_at(end: End, range: Option<(Seq, Seq)>) -> bool {
+    range.is_some_and(|(from, to)| match end {
+        End::Older => from <= Seq(1),
+        End::Newer => to == Seq(u64::MAX),
+    })
 }

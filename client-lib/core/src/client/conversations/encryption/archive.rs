@@ -14,7 +14,6 @@ use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::encryption::EncryptionStatus;
 use crate::feed::timeline::End;
-use crate::ids::FeedId;
 use crate::unread::erases_author;
 
 /// The items that an open timeline has after an import: several screens.
@@ -37,10 +36,6 @@ impl Conversations {
     pub(crate) fn server_time_ms(&self, io: &Io) -> u64 {
         let times = self.base.table.iter().filter_map(|conv| conv.last.as_ref()).map(|last| last.time_ms);
         times.fold(self.base.exchange.time_ms(io), u64::max)
-    }
-
-    pub(crate) fn timelines(&self, id: ConversationId) -> Vec<FeedId> {
-        self.feeds.timelines.iter().filter(|(_, (of, _))| *of == id).map(|(feed, _)| *feed).collect()
     }
 
     /// Notes an event that may erase a text which an import is about to write.
@@ -87,7 +82,7 @@ impl Conversations {
                 io.done_when_stored(call, Answer::End(is_written));
             }
             HistoryCommand::Reload(feed) => {
-                if let Some((_, timeline)) = self.feeds.timelines.get_mut(&feed) {
+                if let Some((_, timeline)) = self.feeds.timeline(feed) {
                     timeline.restart();
                 }
                 self.more(io, call, feed, End::Older, RELOADED_ITEMS);

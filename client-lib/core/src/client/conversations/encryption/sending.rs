@@ -137,7 +137,7 @@ impl Conversations {
             return Ok(None);
         }
         let last = self.base.table.get(id).and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
-        if let Some(message) = self.shown_event(id, seq).or(last) {
+        if let Some(message) = self.feeds.shown_event(id, seq).or(last) {
             return Ok(message.extensions.tag());
         }
         let target = &mut self.encryption.target;

@@ -1,0 +1,254 @@
+//! The lists that an app shows. The app receives them as changes.
+
+use std::collections::BTreeMap;
+
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::message::Event;
+
+use super::Feature;
+use crate::client::conversations::base::Base;
+use crate::client::conversations::table::{Changed, Conversation, Filter, view};
+use crate::client::io::Io;
+use crate::feed::list::List;
+use crate::feed::timeline::{Loading, Timeline};
+use crate::feed::{Change, Feed};
+pub use crate::ids::FeedId;
+use crate::timeline::{TimelineItem, thread_of};
+use crate::types::{ConversationSummary, Person};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Shows {
+    /// The conversations with the newest messages, up to this number.
+    Conversations(Filter, usize),
+    Timeline(ConversationId),
+    /// The timeline around this seq.
+    TimelineAt(ConversationId, Seq),
+    /// The message with this seq, and the replies in its thread.
+    Thread(ConversationId, Seq),
+    /// The other members of a conversation: how far they have read, and who is typing.
+    People(ConversationId),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Feeds {
+    lists: BTreeMap<FeedId, (Filter, List)>,
+    timelines: BTreeMap<FeedId, (ConversationId, Timeline)>,
+    people: BTreeMap<FeedId, People>,
+}
+
+#[derive(Debug)]
+struct People {
+    conversation: ConversationId,
+    known: BTreeMap<AccountId, Person>,
+    feed: Feed<AccountId, AccountId>,
+}
+
+impl Feeds {
+    pub(crate) fn list(&mut self, feed: FeedId) -> Option<&mut List> {
+        self.lists.get_mut(&feed).map(|(_, list)| list)
+    }
+
+    pub(crate) fn timeline(&mut self, feed: FeedId) -> Option<&mut (ConversationId, Timeline)> {
+        self.timelines.get_mut(&feed)
+    }
+
+    pub(crate) fn loading(&mut self, feed: FeedId) -> Option<Loading> {
+        self.timelines.get_mut(&feed).map(|(_, timeline)| timeline.loading())
+    }
+
+    pub(crate) fn not_loaded(&mut self, feed: FeedId, loading: Loading) {
+        if let Some((_, timeline)) = self.timelines.get_mut(&feed) {
+            timeline.not_loaded(loading);
+        }
+    }
+
+    fn shows_authors(&self, id: ConversationId) -> bool {
+        !self.lists.is_empty() || self.timelines.values().any(|(of, _)| *of == id)
+    }
+
+    fn timelines_of(&mut self, id: ConversationId) -> impl Iterator<Item = &mut Timeline> {
+        self.timelines.values_mut().filter(move |(of, _)| *of == id).map(|(_, timeline)| timeline)
+    }
+
+    pub(crate) fn open(&mut self, io: &Io, base: &mut Base, feed: FeedId, shows: Shows) {
+        match shows {
+            Shows::Conversations(filter, limit) => {
+                let mut list = List::new(limit);
+                for conv in base.table.iter() {
+                    list.update(conv.row.id, view::belongs(&base.table, filter, conv).then_some(conv.rank()));
+                }
+                self.lists.insert(feed, (filter, list));
+                let named = base.table.iter().flat_map(|conv| conv.row.asking.iter().chain([&conv.row.peer]));
+                for account in named.copied().collect::<Vec<_>>() {
+                    base.table.profiles_mut().request_name(io, account);
+                }
+                for id in base.table.ids() {
+                    base.table.request_last_author(io, id);
+                }
+                base.table.show_list_again();
+            }
+            Shows::Timeline(id) => {
+                self.timelines.insert(feed, (id, Timeline::new(base.table.me().account)));
+            }
+            Shows::TimelineAt(id, seq) => {
+                self.timelines.insert(feed, (id, Timeline::at(base.table.me().account, seq)));
+            }
+            Shows::Thread(id, root) => {
+                self.timelines.insert(feed, (id, Timeline::of_thread(base.table.me().account, root)));
+            }
+            Shows::People(conversation) => {
+                let people = People { conversation, known: BTreeMap::new(), feed: Feed::default() };
+                self.people.insert(feed, people);
+                base.table.show_again(conversation);
+            }
+        }
+    }
+
+    pub(crate) fn close(&mut self, feed: FeedId) {
+        self.lists.remove(&feed);
+        self.timelines.remove(&feed);
+        self.people.remove(&feed);
+    }
+
+    /// Updates the feeds after changes of conversations and names.
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
+        let changed = base.table.profiles_mut().take_outdated();
+        if !changed.is_empty() {
+            let shows = |conv: &&Conversation| {
+                changed.contains(&conv.row.peer)
+                    || conv.row.asking.iter().any(|account| changed.contains(account))
+                    || conv.row.standing.asked_by().is_some_and(|by| changed.contains(&by))
+                    || conv.row.server_count.mentions.iter().any(|(_, author)| changed.contains(author))
+                    || conv.row.server_count.threads.iter().any(|one| changed.contains(&one.author))
+                    || conv.last.as_ref().is_some_and(|last| changed.contains(&last.author))
+            };
+            for id in base.table.iter().filter(shows).map(|conv| conv.row.id).collect::<Vec<_>>() {
+                base.table.show_again(id);
+            }
+            for (id, timeline) in self.timelines.values_mut() {
+                for account in &changed {
+                    timeline.account_changed(*account);
+                }
+                base.table.show_again(*id);
+            }
+        }
+        for (filter, list) in self.lists.values_mut() {
+            for conv in base.table.updated() {
+                list.update(conv.row.id, view::belongs(&base.table, *filter, conv).then_some(conv.rank()));
+            }
+        }
+        self.end_typing(io, base);
+    }
+
+    fn end_typing(&mut self, io: &mut Io, base: &mut Base) {
+        let now_ms = io.now_ms();
+        for id in self.people.values().map(|people| people.conversation) {
+            while let Some(next_ms) = base.table.get(id).and_then(|conv| conv.typing.values().min().copied()) {
+                if now_ms < next_ms {
+                    io.wake_at(next_ms);
+                    break;
+                }
+                base.table.edit(id).typing.retain(|_, until_ms| now_ms < *until_ms);
+            }
+        }
+    }
+
+    pub(crate) fn list_changes(
+        &mut self,
+        base: &mut Base,
+        feed: FeedId,
+        wall_ms: u64,
+    ) -> Vec<Change<ConversationSummary>> {
+        let Some((_, list)) = self.lists.get_mut(&feed) else { return Vec::new() };
+        list.changes(|id| base.table.get(id).map(|conv| view::summary(&base.table, conv, wall_ms)))
+    }
+
+    pub(crate) fn is_newest(&self, feed: FeedId) -> bool {
+        self.timelines.get(&feed).is_none_or(|(_, timeline)| timeline.follows())
+    }
+
+    pub(crate) fn timeline_changes(&mut self, base: &mut Base, feed: FeedId) -> Vec<Change<TimelineItem>> {
+        let Some((id, timeline)) = self.timelines.get_mut(&feed) else { return Vec::new() };
+        let pending = base.table.get(*id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+        let changes = timeline.changes(&pending).unwrap_or_default();
+        let id = *id;
+        changes.into_iter().map(|change| change.map(|item| view::shown(&base.table, id, item))).collect()
+    }
+
+    pub(crate) fn people_changes(&mut self, io: &Io, base: &mut Base, feed: FeedId) -> Vec<Change<Person>> {
+        let Some(people) = self.people.get_mut(&feed) else { return Vec::new() };
+        let mut now: BTreeMap<AccountId, Person> = BTreeMap::new();
+        if let Some(conv) = base.table.get(people.conversation) {
+            let person = |account| Person { account, delivered: Seq(0), read: Seq(0), is_typing: false };
+            for (account, marks) in conv.receipts.iter() {
+                now.insert(account, Person { delivered: marks.delivered, read: marks.read, ..person(account) });
+            }
+            for account in conv.typing(io.now_ms()) {
+                now.entry(account).or_insert_with(|| person(account)).is_typing = true;
+            }
+        }
+        for account in now.keys().chain(people.known.keys()) {
+            if now.get(account) != people.known.get(account) {
+                people.feed.mark(*account);
+            }
+        }
+        people.known = now;
+        let known = &people.known;
+        people.feed.changes(|account| known.get(account).map(|person| (*account, *person)))
+    }
+
+    pub(crate) fn author_and_thread(&self, id: ConversationId, seq: Seq) -> Option<(AccountId, Option<Seq>)> {
+        self.shown_event(id, seq).map(|event| (event.author, thread_of(event)))
+    }
+
+    pub(crate) fn shown_event(&self, id: ConversationId, seq: Seq) -> Option<&Event> {
+        let mut timelines = self.timelines.values().filter(|(of, _)| *of == id);
+        timelines.find_map(|(_, timeline)| timeline.event_at(seq))
+    }
+
+    pub(crate) fn timelines(&self, id: ConversationId) -> Vec<FeedId> {
+        self.timelines.iter().filter(|(_, (of, _))| *of == id).map(|(feed, _)| *feed).collect()
+    }
+
+    /// Removes expired messages. Returns when the next one expires, or `u64::MAX`.
+    pub(crate) fn expire(&mut self, io: &mut Io, base: &mut Base, now_ms: u64) -> u64 {
+        let mut next_ms = u64::MAX;
+        for (id, timeline) in self.timelines.values_mut() {
+            if timeline.expire(now_ms) {
+                base.table.show_again(*id);
+            }
+            next_ms = next_ms.min(timeline.next_expiry_ms());
+            let Some(conv) = base.table.get(*id) else { continue };
+            // Older servers count expired messages, which leave no item that the app could mark.
+            let (row, held) = (&conv.row, conv.row.held);
+            let is_counted = row.server_count.unheld > Some(0) && held.is_up_to_date() && row.read < held.cursor;
+            if is_counted && timeline.ends_by(row.read) {
+                base.table.mark_read(io, *id, held.cursor);
+            }
+        }
+        next_ms
+    }
+}
+
+impl Feature for Feeds {
+    fn changed(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
+        for timeline in self.timelines_of(id) {
+            match changed {
+                Changed::Event(event) => timeline.event(event),
+                Changed::Unavailable(range) => timeline.unavailable(*range),
+                Changed::Forgotten => timeline.restart(),
+                Changed::Truncated(last) => timeline.truncate(*last),
+                Changed::Thread(root) => timeline.line_changed(*root),
+                Changed::Uploaded(item) => timeline.post_changed(*item),
+                _ => break,
+            }
+        }
+        match changed {
+            Changed::Event(event) if self.shows_authors(id) => base.table.profiles_mut().request_names(io, event),
+            Changed::Listed(_) | Changed::LastMessage if self.shows_authors(id) => {
+                base.table.request_last_author(io, id);
+            }
+            _ => {}
+        }
+    }
+}
