@@ -8,7 +8,6 @@
 //! | `history` | the fetch stream: older pages, large groups, counting |
 //! | `jumps` | old messages and threads, which are shown and not stored |
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
-//! | `expiry` | disappearing messages |
 //! | `table`, `events` | the conversations; the path of an event into them |
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `stored` | the effects of a completed write |
@@ -19,7 +18,6 @@ mod base;
 mod encryption;
 mod events;
 mod exchange;
-mod expiry;
 pub(super) mod features;
 mod healing;
 mod history;
@@ -39,7 +37,6 @@ use crate::places::Places;
 use crate::store::Loaded;
 use base::Base;
 use exchange::{Exchange, RequestTicket};
-use features::Feature;
 use features::calls::Calls;
 use features::counting::Counting;
 use features::deliveries::Deliveries;
@@ -50,6 +47,7 @@ use features::flags::Flags;
 use features::last_messages::LastMessages;
 use features::names::Names;
 use features::preferences::Preferences;
+use features::{Feature, expiry};
 use healing::Healing;
 pub use items::ItemChange;
 pub use reading::{Query, Rows};
@@ -174,7 +172,7 @@ impl Conversations {
     /// access token. They stop without `places`.
     pub(super) fn advance(&mut self, io: &mut Io, places: Option<&Places>, token: &str) {
         self.base.exchange.advance_inbox(io);
-        self.advance_expiry(io);
+        expiry::advance(io, &mut self.base, &mut self.feeds);
         self.react(io);
         self.advance_healing(io);
         self.react(io);

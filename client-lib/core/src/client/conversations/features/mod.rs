@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `expiry` | disappearing messages |
 //! | `feeds` | lists that the app receives as changes |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `last_messages` | last messages that inbox entries name and do not contain |
@@ -16,6 +17,7 @@
 pub(crate) mod calls;
 pub(crate) mod counting;
 pub(crate) mod deliveries;
+pub(crate) mod expiry;
 pub(crate) mod feeds;
 pub(crate) mod files;
 pub(crate) mod flags;
