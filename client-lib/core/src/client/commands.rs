@@ -1,6 +1,7 @@
 //! Gives each command of the app to its part or feature.
 
 use super::conversations::features::{flags, preferences, typing};
+use super::io::ReadTicket;
 use super::{Answer, CallId, Client, Command, Query};
 use crate::error::Error;
 use crate::store::Change;
@@ -60,20 +61,26 @@ impl Client {
                 return self.conversations.set_tag(None);
             }
             Command::MarkRead(id, item) => return conversations.mark_read(io, call, id, item),
-            Command::Timeline(id, before, limit) => return conversations.read_timeline(io, call, id, before, limit),
-            Command::Message(id, seq) => return conversations.load_message(io, call, id, seq),
-            Command::SeqAt(id, time_ms) => return conversations.find_time(io, call, id, time_ms),
-            Command::Events(id, after, limit) => {
-                return conversations.read_rows(io, call, id, Query::After(after, limit));
+            Command::Timeline(id, before, limit) => {
+                return conversations.pages.read_timeline(io, base, call, id, before, limit);
             }
-            Command::FetchOlder(id, before, limit) => return conversations.fetch_older(io, call, id, before, limit),
+            Command::Message(id, seq) => return conversations.pages.load_message(io, base, call, id, seq),
+            Command::SeqAt(id, time_ms) => return conversations.pages.find_time(io, base, call, id, time_ms),
+            Command::Events(id, after, limit) => {
+                return io.read(ReadTicket::Rows(call), id, Query::After(after, limit));
+            }
+            Command::FetchOlder(id, before, limit) => {
+                return conversations.pages.fetch_older(io, call, id, before, limit);
+            }
             Command::SaveDraft(id, text) => return conversations.save_draft(io, call, id, text),
             Command::SetNotify(id, notify) => return preferences::set_notify(io, base, call, id, notify),
             Command::SetFlag(id, flag, is_set) => return flags::set(io, base, call, id, flag, is_set),
             Command::Request(method, body) => return base.exchange.requests.call(io, call, method, body),
             Command::Upload(id, file) => return conversations.files.upload(io, call, id, file),
             Command::OpenFeed(feed, shows) => conversations.feeds.open(io, base, feed, shows),
-            Command::More(feed, end, items) => return conversations.more(io, call, feed, end, items),
+            Command::More(feed, end, items) => {
+                return conversations.pages.more(io, base, &mut conversations.feeds, call, feed, (end, items));
+            }
             Command::CloseFeed(feed) => conversations.feeds.close(feed),
             Command::Typing(id, typing) => typing::set(io, base, id, typing),
             Command::Watch(accounts) => base.table.profiles_mut().watch(io, accounts),

@@ -9,7 +9,7 @@ use rove_protocol::message::{Notify, Restore};
 use rove_protocol::registry::{ErrorCode, Method};
 
 use super::account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
-use super::conversations::{FeedId, ItemChange, Query, Rows, Shows};
+use super::conversations::{FeedId, ItemChange, Shows};
 use super::trace::TraceEvent;
 use crate::archive::HistoryCommand;
 use crate::encryption::KeysCommand;
@@ -364,4 +364,22 @@ pub enum Note {
         method: Method,
         code: ErrorCode,
     },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Query {
+    /// The events after this seq, up to this number, ascending.
+    After(Seq, usize),
+    /// The events before this seq, up to this number, ascending.
+    Before(Seq, usize),
+    /// The events that refer to seqs in this range, ascending.
+    Referring(Seq, Seq),
+    /// The unavailable ranges that begin in this range, ascending.
+    Unavailable(Seq, Seq),
+}
+
+#[derive(Debug)]
+pub enum Rows {
+    Events(Vec<(Seq, Bytes)>),
+    Unavailable(Vec<UnavailableRange>),
 }

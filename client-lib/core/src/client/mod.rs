@@ -50,8 +50,8 @@ use crate::store::Loaded;
 use account::Account;
 pub use account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
 use conversations::Conversations;
-pub use conversations::{Conversation, FeedId, Filter, ItemChange, Query, Rows, Shows};
-pub use event::{Action, Answer, Command, Early, Event, Note, Now};
+pub use conversations::{Conversation, FeedId, Filter, ItemChange, Shows};
+pub use event::{Action, Answer, Command, Early, Event, Note, Now, Query, Rows};
 use io::Io;
 use link::Link;
 pub use link::SLEPT_MS;
@@ -137,7 +137,11 @@ impl Client {
             Event::StreamEnded { stream, code } => self.stream_ended(stream, code),
             Event::Datagram { connection, bytes } => self.datagram(connection, bytes),
             Event::Stored(result) => io.stored(result, link.closed().is_none()),
-            Event::Read { call, rows } => conversations.read(io, call, rows),
+            Event::Read { call, rows } => {
+                if let Some(read) = io.end_read(call) {
+                    conversations.read(io, read, rows);
+                }
+            }
             Event::HttpAnswered { call, answer } => account.http_answered(io, call, answer),
             Event::TransferProgress { id, sent } => conversations.files.transfer_progress(io, id, sent),
             Event::Transferred { id, result } => {
@@ -174,7 +178,7 @@ impl Client {
         self.io.advance_writes(|id| self.conversations.base.table.get(id).map(|conv| &conv.row));
         self.link.advance_pause(&mut self.io);
         self.relay();
-        let is_busy = self.io.is_writing() || self.conversations.is_reading();
+        let is_busy = self.io.is_writing() || self.io.is_reading() || self.conversations.pages.waits_to_read();
         self.link.complete_pause(&mut self.io, is_busy);
         self.conversations.advance_settling(&mut self.io);
     }

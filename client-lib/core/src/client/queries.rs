@@ -8,6 +8,7 @@ use rove_protocol::message::Status;
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::wire::Wire;
 
+use super::conversations::features::pages;
 use super::conversations::{Table, mentions, view};
 use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry};
 use crate::archive::{HistoryProgress, KnownVaults};
@@ -155,7 +156,7 @@ impl Client {
     /// Returns whether a timeline around `seq` can load older items. Without a session, only the
     /// store has them, and the first stored message must open all the same.
     pub fn can_load_before(&self, id: ConversationId, seq: Seq) -> bool {
-        self.conversations.can_load_before(id, seq)
+        pages::can_load_before(&self.conversations.base, id, seq)
     }
 
     pub fn conversation(&self, id: ConversationId) -> Option<&Conversation> {

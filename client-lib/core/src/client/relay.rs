@@ -46,8 +46,8 @@ impl Client {
                 Output::Store(event) => match event {
                     StoreEvent::Stored(changes) => conversations.stored(io, &changes),
                     StoreEvent::AccountNotStored(error) => account.no_tokens(io, &error),
-                    StoreEvent::Written(waiting) => conversations.written(io, waiting),
-                    StoreEvent::NotWritten(waiting, error) => conversations.not_written(io, &waiting, error),
+                    StoreEvent::Written(waiting) => conversations.written(io, waiting, Ok(())),
+                    StoreEvent::NotWritten(waiting, error) => conversations.written(io, waiting, Err(error)),
                 },
             }
             self.relay();

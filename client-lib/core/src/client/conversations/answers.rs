@@ -1,4 +1,4 @@
-//! Gives each answer to the feature that its ticket names.
+//! Gives each answer of the server and of the store to the feature that its ticket names.
 
 use rove_protocol::error::Violation;
 use rove_protocol::ids::ConversationId;
@@ -7,8 +7,12 @@ use rove_protocol::registry::ErrorCode;
 
 use super::Conversations;
 use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket};
-use super::table::Changed;
-use crate::client::io::Io;
+use super::features::pages::LoadedMessage;
+use super::table::{Changed, view};
+use crate::client::io::{Io, Read, ReadTicket, Waiting};
+use crate::client::{Answer, CallId, Rows};
+use crate::error::Error;
+use crate::store::Change;
 
 impl Conversations {
     pub(crate) fn answered(&mut self, io: &mut Io, response: Response) -> Result<(), Violation> {
@@ -42,8 +46,12 @@ impl Conversations {
             _ => {}
         }
         match ticket {
-            FetchTicket::Older(call) => self.older_fetched(io, call, page),
-            FetchTicket::Jump(call) => self.jump_fetched(io, call, page),
+            FetchTicket::Older(call) => self.pages.older_fetched(io, &mut self.base, &mut self.feeds, call, page),
+            FetchTicket::Jump(call) => {
+                if let Some(message) = self.pages.jump_fetched(io, &mut self.base, &mut self.feeds, call, page) {
+                    self.message_loaded(io, call, message);
+                }
+            }
             FetchTicket::Compare => self.comparison_fetched(io, page),
             FetchTicket::Pull => {
                 let failure = match page {
@@ -84,5 +92,58 @@ impl Conversations {
     /// Appends a page, unless a stream that was opened in the meantime brings the same events.
     fn append_missing(&mut self, io: &mut Io, id: ConversationId, page: FetchedPage) -> bool {
         self.base.exchange.missing(&self.base.table, id).is_some() && self.append(io, id, page)
+    }
+
+    /// Handles the end of a read from the store.
+    pub(crate) fn read(&mut self, io: &mut Io, read: Read, rows: Result<Rows, Error>) {
+        match read.ticket {
+            ReadTicket::Rows(call) => {
+                let answer = rows.and_then(|rows| match rows {
+                    Rows::Events(rows) => {
+                        view::stored_events(&self.base.table, read.conversation, rows).map(Answer::Events)
+                    }
+                    Rows::Unavailable(ranges) => Ok(Answer::Log(Vec::new(), ranges)),
+                });
+                io.done(call, answer);
+            }
+            ReadTicket::Lines(call) => {
+                if let Some(message) = self.pages.read(io, &mut self.base, &mut self.feeds, call, read, rows) {
+                    self.message_loaded(io, call, message);
+                }
+            }
+            ReadTicket::Comparison => self.compare_rows(io, rows),
+            ReadTicket::Target => self.target_read(rows),
+        }
+    }
+
+    /// Continues the edit that has waited for a message, or else gives the message to the app.
+    fn message_loaded(&mut self, io: &mut Io, call: CallId, message: LoadedMessage) {
+        let Some((draft, tag)) = self.edits.remove(&call) else { return message.answer(io, &mut self.base, call) };
+        self.tag = tag;
+        self.post_edit(io, call, message.conversation, draft, message.event.as_ref());
+        self.tag = None;
+    }
+
+    /// Continues the posts and marks that have waited for the disk.
+    pub(crate) fn stored(&mut self, io: &mut Io, changes: &[Change]) {
+        for change in changes {
+            self.files.stored(io, &mut self.base, change);
+            if let Some(id) = self.base.table.stored(change) {
+                self.base.exchange.subscriptions.touch(id);
+            }
+            if matches!(change, Change::Keys { .. }) {
+                self.keys_stored();
+            }
+        }
+    }
+
+    /// Handles the end of the write for which a command or a read has waited.
+    pub(crate) fn written(&mut self, io: &mut Io, waiting: Waiting, result: Result<(), Error>) {
+        self.base.table.post_written(io, &waiting, result.is_ok());
+        let Err(error) = result else { return io.read_or_answer(waiting) };
+        match io.end_read(waiting.call) {
+            Some(read) => self.read(io, read, Err(error)),
+            None => io.done(waiting.call, Err(error)),
+        }
     }
 }

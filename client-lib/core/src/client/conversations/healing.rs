@@ -16,7 +16,6 @@
 //! A cluster that was restored from copies of its disks names no restore. There, `LogReplaced` or
 //! `NotFound` starts the comparison of one conversation.
 
-use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, MessageId, PostTag, Seq};
 use rove_protocol::message::{
     Body as _, ConversationInfo, Event, InboxLine, KnownEvent, LineDetails, Restore, Settings,
@@ -25,19 +24,17 @@ use rove_protocol::registry::{ErrorCode, Role};
 
 use super::Conversations;
 use super::exchange::{Doubt, FetchTicket, FetchedPage, overload_ms};
-use super::reading::Query;
 use super::table::Changed;
-use crate::client::io::Io;
-use crate::client::{Action, CallId, Note};
+use crate::client::io::{Io, ReadTicket};
+use crate::client::{Action, Note, Query, Rows};
 use crate::comparison::{Comparison, Difference, Step, id_of};
 use crate::consent::Standing;
+use crate::error::Error;
 use crate::outbox::Effects;
 use crate::preference::{Flags, Preference};
 use crate::store::{Change, RESTORE};
 use crate::timeline::has_expired;
 
-/// The id under which the store is read. No command has it.
-pub(super) const COMPARE: CallId = CallId(u64::MAX - 3);
 /// The shortest wait after a failed step. After a restore, all clients come to one node at once.
 const RETRY_MS: u32 = 1_000;
 
@@ -100,11 +97,11 @@ impl Conversations {
             return;
         }
         // A read of an earlier session may still be under way.
-        while !self.healing.is_waiting && !self.reads.has(COMPARE) {
+        while !self.healing.is_waiting && !io.has_read(ReadTicket::Comparison) {
             let Some(comparison) = self.healing.current.take().or_else(|| self.next_comparison(io)) else { break };
             let id = comparison.conversation;
             match comparison.step() {
-                Step::Read(before, limit) => self.read_rows(io, COMPARE, id, Query::Before(before, limit)),
+                Step::Read(before, limit) => io.read(ReadTicket::Comparison, id, Query::Before(before, limit)),
                 Step::Fetch(fetch) => self.base.exchange.fetches.fetch(FetchTicket::Compare, fetch),
                 Step::Done => {
                     self.heal(io, id, &comparison.difference);
@@ -142,7 +139,8 @@ impl Conversations {
         self.healing.current.as_mut()
     }
 
-    pub(super) fn compare_rows(&mut self, rows: Vec<(Seq, Bytes)>) {
+    pub(super) fn compare_rows(&mut self, io: &mut Io, rows: Result<Rows, Error>) {
+        let Ok(Rows::Events(rows)) = rows else { return self.compare_later(io) };
         let oldest = rows.first().map(|(seq, _)| *seq);
         // A damaged event must not stop the healing.
         let events = rows.into_iter().filter_map(|(_, encoded)| Event::decode_body(encoded).ok()).collect();

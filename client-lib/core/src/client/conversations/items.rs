@@ -11,6 +11,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind};
 
 use super::Conversations;
+use super::features::pages::has_related;
 use super::table::{Location, mentions, view};
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
@@ -55,7 +56,7 @@ fn edited(edit: Draft, content_type: ContentType, body: &Bytes) -> Result<Draft,
 impl Conversations {
     pub(crate) fn post(&mut self, io: &mut Io, call: CallId, id: ConversationId, draft: Draft) {
         if let Err(error) = self.try_post(io, call, id, draft) {
-            self.done(io, call, Err(error));
+            io.done(call, Err(error));
         }
     }
 
@@ -74,13 +75,13 @@ impl Conversations {
 
     pub(crate) fn save_draft(&mut self, io: &mut Io, call: CallId, id: ConversationId, text: String) {
         if text.len() > limits::BODY {
-            return self.done(io, call, Err(Error::TooLong { what: "the draft", limit: limits::BODY }));
+            return io.done(call, Err(Error::TooLong { what: "the draft", limit: limits::BODY }));
         }
         if self.base.table.get_or_add(id).row.draft != text {
             self.base.table.edit(id).row.draft = text;
             self.base.table.store_row(io, id);
         }
-        self.done_when_stored(io, call, Answer::Done);
+        io.done_when_stored(call, Answer::Done);
     }
 
     pub(crate) fn posted_seq(&self, id: ConversationId, item: ItemId) -> Result<Seq, Error> {
@@ -96,11 +97,11 @@ impl Conversations {
             Some(Location::Log(seq)) => seq,
             // An own message that is not posted has no position.
             Some(Location::Outbox(..)) => Seq(0),
-            None => return self.done(io, call, Err(not_found(item))),
+            None => return io.done(call, Err(not_found(item))),
         };
         self.base.table.set_flag(io, id, Flag::MarkedUnread, 0);
         self.base.table.mark_read(io, id, seq);
-        self.done_when_stored(io, call, Answer::Done);
+        io.done_when_stored(call, Answer::Done);
     }
 
     pub(crate) fn change_item(
@@ -112,10 +113,10 @@ impl Conversations {
         change: ItemChange,
     ) {
         if let Some(code) = self.base.exchange.closed() {
-            return self.done(io, call, Err(Error::Closed(code)));
+            return io.done(call, Err(Error::Closed(code)));
         }
         let Some(location) = self.base.table.find_item(id, item) else {
-            return self.done(io, call, Err(not_found(item)));
+            return io.done(call, Err(not_found(item)));
         };
         match (location, change) {
             (Location::Log(refers_to), ItemChange::Reply(draft)) => {
@@ -141,10 +142,10 @@ impl Conversations {
                 self.rewrite(io, call, id, (local, item), draft);
             }
             (Location::Outbox(..), ItemChange::Reply(_) | ItemChange::Edit(_) | ItemChange::React(_)) => {
-                self.done(io, call, Err(refused("the message is being sent: wait until it is posted")));
+                io.done(call, Err(refused("the message is being sent: wait until it is posted")));
             }
             (_, ItemChange::Retry) => {
-                self.done(io, call, Err(refused("the message was not refused, or a retry is already queued")));
+                io.done(call, Err(refused("the message was not refused, or a retry is already queued")));
             }
         }
     }
@@ -161,10 +162,14 @@ impl Conversations {
         let last = conv.and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
         let message = last.or(self.feeds.shown_event(id, seq)).cloned();
         let is_stored = conv.is_some_and(|conv| conv.row.held.floor < seq && seq <= conv.row.held.cursor);
-        if message.is_none() && (is_stored || self.has_related() == Some(true)) {
+        if message.is_none() && (is_stored || has_related(&self.base)) {
             self.edits.insert(call, (draft, self.tag));
             // The files of a message never change, so a store that is behind is good enough.
-            return if is_stored { self.read_message(io, call, id, seq) } else { self.load_message(io, call, id, seq) };
+            return if is_stored {
+                self.pages.read_message(io, call, id, seq);
+            } else {
+                self.pages.load_message(io, &self.base, call, id, seq);
+            };
         }
         self.post_edit(io, call, id, draft, message.as_ref());
     }
@@ -193,7 +198,7 @@ impl Conversations {
     fn post_if_valid(&mut self, io: &mut Io, call: CallId, id: ConversationId, draft: Result<Draft, Error>) {
         match draft {
             Ok(draft) => self.post(io, call, id, draft),
-            Err(error) => self.done(io, call, Err(error)),
+            Err(error) => io.done(call, Err(error)),
         }
     }
 
@@ -205,7 +210,7 @@ impl Conversations {
         let Some(draft) = pending.map(|pending| pending.draft.clone()) else { return };
         match self.try_post(io, call, id, draft) {
             Ok(again) => self.base.table.set_retry(id, again, refused),
-            Err(error) => self.done(io, call, Err(error)),
+            Err(error) => io.done(call, Err(error)),
         }
     }
 
@@ -223,17 +228,17 @@ impl Conversations {
             draft.mentions = mentions::after_edit(&self.base.table, old.draft, &draft);
             draft = match edited(draft, old.draft.content_type, &old.draft.body) {
                 Ok(draft) => draft,
-                Err(error) => return self.done(io, call, Err(error)),
+                Err(error) => return io.done(call, Err(error)),
             };
         }
         if draft.body.len() > limits::BODY {
-            return self.done(io, call, Err(Error::TooLong { what: "the message", limit: limits::BODY }));
+            return io.done(call, Err(Error::TooLong { what: "the message", limit: limits::BODY }));
         }
         if !self.base.table.rewrite(io, call, id, local, draft) {
-            return self.done(io, call, Err(refused("the message is being sent: wait until it is posted")));
+            return io.done(call, Err(refused("the message is being sent: wait until it is posted")));
         }
 
-        self.done_when_stored(io, call, Answer::Queued(item, local));
+        io.done_when_stored(call, Answer::Queued(item, local));
     }
 
     pub(crate) fn cancel(&mut self, io: &mut Io, call: CallId, id: ConversationId, item: ItemId) {
@@ -241,6 +246,6 @@ impl Conversations {
             Some(Location::Outbox(local, _)) => self.base.table.cancel_post(io, id, local),
             Some(Location::Log(_)) | None => Cancel::TooLate,
         };
-        self.done_when_stored(io, call, Answer::Cancelled(cancelled));
+        io.done_when_stored(call, Answer::Cancelled(cancelled));
     }
 }

@@ -5,13 +5,9 @@
 //! |---|---|
 //! | `exchange`, `answers` | the streams of the session; who gets an answer |
 //! | `healing` | the store after the cluster was restored from a backup |
-//! | `history` | the fetch stream: older pages, large groups, counting |
-//! | `jumps` | old messages and threads, which are shown and not stored |
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
 //! | `table`, `events` | the conversations; the path of an event into them |
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
-//! | `stored` | the effects of a completed write |
-//! | `reading` | reads from the store for the app |
 
 mod answers;
 mod base;
@@ -20,18 +16,13 @@ mod events;
 mod exchange;
 pub(super) mod features;
 mod healing;
-mod history;
 mod items;
-mod jumps;
-mod reading;
-mod stored;
 mod table;
 
 use rove_protocol::ids::PostTag;
 
 use crate::client::io::{Io, LinkEvent, Session};
 use crate::client::{Answer, CallId, Options};
-use crate::encryption::IS_BUILT;
 use crate::error::Error;
 use crate::places::Places;
 use crate::store::Loaded;
@@ -46,11 +37,11 @@ use features::files::Files;
 use features::flags::Flags;
 use features::last_messages::LastMessages;
 use features::names::Names;
+use features::pages::Pages;
 use features::preferences::Preferences;
 use features::{Feature, expiry};
 use healing::Healing;
 pub use items::ItemChange;
-pub use reading::{Query, Rows};
 use table::Changed;
 pub use table::{Conversation, Filter};
 pub(super) use table::{Table, mentions, view};
@@ -66,10 +57,7 @@ pub(super) struct Conversations {
 
     healing: Healing,
     encryption: encryption::Encryption,
-    older: Vec<history::Older>,
-    jumps: jumps::Jumps,
     edits: items::Edits,
-    reads: reading::Reads,
     names: Names,
     calls: Calls,
     flags: Flags,
@@ -79,6 +67,7 @@ pub(super) struct Conversations {
     last_messages: LastMessages,
     pub(super) files: Files,
     pub(super) feeds: Feeds,
+    pub(super) pages: Pages,
 }
 
 impl Conversations {
@@ -91,10 +80,11 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 9]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 10]) {
         (
             &mut self.base,
             [
+                &mut self.pages,
                 &mut self.feeds,
                 &mut self.files,
                 &mut self.last_messages,
@@ -134,10 +124,6 @@ impl Conversations {
         self.counting.is_done_once() && self.last_messages.is_done_once() && self.base.exchange.doubts.is_empty()
     }
 
-    pub(super) fn is_reading(&self) -> bool {
-        self.reads.is_busy()
-    }
-
     pub(super) fn set_tag(&mut self, tag: Option<PostTag>) {
         self.tag = tag;
     }
@@ -149,19 +135,17 @@ impl Conversations {
             feature.link_event(io, base, event);
         }
         match *event {
-            LinkEvent::Began(..) | LinkEvent::Welcomed(_) | LinkEvent::Answered { .. } | LinkEvent::NetworkChanged => {}
+            LinkEvent::Began(..)
+            | LinkEvent::Welcomed(_)
+            | LinkEvent::Resumed
+            | LinkEvent::Answered { .. }
+            | LinkEvent::NetworkChanged => {}
             LinkEvent::Ended => {
-                self.fetches_lost();
                 self.healing.session_over();
                 self.encryption.session_over();
             }
-            // Commands from the time of the pause get their full time-out.
-            LinkEvent::Resumed => {
-                self.renew_older(io);
-            }
             LinkEvent::Closed(code) => {
-                let older = std::mem::take(&mut self.older).into_iter().map(|older| older.call);
-                for call in older.chain(self.take_keys_calls()) {
+                for call in self.take_keys_calls() {
                     io.done(call, Err(Error::Closed(code)));
                 }
             }
@@ -189,8 +173,8 @@ impl Conversations {
         self.preferences.advance(io, &mut self.base);
         self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
         self.last_messages.advance(io, &mut self.base);
-        self.advance_older(io);
-        self.advance_jumps(io);
+        self.pages.advance(io, &mut self.base, &mut self.feeds);
+        self.edits.retain(|call, _| self.pages.is_loading(io, *call));
         self.counting.advance(io, &mut self.base);
         if let Some(connection) = self.base.exchange.session_id() {
             self.base.exchange.fetches.send(io, connection);
@@ -234,17 +218,5 @@ impl Conversations {
     pub(super) fn report_updates(&mut self, io: &mut Io) {
         self.feeds.advance(io, &mut self.base);
         self.base.table.tell_app(io);
-    }
-
-    fn done(&mut self, io: &mut Io, call: CallId, result: Result<Answer, Error>) {
-        if call == healing::COMPARE {
-            // Only a read that has failed ends here.
-            return self.compare_later(io);
-        }
-        if IS_BUILT && call == encryption::READ_TARGET {
-            return self.target_read(result);
-        }
-        self.edits.remove(&call);
-        io.done(call, result);
     }
 }

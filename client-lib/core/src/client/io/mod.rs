@@ -1,6 +1,7 @@
-//! The means by which every part acts: the time, random numbers, actions, streams and writes.
+//! The means by which every part acts: the time, random numbers, actions, streams, writes and reads.
 
 mod output;
+mod reads;
 mod streams;
 mod writes;
 
@@ -15,6 +16,7 @@ use super::trace::Trace;
 use super::{Action, Answer, CallId, ConnectionId, Note, Now, StreamId, TraceEntry, TraceEvent};
 use crate::error::Error;
 pub(super) use output::{AccountEvent, ConversationsEvent, LinkEvent, Output, Session, StoreEvent};
+pub(super) use reads::{Read, ReadTicket};
 use streams::Stream;
 pub(super) use streams::{Frame, Kind};
 pub(super) use writes::Waiting;
@@ -34,6 +36,8 @@ pub(super) struct Io {
     outputs: Vec<Output>,
     streams: BTreeMap<StreamId, Stream>,
     writes: Writes,
+    /// At most one for each ticket.
+    reads: Vec<Read>,
     trace: Trace,
     /// The time of the last restore of the cluster that the client knows of; 0 if none.
     pub(super) restored_ms: u64,
@@ -50,6 +54,7 @@ impl Io {
             outputs: Vec::new(),
             streams: BTreeMap::new(),
             writes: Writes::default(),
+            reads: Vec::new(),
             trace: Trace::default(),
         }
     }

@@ -9,9 +9,8 @@ use rove_protocol::wire::Wire as _;
 
 use crate::archive::{HistoryCommand, HistoryProgress};
 use crate::client::conversations::Conversations;
-use crate::client::conversations::reading::Query;
-use crate::client::io::Io;
-use crate::client::{Answer, CallId};
+use crate::client::io::{Io, ReadTicket};
+use crate::client::{Answer, CallId, Query};
 use crate::encryption::EncryptionStatus;
 use crate::feed::timeline::End;
 use crate::unread::erases_author;
@@ -73,8 +72,8 @@ impl Conversations {
                 self.base.exchange.subscriptions.wake(io, id);
                 io.done(call, Ok(Answer::Done));
             }
-            HistoryCommand::Ranges(id, from, to) => self.read_rows(io, call, id, Query::Unavailable(from, to)),
-            HistoryCommand::Fetch(id, last, limit) => self.fetch_page(io, call, id, last, limit),
+            HistoryCommand::Ranges(id, from, to) => io.read(ReadTicket::Rows(call), id, Query::Unavailable(from, to)),
+            HistoryCommand::Fetch(id, last, limit) => self.pages.fetch_page(io, &self.base, call, id, last, limit),
             HistoryCommand::Write(merged) => {
                 let erased_at = self.encryption.transfer.erased_at.get(&merged.conversation);
                 let is_written =
@@ -85,7 +84,7 @@ impl Conversations {
                 if let Some((_, timeline)) = self.feeds.timeline(feed) {
                     timeline.restart();
                 }
-                self.more(io, call, feed, End::Older, RELOADED_ITEMS);
+                self.pages.more(io, &mut self.base, &mut self.feeds, call, feed, (End::Older, RELOADED_ITEMS));
             }
         }
     }

@@ -21,7 +21,6 @@ use rove_protocol::ids::ConversationId;
 use rove_protocol::message::{Body, Response};
 use rove_protocol::registry::{ConversationKind, Method, Role};
 
-pub(super) use self::sending::READ_TARGET;
 use super::Conversations;
 use super::exchange::{Job, RequestTicket};
 use super::table::Conversation;

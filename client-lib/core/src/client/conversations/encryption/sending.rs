@@ -17,16 +17,13 @@ use super::reading::Goal;
 use super::{REFUSED_MS, may_commit_unasked};
 use crate::client::conversations::Conversations;
 use crate::client::conversations::exchange::{Job, is_overload, overload_ms};
-use crate::client::conversations::reading::Query;
-use crate::client::conversations::table::Conversation;
-use crate::client::io::Io;
-use crate::client::{Answer, CallId};
-use crate::encryption::{Draw, EncryptionStatus, Plan, needs_target};
+use crate::client::conversations::table::{Conversation, view};
+use crate::client::io::{Io, ReadTicket};
+use crate::client::{Query, Rows};
+use crate::encryption::{Draw, EncryptionStatus, IS_BUILT, Plan, needs_target};
 use crate::error::Error;
 use crate::outbox::Effects;
 
-/// The id under which the message of an edit or a reaction is read. No command has it.
-pub(in super::super) const READ_TARGET: CallId = CallId(u64::MAX - 4);
 /// Limit of the leaves of a roster.
 const LEAVES: usize = limits::ENCRYPTED_MEMBERS as usize * limits::LEAVES;
 
@@ -146,14 +143,15 @@ impl Conversations {
         }
         if target.reading.is_none() {
             target.reading = Some((id, seq));
-            self.read_rows(io, READ_TARGET, id, Query::After(Seq(seq.0 - 1), 1));
+            io.read(ReadTicket::Target, id, Query::After(Seq(seq.0 - 1), 1));
         }
         Err(())
     }
 
-    pub(in super::super) fn target_read(&mut self, result: Result<Answer, Error>) {
-        let Some((id, seq)) = self.encryption.target.reading.take() else { return };
-        let events = if let Ok(Answer::Events(events)) = result { events } else { Vec::new() };
+    pub(in super::super) fn target_read(&mut self, rows: Result<Rows, Error>) {
+        let Some((id, seq)) = self.encryption.target.reading.take().filter(|_| IS_BUILT) else { return };
+        let rows = if let Ok(Rows::Events(rows)) = rows { rows } else { Vec::new() };
+        let events = view::stored_events(&self.base.table, id, rows).unwrap_or_default();
         let tag = events.iter().find(|stored| stored.seq == seq).and_then(|stored| stored.event.extensions.tag());
         self.encryption.target.known = Some((id, seq, tag));
         self.base.exchange.subscriptions.touch_all();

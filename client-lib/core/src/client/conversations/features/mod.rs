@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `pages` | older messages, jumps and threads, from the store or the server |
 //! | `expiry` | disappearing messages |
 //! | `feeds` | lists that the app receives as changes |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
@@ -23,6 +24,7 @@ pub(crate) mod files;
 pub(crate) mod flags;
 pub(crate) mod last_messages;
 pub(crate) mod names;
+pub(crate) mod pages;
 pub(crate) mod preferences;
 pub(crate) mod typing;
 

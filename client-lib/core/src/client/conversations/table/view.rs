@@ -2,9 +2,10 @@
 //!
 //! The store keeps the messages of blocked accounts. They are hidden here.
 
+use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::Right;
+use rove_protocol::message::{Body as _, Event, Right};
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role};
 
 use super::conversation::Conversation;
@@ -16,7 +17,7 @@ use crate::preference::{Flag, Preference};
 use crate::search::{Found, Wanted};
 use crate::settings::{self, notes_id};
 use crate::timeline::{self, Content, LocalId, TimelineItem};
-use crate::types::{ConversationSummary, NotifyPreference, Unsent};
+use crate::types::{ConversationSummary, NotifyPreference, StoredEvent, Unsent};
 
 /// Selects the conversations of a list. The first four leave out requests, and declined, blocked
 /// and archived conversations.
@@ -214,4 +215,22 @@ fn notify(preference: &Preference, now_ms: u64) -> NotifyPreference {
     let level = current.level_at(now_ms);
     let until_ms = (level != NotifyLevel::Default && current.until_ms > 0).then_some(current.until_ms);
     NotifyPreference { level, until_ms, unsent: preference.is_unsent() }
+}
+
+pub(crate) fn decode(rows: &[(Seq, Bytes)]) -> Result<Vec<Event>, Error> {
+    let event = |(_, encoded): &(Seq, Bytes)| Event::decode_body(encoded.clone());
+    let events: Result<_, _> = rows.iter().map(event).collect();
+    events.map_err(|error| Error::Store(format!("a stored event is damaged: {error}")))
+}
+
+/// Returns the events among rows of the store, up to the cursor.
+pub(crate) fn stored_events(
+    table: &Table,
+    id: ConversationId,
+    rows: Vec<(Seq, Bytes)>,
+) -> Result<Vec<StoredEvent>, Error> {
+    let cursor = table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
+    let events = decode(&rows)?.into_iter().zip(rows);
+    let stored = events.map(|(event, (seq, encoded))| StoredEvent { seq, encoded, event });
+    Ok(stored.filter(|stored| stored.seq <= cursor).collect())
 }
