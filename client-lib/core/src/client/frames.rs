@@ -71,7 +71,7 @@ impl Client {
         if self.io.times().outdates(restore, welcome.server_time_ms) {
             // This node would acknowledge posts that the restored cluster never gets.
             self.link.refused(&mut self.io, connection, ErrorCode::Unavailable);
-        } else if restore.is_some_and(|restore| self.conversations.restored(&mut self.io, restore)) {
+        } else if restore.is_some_and(|restore| self.conversations.cluster_restored(&mut self.io, restore)) {
             self.link.start_again(&mut self.io, connection);
         } else {
             self.link.welcomed(&mut self.io, connection, welcome);

@@ -7,6 +7,7 @@ use rove_protocol::registry::ErrorCode;
 
 use super::Conversations;
 use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket};
+use super::features::healing;
 use super::features::pages::LoadedMessage;
 use super::table::{Changed, view};
 use crate::client::io::{Io, Read, ReadTicket, Waiting};
@@ -26,7 +27,7 @@ impl Conversations {
             RequestTicket::Delivered => {}
             RequestTicket::Preference(id) => self.preferences.answered(io, &mut self.base, id, response.code),
             RequestTicket::Size(id) => self.flags.size_answered(io, &mut self.base, id, info()),
-            RequestTicket::Create(id) => self.created_again(io, id, info()),
+            RequestTicket::Create(id) => healing::created_again(io, &mut self.base, id, info()),
             RequestTicket::Encryption(job) => self.encryption_answered(io, job, asked.method, &response),
         }
         Ok(())
@@ -52,7 +53,7 @@ impl Conversations {
                     self.message_loaded(io, call, message);
                 }
             }
-            FetchTicket::Compare => self.comparison_fetched(io, page),
+            FetchTicket::Compare => self.healing.fetched(io, &mut self.base, page),
             FetchTicket::Pull => {
                 let failure = match page {
                     // The replica lags: it knows the head and not the events.
@@ -111,7 +112,7 @@ impl Conversations {
                     self.message_loaded(io, call, message);
                 }
             }
-            ReadTicket::Comparison => self.compare_rows(io, rows),
+            ReadTicket::Comparison => self.healing.read(io, &mut self.base, rows),
             ReadTicket::Target => self.target_read(rows),
         }
     }

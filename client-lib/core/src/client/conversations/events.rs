@@ -35,6 +35,8 @@ impl Conversations {
 
     /// Takes an inbox entry and its events.
     pub(super) fn take_line(&mut self, io: &mut Io, line: InboxLine, details: LineDetails) {
+        // The entry may end a comparison, which changes the keys.
+        self.react(io);
         let id = line.conversation;
         let knows_encryption = self.base.exchange.has_minor(WITH_ENCRYPTION);
         if self.base.table.take_line(io, &line, &details, knows_encryption) {
@@ -95,7 +97,7 @@ impl Conversations {
     pub(crate) fn inbox_line(&mut self, io: &mut Io, line: InboxLine) {
         let details = LineDetails::of(&line.extensions);
         self.base.exchange.inbox.line(&line, &details);
-        if let Some(line) = self.unless_doubted(io, line) {
+        if let Some(line) = self.healing.unless_doubted(io, &mut self.base, line) {
             self.take_line(io, line, details);
         }
     }

@@ -4,7 +4,6 @@
 //! | module | contents |
 //! |---|---|
 //! | `exchange`, `answers` | the streams of the session; who gets an answer |
-//! | `healing` | the store after the cluster was restored from a backup |
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
 //! | `table`, `events` | the conversations; the path of an event into them |
 //! | `items` | posts, edits, deletions and reactions, also before a message is posted |
@@ -15,11 +14,11 @@ mod encryption;
 mod events;
 mod exchange;
 pub(super) mod features;
-mod healing;
 mod items;
 mod table;
 
 use rove_protocol::ids::PostTag;
+use rove_protocol::message::{LineDetails, Restore};
 
 use crate::client::io::{Io, LinkEvent, Session};
 use crate::client::{Answer, CallId, Options};
@@ -35,12 +34,12 @@ use features::feeds::Feeds;
 pub use features::feeds::{FeedId, Shows};
 use features::files::Files;
 use features::flags::Flags;
+use features::healing::Healing;
 use features::last_messages::LastMessages;
 use features::names::Names;
 use features::pages::Pages;
 use features::preferences::Preferences;
 use features::{Feature, expiry};
-use healing::Healing;
 pub use items::ItemChange;
 use table::Changed;
 pub use table::{Conversation, Filter};
@@ -55,7 +54,6 @@ pub(super) struct Conversations {
     /// Unanswered calls of [`Command::Settle`](super::Command::Settle).
     settling: Vec<CallId>,
 
-    healing: Healing,
     encryption: encryption::Encryption,
     edits: items::Edits,
     names: Names,
@@ -68,6 +66,7 @@ pub(super) struct Conversations {
     pub(super) files: Files,
     pub(super) feeds: Feeds,
     pub(super) pages: Pages,
+    healing: Healing,
 }
 
 impl Conversations {
@@ -80,10 +79,11 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 10]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 11]) {
         (
             &mut self.base,
             [
+                &mut self.healing,
                 &mut self.pages,
                 &mut self.feeds,
                 &mut self.files,
@@ -108,6 +108,14 @@ impl Conversations {
                 feature.changed(io, base, id, &changed);
             }
             match &changed {
+                Changed::Healed { common, was_refused } => {
+                    if *was_refused {
+                        self.doubt_packages();
+                    }
+                    if self.base.table.opens(id) {
+                        self.keys_outlived_log(id, *common);
+                    }
+                }
                 Changed::Row | Changed::Outbox(_) => {
                     self.want_stream(id);
                 }
@@ -128,6 +136,13 @@ impl Conversations {
         self.tag = tag;
     }
 
+    /// Handles the restore that a `Welcome` names. Returns whether the session must begin again.
+    pub(super) fn cluster_restored(&mut self, io: &mut Io, restore: Restore) -> bool {
+        let Some(begins_again) = self.healing.restored(io, &mut self.base, restore) else { return false };
+        self.doubt_packages();
+        begins_again
+    }
+
     pub(super) fn link_event(&mut self, io: &mut Io, event: &LinkEvent) {
         self.base.exchange.link_event(io, &mut self.base.table, event);
         let (base, features) = self.features();
@@ -141,7 +156,6 @@ impl Conversations {
             | LinkEvent::Answered { .. }
             | LinkEvent::NetworkChanged => {}
             LinkEvent::Ended => {
-                self.healing.session_over();
                 self.encryption.session_over();
             }
             LinkEvent::Closed(code) => {
@@ -158,7 +172,10 @@ impl Conversations {
         self.base.exchange.advance_inbox(io);
         expiry::advance(io, &mut self.base, &mut self.feeds);
         self.react(io);
-        self.advance_healing(io);
+        while let Some(line) = self.healing.advance(io, &mut self.base) {
+            let details = LineDetails::of(&line.extensions);
+            self.take_line(io, line, details);
+        }
         self.react(io);
         self.advance_encryption(io);
         self.react(io);

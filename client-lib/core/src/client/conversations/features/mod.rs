@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `healing` | the store after the cluster was restored from a backup |
 //! | `pages` | older messages, jumps and threads, from the store or the server |
 //! | `expiry` | disappearing messages |
 //! | `feeds` | lists that the app receives as changes |
@@ -22,6 +23,7 @@ pub(crate) mod expiry;
 pub(crate) mod feeds;
 pub(crate) mod files;
 pub(crate) mod flags;
+pub(crate) mod healing;
 pub(crate) mod last_messages;
 pub(crate) mod names;
 pub(crate) mod pages;

@@ -20,6 +20,12 @@ pub(crate) enum Changed {
     LastMessage,
     /// The conversation has to be compared with the server, or was created there again.
     Healing,
+    /// The comparison is over: both logs are the same up to `common`.
+    Healed {
+        common: Seq,
+        /// Whether the server had refused the stored log.
+        was_refused: bool,
+    },
     /// All events are deleted, because the server has another log.
     Forgotten,
     /// The events after this seq are deleted, because the server has lost them.

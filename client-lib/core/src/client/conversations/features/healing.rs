@@ -1,0 +1,233 @@
+//! Brings the store into line with a cluster that was restored from a backup.
+//!
+//! 1. `Welcome` names a restore that the store does not have. The client drops its inbox cursors
+//!    and its names, and connects again. It has used nothing of the first connection, because
+//!    other streams are read only after `Welcome`.
+//! 2. Every conversation is *doubted*: it gets no stream, and its inbox entry waits. So events of
+//!    the two logs never mix.
+//! 3. An entry that names the newest event that the device knows ends the doubt. The other
+//!    conversations are [compared](crate::comparison) with the server, one at a time.
+//! 4. If events are lost, one transaction deletes the stored events and keeps the device's own lost
+//!    messages as refused posts. An encrypted conversation loses only the lost events. A
+//!    conversation that the server does not have leaves the list.
+//! 5. The store gets the time of the restore last. So a client that is killed begins again, and
+//!    finds nothing to do where it has finished.
+//!
+//! A cluster that was restored from copies of its disks names no restore. There, `LogReplaced` or
+//! `NotFound` starts the comparison of one conversation.
+
+use rove_protocol::ids::{ConversationId, MessageId, PostTag, Seq};
+use rove_protocol::message::{Body as _, ConversationInfo, Event, InboxLine, KnownEvent, Restore, Settings};
+use rove_protocol::registry::{ErrorCode, Role};
+
+use super::Feature;
+use crate::client::conversations::base::Base;
+use crate::client::conversations::exchange::{Doubt, FetchTicket, FetchedPage, overload_ms};
+use crate::client::conversations::table::Changed;
+use crate::client::io::{Io, LinkEvent, ReadTicket};
+use crate::client::{Action, Note, Query, Rows};
+use crate::comparison::{Comparison, Difference, Step, id_of};
+use crate::consent::Standing;
+use crate::error::Error;
+use crate::outbox::Effects;
+use crate::preference::{Flags, Preference};
+use crate::store::{Change, RESTORE};
+use crate::timeline::has_expired;
+
+/// The shortest wait after a failed step. After a restore, all clients come to one node at once.
+const RETRY_MS: u32 = 1_000;
+
+#[derive(Debug, Default)]
+pub(crate) struct Healing {
+    /// True until the restore is in the store, which happens after the last comparison.
+    is_unfinished: bool,
+    current: Option<Comparison>,
+    /// True while the current comparison waits for a read of the store or a page of the server.
+    is_waiting: bool,
+}
+
+impl Healing {
+    /// Handles the restore that a `Welcome` names. If it is new to the client, returns whether the
+    /// session must begin again.
+    pub(crate) fn restored(&mut self, io: &mut Io, base: &mut Base, restore: Restore) -> Option<bool> {
+        if std::mem::replace(&mut io.restored_ms, restore.restored_ms) == restore.restored_ms {
+            return None;
+        }
+        let is_empty = !base.exchange.inbox.forget_cursors(io) && base.table.iter().next().is_none();
+        base.exchange.doubts.doubt_all(&base.table);
+        *self = Healing { is_unfinished: true, ..Healing::default() };
+        for id in base.table.ids() {
+            base.table.record(id, Changed::Healing);
+        }
+        base.table.profiles_mut().forget_names(io);
+        io.act(Action::Note(Note::Restored(restore)));
+        Some(!is_empty)
+    }
+
+    /// Returns an inbox entry, unless it has to wait for the comparison of its conversation.
+    pub(crate) fn unless_doubted(&mut self, io: &mut Io, base: &mut Base, line: InboxLine) -> Option<InboxLine> {
+        let id = line.conversation;
+        let (Some(doubt), Some(conv)) = (base.exchange.doubts.get_mut(id), base.table.get(id)) else {
+            return Some(line);
+        };
+        let head = KnownEvent { seq: line.head, message_id: line.last_message_id };
+        let is_same = head == KnownEvent { seq: conv.row.held.head, message_id: conv.row.last_message_id }
+            && conv.outbox.acknowledged().all(|posted| posted.message_id <= head.message_id);
+        let is_current = self.current.as_ref().is_some_and(|current| current.conversation == id);
+        doubt.line = Some(line);
+        if is_same && !doubt.is_refused && !is_current {
+            return heal(io, base, id, &Difference::none_up_to(head));
+        }
+        None
+    }
+
+    /// Continues the comparisons. Stops at an inbox entry that no longer waits, and returns it.
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) -> Option<InboxLine> {
+        // Until the inbox is complete, its entries may make comparisons unnecessary.
+        if base.exchange.session().is_none() || (self.is_unfinished && !base.exchange.inbox.is_synced()) {
+            return None;
+        }
+        // A read of an earlier session may still be under way.
+        while !self.is_waiting && !io.has_read(ReadTicket::Comparison) {
+            let Some(comparison) = self.current.take().or_else(|| next_comparison(io, base)) else { break };
+            let id = comparison.conversation;
+            match comparison.step() {
+                Step::Read(before, limit) => io.read(ReadTicket::Comparison, id, Query::Before(before, limit)),
+                Step::Fetch(fetch) => base.exchange.fetches.fetch(FetchTicket::Compare, fetch),
+                Step::Done => match heal(io, base, id, &comparison.difference) {
+                    Some(line) => return Some(line),
+                    None => continue,
+                },
+            }
+            (self.current, self.is_waiting) = (Some(comparison), true);
+        }
+        if base.exchange.doubts.is_empty() && std::mem::take(&mut self.is_unfinished) {
+            io.write(Change::Inbox(RESTORE, MessageId(io.restored_ms)));
+        }
+        None
+    }
+
+    /// Returns the comparison that has waited for an answer.
+    fn answered_comparison(&mut self) -> Option<&mut Comparison> {
+        self.is_waiting = false;
+        self.current.as_mut()
+    }
+
+    pub(crate) fn read(&mut self, io: &mut Io, base: &mut Base, rows: Result<Rows, Error>) {
+        let Ok(Rows::Events(rows)) = rows else { return self.compare_later(io, base) };
+        let oldest = rows.first().map(|(seq, _)| *seq);
+        // A damaged event must not stop the healing.
+        let events = rows.into_iter().filter_map(|(_, encoded)| Event::decode_body(encoded).ok()).collect();
+        if let Some(comparison) = self.answered_comparison() {
+            comparison.read(oldest, events);
+        }
+    }
+
+    pub(crate) fn fetched(&mut self, io: &mut Io, base: &mut Base, page: Result<FetchedPage, ErrorCode>) {
+        match (self.answered_comparison(), page) {
+            (Some(comparison), Ok(page)) => comparison.page(&page.events, &page.unavailable),
+            (comparison, Err(code)) => {
+                if !comparison.is_some_and(|comparison| comparison.refused(code)) {
+                    self.compare_later(io, base);
+                }
+            }
+            (None, Ok(_)) => {}
+        }
+    }
+
+    /// Gives up the current comparison for now, because the store or the server has failed.
+    fn compare_later(&mut self, io: &mut Io, base: &mut Base) {
+        let not_before_ms = io.now_ms() + overload_ms(io, RETRY_MS);
+        let id = self.answered_comparison().map(|comparison| comparison.conversation);
+        self.current = None;
+        if let Some(doubt) = id.and_then(|id| base.exchange.doubts.get_mut(id)) {
+            doubt.not_before_ms = not_before_ms;
+        }
+    }
+}
+
+/// Begins to compare a doubted conversation. Those that need a stream go first.
+fn next_comparison(io: &mut Io, base: &mut Base) -> Option<Comparison> {
+    let doubted = base.exchange.doubts.all();
+    let is_due = |id: &ConversationId| doubted.get(id).is_some_and(|doubt| doubt.not_before_ms <= io.now_ms());
+    let Some(id) = base.exchange.subscriptions.ids().chain(doubted.keys().copied()).find(is_due) else {
+        io.wake_at(doubted.values().map(|doubt| doubt.not_before_ms).min()?);
+        return None;
+    };
+    let is_refused = doubted.get(&id).is_some_and(|doubt| doubt.is_refused);
+    let (me, limit) = ((base.table.me().account, base.table.me().device), base.table.outbox_posts());
+    let conv = base.table.get_or_add(id);
+    let held = conv.row.held;
+    let last = conv.last.as_ref().filter(|last| last.seq > held.cursor || held.is_empty()).map(id_of);
+    // If the server names no restore, inbox entries may have added new events to the old log.
+    let proves_up_to = held.known.filter(|_| is_refused).map_or(Seq(u64::MAX), |known| known.seq);
+    Some(Comparison::new(id, me, limit, proves_up_to, conv.outbox.acknowledged().chain(last).collect()))
+}
+
+/// Removes what the server has lost from a conversation, and ends the doubt. Returns the inbox
+/// entry that has waited.
+fn heal(io: &mut Io, base: &mut Base, id: ConversationId, difference: &Difference) -> Option<InboxLine> {
+    let Doubt { line, is_refused, .. } = base.exchange.doubts.end(id);
+    let common = difference.common.unwrap_or(KnownEvent { seq: Seq(0), message_id: MessageId(0) });
+    keep_lost_posts(io, base, id, common.seq, difference);
+    let row = &base.table.edit(id).row;
+    let (read, newest) = (row.read.min(common.seq), row.last_message_id);
+    let has_lost = is_refused || difference.has_lost || row.held.cursor > common.seq;
+    base.table.record(id, Changed::Healed { common: common.seq, was_refused: is_refused });
+    if has_lost && base.table.opens(id) && common.seq > Seq(0) {
+        base.table.truncate(io, id, common);
+    } else if has_lost {
+        base.table.forget(io, id);
+    } else {
+        base.table.lower_head(id, common);
+    }
+    let conv = base.table.edit(id);
+    // The server may have lost the read position and the fence too.
+    (conv.row.read, conv.row.read_sent, conv.read_confirmed, conv.transit.fence) = (read, Seq(0), Seq(0), 0);
+    conv.transit.was_requested = false;
+    if difference.is_absent {
+        let (is_encrypted, row) = (conv.is_encrypted(), &mut conv.row);
+        // If lost messages keep it in the list, it keeps its rank.
+        (row.role, row.member_count, row.last_message_id) = (Role::None, 0, newest);
+        (row.flags, row.notify) = (Flags::default(), Preference::default());
+        (row.settings, row.asking) = (Settings::default(), Vec::new());
+        base.table.set_encrypted(id, is_encrypted);
+        base.table.set_standing(io, id, Standing::Normal);
+    }
+    // Otherwise the row is stored with the entry.
+    if line.is_none() {
+        base.table.store_row(io, id);
+        base.table.record(id, Changed::Sendable);
+    }
+    base.table.show_list_again();
+    line
+}
+
+fn keep_lost_posts(io: &mut Io, base: &mut Base, id: ConversationId, common: Seq, difference: &Difference) {
+    let (now_ms, mut effects) = (base.exchange.time_ms(io), Effects::default());
+    for message in difference.own_messages().filter(|message| !has_expired(message, now_ms)) {
+        let ids = (base.table.next_local(), PostTag(io.random_bytes()));
+        base.table.edit(id).outbox.keep_lost(ids, message, &mut effects);
+    }
+    base.table.edit(id).outbox.log_replaced(common, &difference.unstored, &mut effects);
+    base.table.outbox_effects(io, id, effects);
+}
+
+/// Handles the answer to `Exchange::create_again`. If it is a refusal, the next stream refuses
+/// the posts.
+pub(crate) fn created_again(io: &mut Io, base: &mut Base, id: ConversationId, info: Option<ConversationInfo>) {
+    if let Some(info) = info {
+        base.table.described(io, &info, None);
+    }
+    base.table.record(id, Changed::Healing);
+    base.exchange.subscriptions.wake(io, id);
+}
+
+impl Feature for Healing {
+    fn link_event(&mut self, _: &mut Io, _: &mut Base, event: &LinkEvent) {
+        if let LinkEvent::Ended = event {
+            // The node of the next session may lag, so the comparison begins again.
+            (self.current, self.is_waiting) = (None, false);
+        }
+    }
+}
