@@ -1,5 +1,8 @@
 //! Gives each command of the app to its part or feature.
 
+use rove_protocol::ids::PostTag;
+
+use super::conversations::features::posts::{self, Origin};
 use super::conversations::features::{flags, preferences, typing};
 use super::io::ReadTicket;
 use super::{Answer, CallId, Client, Command, Query};
@@ -8,12 +11,13 @@ use crate::store::Change;
 
 impl Client {
     /// Commands that do not return early are answered at once.
-    pub(super) fn command(&mut self, call: CallId, command: Command) {
+    pub(super) fn command(&mut self, call: CallId, command: Command, tag: Option<PostTag>) {
         let Self { io, link, account, conversations, .. } = self;
         let base = &mut conversations.base;
         if let (Command::Request(..) | Command::FetchOlder(..), Some(code)) = (&command, link.closed()) {
             return io.done(call, Err(Error::Closed(code)));
         }
+        let origin = Origin { call, tag, expects_keys: conversations.encryption.expects_keys() };
         match command {
             Command::Start => link.start(io),
             Command::Close => return link.end(io, call),
@@ -52,15 +56,20 @@ impl Client {
                 base.exchange.subscriptions.open(base.table.get_or_add(id));
             }
             Command::Release(id) => base.exchange.subscriptions.release(id),
-            Command::Post(id, draft) => return conversations.post(io, call, id, draft),
-            Command::Cancel(id, item) => return conversations.cancel(io, call, id, item),
-            Command::Change(id, item, change) => return conversations.change_item(io, call, id, item, change),
-            Command::Tagged(tag, command) => {
-                conversations.set_tag(Some(tag));
-                self.command(call, *command);
-                return self.conversations.set_tag(None);
+            Command::Post(id, draft) => return posts::post(io, base, origin, id, draft),
+            Command::Cancel(id, item) => return posts::cancel(io, base, call, id, item),
+            Command::Change(id, item, change) => {
+                return conversations.posts.change_item(
+                    io,
+                    base,
+                    (&conversations.feeds, &mut conversations.pages),
+                    origin,
+                    (id, item),
+                    change,
+                );
             }
-            Command::MarkRead(id, item) => return conversations.mark_read(io, call, id, item),
+            Command::Tagged(tag, command) => return self.command(call, *command, Some(tag)),
+            Command::MarkRead(id, item) => return posts::mark_read(io, base, call, id, item),
             Command::Timeline(id, before, limit) => {
                 return conversations.pages.read_timeline(io, base, call, id, before, limit);
             }
@@ -72,7 +81,7 @@ impl Client {
             Command::FetchOlder(id, before, limit) => {
                 return conversations.pages.fetch_older(io, call, id, before, limit);
             }
-            Command::SaveDraft(id, text) => return conversations.save_draft(io, call, id, text),
+            Command::SaveDraft(id, text) => return posts::save_draft(io, base, call, id, text),
             Command::SetNotify(id, notify) => return preferences::set_notify(io, base, call, id, notify),
             Command::SetFlag(id, flag, is_set) => return flags::set(io, base, call, id, flag, is_set),
             Command::Request(method, body) => return base.exchange.requests.call(io, call, method, body),

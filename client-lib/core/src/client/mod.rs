@@ -126,7 +126,7 @@ impl Client {
         let before = io.set_now(now);
         link.notice_sleep(io, before);
         match event {
-            Event::Command { call, command } => self.command(call, command),
+            Event::Command { call, command } => self.command(call, command, None),
             Event::Connected { connection, early } => link.connected(io, connection, early, account.row()),
             Event::HandshakeDone { connection, early_accepted } => {
                 link.handshake_done(io, connection, early_accepted, account.row());

@@ -8,7 +8,7 @@ use rove_protocol::message::Status;
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::wire::Wire;
 
-use super::conversations::features::pages;
+use super::conversations::features::{pages, posts};
 use super::conversations::{Table, mentions, view};
 use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry};
 use crate::archive::{HistoryProgress, KnownVaults};
@@ -145,7 +145,7 @@ impl Client {
 
     /// Returns the seq of a message that is in the log.
     pub fn posted_seq(&self, id: ConversationId, item: ItemId) -> Result<Seq, Error> {
-        self.conversations.posted_seq(id, item)
+        posts::posted_seq(&self.conversations.base, id, item)
     }
 
     /// Returns the author and the thread of an item that is in an open feed.

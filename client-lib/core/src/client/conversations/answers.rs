@@ -119,10 +119,9 @@ impl Conversations {
 
     /// Continues the edit that has waited for a message, or else gives the message to the app.
     fn message_loaded(&mut self, io: &mut Io, call: CallId, message: LoadedMessage) {
-        let Some((draft, tag)) = self.edits.remove(&call) else { return message.answer(io, &mut self.base, call) };
-        self.tag = tag;
-        self.post_edit(io, call, message.conversation, draft, message.event.as_ref());
-        self.tag = None;
+        if !self.posts.continue_edit(io, &mut self.base, call, &message) {
+            message.answer(io, &mut self.base, call);
+        }
     }
 
     /// Continues the posts and marks that have waited for the disk.

@@ -6,7 +6,6 @@
 //! | `exchange`, `answers` | the streams of the session; who gets an answer |
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
 //! | `table`, `events` | the conversations; the path of an event into them |
-//! | `items` | posts, edits, deletions and reactions, also before a message is posted |
 
 mod answers;
 mod base;
@@ -14,10 +13,8 @@ mod encryption;
 mod events;
 mod exchange;
 pub(super) mod features;
-mod items;
 mod table;
 
-use rove_protocol::ids::PostTag;
 use rove_protocol::message::{LineDetails, Restore};
 
 use crate::client::io::{Io, LinkEvent, Session};
@@ -38,9 +35,10 @@ use features::healing::Healing;
 use features::last_messages::LastMessages;
 use features::names::Names;
 use features::pages::Pages;
+pub use features::posts::ItemChange;
+use features::posts::Posts;
 use features::preferences::Preferences;
 use features::{Feature, expiry};
-pub use items::ItemChange;
 use table::Changed;
 pub use table::{Conversation, Filter};
 pub(super) use table::{Table, mentions, view};
@@ -49,13 +47,10 @@ pub(super) use table::{Table, mentions, view};
 pub(super) struct Conversations {
     pub(super) base: Base,
 
-    /// The tag of [`Command::Tagged`](super::Command::Tagged), while its command runs.
-    tag: Option<PostTag>,
     /// Unanswered calls of [`Command::Settle`](super::Command::Settle).
     settling: Vec<CallId>,
 
-    encryption: encryption::Encryption,
-    edits: items::Edits,
+    pub(super) encryption: encryption::Encryption,
     names: Names,
     calls: Calls,
     flags: Flags,
@@ -67,6 +62,7 @@ pub(super) struct Conversations {
     pub(super) feeds: Feeds,
     pub(super) pages: Pages,
     healing: Healing,
+    pub(super) posts: Posts,
 }
 
 impl Conversations {
@@ -132,10 +128,6 @@ impl Conversations {
         self.counting.is_done_once() && self.last_messages.is_done_once() && self.base.exchange.doubts.is_empty()
     }
 
-    pub(super) fn set_tag(&mut self, tag: Option<PostTag>) {
-        self.tag = tag;
-    }
-
     /// Handles the restore that a `Welcome` names. Returns whether the session must begin again.
     pub(super) fn cluster_restored(&mut self, io: &mut Io, restore: Restore) -> bool {
         let Some(begins_again) = self.healing.restored(io, &mut self.base, restore) else { return false };
@@ -191,7 +183,7 @@ impl Conversations {
         self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
         self.last_messages.advance(io, &mut self.base);
         self.pages.advance(io, &mut self.base, &mut self.feeds);
-        self.edits.retain(|call, _| self.pages.is_loading(io, *call));
+        self.posts.advance(io, &self.pages);
         self.counting.advance(io, &mut self.base);
         if let Some(connection) = self.base.exchange.session_id() {
             self.base.exchange.fetches.send(io, connection);

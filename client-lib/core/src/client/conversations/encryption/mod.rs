@@ -35,7 +35,7 @@ pub(super) const WITH_ENCRYPTION: u16 = 3;
 pub(super) const REFUSED_MS: u64 = 15_000;
 
 #[derive(Debug, Default)]
-pub(super) struct Encryption {
+pub(crate) struct Encryption {
     keys: keys::Keys,
     /// The conversations whose next event waits for an answer of the server.
     fetches: BTreeMap<ConversationId, reading::Fetch>,
@@ -59,6 +59,11 @@ impl Encryption {
             self.fetches.clear();
             self.works.clear();
         }
+    }
+
+    /// Returns whether a command may soon give the device keys.
+    pub(crate) fn expects_keys(&self) -> bool {
+        self.keys.has_calls()
     }
 }
 

@@ -11,13 +11,13 @@ use rove_protocol::message::{
     Body as _, ChangeSettings, ClaimKeys, ClaimedKey, ClaimedKeys, CommitPart, DeviceRef, GetRoster, Post, Response,
     Roster,
 };
-use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Method, Setting};
+use rove_protocol::registry::{ConversationKind, ErrorCode, Method, Setting};
 
 use super::reading::Goal;
 use super::{REFUSED_MS, may_commit_unasked};
 use crate::client::conversations::Conversations;
 use crate::client::conversations::exchange::{Job, is_overload, overload_ms};
-use crate::client::conversations::table::{Conversation, view};
+use crate::client::conversations::table::view;
 use crate::client::io::{Io, ReadTicket};
 use crate::client::{Query, Rows};
 use crate::encryption::{Draw, EncryptionStatus, IS_BUILT, Plan, needs_target};
@@ -68,16 +68,6 @@ impl Target {
 }
 
 impl Conversations {
-    /// Returns an error if this device could never send a post of this kind.
-    pub(in super::super) fn check_keys(&self, id: ConversationId, kind: EventKind) -> Result<(), Error> {
-        let needs_keys = kind != EventKind::Deletion && self.base.table.get(id).is_some_and(Conversation::is_encrypted);
-        if needs_keys && !self.encryption.keys.has_calls() {
-            self.base.table.encryption_status().check()
-        } else {
-            Ok(())
-        }
-    }
-
     /// Seals the posts that get the next numbers, or prepares that.
     pub(in super::super) fn advance_group(&mut self, io: &mut Io, id: ConversationId) {
         match self.base.table.encryption_status() {

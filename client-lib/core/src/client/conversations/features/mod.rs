@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `posts` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `healing` | the store after the cluster was restored from a backup |
 //! | `pages` | older messages, jumps and threads, from the store or the server |
 //! | `expiry` | disappearing messages |
@@ -27,6 +28,7 @@ pub(crate) mod healing;
 pub(crate) mod last_messages;
 pub(crate) mod names;
 pub(crate) mod pages;
+pub(crate) mod posts;
 pub(crate) mod preferences;
 pub(crate) mod typing;
 

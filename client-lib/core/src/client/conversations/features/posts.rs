@@ -1,0 +1,291 @@
+//! Posts, replies, edits, deletions, reactions and retries. An [`ItemId`] identifies a
+//! message, even before it is posted.
+
+use bytes::Bytes;
+use rove_protocol::extension::Extensions;
+use rove_protocol::ids::{ConversationId, PostTag, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::Event;
+use rove_protocol::registry::{ContentType, EventKind};
+
+use super::feeds::Feeds;
+use super::pages::{LoadedMessage, Pages, has_related};
+use crate::client::conversations::base::Base;
+use crate::client::conversations::table::{Conversation, Location, mentions, view};
+use crate::client::io::Io;
+use crate::client::{Answer, CallId};
+use crate::error::{Error, not_empty};
+use crate::files;
+use crate::outbox::{Cancel, Delivery, Draft};
+use crate::preference::Flag;
+use crate::timeline::{ItemId, LocalId};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ItemChange {
+    Reply(Draft),
+    /// Replace the text, or the caption of files. The mentions follow the text.
+    Edit(Draft),
+    Delete,
+    /// React to it. An empty text removes this account's reactions.
+    React(String),
+    Retry,
+}
+
+/// The command that a post comes from.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Origin {
+    pub(crate) call: CallId,
+    /// The tag of [`Command::Tagged`](crate::client::Command::Tagged).
+    pub(crate) tag: Option<PostTag>,
+    /// Whether a command may soon give the device keys, so that an encrypted post may wait.
+    pub(crate) expects_keys: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Posts {
+    /// Edits that wait until their message is loaded.
+    edits: Vec<(Origin, Draft)>,
+}
+
+fn refused(why: &str) -> Error {
+    Error::InvalidArgument(why.to_owned())
+}
+
+fn not_found(item: ItemId) -> Error {
+    Error::NotFound(format!("message {item} in this conversation; load it with the timeline first"))
+}
+
+/// Returns `edit` with the body that gives its text to a message of this type and body.
+fn edited(edit: Draft, content_type: ContentType, body: &Bytes) -> Result<Draft, Error> {
+    if content_type != ContentType::Files {
+        not_empty(&edit.caption())?;
+        return Ok(edit);
+    }
+    let (content_type, body) = files::with_text(content_type, body, edit.caption());
+    Ok(Draft { content_type, body, ..edit })
+}
+
+impl Posts {
+    pub(crate) fn change_item(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        shown: (&Feeds, &mut Pages),
+        origin: Origin,
+        (id, item): (ConversationId, ItemId),
+        change: ItemChange,
+    ) {
+        if let Some(code) = base.exchange.closed() {
+            return io.done(origin.call, Err(Error::Closed(code)));
+        }
+        let Some(location) = base.table.find_item(id, item) else {
+            return io.done(origin.call, Err(not_found(item)));
+        };
+        match (location, change) {
+            (Location::Log(refers_to), ItemChange::Reply(draft)) => {
+                post(io, base, origin, id, Draft { refers_to, ..draft });
+            }
+            (Location::Log(refers_to), ItemChange::Edit(draft)) => {
+                let (mentions, extensions) = (Vec::new(), Extensions::default());
+                self.edit(
+                    io,
+                    base,
+                    shown,
+                    origin,
+                    id,
+                    Draft { kind: EventKind::Edit, refers_to, mentions, extensions, ..draft },
+                );
+            }
+            (Location::Log(seq), ItemChange::Delete) => {
+                post(io, base, origin, id, Draft::text(EventKind::Deletion, seq, ""));
+            }
+            (Location::Log(seq), ItemChange::React(text)) => {
+                post(io, base, origin, id, Draft::text(EventKind::Reaction, seq, &rove_text::emoji(&text)));
+            }
+            (Location::Outbox(local, Delivery::Refused(_)), ItemChange::Retry) if !base.table.has_retry(id, local) => {
+                retry(io, base, origin, id, local);
+            }
+            (Location::Outbox(local, _), ItemChange::Delete) => base.table.take_back(io, origin.call, id, local, item),
+            (Location::Outbox(local, Delivery::Queued), ItemChange::Edit(draft)) => {
+                rewrite(io, base, origin.call, id, (local, item), draft);
+            }
+            (Location::Outbox(..), ItemChange::Reply(_) | ItemChange::Edit(_) | ItemChange::React(_)) => {
+                io.done(origin.call, Err(refused("the message is being sent: wait until it is posted")));
+            }
+            (_, ItemChange::Retry) => {
+                io.done(origin.call, Err(refused("the message was not refused, or a retry is already queued")));
+            }
+        }
+    }
+
+    /// Queues an edit. It depends on the files and the format of its message, so the message is
+    /// loaded first, unless it is in memory or out of reach.
+    fn edit(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        (feeds, pages): (&Feeds, &mut Pages),
+        origin: Origin,
+        id: ConversationId,
+        draft: Draft,
+    ) {
+        let (seq, conv) = (draft.refers_to, base.table.get(id));
+        let posts = conv.map(|conv| conv.outbox.pending()).unwrap_or_default();
+        if let Some(post) = posts.iter().find(|post| post.seq == Some(seq)) {
+            let edit = edit_of(base, post.draft, draft);
+            return post_if_valid(io, base, origin, id, edit);
+        }
+        let last = conv.and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
+        let message = last.or(feeds.shown_event(id, seq)).cloned();
+        let is_stored = conv.is_some_and(|conv| conv.row.held.floor < seq && seq <= conv.row.held.cursor);
+        if message.is_none() && (is_stored || has_related(base)) {
+            self.edits.push((origin, draft));
+            // The files of a message never change, so a store that is behind is good enough.
+            return if is_stored {
+                pages.read_message(io, origin.call, id, seq);
+            } else {
+                pages.load_message(io, base, origin.call, id, seq);
+            };
+        }
+        post_edit(io, base, origin, id, draft, message.as_ref());
+    }
+
+    /// Continues the edit that has waited for a message. Returns false if the command is no edit.
+    pub(crate) fn continue_edit(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        call: CallId,
+        message: &LoadedMessage,
+    ) -> bool {
+        let Some(at) = self.edits.iter().position(|(origin, _)| origin.call == call) else { return false };
+        let (origin, draft) = self.edits.swap_remove(at);
+        post_edit(io, base, origin, message.conversation, draft, message.event.as_ref());
+        true
+    }
+
+    /// Drops the edits whose message could not be loaded. Their commands have the error.
+    pub(crate) fn advance(&mut self, io: &Io, pages: &Pages) {
+        self.edits.retain(|(origin, _)| pages.is_loading(io, origin.call));
+    }
+}
+
+pub(crate) fn post(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, draft: Draft) {
+    if let Err(error) = try_post(io, base, origin, id, draft) {
+        io.done(origin.call, Err(error));
+    }
+}
+
+fn try_post(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, draft: Draft) -> Result<LocalId, Error> {
+    if let Some(code) = base.exchange.closed() {
+        return Err(Error::Closed(code));
+    }
+    if draft.body.len() > limits::BODY {
+        return Err(Error::TooLong { what: "the message", limit: limits::BODY });
+    }
+    view::check_consent(&base.table, id)?;
+    let needs_keys = draft.kind != EventKind::Deletion && base.table.get(id).is_some_and(Conversation::is_encrypted);
+    if needs_keys && !origin.expects_keys {
+        base.table.encryption_status().check()?;
+    }
+    let tag = origin.tag.unwrap_or_else(|| PostTag(io.random_bytes()));
+    base.table.enqueue(io, origin.call, id, tag, draft)
+}
+
+pub(crate) fn save_draft(io: &mut Io, base: &mut Base, call: CallId, id: ConversationId, text: String) {
+    if text.len() > limits::BODY {
+        return io.done(call, Err(Error::TooLong { what: "the draft", limit: limits::BODY }));
+    }
+    if base.table.get_or_add(id).row.draft != text {
+        base.table.edit(id).row.draft = text;
+        base.table.store_row(io, id);
+    }
+    io.done_when_stored(call, Answer::Done);
+}
+
+pub(crate) fn posted_seq(base: &Base, id: ConversationId, item: ItemId) -> Result<Seq, Error> {
+    match base.table.find_item(id, item) {
+        Some(Location::Log(seq)) => Ok(seq),
+        Some(Location::Outbox(..)) => Err(refused("the message is being sent: wait until it is posted")),
+        None => Err(not_found(item)),
+    }
+}
+
+pub(crate) fn mark_read(io: &mut Io, base: &mut Base, call: CallId, id: ConversationId, item: ItemId) {
+    let seq = match base.table.find_item(id, item) {
+        Some(Location::Log(seq)) => seq,
+        // An own message that is not posted has no position.
+        Some(Location::Outbox(..)) => Seq(0),
+        None => return io.done(call, Err(not_found(item))),
+    };
+    base.table.set_flag(io, id, Flag::MarkedUnread, 0);
+    base.table.mark_read(io, id, seq);
+    io.done_when_stored(call, Answer::Done);
+}
+
+fn post_edit(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, draft: Draft, message: Option<&Event>) {
+    let edit = match message {
+        Some(message) => edit_of(base, &Draft::of(message.clone()), draft),
+        None => edited(draft, ContentType::Text, &Bytes::new()),
+    };
+    post_if_valid(io, base, origin, id, edit);
+}
+
+/// Returns an edit with the files of its message, and with the mentions of its text.
+fn edit_of(base: &Base, message: &Draft, edit: Draft) -> Result<Draft, Error> {
+    let edit = Draft { extensions: Extensions::default().with_files(&message.files()), ..edit };
+    edited(mentions::with_mentions(&base.table, message, edit), message.content_type, &message.body)
+}
+
+fn post_if_valid(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, draft: Result<Draft, Error>) {
+    match draft {
+        Ok(draft) => post(io, base, origin, id, draft),
+        Err(error) => io.done(origin.call, Err(error)),
+    }
+}
+
+/// Queues a refused post again, as the newest one. The refused post is shown until the new one
+/// is stored.
+fn retry(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, refused: LocalId) {
+    let pending = base.table.get_or_add(id).outbox.pending().into_iter().find(|pending| pending.local == refused);
+    let Some(draft) = pending.map(|pending| pending.draft.clone()) else { return };
+    match try_post(io, base, origin, id, draft) {
+        Ok(again) => base.table.set_retry(id, again, refused),
+        Err(error) => io.done(origin.call, Err(error)),
+    }
+}
+
+/// Replaces the text of a post that was never sent.
+fn rewrite(
+    io: &mut Io,
+    base: &mut Base,
+    call: CallId,
+    id: ConversationId,
+    (local, item): (LocalId, ItemId),
+    mut draft: Draft,
+) {
+    let pending = base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
+    if let Some(old) = pending.iter().find(|pending| pending.local == local) {
+        draft.mentions = mentions::after_edit(&base.table, old.draft, &draft);
+        draft = match edited(draft, old.draft.content_type, &old.draft.body) {
+            Ok(draft) => draft,
+            Err(error) => return io.done(call, Err(error)),
+        };
+    }
+    if draft.body.len() > limits::BODY {
+        return io.done(call, Err(Error::TooLong { what: "the message", limit: limits::BODY }));
+    }
+    if !base.table.rewrite(io, call, id, local, draft) {
+        return io.done(call, Err(refused("the message is being sent: wait until it is posted")));
+    }
+
+    io.done_when_stored(call, Answer::Queued(item, local));
+}
+
+pub(crate) fn cancel(io: &mut Io, base: &mut Base, call: CallId, id: ConversationId, item: ItemId) {
+    let cancelled = match base.table.find_item(id, item) {
+        Some(Location::Outbox(local, _)) => base.table.cancel_post(io, id, local),
+        Some(Location::Log(_)) | None => Cancel::TooLate,
+    };
+    io.done_when_stored(call, Answer::Cancelled(cancelled));
+}
