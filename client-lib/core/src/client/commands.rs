@@ -50,7 +50,16 @@ impl Client {
             Command::SetAvatar(jpeg) => return account.set_avatar(io, call, jpeg),
 
             Command::Keys(command) => return conversations.keys_command(io, call, command),
-            Command::History(command) => return conversations.history_command(io, call, command),
+            Command::History(command) => {
+                return conversations.transfer.command(
+                    io,
+                    base,
+                    &mut conversations.feeds,
+                    &mut conversations.pages,
+                    call,
+                    command,
+                );
+            }
             Command::Settle => return conversations.settle(call),
             Command::Open(id) => {
                 base.exchange.subscriptions.open(base.table.get_or_add(id));

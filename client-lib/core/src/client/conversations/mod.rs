@@ -38,6 +38,7 @@ use features::pages::Pages;
 pub use features::posts::ItemChange;
 use features::posts::Posts;
 use features::preferences::Preferences;
+use features::transfer::Transfer;
 use features::{Feature, expiry};
 use table::Changed;
 pub use table::{Conversation, Filter};
@@ -63,6 +64,7 @@ pub(super) struct Conversations {
     pub(super) pages: Pages,
     healing: Healing,
     pub(super) posts: Posts,
+    pub(super) transfer: Transfer,
 }
 
 impl Conversations {
@@ -75,10 +77,11 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 11]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 12]) {
         (
             &mut self.base,
             [
+                &mut self.transfer,
                 &mut self.healing,
                 &mut self.pages,
                 &mut self.feeds,
@@ -114,9 +117,6 @@ impl Conversations {
                 }
                 Changed::Row | Changed::Outbox(_) => {
                     self.want_stream(id);
-                }
-                Changed::Event(event) => {
-                    self.note_erasure(id, event);
                 }
 
                 _ => {}

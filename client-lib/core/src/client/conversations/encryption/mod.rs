@@ -2,14 +2,12 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `archive` | the steps of linking and recovery, and the import of a history |
 //! | `keys` | the requests for the own keys, and the commands that wait for them |
 //! | `reading` | events on their way to the store, and the fetch of commits and Welcomes |
 //! | `sending` | the requests before a commit, and the sealing of posts |
 //!
 //! The end of a session drops all this work. The next one begins it again from the stored state.
 
-mod archive;
 mod keys;
 mod reading;
 mod sending;
@@ -44,7 +42,6 @@ pub(crate) struct Encryption {
     /// The conversations that prepare a commit. Each has a stream, which limits their number.
     works: BTreeMap<ConversationId, sending::Work>,
     target: sending::Target,
-    transfer: archive::Transfer,
 }
 
 impl Encryption {

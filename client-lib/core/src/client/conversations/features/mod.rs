@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `transfer` | the steps of linking and recovery |
 //! | `posts` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `healing` | the store after the cluster was restored from a backup |
 //! | `pages` | older messages, jumps and threads, from the store or the server |
@@ -30,6 +31,7 @@ pub(crate) mod names;
 pub(crate) mod pages;
 pub(crate) mod posts;
 pub(crate) mod preferences;
+pub(crate) mod transfer;
 pub(crate) mod typing;
 
 use rove_protocol::ids::ConversationId;

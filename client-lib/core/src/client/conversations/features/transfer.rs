@@ -1,0 +1,106 @@
+//! Carries out the steps of the calls about the [history](crate::archive).
+
+use std::collections::BTreeMap;
+
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::registry::EventKind;
+use rove_protocol::wire::Wire as _;
+
+use super::Feature;
+use super::feeds::Feeds;
+use super::pages::Pages;
+use crate::archive::{HistoryCommand, HistoryProgress};
+use crate::client::conversations::base::Base;
+use crate::client::conversations::table::Changed;
+use crate::client::io::{Io, ReadTicket};
+use crate::client::{Answer, CallId, Query};
+use crate::encryption::EncryptionStatus;
+use crate::feed::timeline::End;
+use crate::unread::erases_author;
+
+/// The items that an open timeline has after an import: several screens.
+const RELOADED_ITEMS: usize = 200;
+
+#[derive(Debug, Default)]
+pub(crate) struct Transfer {
+    /// `None` unless a transfer runs. There is one at a time.
+    progress: Option<HistoryProgress>,
+    /// The newest deletion or erasure in each conversation since the transfer began.
+    erased_at: BTreeMap<ConversationId, Seq>,
+}
+
+impl Transfer {
+    pub(crate) fn progress(&self, base: &Base) -> Option<HistoryProgress> {
+        base.table.keyring().and(self.progress)
+    }
+
+    pub(crate) fn command(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        feeds: &mut Feeds,
+        pages: &mut Pages,
+        call: CallId,
+        command: HistoryCommand,
+    ) {
+        let Some(keyring) = base.table.keyring_mut() else {
+            return io.done(call, EncryptionStatus::Unsupported.check().map(|()| Answer::Done));
+        };
+        match command {
+            HistoryCommand::Keep(vaults) => {
+                keyring.keep_vaults(&vaults.to_bytes());
+                io.done_when_stored(call, Answer::Done);
+            }
+            HistoryCommand::Begin(step) => {
+                let progress = &mut self.progress;
+                let is_free = progress.is_none();
+                progress.get_or_insert(HistoryProgress { step, done: 0, total: 0 });
+                io.done(call, Ok(Answer::End(is_free)));
+            }
+            HistoryCommand::Progress(progress) => {
+                self.progress = progress;
+                self.erased_at.retain(|_, _| progress.is_some());
+                io.done(call, Ok(Answer::Done));
+            }
+            HistoryCommand::Follow(id) => {
+                if base.table.set_encrypted(id, true) {
+                    base.exchange.subscriptions.reopen(io, &mut base.table, id);
+                }
+                base.table.store_row(io, id);
+                base.exchange.subscriptions.wake(io, id);
+                io.done(call, Ok(Answer::Done));
+            }
+            HistoryCommand::Ranges(id, from, to) => io.read(ReadTicket::Rows(call), id, Query::Unavailable(from, to)),
+            HistoryCommand::Fetch(id, last, limit) => pages.fetch_page(io, base, call, id, last, limit),
+            HistoryCommand::Write(merged) => {
+                let erased_at = self.erased_at.get(&merged.conversation);
+                let is_written = erased_at.is_none_or(|seq| *seq <= merged.checked) && base.table.import(io, &merged);
+                io.done_when_stored(call, Answer::End(is_written));
+            }
+            HistoryCommand::Reload(feed) => {
+                if let Some((_, timeline)) = feeds.timeline(feed) {
+                    timeline.restart();
+                }
+                pages.more(io, base, feeds, call, feed, (End::Older, RELOADED_ITEMS));
+            }
+        }
+    }
+}
+
+/// Returns the time by which the server dates a vault. The clock of `Welcome` may be behind it.
+pub(crate) fn server_time_ms(io: &Io, base: &Base) -> u64 {
+    let times = base.table.iter().filter_map(|conv| conv.last.as_ref()).map(|last| last.time_ms);
+    times.fold(base.exchange.time_ms(io), u64::max)
+}
+
+impl Feature for Transfer {
+    fn changed(&mut self, _: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
+        // The event may erase a text which an import is about to write.
+        if let Changed::Event(event) = changed
+            && self.progress(base).is_some()
+            && (event.kind == EventKind::Deletion || erases_author(event))
+        {
+            self.erased_at.insert(id, event.seq);
+        }
+    }
+}
