@@ -49,7 +49,7 @@ impl Client {
             Command::TransferToken => return account.transfer_token(io, call),
             Command::SetAvatar(jpeg) => return account.set_avatar(io, call, jpeg),
 
-            Command::Keys(command) => return conversations.keys_command(io, call, command),
+            Command::Keys(command) => return conversations.encryption.command(io, base, call, command),
             Command::History(command) => {
                 return conversations.transfer.command(
                     io,

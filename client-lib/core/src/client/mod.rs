@@ -50,6 +50,7 @@ use crate::store::Loaded;
 use account::Account;
 pub use account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
 use conversations::Conversations;
+use conversations::features::encryption;
 pub use conversations::{Conversation, FeedId, Filter, ItemChange, Shows};
 pub use event::{Action, Answer, Command, Early, Event, Note, Now, Query, Rows};
 use io::Io;
@@ -116,7 +117,7 @@ impl Client {
     ) -> Result<Self, Error> {
         let keyring = Keyring::load(mls, rules, take(&mut loaded.keys))?;
         let mut client = Self::new(options, loaded);
-        client.conversations.set_keyring(keyring);
+        client.conversations.encryption.set_keyring(&mut client.conversations.base, keyring);
         Ok(client)
     }
 
@@ -174,7 +175,7 @@ impl Client {
         self.account.advance(&mut self.io);
         self.link.advance_roaming(&mut self.io);
         self.relay();
-        self.conversations.store_keys(&mut self.io);
+        encryption::store_keys(&mut self.io, &mut self.conversations.base);
         self.io.advance_writes(|id| self.conversations.base.table.get(id).map(|conv| &conv.row));
         self.link.advance_pause(&mut self.io);
         self.relay();

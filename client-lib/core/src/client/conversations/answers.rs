@@ -28,7 +28,9 @@ impl Conversations {
             RequestTicket::Preference(id) => self.preferences.answered(io, &mut self.base, id, response.code),
             RequestTicket::Size(id) => self.flags.size_answered(io, &mut self.base, id, info()),
             RequestTicket::Create(id) => healing::created_again(io, &mut self.base, id, info()),
-            RequestTicket::Encryption(job) => self.encryption_answered(io, job, asked.method, &response),
+            RequestTicket::Encryption(job) => {
+                self.encryption.answered(io, &mut self.base, job, asked.method, &response);
+            }
         }
         Ok(())
     }
@@ -113,7 +115,7 @@ impl Conversations {
                 }
             }
             ReadTicket::Comparison => self.healing.read(io, &mut self.base, rows),
-            ReadTicket::Target => self.target_read(rows),
+            ReadTicket::Target => self.encryption.target_read(&mut self.base, rows),
         }
     }
 
@@ -132,7 +134,7 @@ impl Conversations {
                 self.base.exchange.subscriptions.touch(id);
             }
             if matches!(change, Change::Keys { .. }) {
-                self.keys_stored();
+                self.encryption.keys_stored(&mut self.base);
             }
         }
     }

@@ -7,8 +7,8 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ErrorCode, LineExtension, StreamMode};
 
 use super::Conversations;
-use super::encryption::WITH_ENCRYPTION;
 use super::exchange::FetchedPage;
+use super::features::encryption::{self, WITH_ENCRYPTION};
 use super::table::{Changed, Listing, Next};
 use crate::client::io::Io;
 use crate::outbox::Effects;
@@ -17,7 +17,9 @@ impl Conversations {
     /// Decrypts an event, appends it to its log, and lets the features react.
     pub(super) fn event(&mut self, io: &mut Io, id: ConversationId, event: Event) -> Next {
         let is_next = self.base.table.get(id).is_some_and(|conv| event.seq == conv.row.held.cursor.next());
-        let Some(event) = (if is_next { self.open_event(io, id, event) } else { Some(event) }) else {
+        let Some(event) =
+            (if is_next { self.encryption.open_event(io, &mut self.base, id, event) } else { Some(event) })
+        else {
             return Next::Reopen;
         };
         let next = self.base.table.append(io, id, event, self.base.exchange.session_id());
@@ -27,7 +29,9 @@ impl Conversations {
 
     pub(super) fn unavailable(&mut self, io: &mut Io, id: ConversationId, range: &Unavailable) -> Next {
         let cursor = self.base.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
-        if (range.from..=range.to).contains(&cursor.next()) && self.hides_commits(io, id, range) {
+        if (range.from..=range.to).contains(&cursor.next())
+            && self.encryption.hides_commits(io, &mut self.base, id, range)
+        {
             return Next::Reopen;
         }
         self.base.table.append_unavailable(io, id, range)
@@ -129,7 +133,7 @@ impl Conversations {
             ConversationDown::Refused(refused) => {
                 self.base.table.edit(id).outbox.refused(&refused, now_ms, random, &mut effects);
                 if refused.code == ErrorCode::WrongEpoch {
-                    self.wrong_epoch(id);
+                    encryption::wrong_epoch(&mut self.base, id);
                 }
                 if refused.code == ErrorCode::RateLimited && !refused.consumed {
                     self.base.table.posts_limited(io, id, refused.retry_after_ms);
@@ -156,7 +160,9 @@ impl Conversations {
 
     fn opened(&mut self, io: &mut Io, id: ConversationId, opened: &Opened) -> Next {
         let has_moved = self.base.table.set_encrypted(id, opened.mode == StreamMode::Encrypted);
-        if has_moved || (self.base.table.opens(id) && self.seeks_welcome(io, id, opened.head)) {
+        if has_moved
+            || (self.base.table.opens(id) && self.encryption.seeks_welcome(io, &mut self.base, id, opened.head))
+        {
             return Next::Reopen;
         }
         self.base.table.opened(io, id, opened, self.base.exchange.session_id())

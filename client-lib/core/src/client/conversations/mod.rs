@@ -4,12 +4,10 @@
 //! | module | contents |
 //! |---|---|
 //! | `exchange`, `answers` | the streams of the session; who gets an answer |
-//! | `encryption` | keys, commits, and the sealing and opening of messages |
 //! | `table`, `events` | the conversations; the path of an event into them |
 
 mod answers;
 mod base;
-mod encryption;
 mod events;
 mod exchange;
 pub(super) mod features;
@@ -19,7 +17,6 @@ use rove_protocol::message::{LineDetails, Restore};
 
 use crate::client::io::{Io, LinkEvent, Session};
 use crate::client::{Answer, CallId, Options};
-use crate::error::Error;
 use crate::places::Places;
 use crate::store::Loaded;
 use base::Base;
@@ -27,6 +24,7 @@ use exchange::{Exchange, RequestTicket};
 use features::calls::Calls;
 use features::counting::Counting;
 use features::deliveries::Deliveries;
+use features::encryption::Encryption;
 use features::feeds::Feeds;
 pub use features::feeds::{FeedId, Shows};
 use features::files::Files;
@@ -40,7 +38,6 @@ use features::posts::Posts;
 use features::preferences::Preferences;
 use features::transfer::Transfer;
 use features::{Feature, expiry};
-use table::Changed;
 pub use table::{Conversation, Filter};
 pub(super) use table::{Table, mentions, view};
 
@@ -51,7 +48,6 @@ pub(super) struct Conversations {
     /// Unanswered calls of [`Command::Settle`](super::Command::Settle).
     settling: Vec<CallId>,
 
-    pub(super) encryption: encryption::Encryption,
     names: Names,
     calls: Calls,
     flags: Flags,
@@ -65,6 +61,7 @@ pub(super) struct Conversations {
     healing: Healing,
     pub(super) posts: Posts,
     pub(super) transfer: Transfer,
+    pub(super) encryption: Encryption,
 }
 
 impl Conversations {
@@ -77,10 +74,11 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 12]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 13]) {
         (
             &mut self.base,
             [
+                &mut self.encryption,
                 &mut self.transfer,
                 &mut self.healing,
                 &mut self.pages,
@@ -106,21 +104,6 @@ impl Conversations {
             for feature in features {
                 feature.changed(io, base, id, &changed);
             }
-            match &changed {
-                Changed::Healed { common, was_refused } => {
-                    if *was_refused {
-                        self.doubt_packages();
-                    }
-                    if self.base.table.opens(id) {
-                        self.keys_outlived_log(id, *common);
-                    }
-                }
-                Changed::Row | Changed::Outbox(_) => {
-                    self.want_stream(id);
-                }
-
-                _ => {}
-            }
         }
     }
 
@@ -131,7 +114,7 @@ impl Conversations {
     /// Handles the restore that a `Welcome` names. Returns whether the session must begin again.
     pub(super) fn cluster_restored(&mut self, io: &mut Io, restore: Restore) -> bool {
         let Some(begins_again) = self.healing.restored(io, &mut self.base, restore) else { return false };
-        self.doubt_packages();
+        self.encryption.doubt_packages(&mut self.base);
         begins_again
     }
 
@@ -140,21 +123,6 @@ impl Conversations {
         let (base, features) = self.features();
         for feature in features {
             feature.link_event(io, base, event);
-        }
-        match *event {
-            LinkEvent::Began(..)
-            | LinkEvent::Welcomed(_)
-            | LinkEvent::Resumed
-            | LinkEvent::Answered { .. }
-            | LinkEvent::NetworkChanged => {}
-            LinkEvent::Ended => {
-                self.encryption.session_over();
-            }
-            LinkEvent::Closed(code) => {
-                for call in self.take_keys_calls() {
-                    io.done(call, Err(Error::Closed(code)));
-                }
-            }
         }
     }
 
@@ -169,11 +137,11 @@ impl Conversations {
             self.take_line(io, line, details);
         }
         self.react(io);
-        self.advance_encryption(io);
+        self.encryption.advance(io, &mut self.base);
         self.react(io);
         for id in self.base.exchange.due_streams(io, &mut self.base.table, |id| self.encryption.holds_stream(id)) {
             self.base.exchange.open_stream(io, &mut self.base.table, id);
-            self.advance_group(io, id);
+            self.encryption.seal(io, &mut self.base, &self.feeds, id);
             self.base.exchange.send_posts(io, &mut self.base.table, id);
         }
         self.react(io);

@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `encryption` | keys, commits, and the sealing and opening of messages |
 //! | `transfer` | the steps of linking and recovery |
 //! | `posts` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `healing` | the store after the cluster was restored from a backup |
@@ -21,6 +22,7 @@
 pub(crate) mod calls;
 pub(crate) mod counting;
 pub(crate) mod deliveries;
+pub(crate) mod encryption;
 pub(crate) mod expiry;
 pub(crate) mod feeds;
 pub(crate) mod files;

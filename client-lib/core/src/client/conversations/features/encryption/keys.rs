@@ -4,8 +4,10 @@ use bytes::Bytes;
 use rove_protocol::message::{AccountKeys, Body as _, GetKeys, Response};
 use rove_protocol::registry::{ErrorCode, Method};
 
-use super::{REFUSED_MS, WITH_ENCRYPTION};
-use crate::client::conversations::Conversations;
+use super::asking::ask_for;
+use super::streams::encrypted;
+use super::{Encryption, REFUSED_MS, WITH_ENCRYPTION};
+use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Job, PATIENCE_MS, RequestTicket, overload_ms};
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
@@ -74,9 +76,9 @@ fn refusal(code: ErrorCode) -> Error {
     Error::Server { code, message: format!("turning on encryption failed: {why}"), retry_after_ms: 0 }
 }
 
-impl Conversations {
-    pub(crate) fn keys_command(&mut self, io: &mut Io, call: CallId, command: KeysCommand) {
-        let Some(keyring) = self.base.table.keyring_mut() else {
+impl Encryption {
+    pub(crate) fn command(&mut self, io: &mut Io, base: &mut Base, call: CallId, command: KeysCommand) {
+        let Some(keyring) = base.table.keyring_mut() else {
             return io.done(call, EncryptionStatus::Unsupported.check().map(|()| Answer::Done));
         };
         let wish = match command {
@@ -93,130 +95,137 @@ impl Conversations {
             }
         };
         if wish.is_none() {
-            self.keys_changed();
+            self.keys_changed(base);
             io.done_when_stored(call, Answer::Done);
-        } else if let Some(code) = self.base.exchange.closed() {
+        } else if let Some(code) = base.exchange.closed() {
             io.done(call, Err(Error::Closed(code)));
         } else {
-            let keys = &mut self.encryption.keys;
+            let keys = &mut self.keys;
             keys.calls.push((call, io.now_ms() + PATIENCE_MS, wish));
             keys.due_ms = 0;
         }
     }
 
     /// Removes the commands that wait for keys, and returns them.
-    pub(in super::super) fn take_keys_calls(&mut self) -> impl Iterator<Item = CallId> + use<> {
-        std::mem::take(&mut self.encryption.keys.calls).into_iter().map(|(call, ..)| call)
+    fn take_keys_calls(&mut self) -> impl Iterator<Item = CallId> + use<> {
+        std::mem::take(&mut self.keys.calls).into_iter().map(|(call, ..)| call)
     }
 
     /// Plans a look at the own keys, because packages were used or the leaf may be gone.
     pub(super) fn check_keys_soon(&mut self, io: &Io) {
-        let keys = &mut self.encryption.keys;
+        let keys = &mut self.keys;
         keys.due_ms = keys.due_ms.min(io.now_ms() + SOON_MS);
     }
 
     pub(super) fn check_keys_now(&mut self) {
-        self.encryption.keys.begin_again();
+        self.keys.begin_again();
     }
 
     /// Replaces the key packages, because the cluster was restored.
-    pub(in super::super) fn doubt_packages(&mut self) {
-        if !std::mem::replace(&mut self.encryption.keys.was_doubted, true)
-            && let Some(keyring) = self.base.table.keyring_mut()
+    pub(crate) fn doubt_packages(&mut self, base: &mut Base) {
+        if !std::mem::replace(&mut self.keys.was_doubted, true)
+            && let Some(keyring) = base.table.keyring_mut()
         {
             keyring.doubt_packages();
             self.check_keys_now();
         }
     }
 
-    fn keys_changed(&mut self) {
-        self.want_encrypted_streams();
-        self.base.table.show_list_again();
+    fn keys_changed(&mut self, base: &mut Base) {
+        self.want_encrypted_streams(base);
+        base.table.show_list_again();
     }
 
-    pub(super) fn advance_keys(&mut self, io: &mut Io) {
-        let (writer, now_ms) = (self.base.table.writer(), io.now_ms());
-        if let Some(keyring) = self.base.table.keyring_mut().filter(|keyring| keyring.needs_leaf(writer)) {
+    pub(super) fn advance_keys(&mut self, io: &mut Io, base: &mut Base) {
+        let (writer, now_ms) = (base.table.writer(), io.now_ms());
+        if let Some(keyring) = base.table.keyring_mut().filter(|keyring| keyring.needs_leaf(writer)) {
             keyring.new_leaf(writer, secret(io));
-            self.encryption.works.clear();
+            self.works.clear();
             self.check_keys_now();
-            self.keys_changed();
+            self.keys_changed(base);
         }
-        let calls = &mut self.encryption.keys.calls;
+        let calls = &mut self.keys.calls;
         for (call, ..) in calls.extract_if(.., |(_, deadline_ms, _)| *deadline_ms <= now_ms) {
             io.done(call, Err(Error::Timeout("turning on encryption")));
         }
         for (_, deadline_ms, _) in calls {
             io.wake_at(*deadline_ms);
         }
-        let Some(minor) = self.base.exchange.session().map(|session| session.minor) else { return };
+        let Some(minor) = base.exchange.session().map(|session| session.minor) else { return };
         if minor < WITH_ENCRYPTION {
             return self.end_keys_calls(io, &Err(refusal(ErrorCode::Unsupported)));
         }
-        let Some(keyring) = self.base.table.keyring() else { return };
-        let keys = &self.encryption.keys;
+        let Some(keyring) = base.table.keyring() else { return };
+        let keys = &self.keys;
         match &keys.step {
             Step::Idle if !keyring.has_keys() && !keys.has_calls() => {}
             Step::Idle if keys.due_ms > now_ms => io.wake_at(keys.due_ms),
             Step::Idle => {
                 let number = io.next_id();
-                (self.encryption.keys.step, self.encryption.keys.due_ms) = (Step::Asking(number), u64::MAX);
-                self.ask_for(Job::Keys(number), Method::GetKeys, &GetKeys::new(self.base.table.me().account));
+                (self.keys.step, self.keys.due_ms) = (Step::Asking(number), u64::MAX);
+                ask_for(base, Job::Keys(number), Method::GetKeys, &GetKeys::new(base.table.me().account));
             }
             Step::Storing(request, change) if keyring.is_stored(*change) => {
                 let number = io.next_id();
-                self.base.exchange.requests.ask(
+                base.exchange.requests.ask(
                     RequestTicket::Encryption(Job::Keys(number)),
                     Method::PutKeys,
                     request.clone(),
                 );
-                self.encryption.keys.step = Step::Putting(number);
+                self.keys.step = Step::Putting(number);
             }
             Step::Asking(_) | Step::Storing(..) | Step::Putting(_) => {}
         }
-        self.forget_packages();
+        self.forget_packages(base);
     }
 
     /// Deletes old packages, once the device has read all commits from before its last look.
-    fn forget_packages(&mut self) {
-        let is_reading = !self.base.exchange.has_all_lines() || self.base.exchange.subscriptions.follows_keys();
-        let Some(read_ms) = self.encryption.keys.forgets_after.take_if(|_| !is_reading) else { return };
-        let has_hidden = self.encrypted().any(|conv| matches!(conv.row.standing, Standing::Blocked(_)));
-        if let Some(keyring) = self.base.table.keyring_mut() {
+    fn forget_packages(&mut self, base: &mut Base) {
+        let is_reading = !base.exchange.has_all_lines() || base.exchange.subscriptions.follows_keys();
+        let Some(read_ms) = self.keys.forgets_after.take_if(|_| !is_reading) else { return };
+        let has_hidden = encrypted(base).any(|conv| matches!(conv.row.standing, Standing::Blocked(_)));
+        if let Some(keyring) = base.table.keyring_mut() {
             keyring.forget_packages(read_ms, has_hidden);
         }
     }
 
-    pub(super) fn keys_answered(&mut self, io: &mut Io, number: u64, method: Method, response: &Response) {
-        let keys = &mut self.encryption.keys;
+    pub(super) fn keys_answered(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        number: u64,
+        method: Method,
+        response: &Response,
+    ) {
+        let keys = &mut self.keys;
         if !matches!(keys.step, Step::Asking(sent) | Step::Putting(sent) if sent == number) {
             return;
         }
         keys.step = Step::Idle;
-        let now_ms = self.base.exchange.time_ms(io);
+        let now_ms = base.exchange.time_ms(io);
         match (response.code, method) {
             (ErrorCode::None, Method::PutKeys) => {
-                if let Some(keyring) = self.base.table.keyring_mut() {
+                if let Some(keyring) = base.table.keyring_mut() {
                     keyring.registered(now_ms);
                 }
-                self.keys_checked(io);
+                self.keys_checked(io, base);
             }
             (ErrorCode::None, _) => match AccountKeys::decode_body(response.body.clone()) {
-                Ok(keys) => self.compare_keys(io, &keys),
-                Err(error) => self.keys_failed(io, Error::Violation(error.into())),
+                Ok(keys) => self.compare_keys(io, base, &keys),
+                Err(error) => self.keys_failed(io, base, Error::Violation(error.into())),
             },
             // Another device, or a copy of this one, came first.
             (ErrorCode::KeysChanged | ErrorCode::Internal, _) => {
-                self.encryption.keys.due_ms = io.now_ms() + overload_ms(io, 0);
+                self.keys.due_ms = io.now_ms() + overload_ms(io, 0);
             }
-            (code, _) => self.keys_failed(io, refusal(code)),
+            (code, _) => self.keys_failed(io, base, refusal(code)),
         }
     }
 
-    fn compare_keys(&mut self, io: &mut Io, keys: &AccountKeys) {
-        let (writer, now_ms) = (self.base.table.writer(), self.base.exchange.time_ms(io));
-        let mut calls = std::mem::take(&mut self.encryption.keys.calls);
-        let Some(keyring) = self.base.table.keyring_mut() else { return };
+    fn compare_keys(&mut self, io: &mut Io, base: &mut Base, keys: &AccountKeys) {
+        let (writer, now_ms) = (base.table.writer(), base.exchange.time_ms(io));
+        let mut calls = std::mem::take(&mut self.keys.calls);
+        let Some(keyring) = base.table.keyring_mut() else { return };
         calls.retain_mut(|(call, _, wish)| {
             let is_granted =
                 wish.take().is_none_or(|wish| keyring.grant(&wish, keys, writer, [secret(io), secret(io)]));
@@ -232,22 +241,22 @@ impl Conversations {
         let check = keyring.check(keys, now_ms);
         let is_on = keyring.status() == EncryptionStatus::On;
         if has_lapsed {
-            self.encryption.works.clear();
+            self.works.clear();
         }
-        self.encryption.keys.calls = calls;
-        self.encryption.keys.is_checked &= is_on;
+        self.keys.calls = calls;
+        self.keys.is_checked &= is_on;
         match check {
-            Ok(Check::Done) => self.keys_checked(io),
-            Ok(Check::Put(request, change)) => self.encryption.keys.step = Step::Storing(request, change),
-            Ok(Check::IsCopy) => self.base.table.mint_writer(io),
-            Err(error) => self.keys_failed(io, Error::Store(format!("the keys could not be made: {error}"))),
+            Ok(Check::Done) => self.keys_checked(io, base),
+            Ok(Check::Put(request, change)) => self.keys.step = Step::Storing(request, change),
+            Ok(Check::IsCopy) => base.table.mint_writer(io),
+            Err(error) => self.keys_failed(io, base, Error::Store(format!("the keys could not be made: {error}"))),
         }
     }
 
-    fn keys_checked(&mut self, io: &mut Io) {
-        let (status, now_ms) = (self.base.table.encryption_status(), self.base.exchange.time_ms(io));
-        let every_ms = self.base.table.keyring().map(Keyring::rules).map_or(u64::MAX, |rules| rules.check_every_ms);
-        let keys = &mut self.encryption.keys;
+    fn keys_checked(&mut self, io: &mut Io, base: &mut Base) {
+        let (status, now_ms) = (base.table.encryption_status(), base.exchange.time_ms(io));
+        let every_ms = base.table.keyring().map(Keyring::rules).map_or(u64::MAX, |rules| rules.check_every_ms);
+        let keys = &mut self.keys;
         (keys.is_checked, keys.checked_ms, keys.forgets_after) = (true, now_ms, Some(now_ms));
         keys.due_ms = keys.due_ms.min(io.now_ms().saturating_add(every_ms));
         for (call, ..) in keys.calls.extract_if(.., |(.., wish)| wish.is_none()) {
@@ -259,16 +268,16 @@ impl Conversations {
         if keys.has_calls() {
             keys.due_ms = 0;
         }
-        self.keys_changed();
+        self.keys_changed(base);
     }
 
-    fn keys_failed(&mut self, io: &mut Io, error: Error) {
-        self.encryption.keys.due_ms = io.now_ms() + REFUSED_MS;
+    fn keys_failed(&mut self, io: &mut Io, base: &mut Base, error: Error) {
+        self.keys.due_ms = io.now_ms() + REFUSED_MS;
         self.end_keys_calls(io, &Err(error));
-        self.keys_changed();
+        self.keys_changed(base);
     }
 
-    fn end_keys_calls(&mut self, io: &mut Io, result: &Result<Answer, Error>) {
+    pub(super) fn end_keys_calls(&mut self, io: &mut Io, result: &Result<Answer, Error>) {
         for call in self.take_keys_calls() {
             io.done(call, result.clone());
         }

@@ -1,0 +1,71 @@
+//! The requests of the encryption. A fetch of commits takes several.
+
+use bytes::Bytes;
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::message::{Body, FetchCommit, FindWelcome};
+use rove_protocol::registry::Method;
+
+use super::Encryption;
+use crate::client::conversations::base::Base;
+use crate::client::conversations::exchange::{Job, RequestTicket};
+use crate::client::io::Io;
+use crate::encryption::IS_BUILT;
+
+#[derive(Debug)]
+pub(super) struct Fetch {
+    pub(super) number: u64,
+    /// The cursor when the fetch began. A commit applies only there.
+    pub(super) cursor: Seq,
+    pub(super) goal: Goal,
+    /// The parts of the record so far.
+    pub(super) record: Vec<u8>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Goal {
+    /// Where the device begins to read.
+    Start,
+    /// The commits up to this seq.
+    Commits(Seq),
+    /// The hidden commits that lead to this epoch of the server.
+    Epoch(u64),
+}
+
+impl Encryption {
+    /// Returns whether a conversation gets no stream until an answer has arrived.
+    pub(crate) fn holds_stream(&self, id: ConversationId) -> bool {
+        IS_BUILT && self.fetches.contains_key(&id)
+    }
+
+    pub(super) fn begin_fetch(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, goal: Goal) {
+        if !self.fetches.contains_key(&id) {
+            let fetch = Fetch {
+                number: io.next_id(),
+                cursor: base.table.get_or_add(id).row.held.cursor,
+                goal,
+                record: Vec::new(),
+            };
+            self.continue_fetch(base, id, fetch);
+        }
+    }
+
+    pub(super) fn continue_fetch(&mut self, base: &mut Base, id: ConversationId, fetch: Fetch) {
+        let job = Job::Reading(id, fetch.number);
+        let after = fetch.cursor.max(base.table.keyring().map_or(Seq(0), |keyring| keyring.followed(id)));
+        let offset = u32::try_from(fetch.record.len()).unwrap_or(u32::MAX);
+        match fetch.goal {
+            Goal::Start => ask_for(base, job, Method::FindWelcome, &FindWelcome::new(id)),
+            Goal::Commits(until) => {
+                ask_for(base, job, Method::FetchCommit, &FetchCommit::new(id, after, until, offset));
+            }
+            Goal::Epoch(_) => {
+                ask_for(base, job, Method::FetchCommit, &FetchCommit::new(id, after, Seq(u64::MAX), offset));
+            }
+        }
+        self.fetches.insert(id, fetch);
+    }
+}
+
+pub(super) fn ask_for(base: &mut Base, job: Job, method: Method, body: &impl Body) {
+    base.exchange.requests.ask(RequestTicket::Encryption(job), method, Bytes::from(body.encode_body()));
+}

@@ -1,0 +1,124 @@
+//! Connects the [keyring](crate::encryption) with the session, the streams and the store.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `streams`, `asking` | the streams and the requests that the other three need |
+//! | `keys` | the requests for the own keys, and the commands that wait for them |
+//! | `reading` | events on their way to the store, and the fetch of commits and Welcomes |
+//! | `sending` | the requests before a commit, and the sealing of posts |
+//!
+//! The end of a session drops all this work. The next one begins it again from the stored state.
+
+mod asking;
+mod keys;
+mod reading;
+mod sending;
+mod streams;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rove_protocol::ids::ConversationId;
+use rove_protocol::message::Response;
+use rove_protocol::registry::Method;
+
+use super::Feature;
+use crate::client::conversations::base::Base;
+use crate::client::conversations::exchange::Job;
+use crate::client::conversations::table::Changed;
+use crate::client::io::{Io, LinkEvent};
+use crate::encryption::{IS_BUILT, Keyring};
+use crate::error::Error;
+use crate::store::Change;
+pub(crate) use sending::wrong_epoch;
+
+/// The first minor version of the protocol with encryption.
+pub(crate) const WITH_ENCRYPTION: u16 = 3;
+/// The wait after a refusal that a quick repeat would get again.
+pub(super) const REFUSED_MS: u64 = 15_000;
+
+#[derive(Debug, Default)]
+pub(crate) struct Encryption {
+    keys: keys::Keys,
+    /// The conversations whose next event waits for an answer of the server.
+    fetches: BTreeMap<ConversationId, asking::Fetch>,
+    /// The conversations for which the server has said where the device begins to read.
+    started: BTreeSet<ConversationId>,
+    /// The conversations that prepare a commit. Each has a stream, which limits their number.
+    works: BTreeMap<ConversationId, sending::Work>,
+    target: sending::Target,
+}
+
+impl Encryption {
+    /// Returns whether a command may soon give the device keys.
+    pub(crate) fn expects_keys(&self) -> bool {
+        self.keys.has_calls()
+    }
+
+    pub(crate) fn set_keyring(&mut self, base: &mut Base, keyring: Keyring) {
+        base.table.set_keyring(keyring);
+        self.want_encrypted_streams(base);
+    }
+
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
+        if base.table.keyring().is_some() {
+            self.advance_keys(io, base);
+            self.advance_works(io, base);
+        }
+    }
+
+    pub(crate) fn keys_stored(&mut self, base: &mut Base) {
+        if let Some(keyring) = base.table.keyring_mut() {
+            keyring.change_stored();
+            for id in self.works.keys() {
+                base.exchange.subscriptions.touch(*id);
+            }
+        }
+    }
+
+    pub(crate) fn answered(&mut self, io: &mut Io, base: &mut Base, job: Job, method: Method, response: &Response) {
+        match job {
+            _ if base.table.keyring().is_none() => {}
+            Job::Keys(number) => self.keys_answered(io, base, number, method, response),
+            Job::Reading(id, number) => self.fetch_answered(io, base, id, number, response),
+            Job::Sending(id, number) => self.work_answered(io, base, id, number, response),
+        }
+    }
+}
+
+/// Adds the changed keys to the transaction that begins next.
+pub(crate) fn store_keys(io: &mut Io, base: &mut Base) {
+    if !io.is_in_transaction()
+        && let Some((rows, is_durable)) = base.table.keyring_mut().and_then(Keyring::take_change)
+    {
+        io.write(Change::Keys { rows, is_durable });
+    }
+}
+
+impl Feature for Encryption {
+    fn changed(&mut self, _: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
+        match *changed {
+            Changed::Row | Changed::Outbox(_) => self.want_stream(base, id),
+            Changed::Healed { common, was_refused } => {
+                if was_refused {
+                    self.doubt_packages(base);
+                }
+                if base.table.opens(id) {
+                    self.keys_outlived_log(base, id, common);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn link_event(&mut self, io: &mut Io, _: &mut Base, event: &LinkEvent) {
+        match *event {
+            LinkEvent::Ended if IS_BUILT => {
+                self.keys.session_over();
+                self.fetches.clear();
+                self.works.clear();
+            }
+            LinkEvent::Closed(code) if IS_BUILT => self.end_keys_calls(io, &Err(Error::Closed(code))),
+            _ => {}
+        }
+    }
+}

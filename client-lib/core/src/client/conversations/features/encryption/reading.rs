@@ -1,0 +1,205 @@
+//! Opens the events of a log on their way to the store, and fetches what they lack.
+//!
+//! An event that needs a Welcome or a large commit is not taken, and neither is an unavailable
+//! range, which may hide commits. The conversation drops its stream and fetches the commit. A new
+//! stream then brings the event again. So no event waits in memory.
+
+use bytes::Bytes;
+use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::message::{Body as _, CommitRecord, Event, FoundCommit, FoundWelcome, Response, Unavailable};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Setting, UnavailableReason};
+
+use super::Encryption;
+use super::asking::{Fetch, Goal};
+use crate::client::conversations::base::Base;
+use crate::client::conversations::table::Conversation;
+use crate::client::io::Io;
+use crate::encryption::{Committed, EncryptionNotice, Keyring, Reading};
+use crate::timeline;
+
+impl Encryption {
+    /// Returns the event that the store gets for the one after the cursor. `None` if that has to
+    /// wait for a fetch.
+    pub(crate) fn open_event(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        id: ConversationId,
+        event: Event,
+    ) -> Option<Event> {
+        if event.kind == EventKind::Commit {
+            base.table.edit(id).row.settings.set(Setting::Encrypted.to(&true));
+            base.table.set_encrypted(id, true);
+        }
+        if !base.table.opens(id) {
+            return Some(base.table.without_keys(id, event));
+        }
+        let (me, now_ms) = (base.table.me().account, base.exchange.time_ms(io));
+        let is_own = event.author == me && event.content_type == ContentType::Mls;
+        let own = base.table.get(id).filter(|_| is_own).and_then(|conv| conv.outbox.plain_post_of(&event));
+        let keyring = base.table.keyring_mut()?;
+        let epoch = keyring.epoch(id);
+        let reading = keyring.read(id, &event, own, now_ms);
+        if keyring.epoch(id) != epoch {
+            self.epoch_changed(io, base, id);
+        }
+        match reading {
+            Reading::Unchanged => Some(event),
+            Reading::Stores(opened) => {
+                request_noted_names(io, base, &opened);
+                Some(opened)
+            }
+            Reading::Fetches => {
+                self.begin_fetch(io, base, id, Goal::Commits(event.seq));
+                None
+            }
+        }
+    }
+
+    /// Returns whether the range after the cursor has to wait for the commits that it hides.
+    pub(crate) fn hides_commits(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        id: ConversationId,
+        range: &Unavailable,
+    ) -> bool {
+        let is_unread = |keyring: &Keyring| keyring.has_keys() && keyring.followed(id) < range.to;
+        let hides = base.table.opens(id)
+            && range.reason != UnavailableReason::NotMember
+            && base.table.keyring().is_some_and(is_unread);
+        if hides {
+            self.begin_fetch(io, base, id, Goal::Commits(range.to));
+        }
+        hides
+    }
+
+    /// Asks where to begin a long log. Returns whether the stream has to wait for the answer.
+    pub(crate) fn seeks_welcome(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, head: Seq) -> bool {
+        let seeks = base.table.keyring().is_some_and(|keyring| head.0 > keyring.rules().short_log)
+            && base.table.get(id).is_some_and(Conversation::may_start_anywhere)
+            && !self.started.contains(&id);
+        if seeks {
+            self.begin_fetch(io, base, id, Goal::Start);
+        }
+        seeks
+    }
+
+    pub(super) fn fetch_answered(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        id: ConversationId,
+        number: u64,
+        response: &Response,
+    ) {
+        if self.fetches.get(&id).is_none_or(|fetch| fetch.number != number) {
+            return;
+        }
+        let Some(fetch) = self.fetches.remove(&id) else { return };
+        let body = Some(response.body.clone()).filter(|_| response.code == ErrorCode::None);
+        if fetch.cursor != base.table.get_or_add(id).row.held.cursor || base.exchange.doubts.has(id) {
+            return base.exchange.subscriptions.wake(io, id);
+        }
+        let is_taken = match fetch.goal {
+            Goal::Start => body
+                .and_then(|body| FoundWelcome::decode_body(body).ok())
+                .map(|found| self.begin_at(io, base, id, found)),
+            _ => body
+                .and_then(|body| FoundCommit::decode_body(body).ok())
+                .and_then(|found| self.commit_found(io, base, id, fetch, &found)),
+        };
+        if is_taken.is_none() {
+            // The next stream asks again, after its backoff.
+            self.rest(io, base, id, 0);
+        } else if !self.holds_stream(id) {
+            base.exchange.subscriptions.open_now(id);
+        }
+        base.table.store_row(io, id);
+    }
+
+    /// Moves the empty range of a conversation to the Welcome of this device, or else to the head.
+    fn begin_at(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, found: FoundWelcome) {
+        self.started.insert(id);
+        let last = if found.welcome > Seq(0) { Seq(found.welcome.0 - 1) } else { found.head };
+        let skips = Seq(0) < found.first && found.first <= last;
+        let start = Seq(if skips { found.first.0 - 1 } else { last.0.saturating_sub(base.table.initial_events()) });
+        let conv = base.table.edit(id);
+        conv.row.held.raise_head(found.head.max(start));
+        if !conv.may_start_anywhere() {
+            return;
+        }
+        (conv.row.held.floor, conv.row.held.cursor) = (start, start);
+        if let Some(keyring) = base.table.keyring_mut().filter(|_| skips) {
+            keyring.skip(id, found.first, last);
+            base.table.append_unavailable(
+                io,
+                id,
+                &Unavailable { from: found.first, to: last, reason: UnavailableReason::BeforeDevice },
+            );
+        }
+    }
+
+    /// Handles a part of a commit's record. Returns `None` if the answer is useless.
+    fn commit_found(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        id: ConversationId,
+        mut fetch: Fetch,
+        found: &FoundCommit,
+    ) -> Option<()> {
+        let now_ms = base.exchange.time_ms(io);
+        let keyring = base.table.keyring_mut()?;
+        let epoch = keyring.epoch(id);
+        match fetch.goal {
+            Goal::Commits(until) if found.seq == Seq(0) => keyring.pass(id, until),
+            Goal::Epoch(newest) if found.seq == Seq(0) => keyring.jump_to(id, newest),
+            Goal::Commits(until) if found.seq > until => return None,
+            _ if found.seq <= fetch.cursor.max(keyring.followed(id)) || found.bytes.is_empty() => return None,
+            _ => {
+                fetch.record.extend_from_slice(&found.bytes);
+                if fetch.record.len() < found.size as usize {
+                    self.continue_fetch(base, id, fetch);
+                    return Some(());
+                }
+                let record = CommitRecord::decode_body(Bytes::from(std::mem::take(&mut fetch.record))).ok();
+                let is_welcome = record.as_ref().is_some_and(|record| !record.welcome.is_empty());
+                let FoundCommit { seq, message_id, author, device, .. } = *found;
+                if message_id.0 == epoch {
+                    keyring.pass(id, seq);
+                } else {
+                    keyring.apply(id, &Committed { seq, message_id, author, device, record }, now_ms);
+                }
+                if is_welcome {
+                    self.check_keys_soon(io);
+                }
+                if matches!(fetch.goal, Goal::Commits(until) if seq < until) {
+                    self.continue_fetch(base, id, fetch);
+                }
+            }
+        }
+        self.epoch_changed(io, base, id);
+        Some(())
+    }
+
+    /// Handles the loss of a conversation's events after `common`.
+    pub(super) fn keys_outlived_log(&mut self, base: &mut Base, id: ConversationId, common: Seq) {
+        if let Some(keyring) = base.table.keyring_mut() {
+            keyring.log_replaced(id, common);
+            self.fetches.remove(&id);
+            self.works.remove(&id);
+            self.started.remove(&id);
+            self.target.forget();
+        }
+    }
+}
+
+fn request_noted_names(io: &Io, base: &mut Base, event: &Event) {
+    if event.content_type == ContentType::Notice {
+        let notice = timeline::line(event, base.table.me().account).encryption_notice();
+        for account in notice.iter().flat_map(EncryptionNotice::accounts) {
+            base.table.profiles_mut().request_name(io, account);
+        }
+    }
+}

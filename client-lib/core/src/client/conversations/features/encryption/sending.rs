@@ -1,0 +1,387 @@
+//! Seals the posts of a conversation, and makes the commit that they need first.
+//!
+//! The steps are: read the roster, claim the packages of new leaves, store the commit, send it, and
+//! wait for its event. A commit of another device ends the work, and it begins again. Like posts,
+//! commits wait for `Confirmed`, so a restored store makes none with its old leaf.
+
+use bytes::Bytes;
+use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{
+    Body as _, ChangeSettings, ClaimKeys, ClaimedKey, ClaimedKeys, CommitPart, DeviceRef, GetRoster, Post, Response,
+    Roster,
+};
+use rove_protocol::registry::{ConversationKind, ErrorCode, Method, Setting};
+
+use super::asking::{Goal, ask_for};
+use super::streams::may_commit_unasked;
+use super::{Encryption, REFUSED_MS};
+use crate::client::conversations::base::Base;
+use crate::client::conversations::exchange::{Job, is_overload, overload_ms};
+use crate::client::conversations::features::feeds::Feeds;
+use crate::client::conversations::table::view;
+use crate::client::io::{Io, ReadTicket};
+use crate::client::{Query, Rows};
+use crate::encryption::{Draw, EncryptionStatus, IS_BUILT, Plan, needs_target};
+use crate::error::Error;
+use crate::outbox::Effects;
+
+/// Limit of the leaves of a roster.
+const LEAVES: usize = limits::ENCRYPTED_MEMBERS as usize * limits::LEAVES;
+
+#[derive(Debug)]
+pub(super) struct Work {
+    number: u64,
+    step: Step,
+}
+
+#[derive(Debug)]
+enum Step {
+    /// The pages so far.
+    Roster(Option<Roster>),
+    /// The log has a newer epoch. The device reads up to this seq first.
+    Reading(Seq),
+    Claiming {
+        draw: Draw,
+        unanswered: usize,
+        claimed_ms: u64,
+        keys: Vec<ClaimedKey>,
+    },
+    Storing,
+    /// This many parts have no answer.
+    Sending(usize),
+    /// The server has lost the switch of a direct conversation, and is asked for it again.
+    Switching,
+    /// Nothing happens until this time, or until the next epoch.
+    Resting(u64),
+}
+
+/// The message that the next edit or reaction refers to. One is read from the store at a time.
+#[derive(Debug, Default)]
+pub(super) struct Target {
+    reading: Option<(ConversationId, Seq)>,
+    known: Option<(ConversationId, Seq, Option<PostTag>)>,
+}
+
+impl Target {
+    pub(super) fn forget(&mut self) {
+        self.known = None;
+    }
+}
+
+impl Encryption {
+    /// Seals the posts that get the next numbers, or prepares that.
+    pub(crate) fn seal(&mut self, io: &mut Io, base: &mut Base, feeds: &Feeds, id: ConversationId) {
+        match base.table.encryption_status() {
+            _ if !base.table.get_or_add(id).is_encrypted() => {}
+            EncryptionStatus::On => {
+                self.seal_posts(io, base, feeds, id);
+                self.advance_work(io, base, id);
+            }
+            status if status.obstacle().is_none() || self.keys.has_calls() => {}
+            _ => refuse_unsealed(io, base, id, ErrorCode::NoKeys),
+        }
+    }
+
+    fn seal_posts(&mut self, io: &mut Io, base: &mut Base, feeds: &Feeds, id: ConversationId) {
+        let (now_ms, mut effects) = (base.exchange.time_ms(io), Effects::default());
+        base.table.outbox(id).number(&mut effects);
+        while let Some(post) = base.table.outbox(id).next_to_seal() {
+            let epoch = base.table.keyring().map(|keyring| keyring.epoch(id));
+            if epoch.is_some_and(|epoch| base.table.outbox(id).has_other_epoch(epoch)) {
+                break;
+            }
+            let Some(keyring) = base.table.keyring_mut() else { break };
+            if !keyring.may_seal(id, now_ms) {
+                // An identity may have changed.
+                if !keyring.must_compare(id, now_ms) {
+                    base.table.show_list_again();
+                }
+                break;
+            }
+            let Ok(target) = self.target_of(io, base, feeds, id, &post) else { break };
+            let Some((epoch, body)) = base.table.keyring_mut().and_then(|keyring| keyring.seal(id, &post, target))
+            else {
+                break;
+            };
+            base.table.outbox(id).seal(epoch, &body, &mut effects);
+        }
+        if effects != Effects::default() {
+            base.table.outbox_effects(io, id, effects);
+        }
+    }
+
+    /// Returns the tag of the message that a post changes. Fails until the store has answered.
+    fn target_of(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        feeds: &Feeds,
+        id: ConversationId,
+        post: &Post,
+    ) -> Result<Option<PostTag>, ()> {
+        let seq = post.refers_to;
+        if !needs_target(post.kind) || seq == Seq(0) {
+            return Ok(None);
+        }
+        let last = base.table.get(id).and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
+        if let Some(message) = feeds.shown_event(id, seq).or(last) {
+            return Ok(message.extensions.tag());
+        }
+        let target = &mut self.target;
+        if let Some((.., tag)) = target.known.filter(|known| (known.0, known.1) == (id, seq)) {
+            return Ok(tag);
+        }
+        if target.reading.is_none() {
+            target.reading = Some((id, seq));
+            io.read(ReadTicket::Target, id, Query::After(Seq(seq.0 - 1), 1));
+        }
+        Err(())
+    }
+
+    pub(crate) fn target_read(&mut self, base: &mut Base, rows: Result<Rows, Error>) {
+        let Some((id, seq)) = self.target.reading.take().filter(|_| IS_BUILT) else { return };
+        let rows = if let Ok(Rows::Events(rows)) = rows { rows } else { Vec::new() };
+        let events = view::stored_events(&base.table, id, rows).unwrap_or_default();
+        let tag = events.iter().find(|stored| stored.seq == seq).and_then(|stored| stored.event.extensions.tag());
+        self.target.known = Some((id, seq, tag));
+        base.exchange.subscriptions.touch_all();
+    }
+
+    pub(super) fn epoch_changed(&mut self, io: &Io, base: &mut Base, id: ConversationId) {
+        if !self.works.get(&id).is_some_and(|work| matches!(work.step, Step::Reading(_))) {
+            self.works.remove(&id);
+        }
+        if base.table.get(id).is_some_and(|conv| self.needs_care(base, conv)) {
+            self.check_keys_soon(io);
+        }
+        base.exchange.subscriptions.touch(id);
+    }
+
+    /// Ends the rests that are over.
+    pub(super) fn advance_works(&mut self, io: &mut Io, base: &mut Base) {
+        self.works.retain(|id, work| match work.step {
+            Step::Resting(until_ms) if until_ms <= io.now_ms() => {
+                base.exchange.subscriptions.touch(*id);
+                false
+            }
+            Step::Resting(until_ms) => {
+                io.wake_at(until_ms);
+                true
+            }
+            _ => true,
+        });
+    }
+
+    fn set_step(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, step: Step) -> Job {
+        let number = io.next_id();
+        self.works.insert(id, Work { number, step });
+        base.exchange.subscriptions.touch(id);
+        Job::Sending(id, number)
+    }
+
+    /// Ends the work. The next one begins after `wait_ms`, or after a short random time.
+    pub(super) fn rest(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, wait_ms: u32) {
+        let until_ms = io.now_ms() + overload_ms(io, wait_ms);
+        self.set_step(io, base, id, Step::Resting(until_ms));
+        io.wake_at(until_ms);
+    }
+
+    fn give_up_work(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, code: ErrorCode) {
+        refuse_unsealed(io, base, id, code);
+        self.set_step(io, base, id, Step::Resting(io.now_ms() + REFUSED_MS));
+    }
+
+    fn advance_work(&mut self, io: &mut Io, base: &mut Base, id: ConversationId) {
+        let now_ms = base.exchange.time_ms(io);
+        let Some(conv) = base.table.get(id) else { return };
+        match self.works.get(&id).map(|work| &work.step) {
+            Some(Step::Storing) => return self.send_commit(io, base, id),
+            Some(Step::Reading(head)) if *head <= conv.row.held.cursor => _ = self.works.remove(&id),
+            Some(_) => return,
+            None => {}
+        }
+        let is_free = self.keys.is_checked
+            && conv.outbox.is_verified()
+            && !conv.outbox.has_numbered()
+            && !base.exchange.is_healing(id)
+            && !self.holds_stream(id);
+        let cares = conv.row.held.is_up_to_date() && self.needs_care(base, conv);
+        let posts = conv.outbox.next_to_seal().is_some();
+        if is_free && (cares || (posts && base.table.keyring_mut().is_some_and(|keys| keys.must_compare(id, now_ms)))) {
+            let job = self.set_step(io, base, id, Step::Roster(None));
+            ask_for(base, job, Method::GetRoster, &GetRoster::new(id, AccountId(0)));
+        }
+    }
+
+    pub(super) fn work_answered(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        id: ConversationId,
+        number: u64,
+        response: &Response,
+    ) {
+        if self.works.get(&id).is_none_or(|work| work.number != number) {
+            return;
+        }
+        let Some(Work { step, .. }) = self.works.remove(&id) else { return };
+        base.exchange.subscriptions.touch(id);
+        let body = response.body.clone();
+        match step {
+            step if response.code != ErrorCode::None => self.work_refused(io, base, id, &step, response),
+            Step::Roster(pages) => match Roster::decode_body(body) {
+                Ok(page) => self.roster_page(io, base, id, pages, page),
+                Err(_) => self.give_up_work(io, base, id, ErrorCode::Malformed),
+            },
+            Step::Claiming { draw, unanswered, claimed_ms, mut keys } => {
+                let Ok(claimed) = ClaimedKeys::decode_body(body) else {
+                    return self.give_up_work(io, base, id, ErrorCode::Malformed);
+                };
+                let claimed_ms = claimed_ms.min(claimed.claimed_ms);
+                keys.extend(claimed.keys.into_vec());
+                if unanswered == 1 {
+                    return self.propose(io, base, id, &draw, (claimed_ms, &keys));
+                }
+                let step = Step::Claiming { draw, unanswered: unanswered - 1, claimed_ms, keys };
+                self.works.insert(id, Work { number, step });
+            }
+            // The event of the commit ends this rest.
+            Step::Sending(1) => _ = self.set_step(io, base, id, Step::Resting(io.now_ms() + REFUSED_MS)),
+            Step::Sending(parts) => {
+                self.works.insert(id, Work { number, step: Step::Sending(parts - 1) });
+            }
+            Step::Switching | Step::Reading(_) | Step::Storing | Step::Resting(_) => {}
+        }
+        self.want_stream(base, id);
+    }
+
+    fn work_refused(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, step: &Step, response: &Response) {
+        let code = response.code;
+        if is_overload(code) || [ErrorCode::Internal, ErrorCode::Gap].contains(&code) {
+            return self.rest(io, base, id, response.retry_after_ms);
+        }
+        if let Some(keyring) = base.table.keyring_mut().filter(|_| matches!(step, Step::Sending(_))) {
+            keyring.commit_refused(id);
+        }
+        let is_direct = base.table.get_or_add(id).row.kind == ConversationKind::Direct;
+        match (step, code) {
+            // The wait keeps senders that collide apart.
+            (_, ErrorCode::WrongEpoch) => self.rest(io, base, id, 0),
+            (Step::Roster(_), ErrorCode::InvalidArgument) if is_direct => {
+                let job = self.set_step(io, base, id, Step::Switching);
+                let changes = vec![Setting::Encrypted.to(&true)].into();
+                ask_for(base, job, Method::ChangeSettings, &ChangeSettings { conversation: id, changes });
+            }
+            _ => self.give_up_work(io, base, id, code),
+        }
+    }
+
+    fn roster_page(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, pages: Option<Roster>, page: Roster) {
+        let (has_more, is_empty) = (page.has_more, page.leaves.is_empty());
+        let roster = match pages {
+            // The numbers are those of the first page, so no leaf is older than they.
+            Some(mut roster) => {
+                roster.leaves = roster.leaves.iter().chain(page.leaves.iter()).copied().collect();
+                roster
+            }
+            None => page,
+        };
+        if roster.leaves.len() > LEAVES || (has_more && is_empty) {
+            self.give_up_work(io, base, id, ErrorCode::TooManyMembers);
+        } else if let Some(after) = roster.leaves.iter().last().map(|leaf| leaf.account).filter(|_| has_more) {
+            let job = self.set_step(io, base, id, Step::Roster(Some(roster)));
+            ask_for(base, job, Method::GetRoster, &GetRoster::new(id, after));
+        } else {
+            self.roster_read(io, base, id, &roster);
+        }
+    }
+
+    fn roster_read(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, roster: &Roster) {
+        let now_ms = base.exchange.time_ms(io);
+        let (Some(keyring), Some(conv)) = (base.table.keyring(), base.table.get(id)) else { return };
+        if keyring.epoch(id) != roster.epoch {
+            let held = &mut base.table.edit(id).row.held;
+            held.raise_head(roster.head);
+            if held.cursor < roster.head {
+                self.set_step(io, base, id, Step::Reading(roster.head));
+            } else {
+                self.begin_fetch(io, base, id, Goal::Epoch(roster.epoch));
+            }
+            return;
+        }
+        let (posts, is_group) = (conv.outbox.next_to_seal().is_some(), conv.row.kind != ConversationKind::Direct);
+        if !posts && !may_commit_unasked(conv) {
+            return;
+        }
+        let Some(keyring) = base.table.keyring_mut() else { return };
+        match keyring.plan(id, roster, (posts, is_group), now_ms) {
+            Plan::Nothing => {}
+            Plan::Unlisted => {
+                self.check_keys_now();
+                self.rest(io, base, id, 1_000);
+            }
+            Plan::Send => _ = self.set_step(io, base, id, Step::Storing),
+            Plan::Claim(draw) if draw.add.is_empty() => self.propose(io, base, id, &draw, (0, &[])),
+            Plan::Claim(draw) => {
+                let devices: Vec<DeviceRef> = draw.add.iter().map(|leaf| DeviceRef::new(leaf.device)).collect();
+                let unanswered = devices.len().div_ceil(limits::KEY_PACKAGES);
+                let job = self.set_step(
+                    io,
+                    base,
+                    id,
+                    Step::Claiming { draw, unanswered, claimed_ms: u64::MAX, keys: Vec::new() },
+                );
+                for devices in devices.chunks(limits::KEY_PACKAGES) {
+                    ask_for(base, job, Method::ClaimKeys, &ClaimKeys::new(id, devices.iter().copied().collect()));
+                }
+            }
+        }
+    }
+
+    fn propose(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        id: ConversationId,
+        draw: &Draw,
+        claimed: (u64, &[ClaimedKey]),
+    ) {
+        let Some(keyring) = base.table.keyring_mut() else { return };
+        if keyring.propose(id, draw, claimed, io.random_bytes()).is_err() {
+            self.give_up_work(io, base, id, ErrorCode::Internal);
+        } else if keyring.pending(id).is_some() {
+            self.set_step(io, base, id, Step::Storing);
+        }
+    }
+
+    /// Sends the commit that waits, once it is on the disk.
+    fn send_commit(&mut self, io: &mut Io, base: &mut Base, id: ConversationId) {
+        let request: Bytes = match base.table.keyring().and_then(|keyring| keyring.pending(id)) {
+            Some((request, true)) => request.clone(),
+            Some((_, false)) => return,
+            None => return drop(self.works.remove(&id)),
+        };
+        let job = self.set_step(io, base, id, Step::Sending(request.len().div_ceil(limits::COMMIT_PART)));
+        let size = u32::try_from(request.len()).unwrap_or(u32::MAX);
+        for (offset, part) in (0..size).step_by(limits::COMMIT_PART).zip(request.chunks(limits::COMMIT_PART)) {
+            ask_for(base, job, Method::Commit, &CommitPart::new(offset, size, request.slice_ref(part)));
+        }
+    }
+}
+
+fn refuse_unsealed(io: &mut Io, base: &mut Base, id: ConversationId, code: ErrorCode) {
+    let mut effects = Effects::default();
+    base.table.outbox(id).refuse_unsealed(code, &mut effects);
+    if effects != Effects::default() {
+        base.table.outbox_effects(io, id, effects);
+    }
+}
+
+/// Handles `WrongEpoch` for a post.
+pub(crate) fn wrong_epoch(base: &mut Base, id: ConversationId) {
+    base.table.set_encrypted(id, true);
+    if let Some(keyring) = base.table.keyring_mut() {
+        keyring.post_refused(id);
+    }
+}

@@ -1,0 +1,47 @@
+//! Which encrypted conversations need a stream, although the app may not show them.
+
+use rove_protocol::ids::ConversationId;
+use rove_protocol::registry::{ConversationKind, Role};
+
+use super::Encryption;
+use crate::client::conversations::base::Base;
+use crate::client::conversations::table::Conversation;
+use crate::consent::Standing;
+use crate::encryption::EncryptionStatus;
+
+/// Returns whether the device may commit without a post. Otherwise the other account would learn of
+/// a block, or that its request was seen.
+pub(super) fn may_commit_unasked(conv: &Conversation) -> bool {
+    conv.row.role != Role::None && conv.row.standing == Standing::Normal
+}
+
+impl Encryption {
+    /// Requests a stream for a conversation that the app may not show: to read it to its end, or to
+    /// commit.
+    pub(super) fn want_stream(&mut self, base: &mut Base, id: ConversationId) {
+        let Some(keyring) = base.table.keyring() else { return };
+        let Some(conv) = base.table.get(id).filter(|conv| conv.is_encrypted()) else { return };
+        let follows = keyring.has_keys() && (!conv.row.held.is_up_to_date() || self.needs_care(base, conv));
+        base.exchange.subscriptions.set_follows_keys(conv, follows);
+    }
+
+    pub(super) fn needs_care(&self, base: &Base, conv: &Conversation) -> bool {
+        let is_group = conv.row.kind != ConversationKind::Direct;
+        base.table.keyring().is_some_and(|keyring| {
+            keyring.status() == EncryptionStatus::On
+                && may_commit_unasked(conv)
+                && keyring.needs_care(conv.row.id, is_group, self.keys.checked_ms)
+        })
+    }
+
+    pub(super) fn want_encrypted_streams(&mut self, base: &mut Base) {
+        for id in encrypted(base).map(|conv| conv.row.id).collect::<Vec<_>>() {
+            self.want_stream(base, id);
+            base.exchange.subscriptions.touch(id);
+        }
+    }
+}
+
+pub(super) fn encrypted(base: &Base) -> impl Iterator<Item = &Conversation> {
+    base.table.iter().filter(|conv| conv.is_encrypted())
+}
