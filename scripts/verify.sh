@@ -56,6 +56,8 @@ verify_sources() {
     if "$(python)" --version >/dev/null 2>&1; then
         check "import circles" "$(python)" scripts/circles.py
         check "test of the check of circles" "$(python)" -B scripts/circles_test.py
+        check "layers of the client core" "$(python)" -B scripts/layers.py
+        check "test of the check of layers" "$(python)" -B scripts/layers_test.py
         check "test of the roaming benchmark" "$(python)" -B benches/roaming/model_test.py
     else
         skipped "import circles: Python is not installed"

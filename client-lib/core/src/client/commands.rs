@@ -2,6 +2,7 @@
 
 use rove_protocol::ids::PostTag;
 
+use super::conversations::Conversations;
 use super::conversations::features::posts::{self, Origin};
 use super::conversations::features::{flags, preferences, typing};
 use super::io::ReadTicket;
@@ -13,11 +14,11 @@ impl Client {
     /// Commands that do not return early are answered at once.
     pub(super) fn command(&mut self, call: CallId, command: Command, tag: Option<PostTag>) {
         let Self { io, link, account, conversations, .. } = self;
-        let base = &mut conversations.base;
+        let Conversations { base, posts, feeds, pages, files, encryption, transfer, .. } = conversations;
         if let (Command::Request(..) | Command::FetchOlder(..), Some(code)) = (&command, link.closed()) {
             return io.done(call, Err(Error::Closed(code)));
         }
-        let origin = Origin { call, tag, expects_keys: conversations.encryption.expects_keys() };
+        let origin = Origin { call, tag, expects_keys: encryption.expects_keys() };
         match command {
             Command::Start => link.start(io),
             Command::Close => return link.end(io, call),
@@ -49,57 +50,41 @@ impl Client {
             Command::TransferToken => return account.transfer_token(io, call),
             Command::SetAvatar(jpeg) => return account.set_avatar(io, call, jpeg),
 
-            Command::Keys(command) => return conversations.encryption.command(io, base, call, command),
+            Command::Keys(command) => return encryption.command(io, base, call, command),
             Command::History(command) => {
-                return conversations.transfer.command(
-                    io,
-                    base,
-                    &mut conversations.feeds,
-                    &mut conversations.pages,
-                    call,
-                    command,
-                );
+                return transfer.command(io, base, feeds, pages, call, command);
             }
             Command::Settle => return conversations.settle(call),
-            Command::Open(id) => {
-                base.exchange.subscriptions.open(base.table.get_or_add(id));
-            }
+            Command::Open(id) => base.exchange.subscriptions.open(base.table.get_or_add(id)),
             Command::Release(id) => base.exchange.subscriptions.release(id),
             Command::Post(id, draft) => return posts::post(io, base, origin, id, draft),
             Command::Cancel(id, item) => return posts::cancel(io, base, call, id, item),
             Command::Change(id, item, change) => {
-                return conversations.posts.change_item(
-                    io,
-                    base,
-                    (&conversations.feeds, &mut conversations.pages),
-                    origin,
-                    (id, item),
-                    change,
-                );
+                return posts.change_item(io, base, (feeds, pages), origin, (id, item), change);
             }
             Command::Tagged(tag, command) => return self.command(call, *command, Some(tag)),
             Command::MarkRead(id, item) => return posts::mark_read(io, base, call, id, item),
             Command::Timeline(id, before, limit) => {
-                return conversations.pages.read_timeline(io, base, call, id, before, limit);
+                return pages.read_timeline(io, base, call, id, before, limit);
             }
-            Command::Message(id, seq) => return conversations.pages.load_message(io, base, call, id, seq),
-            Command::SeqAt(id, time_ms) => return conversations.pages.find_time(io, base, call, id, time_ms),
+            Command::Message(id, seq) => return pages.load_message(io, base, call, id, seq),
+            Command::SeqAt(id, time_ms) => return pages.find_time(io, base, call, id, time_ms),
             Command::Events(id, after, limit) => {
                 return io.read(ReadTicket::Rows(call), id, Query::After(after, limit));
             }
             Command::FetchOlder(id, before, limit) => {
-                return conversations.pages.fetch_older(io, call, id, before, limit);
+                return pages.fetch_older(io, call, id, before, limit);
             }
             Command::SaveDraft(id, text) => return posts::save_draft(io, base, call, id, text),
             Command::SetNotify(id, notify) => return preferences::set_notify(io, base, call, id, notify),
             Command::SetFlag(id, flag, is_set) => return flags::set(io, base, call, id, flag, is_set),
             Command::Request(method, body) => return base.exchange.requests.call(io, call, method, body),
-            Command::Upload(id, file) => return conversations.files.upload(io, call, id, file),
-            Command::OpenFeed(feed, shows) => conversations.feeds.open(io, base, feed, shows),
+            Command::Upload(id, file) => return files.upload(io, call, id, file),
+            Command::OpenFeed(feed, shows) => feeds.open(io, base, feed, shows),
             Command::More(feed, end, items) => {
-                return conversations.pages.more(io, base, &mut conversations.feeds, call, feed, (end, items));
+                return pages.more(io, base, feeds, call, feed, (end, items));
             }
-            Command::CloseFeed(feed) => conversations.feeds.close(feed),
+            Command::CloseFeed(feed) => feeds.close(feed),
             Command::Typing(id, typing) => typing::set(io, base, id, typing),
             Command::Watch(accounts) => base.table.profiles_mut().watch(io, accounts),
         }

@@ -261,4 +261,9 @@ impl Keyring {
             self.changed.insert(Row::Own);
         }
     }
+
+    pub(crate) fn shared(&self) -> Option<Shared> {
+        let pins = self.pins.iter().map(|(account, pin)| (*account, *pin)).collect();
+        Some(Shared { identity: self.signer()?.identity, pins })
+    }
 }

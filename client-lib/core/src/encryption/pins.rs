@@ -6,7 +6,7 @@
 use rove_protocol::ids::{AccountId, ConversationId};
 
 use super::keyring::{Row, stored};
-use super::{Keyring, Mls, MlsError, PublicKey, Shared};
+use super::{Keyring, Mls, MlsError, PublicKey};
 
 const LABEL: &[u8] = b"rove/1 safety number";
 
@@ -64,11 +64,6 @@ impl Keyring {
     /// Returns the verified accounts that have another identity now.
     pub(crate) fn changed_identities(&self) -> Vec<AccountId> {
         self.pins.iter().filter(|(_, pin)| pin.has_changed()).map(|(account, _)| *account).collect()
-    }
-
-    pub(crate) fn shared(&self) -> Option<Shared> {
-        let pins = self.pins.iter().map(|(account, pin)| (*account, *pin)).collect();
-        Some(Shared { identity: self.signer()?.identity, pins })
     }
 
     /// Notes the identity of another account. Returns whether the device knew another one.

@@ -10,7 +10,7 @@ use rove_protocol::ids::PostNo;
 use rove_protocol::message::{Event, Post};
 use rove_protocol::registry::ErrorCode;
 
-use super::{Change, Effects, Entry, Item, Outbox, Outcome};
+use super::{Change, Effects, Entry, Outbox, Outcome};
 use crate::encryption::needs_seal;
 
 /// Whether the texts of a conversation may be sent as they are.
@@ -25,18 +25,6 @@ pub enum Privacy {
 impl Outbox {
     pub fn set_privacy(&mut self, privacy: Privacy) {
         self.privacy = privacy;
-    }
-
-    /// Returns whether a post has to be sealed before it gets a number.
-    pub(super) fn lacks_seal(&self, item: &Item) -> bool {
-        self.privacy == Privacy::Encrypted && needs_seal(item.draft.kind) && item.draft.sealed().is_none()
-    }
-
-    /// Returns whether a post stays plain, like a deletion, and follows an unanswered text. The
-    /// server would accept it after it has given `WrongEpoch` to the text.
-    pub(super) fn could_overtake(&self, index: usize) -> bool {
-        let is_text = |entry: &Entry| needs_seal(entry.item.draft.kind);
-        self.privacy == Privacy::Encrypted && !is_text(&self.entries[index]) && self.entries.range(..index).any(is_text)
     }
 
     fn index_to_seal(&self) -> Option<usize> {

@@ -7,6 +7,7 @@ use rove_protocol::limits;
 use rove_protocol::message::Post;
 
 use super::{Change, Effects, Entry, InFlight, Item, Outbox, Privacy, Stream};
+use crate::encryption::needs_seal;
 
 impl Outbox {
     /// Returns the writer for which to open the stream: that of the oldest unanswered post.
@@ -159,5 +160,28 @@ impl Outbox {
     pub fn retry_at_ms(&self, now_ms: u64) -> Option<u64> {
         let stream = self.stream.as_ref()?;
         (!stream.rewinding && stream.retry_at_ms > now_ms && !self.entries.is_empty()).then_some(stream.retry_at_ms)
+    }
+
+    /// Returns whether a post has to be sealed before it gets a number.
+    pub(super) fn lacks_seal(&self, item: &Item) -> bool {
+        self.privacy == Privacy::Encrypted && needs_seal(item.draft.kind) && item.draft.sealed().is_none()
+    }
+
+    /// Returns whether a post stays plain, like a deletion, and follows an unanswered text. The
+    /// server would accept it after it has given `WrongEpoch` to the text.
+    pub(super) fn could_overtake(&self, index: usize) -> bool {
+        let is_text = |entry: &Entry| needs_seal(entry.item.draft.kind);
+        self.privacy == Privacy::Encrypted && !is_text(&self.entries[index]) && self.entries.range(..index).any(is_text)
+    }
+
+    /// Appends a post. If it can be sent at once, it gets its number here, so that one transaction
+    /// stores both.
+    pub(super) fn push(&mut self, entry: Entry, effects: &mut Effects) {
+        self.entries.push_back(entry);
+        self.number(effects);
+        // `number` stores the posts that it numbers.
+        if let Some(entry) = self.entries.back().filter(|entry| entry.item.number.is_none()) {
+            effects.changes.push(Change::Put(entry.item.clone()));
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! Compares the log with posts of earlier runs, and moves posts to a new writer. The [parent
 //! module](super) explains the rules.
 
-use rove_protocol::ids::{PostNo, Seq};
+use rove_protocol::ids::{PostNo, Seq, WriterId};
 use rove_protocol::message::Event;
 use rove_protocol::registry::ErrorCode;
 
@@ -125,5 +125,28 @@ impl Outbox {
             self.verified = false;
             effects.needs_writer = true;
         }
+    }
+
+    /// Switches to a new writer, which the caller has created for the whole store. Posts that may
+    /// have been sent are first resolved under their old numbers.
+    pub fn set_writer(&mut self, writer: WriterId, effects: &mut Effects) {
+        if writer == self.writer {
+            return;
+        }
+        self.writer = writer;
+        // No other copy of the store has it.
+        self.verified = true;
+        for entry in self.entries.iter_mut().chain(&mut self.waiting) {
+            // The number is not on disk, so the post was never sent.
+            let unsent = entry.item.number.is_some() && !entry.stored;
+            if unsent {
+                entry.unbind(writer);
+                effects.changes.push(Change::Put(entry.item.clone()));
+            } else if entry.item.number.is_none() {
+                entry.item.writer = writer;
+            }
+        }
+        // Perhaps everything is answered already, and no later event would trigger this.
+        self.settle(effects);
     }
 }

@@ -7,7 +7,8 @@ use rove_protocol::limits;
 use rove_protocol::message::{FindWelcome, FoundWelcome, PutArchive};
 use rove_protocol::registry::{ErrorCode, Method};
 
-use super::{LOOK_EVERY_MS, Turn};
+use super::Turn;
+use super::steps::LOOK_EVERY_MS;
 use crate::api::reply::{body, only, response};
 use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Chunk, HistoryCommand, HistoryStep, HistorySummary, Sealer, is_readable};

@@ -4,28 +4,26 @@
 
 mod export;
 mod import;
+mod steps;
 
 use rove_protocol::limits;
-use rove_protocol::message::{Body, GetVault, MarkVault, PutVault, Vault, VaultId};
+use rove_protocol::message::{GetVault, MarkVault, PutVault, Vault, VaultId};
 use rove_protocol::registry::{ErrorCode, Method, VaultStage};
 
+use self::steps::TRIES;
 use super::opened::if_built;
-use super::reply::{Read, body, only, response};
+use super::reply::{body, only, response};
 use super::{Api, Shell, request};
 use crate::archive::{
     ArchiveKey, Code, Contents, HistoryCommand, HistoryProgress, HistoryStep, HistorySummary, KnownVaults,
     RecoveryStatus, VaultKey,
 };
 use crate::client::{Answer, Client, Command};
-use crate::encryption::{EncryptionStatus, IS_BUILT, KeysCommand, Mls, MlsError, Shared};
-use crate::error::{Error, ErrorKind};
+use crate::encryption::{EncryptionStatus, IS_BUILT, KeysCommand, MlsError, Shared};
+use crate::error::Error;
 
 /// The time between two looks at the stage of a one-time vault.
 const ASK_EVERY_MS: u64 = 500;
-/// The time between two looks at the state of the client.
-const LOOK_EVERY_MS: u64 = 50;
-/// How often a request of a transfer is tried. Each try waits up to 20 s for a connection.
-const TRIES: u32 = 3;
 /// The wait of the background work after the start or without a session, and between its rounds.
 const FIRST_ROUND_MS: u64 = 5_000;
 const ROUND_MS: u64 = 900_000;
@@ -358,17 +356,6 @@ impl<S: Shell> Api<S> {
         self.change(Ok(request(Method::MarkVault, &MarkVault::new(id, stage)))).await
     }
 
-    /// Makes a request of a transfer. It outlasts a short outage.
-    async fn patiently<T>(&self, method: Method, body: &impl Body, read: Read<T>) -> Result<T, Error> {
-        for _ in 1..TRIES {
-            match self.ask(Ok(request(method, body)), read).await {
-                Err(error) if error.kind() == ErrorKind::Offline => {}
-                result => return result,
-            }
-        }
-        self.ask(Ok(request(method, body)), read).await
-    }
-
     /// Waits for the end of another transfer.
     async fn turn(&self, step: HistoryStep) -> Result<Turn<'_, S>, Error> {
         loop {
@@ -383,12 +370,6 @@ impl<S: Shell> Api<S> {
             }
             self.pause().await?;
         }
-    }
-
-    /// Waits before the next look at the client. Fails if it is closed.
-    async fn pause(&self) -> Result<(), Error> {
-        self.0.sleep(LOOK_EVERY_MS).await;
-        self.0.look(Client::closed).map_or(Ok(()), |code| Err(Error::Closed(code)))
     }
 
     async fn keep(&self, change: impl FnOnce(&mut KnownVaults)) -> Result<(), Error> {
@@ -413,10 +394,5 @@ impl<S: Shell> Api<S> {
     fn key_of(&self, code: &str) -> Result<VaultKey, Error> {
         let code = Code::parse(code)?;
         self.with_mls(|mls| Ok(code.key(mls)?))
-    }
-
-    fn with_mls<T>(&self, work: impl FnOnce(&dyn Mls) -> Result<T, Error>) -> Result<T, Error> {
-        let unsupported = || refused(ErrorCode::Unsupported, "this app runs without end-to-end encryption");
-        self.0.look(|core| work(core.mls().ok_or_else(unsupported)?))
     }
 }

@@ -233,14 +233,6 @@ impl Account {
         &self.row
     }
 
-    fn is_leaving(&self) -> bool {
-        self.is_logging_out || self.calls.values().any(|call| call.purpose == Purpose::DeleteAccount)
-    }
-
-    fn report_leaving(&self, io: &mut Io) {
-        io.emit(Output::Account(AccountEvent::Leaving(self.is_leaving())));
-    }
-
     pub(super) fn enter(&mut self, io: &mut Io, call: CallId, is_new: bool, credentials: Credentials) {
         let Credentials { server, handle, password, device_name, invitation } = credentials;
         let handle = rove_text::bare_handle(&handle).to_owned();
@@ -433,16 +425,6 @@ impl Account {
         }
     }
 
-    pub(super) fn no_tokens(&mut self, io: &mut Io, error: &Error) {
-        let waits = |call: &Call| call.progress == Progress::WaitsForTokens;
-        let waiting: Vec<CallId> = self.calls.iter().filter(|(_, call)| waits(call)).map(|(id, _)| *id).collect();
-        for id in waiting {
-            self.calls.remove(&id);
-            io.done(id, Err(error.clone()));
-        }
-        self.report_leaving(io);
-    }
-
     fn take_http_answer(&mut self, io: &mut Io, id: CallId, body: &Bytes) -> Result<Answer, Error> {
         let Some(call) = self.calls.get(&id) else { return Ok(Answer::Done) };
         match &call.purpose {
@@ -493,11 +475,6 @@ impl Account {
             Purpose::Export => export_page(body).map(Answer::Exported),
             Purpose::Plain | Purpose::Token => Ok(Answer::Done),
         }
-    }
-
-    fn set_account(&mut self, io: &mut Io, account: AccountRow) {
-        self.row = account.clone();
-        io.write_account(account);
     }
 }
 

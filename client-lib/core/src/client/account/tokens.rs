@@ -7,9 +7,9 @@
 use rove_protocol::message::{Body as _, Tokens};
 use rove_protocol::registry::ErrorCode;
 
-use super::Account;
-use crate::client::Answer;
+use super::{Account, Call, Progress, Purpose};
 use crate::client::io::{AccountEvent, Io, Output};
+use crate::client::{Answer, CallId};
 use crate::error::Error;
 use crate::http::invalid_answer;
 use crate::store::AccountRow;
@@ -75,5 +75,28 @@ impl Account {
             }
             Err(error) => self.no_tokens(io, &error.of_device()),
         }
+    }
+
+    pub(super) fn set_account(&mut self, io: &mut Io, account: AccountRow) {
+        self.row = account.clone();
+        io.write_account(account);
+    }
+
+    pub(crate) fn no_tokens(&mut self, io: &mut Io, error: &Error) {
+        let waits = |call: &Call| call.progress == Progress::WaitsForTokens;
+        let waiting: Vec<CallId> = self.calls.iter().filter(|(_, call)| waits(call)).map(|(id, _)| *id).collect();
+        for id in waiting {
+            self.calls.remove(&id);
+            io.done(id, Err(error.clone()));
+        }
+        self.report_leaving(io);
+    }
+
+    pub(super) fn is_leaving(&self) -> bool {
+        self.is_logging_out || self.calls.values().any(|call| call.purpose == Purpose::DeleteAccount)
+    }
+
+    pub(super) fn report_leaving(&self, io: &mut Io) {
+        io.emit(Output::Account(AccountEvent::Leaving(self.is_leaving())));
     }
 }

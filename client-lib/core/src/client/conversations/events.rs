@@ -15,11 +15,10 @@ use crate::outbox::Effects;
 
 impl Conversations {
     /// Decrypts an event, appends it to its log, and lets the features react.
-    pub(super) fn event(&mut self, io: &mut Io, id: ConversationId, event: Event) -> Next {
+    fn event(&mut self, io: &mut Io, id: ConversationId, event: Event) -> Next {
         let is_next = self.base.table.get(id).is_some_and(|conv| event.seq == conv.row.held.cursor.next());
-        let Some(event) =
-            (if is_next { self.encryption.open_event(io, &mut self.base, id, event) } else { Some(event) })
-        else {
+        let opened = if is_next { self.encryption.open_event(io, &mut self.base, id, event) } else { Some(event) };
+        let Some(event) = opened else {
             return Next::Reopen;
         };
         let next = self.base.table.append(io, id, event, self.base.exchange.session_id());
@@ -27,7 +26,7 @@ impl Conversations {
         next
     }
 
-    pub(super) fn unavailable(&mut self, io: &mut Io, id: ConversationId, range: &Unavailable) -> Next {
+    fn unavailable(&mut self, io: &mut Io, id: ConversationId, range: &Unavailable) -> Next {
         let cursor = self.base.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
         if (range.from..=range.to).contains(&cursor.next())
             && self.encryption.hides_commits(io, &mut self.base, id, range)

@@ -1,10 +1,23 @@
 //! The conversations of the account, and the lists that the app shows of them. This part knows the
 //! session only from the events of the link.
 //!
+//! It has three layers, and calls go only downwards:
+//!
 //! | module | contents |
 //! |---|---|
-//! | `exchange`, `answers` | the streams of the session; who gets an answer |
-//! | `table`, `events` | the conversations; the path of an event into them |
+//! | `features` | everything that the app can do or see |
+//! | `exchange` | the streams of the session, and the questions that wait for the server |
+//! | `table` | the conversations, names and keys. It records each change |
+//!
+//! [`Conversations`] owns the layers. It takes what a lower one returns or records, and gives it to
+//! the upper ones:
+//!
+//! | module | contents |
+//! |---|---|
+//! | this one | changes of the table, and events of the link |
+//! | `events` | the events of the logs |
+//! | `answers` | answers of the server and the store, by their tickets |
+//! | `work` | the work that is due |
 
 mod answers;
 mod base;
@@ -12,61 +25,46 @@ mod events;
 mod exchange;
 pub(super) mod features;
 mod table;
+mod work;
 
-use rove_protocol::message::{LineDetails, Restore};
+use rove_protocol::message::Restore;
 
-use crate::client::io::{Io, LinkEvent, Session};
-use crate::client::{Answer, CallId, Options};
-use crate::places::Places;
+use crate::client::io::{Io, LinkEvent};
+use crate::client::{CallId, Options};
 use crate::store::Loaded;
 use base::Base;
-use exchange::{Exchange, RequestTicket};
-use features::calls::Calls;
-use features::counting::Counting;
-use features::deliveries::Deliveries;
-use features::encryption::Encryption;
-use features::feeds::Feeds;
+use exchange::Exchange;
+use features::Feature;
 pub use features::feeds::{FeedId, Shows};
-use features::files::Files;
-use features::flags::Flags;
-use features::healing::Healing;
-use features::last_messages::LastMessages;
-use features::names::Names;
-use features::pages::Pages;
 pub use features::posts::ItemChange;
-use features::posts::Posts;
-use features::preferences::Preferences;
-use features::transfer::Transfer;
-use features::{Feature, expiry};
 pub use table::{Conversation, Filter};
 pub(super) use table::{Table, mentions, view};
 
 #[derive(Debug, Default)]
 pub(super) struct Conversations {
     pub(super) base: Base,
-
     /// Unanswered calls of [`Command::Settle`](super::Command::Settle).
     settling: Vec<CallId>,
 
-    names: Names,
-    calls: Calls,
-    flags: Flags,
-    preferences: Preferences,
-    counting: Counting,
-    deliveries: Deliveries,
-    last_messages: LastMessages,
-    pub(super) files: Files,
-    pub(super) feeds: Feeds,
-    pub(super) pages: Pages,
-    healing: Healing,
-    pub(super) posts: Posts,
-    pub(super) transfer: Transfer,
-    pub(super) encryption: Encryption,
+    pub(super) posts: features::posts::Posts,
+    pub(super) feeds: features::feeds::Feeds,
+    pub(super) pages: features::pages::Pages,
+    pub(super) files: features::files::Files,
+    pub(super) encryption: features::encryption::Encryption,
+    pub(super) transfer: features::transfer::Transfer,
+    healing: features::healing::Healing,
+    calls: features::calls::Calls,
+    names: features::names::Names,
+    flags: features::flags::Flags,
+    preferences: features::preferences::Preferences,
+    counting: features::counting::Counting,
+    deliveries: features::deliveries::Deliveries,
+    last_messages: features::last_messages::LastMessages,
 }
 
 impl Conversations {
     pub(super) fn new(options: &Options, mut loaded: Loaded) -> Self {
-        let files = Files::new(&loaded);
+        let files = features::files::Files::new(&loaded);
         let cursors = std::mem::take(&mut loaded.inbox);
         let table = Table::new(options, loaded);
         let exchange = Exchange::new(&table, cursors);
@@ -78,19 +76,19 @@ impl Conversations {
         (
             &mut self.base,
             [
+                &mut self.feeds,
+                &mut self.pages,
+                &mut self.files,
                 &mut self.encryption,
                 &mut self.transfer,
                 &mut self.healing,
-                &mut self.pages,
-                &mut self.feeds,
-                &mut self.files,
-                &mut self.last_messages,
-                &mut self.deliveries,
-                &mut self.counting,
-                &mut self.preferences,
-                &mut self.flags,
                 &mut self.calls,
                 &mut self.names,
+                &mut self.flags,
+                &mut self.preferences,
+                &mut self.counting,
+                &mut self.deliveries,
+                &mut self.last_messages,
             ],
         )
     }
@@ -124,76 +122,5 @@ impl Conversations {
         for feature in features {
             feature.link_event(io, base, event);
         }
-    }
-
-    /// Does the work that is due, except for the control stream. Uploads go to `places` with the
-    /// access token. They stop without `places`.
-    pub(super) fn advance(&mut self, io: &mut Io, places: Option<&Places>, token: &str) {
-        self.base.exchange.advance_inbox(io);
-        expiry::advance(io, &mut self.base, &mut self.feeds);
-        self.react(io);
-        while let Some(line) = self.healing.advance(io, &mut self.base) {
-            let details = LineDetails::of(&line.extensions);
-            self.take_line(io, line, details);
-        }
-        self.react(io);
-        self.encryption.advance(io, &mut self.base);
-        self.react(io);
-        for id in self.base.exchange.due_streams(io, &mut self.base.table, |id| self.encryption.holds_stream(id)) {
-            self.base.exchange.open_stream(io, &mut self.base.table, id);
-            self.encryption.seal(io, &mut self.base, &self.feeds, id);
-            self.base.exchange.send_posts(io, &mut self.base.table, id);
-        }
-        self.react(io);
-        self.files.advance(io, &mut self.base, places, token);
-        self.react(io);
-        self.preferences.advance(io, &mut self.base);
-        self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
-        self.last_messages.advance(io, &mut self.base);
-        self.pages.advance(io, &mut self.base, &mut self.feeds);
-        self.posts.advance(io, &self.pages);
-        self.counting.advance(io, &mut self.base);
-        if let Some(connection) = self.base.exchange.session_id() {
-            self.base.exchange.fetches.send(io, connection);
-        }
-        self.base.exchange.requests.time_out_calls(io);
-    }
-
-    /// Sends the requests that are due, and answers commands whose effect has arrived.
-    pub(super) fn advance_control(&mut self, io: &mut Io) {
-        if let Some(&Session { control, minor, .. }) = self.base.exchange.session() {
-            self.names.advance(&mut self.base);
-            while let Some(refusal) = self.base.exchange.requests.unsupported(minor) {
-                // Only the body of a success can be invalid.
-                _ = self.answered(io, refusal);
-            }
-            self.base.exchange.requests.send(io, control);
-        }
-        self.calls.advance(io, &mut self.base);
-        self.base.table.profiles_mut().end_statuses(io);
-    }
-
-    pub(super) fn settle(&mut self, call: CallId) {
-        self.settling.push(call);
-    }
-
-    /// Answers [`Command::Settle`](super::Command::Settle) when the server has acknowledged
-    /// everything, or if there is no session.
-    pub(super) fn advance_settling(&mut self, io: &mut Io) {
-        let is_settled = || {
-            !self.base.exchange.requests.has(RequestTicket::Delivered)
-                && self.base.table.iter().all(Conversation::is_settled)
-        };
-        if !self.settling.is_empty() && (self.base.exchange.session().is_none() || is_settled()) {
-            for call in std::mem::take(&mut self.settling) {
-                io.done(call, Ok(Answer::Done));
-            }
-        }
-    }
-
-    /// Updates the feeds, and tells the app what it has to read again.
-    pub(super) fn report_updates(&mut self, io: &mut Io) {
-        self.feeds.advance(io, &mut self.base);
-        self.base.table.tell_app(io);
     }
 }

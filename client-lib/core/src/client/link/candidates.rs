@@ -72,10 +72,7 @@ enum Reason {
 impl Link {
     /// Handles `GoAway`: connects to one of the nodes that it names. If it names none, the session
     /// stays until its node ends, and then the client tries the same address again.
-    pub(crate) fn going_away(&mut self, io: &mut Io, id: ConnectionId, going: &GoAway) {
-        if !self.is_current(id) {
-            return self.refused(io, id, ErrorCode::GoingAway);
-        }
+    pub(super) fn leave_node(&mut self, io: &mut Io, going: &GoAway) {
         let now_ms = io.now_ms();
         self.connections.left.retain(|_, left_ms| now_ms < *left_ms + AVOIDED_MS);
         if let Some(current) = &self.connections.current {
@@ -278,12 +275,6 @@ impl Link {
             self.connections.udp.tried(io.now_ms());
         }
         Some(candidate.connection)
-    }
-
-    pub(super) fn drop_candidate(&mut self, io: &mut Io) {
-        if let Some(candidate) = self.connections.candidate.take() {
-            self.abandon(io, &candidate.connection);
-        }
     }
 
     /// Returns whether the candidate is on the session's own node.

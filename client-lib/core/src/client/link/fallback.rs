@@ -15,11 +15,11 @@ use rove_protocol::registry::ErrorCode;
 use super::connections::{CONNECT_NEXT_MS, Connection, disconnect};
 use super::{Link, trace_lost};
 use crate::carriers::{Carriers, HEAD_START_MS};
-use crate::client::ConnectionId;
 use crate::client::io::Io;
+use crate::client::{Action, ConnectionId};
 use crate::heartbeat::TRY_OTHERS_MS;
 use crate::store::Change;
-use crate::types::Carrier;
+use crate::types::{Carrier, ConnectionState};
 
 /// The head start from the handshake to `Welcome`. A busy server is more likely than a network that
 /// drops UDP only now, so it is as long as the patience with a silent node.
@@ -147,5 +147,22 @@ impl Link {
         if let Some(networks) = self.connections.udp.set_blocked(is_blocked) {
             io.write(Change::NetworksWithoutUdp(networks));
         }
+    }
+
+    /// Begins an attempt with all carriers that the shell has.
+    pub(super) fn new_attempt(&mut self, io: &mut Io, place: String, resume: bool, wait_ms: u64) -> Connection {
+        let fallback = self.new_fallback(io);
+        Connection { fallback, ..Connection::open(io, place, self.carriers.first(), resume, wait_ms) }
+    }
+
+    pub(super) fn connect(&mut self, io: &mut Io, place: String, resume: bool) {
+        self.connections.current = Some(self.new_attempt(io, place, resume, self.connect_ms(io, false)));
+        io.act(Action::Connection(ConnectionState::Connecting));
+    }
+
+    /// Ends the attempt or the wait, and connects at once.
+    pub(super) fn connect_again(&mut self, io: &mut Io, place: String) {
+        self.disconnect_all(io);
+        self.connect(io, place, true);
     }
 }

@@ -2,7 +2,6 @@
 //! is dead.
 
 use rove_protocol::message::{Heartbeat, HeartbeatAck};
-use rove_protocol::registry::ErrorCode;
 
 use super::Link;
 use crate::client::io::{Io, LinkEvent, Output};
@@ -24,6 +23,14 @@ pub(super) struct Liveness {
     failover: FailoverBackoff,
     /// When the measurement for [`TraceEvent::Answered`] began.
     pub(super) timed_ms: Option<u64>,
+}
+
+/// A node that does not answer.
+pub(super) enum Silence {
+    /// Other nodes should be tried.
+    Long,
+    /// This connection has to end.
+    Dead(ConnectionId),
 }
 
 impl Link {
@@ -110,13 +117,17 @@ impl Link {
         }
     }
 
-    /// Sends a heartbeat that is due, with the versions that the client has. Tries other nodes if
-    /// this one has been silent for too long.
-    pub(crate) fn advance_liveness(&mut self, io: &mut Io, inbox_version: u64, presence_version: u64) {
+    /// Sends a heartbeat that is due, with the versions that the client has.
+    pub(super) fn advance_heartbeats(
+        &mut self,
+        io: &mut Io,
+        inbox_version: u64,
+        presence_version: u64,
+    ) -> Option<Silence> {
         let now_ms = io.now_ms();
         self.liveness.awaits &= io.has_unanswered();
         let Liveness { beats, awaits, checking_ms, heard_ms, prompt_ms, failover, timed_ms } = &mut self.liveness;
-        let Some(beats) = beats else { return };
+        let beats = beats.as_mut()?;
         beats.heard(*heard_ms);
         let silent_since_ms = awaits.then_some(*heard_ms).or(*checking_ms);
         let silent_ms = silent_since_ms.and_then(|since_ms| beats.probe_if_silent(since_ms, now_ms));
@@ -136,18 +147,16 @@ impl Link {
         for at_ms in [beats.due_ms(), check_ms, silent_ms, try_others_ms].into_iter().flatten() {
             io.wake_at(at_ms);
         }
-        let Some(session) = self.session().map(|session| session.id) else { return };
+        let session = self.session()?.id;
         match beat {
             Beat::Send(number) => {
                 io.send_datagram(session, &Heartbeat { number, inbox_version, presence_version });
-                self.silence_ended(io, silence_ms);
+                self.roaming.silence_ended(io, silence_ms);
             }
-            Beat::Dead => return self.give_up(io, session, ErrorCode::Timeout),
+            Beat::Dead => return Some(Silence::Dead(session)),
             Beat::Wait => {}
         }
-        if tries_others {
-            self.try_others(io);
-        }
+        tries_others.then_some(Silence::Long)
     }
 
     /// Handles the answer to a heartbeat. `inbox_version` is the one that the client has.
@@ -156,7 +165,7 @@ impl Link {
         let Some(sent_ms) = self.liveness.beats.as_mut().and_then(|beats| beats.answered(ack.number)) else { return };
         // The server has sent an entry of the inbox before this answer, and it has not arrived.
         if ack.inbox_version > inbox_version {
-            self.mapping_lost(io);
+            self.roaming.mapping_lost(io);
         }
         io.emit(Output::Link(LinkEvent::Answered { sent_ms, inbox_version: ack.inbox_version }));
         if now_ms < sent_ms + TRY_OTHERS_MS {

@@ -2,7 +2,8 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `connections` | when to connect, and to which node |
+//! | `session` | `Hello`, `Welcome`, the loss of a connection, and the close |
+//! | `connections` | the open connections, and the next attempt |
 //! | `fallback` | the race of QUIC and WebSocket |
 //! | `candidates` | moves of the session to another node or carrier |
 //! | `liveness` | whether the node still answers |
@@ -14,6 +15,7 @@ mod connections;
 mod fallback;
 mod liveness;
 mod roaming;
+mod session;
 mod sleep;
 
 use rove_protocol::message::Suspend;
@@ -114,11 +116,6 @@ impl Link {
         {
             io.put(control, &Suspend { state: client_state(self.foreground) });
         }
-    }
-
-    fn session_over(&mut self, io: &mut Io) {
-        self.liveness = Liveness::default();
-        io.emit(Output::Link(LinkEvent::Ended));
     }
 }
 

@@ -32,6 +32,25 @@ pub(super) struct Roaming {
     reviving: Option<(u64, u64, String)>,
 }
 
+impl Roaming {
+    /// Notes a heartbeat that ends a silence of this length.
+    pub(super) fn silence_ended(&mut self, io: &Io, silence_ms: u64) {
+        if silence_ms >= SHORTEST_MS {
+            self.after_silence = Some((io.now_ms(), silence_ms));
+        }
+    }
+
+    /// Handles a sign that packets of the server did not arrive until the client sent one.
+    pub(super) fn mapping_lost(&mut self, io: &Io) {
+        let now_ms = io.now_ms();
+        if let Some((sent_ms, silence_ms)) = self.after_silence.take()
+            && now_ms < sent_ms + SIGNS_MS
+        {
+            self.checks.lost(silence_ms, now_ms);
+        }
+    }
+}
+
 impl Link {
     pub(crate) fn has_noticed_change(&self, clock_ms: u64) -> bool {
         self.roaming.noticed_ms.is_some_and(|noticed_ms| clock_ms < noticed_ms + SAME_CHANGE_MS)
@@ -82,17 +101,10 @@ impl Link {
         }
     }
 
-    /// Notes a heartbeat that ends a silence of this length.
-    pub(super) fn silence_ended(&mut self, io: &Io, silence_ms: u64) {
-        if silence_ms >= SHORTEST_MS {
-            self.roaming.after_silence = Some((io.now_ms(), silence_ms));
-        }
-    }
-
     /// Handles the sign of a NAT that gives each mapping a new port.
     pub(crate) fn rebound(&mut self, io: &Io, connection: ConnectionId) {
         if self.is_current(connection) {
-            self.mapping_lost(io);
+            self.roaming.mapping_lost(io);
         }
     }
 
@@ -102,17 +114,7 @@ impl Link {
     pub(crate) fn active(&mut self, io: &Io, age_ms: u64) {
         self.roaming.checks.active(io.now_ms());
         if self.roaming.after_silence.is_some_and(|(_, silence_ms)| (SIGNS_MS..silence_ms).contains(&age_ms)) {
-            self.mapping_lost(io);
-        }
-    }
-
-    /// Handles a sign that packets of the server did not arrive until the client sent one.
-    pub(super) fn mapping_lost(&mut self, io: &Io) {
-        let now_ms = io.now_ms();
-        if let Some((sent_ms, silence_ms)) = self.roaming.after_silence.take()
-            && now_ms < sent_ms + SIGNS_MS
-        {
-            self.roaming.checks.lost(silence_ms, now_ms);
+            self.roaming.mapping_lost(io);
         }
     }
 

@@ -1,23 +1,26 @@
 //! The top layer. Each feature has private state, and acts through the table and the exchange.
 //!
+//! Features do not call each other, with two exceptions: those that need `feeds` or `pages` get
+//! them as arguments.
+//!
 //! | module | contents |
 //! |---|---|
+//! | `posts` | posts, edits, deletions and reactions, also before a message is posted |
+//! | `feeds` | lists that the app receives as changes |
+//! | `pages` | older messages, jumps and threads, from the store or the server |
+//! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
 //! | `transfer` | the steps of linking and recovery |
-//! | `posts` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `healing` | the store after the cluster was restored from a backup |
-//! | `pages` | older messages, jumps and threads, from the store or the server |
-//! | `expiry` | disappearing messages |
-//! | `feeds` | lists that the app receives as changes |
-//! | `files` | uploads for the outbox, and when the shell deletes files |
-//! | `last_messages` | last messages that inbox entries name and do not contain |
-//! | `deliveries` | reports of stored messages, for conversations without a stream |
-//! | `counting` | missing events that may be unread messages |
-//! | `preferences` | preferences that have to be sent |
-//! | `flags` | the archive, favourites, and the mark "unread" |
 //! | `calls` | requests of the app, which wait until the list shows their effect |
-//! | `typing` | who is typing |
 //! | `names` | requests for names, profiles and presence |
+//! | `flags` | the archive, favourites, and the mark "unread" |
+//! | `preferences` | preferences that have to be sent |
+//! | `counting` | missing events that may be unread messages |
+//! | `deliveries` | reports of stored messages, for conversations without a stream |
+//! | `last_messages` | last messages that inbox entries name and do not contain |
+//! | `expiry` | disappearing messages |
+//! | `typing` | who is typing |
 
 pub(crate) mod calls;
 pub(crate) mod counting;

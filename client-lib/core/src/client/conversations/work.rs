@@ -1,0 +1,85 @@
+//! The order in which the exchange and the features do the work that is due.
+
+use rove_protocol::message::LineDetails;
+
+use super::Conversations;
+use super::exchange::RequestTicket;
+use super::features::expiry;
+use super::table::Conversation;
+use crate::client::io::{Io, Session};
+use crate::client::{Answer, CallId};
+use crate::places::Places;
+
+impl Conversations {
+    /// Does the work that is due, except for the control stream. Uploads go to `places` with the
+    /// access token. They stop without `places`.
+    pub(crate) fn advance(&mut self, io: &mut Io, places: Option<&Places>, token: &str) {
+        self.base.exchange.advance_inbox(io);
+        expiry::advance(io, &mut self.base, &mut self.feeds);
+        self.react(io);
+        while let Some(line) = self.healing.advance(io, &mut self.base) {
+            let details = LineDetails::of(&line.extensions);
+            self.take_line(io, line, details);
+        }
+        self.react(io);
+        self.encryption.advance(io, &mut self.base);
+        self.react(io);
+        for id in self.base.exchange.due_streams(io, &mut self.base.table, |id| self.encryption.holds_stream(id)) {
+            self.base.exchange.open_stream(io, &mut self.base.table, id);
+            self.encryption.seal(io, &mut self.base, &self.feeds, id);
+            self.base.exchange.send_posts(io, &mut self.base.table, id);
+        }
+        self.react(io);
+        self.files.advance(io, &mut self.base, places, token);
+        self.react(io);
+        // The rest only asks the server or the store.
+        self.preferences.advance(io, &mut self.base);
+        self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
+        self.last_messages.advance(io, &mut self.base);
+        self.pages.advance(io, &mut self.base, &mut self.feeds);
+        self.posts.advance(io, &self.pages);
+        self.counting.advance(io, &mut self.base);
+        if let Some(connection) = self.base.exchange.session_id() {
+            self.base.exchange.fetches.send(io, connection);
+        }
+        self.base.exchange.requests.time_out_calls(io);
+    }
+
+    /// Sends the requests that are due, and answers commands whose effect has arrived.
+    pub(crate) fn advance_control(&mut self, io: &mut Io) {
+        if let Some(&Session { control, minor, .. }) = self.base.exchange.session() {
+            self.names.advance(&mut self.base);
+            while let Some(refusal) = self.base.exchange.requests.unsupported(minor) {
+                // Only the body of a success can be invalid.
+                _ = self.answered(io, refusal);
+            }
+            self.base.exchange.requests.send(io, control);
+        }
+        self.calls.advance(io, &mut self.base);
+        self.base.table.profiles_mut().end_statuses(io);
+    }
+
+    pub(crate) fn settle(&mut self, call: CallId) {
+        self.settling.push(call);
+    }
+
+    /// Answers [`Command::Settle`](crate::client::Command::Settle) when the server has acknowledged
+    /// everything, or if there is no session.
+    pub(crate) fn advance_settling(&mut self, io: &mut Io) {
+        let is_settled = || {
+            !self.base.exchange.requests.has(RequestTicket::Delivered)
+                && self.base.table.iter().all(Conversation::is_settled)
+        };
+        if !self.settling.is_empty() && (self.base.exchange.session().is_none() || is_settled()) {
+            for call in std::mem::take(&mut self.settling) {
+                io.done(call, Ok(Answer::Done));
+            }
+        }
+    }
+
+    /// Updates the feeds, and tells the app what it has to read again.
+    pub(crate) fn report_updates(&mut self, io: &mut Io) {
+        self.feeds.advance(io, &mut self.base);
+        self.base.table.tell_app(io);
+    }
+}

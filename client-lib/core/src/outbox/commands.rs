@@ -1,0 +1,73 @@
+//! Queues, cancels and rewrites posts for the user.
+
+use rove_protocol::ids::PostTag;
+use rove_protocol::registry::{ErrorCode, PostExtension};
+
+use super::{Cancel, Change, Draft, Effects, Entry, Item, LocalId, Outbox, OutboxFull, Outcome};
+
+impl Outbox {
+    /// Queues a post. Its local id and its tag must be unique.
+    pub fn enqueue(
+        &mut self,
+        (local, tag): (LocalId, PostTag),
+        mut draft: Draft,
+        now_ms: u64,
+        effects: &mut Effects,
+    ) -> Result<(), OutboxFull> {
+        if self.entries.len() + self.waiting.len() >= self.limit {
+            return Err(OutboxFull { limit: self.limit });
+        }
+        // The retry of a lost post is a new post.
+        draft.set_acknowledged(false);
+        draft.set_sealed(None);
+        let (tag, writer) = (Some(tag), self.writer);
+        let item = Item { local, tag, writer, number: None, draft, created_ms: now_ms, void: None };
+        if item.draft.needs_upload() {
+            effects.changes.push(Change::Put(item.clone()));
+            self.waiting.push(Entry::new(item));
+        } else {
+            self.push(Entry::new(item), effects);
+        }
+        Ok(())
+    }
+
+    /// Cancels a post, or removes a refused one.
+    pub fn cancel(&mut self, local: LocalId, effects: &mut Effects) -> Cancel {
+        if self.kept.get(&local).is_some_and(|kept| matches!(kept.outcome, Outcome::Refused(_))) {
+            self.kept.remove(&local);
+            effects.changes.push(Change::Cancel(local));
+            return Cancel::Done;
+        }
+        self.stop_waiting(local);
+        let Some(index) = self.entries.iter().position(|entry| entry.item.local == local) else {
+            return Cancel::TooLate;
+        };
+        if self.entries[index].item.number.is_none() && !self.entries[index].unchecked {
+            self.entries.remove(index);
+            effects.changes.push(Change::Cancel(local));
+            effects.resolved.push((local, Outcome::Refused(ErrorCode::Cancelled)));
+            return Cancel::Done;
+        }
+        let entry = &mut self.entries[index];
+        if entry.item.void.is_none() {
+            entry.item.void = Some(ErrorCode::Cancelled);
+            entry.void_stored = false;
+            effects.changes.push(Change::Put(entry.item.clone()));
+        }
+        Cancel::Requested
+    }
+
+    /// Replaces the text and the mentions of a post. Returns false if the post has a number, or if
+    /// it may already be in the log.
+    pub fn rewrite(&mut self, local: LocalId, draft: Draft, effects: &mut Effects) -> bool {
+        let is_open = |entry: &&mut Entry| {
+            entry.item.local == local && entry.item.number.is_none() && entry.item.void.is_none() && !entry.unchecked
+        };
+        let Some(entry) = self.entries.iter_mut().chain(&mut self.waiting).find(is_open) else { return false };
+        let (old, everyone) = (&mut entry.item.draft, PostExtension::Everyone);
+        old.extensions = old.extensions.clone().with_flag(everyone, draft.extensions.has(everyone) && !old.forwarded);
+        (old.body, old.mentions) = (draft.body, draft.mentions);
+        effects.changes.push(Change::Put(entry.item.clone()));
+        true
+    }
+}
