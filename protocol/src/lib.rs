@@ -21,6 +21,7 @@ pub mod extension;
 pub mod file;
 pub mod frame;
 pub mod ids;
+mod kinds;
 pub mod limits;
 pub mod message;
 pub mod registry;

@@ -219,3 +219,26 @@ fn files_that_documents_name_exist() {
         }
     }
 }
+
+#[test]
+fn the_kinds_of_events_have_the_properties_in_the_specification() {
+    let page = include_str!("../../spec/conversations.md");
+    let table = page.lines().skip_while(|line| !line.starts_with("| kind | encrypted"));
+    let specified: Vec<&str> = table.skip(2).take_while(|line| !line.is_empty()).collect();
+    let mut implemented = Vec::new();
+    for kind in (0..64).map(rove_protocol::registry::EventKind) {
+        let properties = [
+            kind.is_encrypted(),
+            kind.counts_as_unread(),
+            kind.expires(),
+            kind.needs_right_to_post(),
+            kind.belongs_to_message(),
+        ];
+        assert_eq!(kind.is_posted(), properties.contains(&true), "{kind:?}");
+        if kind.is_posted() {
+            let cells = properties.map(|has| if has { "yes" } else { "no" });
+            implemented.push(format!("| `{kind:?}` | {} |", cells.join(" | ")));
+        }
+    }
+    assert_eq!(implemented, specified);
+}

@@ -309,7 +309,7 @@ pub struct Source<'a> {
 /// Returns whether an event of this kind is an item of its own. The others change an item, or
 /// only fill their seq in the store.
 pub fn is_line(kind: EventKind) -> bool {
-    ![EventKind::Edit, EventKind::Deletion, EventKind::Reaction, EventKind::Void].contains(&kind)
+    !kind.belongs_to_message() && kind != EventKind::Void
 }
 
 /// Returns the root, if the event is a reply in a thread.

@@ -233,7 +233,7 @@ fn signed(number: u64) -> i64 {
 
 /// Returns whether an event after the read position of `me` is an unread message.
 pub fn counts(event: &Event, me: AccountId) -> bool {
-    event.kind == EventKind::Message
+    event.kind.counts_as_unread()
         && event.content_type != ContentType::Erased
         && event.author != me
         && event.extensions.thread().is_none()

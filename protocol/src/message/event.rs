@@ -41,8 +41,7 @@ wire_struct! {
 impl Event {
     /// Returns when a message or an edit disappears, in milliseconds of the Unix epoch.
     pub fn expires_ms(&self) -> Option<u64> {
-        let seconds =
-            self.extensions.expires_s().filter(|_| [EventKind::Message, EventKind::Edit].contains(&self.kind))?;
+        let seconds = self.extensions.expires_s().filter(|_| self.kind.expires())?;
         Some(self.time_ms.saturating_add(seconds.saturating_mul(1_000)))
     }
 
@@ -51,8 +50,7 @@ impl Event {
     /// if the event has no text to erase.
     #[must_use]
     pub fn erased(&self) -> Option<Self> {
-        let has_text = [EventKind::Message, EventKind::Edit].contains(&self.kind);
-        (has_text && self.content_type != ContentType::Erased).then(|| Self {
+        (self.kind.expires() && self.content_type != ContentType::Erased).then(|| Self {
             content_type: ContentType::Erased,
             crypto_epoch: 0,
             mentions: List::default(),

@@ -6,7 +6,7 @@ use rove_protocol::registry::ContentType;
 
 use super::{Api, Shell};
 use crate::client::{Client, Conversation};
-use crate::encryption::{IS_BUILT, needs_seal};
+use crate::encryption::IS_BUILT;
 use crate::error::Error;
 
 /// How long a call waits for a device that is behind and does not advance: enough for a change of
@@ -18,7 +18,7 @@ const LOOK_MS: u64 = 20;
 /// Returns whether a stored event has the content of an encrypted post.
 pub(super) fn is_opened(event: &Event) -> bool {
     let without_content = [ContentType::Mls, ContentType::Notice, ContentType::Erased];
-    event.crypto_epoch != 0 && needs_seal(event.kind) && !without_content.contains(&event.content_type)
+    event.crypto_epoch != 0 && event.kind.is_encrypted() && !without_content.contains(&event.content_type)
 }
 
 /// Returns whether the device reads its encrypted conversations to their ends by itself.

@@ -39,7 +39,7 @@ pub use self::notice::EncryptionNotice;
 pub(crate) use self::own::{Check, Wish};
 pub(crate) use self::pins::safety_number;
 pub use self::pins::{Pin, SafetyNumber};
-pub(crate) use self::plaintext::{TARGET, closed, is_meant_for, needs_seal, needs_target, unopened};
+pub(crate) use self::plaintext::{TARGET, closed, is_meant_for, needs_target, unopened};
 pub(crate) use self::reading::{Committed, Reading};
 pub(crate) use self::sending::{Draw, Plan};
 use crate::error::Error;

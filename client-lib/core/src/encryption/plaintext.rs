@@ -18,14 +18,9 @@ use super::EncryptionNotice;
 /// reaction is meant for.
 pub(crate) const TARGET: PostExtension = PostExtension(u32::MAX - 3);
 
-/// Returns whether a post of this kind has a text. Deletions stay plain.
-pub(crate) fn needs_seal(kind: EventKind) -> bool {
-    [EventKind::Message, EventKind::Edit, EventKind::Reaction].contains(&kind)
-}
-
 /// Returns whether the plaintext names the tag of the message that the post refers to.
 pub(crate) fn needs_target(kind: EventKind) -> bool {
-    [EventKind::Edit, EventKind::Reaction].contains(&kind)
+    kind.is_encrypted() && kind.belongs_to_message()
 }
 
 /// Returns false if the server has shown another message at the seq that a change refers to.
@@ -108,7 +103,7 @@ pub(super) fn unreadable(event: &Event, committer: Option<AccountId>) -> Event {
 /// Returns the event to show without keys: in the list, outside of the device's range, or in an app
 /// without encryption. With `forbids_plain`, a plain text is not shown either.
 pub(crate) fn unopened(event: Event, forbids_plain: bool) -> Event {
-    let has_text = needs_seal(event.kind) && event.content_type != ContentType::Erased;
+    let has_text = event.kind.is_encrypted() && event.content_type != ContentType::Erased;
     if event.kind == EventKind::Commit {
         hidden(&event)
     } else if has_text && forbids_plain {

@@ -6,7 +6,7 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostTag
 use rove_protocol::message::{Body as _, CommitInfo, CommitRecord, Event, Post};
 use rove_protocol::registry::{ContentType, EventKind};
 
-use super::plaintext::{self, needs_seal};
+use super::plaintext;
 use super::{EncryptionNotice, Keyring, MlsError};
 
 /// Limit of the remembered tags of a conversation: a post is repeated within its writer's window.
@@ -52,7 +52,7 @@ impl Keyring {
         if event.kind == EventKind::Commit {
             return self.read_commit(id, event, now_ms);
         }
-        if !needs_seal(event.kind) || event.content_type == ContentType::Erased {
+        if !event.kind.is_encrypted() || event.content_type == ContentType::Erased {
             return Reading::Unchanged;
         }
         if event.content_type != ContentType::Mls {

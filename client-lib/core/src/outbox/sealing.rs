@@ -11,7 +11,6 @@ use rove_protocol::message::{Event, Post};
 use rove_protocol::registry::ErrorCode;
 
 use super::{Change, Effects, Entry, Outbox, Outcome};
-use crate::encryption::needs_seal;
 
 /// Whether the texts of a conversation may be sent as they are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,7 +62,8 @@ impl Outbox {
 
     /// Returns whether such a post has a text that is not sealed in this epoch.
     pub(crate) fn has_other_epoch(&self, epoch: u64) -> bool {
-        let mut texts = self.numbered_entries().map(|entry| &entry.item.draft).filter(|draft| needs_seal(draft.kind));
+        let mut texts =
+            self.numbered_entries().map(|entry| &entry.item.draft).filter(|draft| draft.kind.is_encrypted());
         texts.any(|draft| draft.sealed().is_none_or(|(sealed_in, _)| sealed_in != epoch))
     }
 

@@ -7,7 +7,6 @@ use rove_protocol::limits;
 use rove_protocol::message::Post;
 
 use super::{Change, Effects, Entry, InFlight, Item, Outbox, Privacy, Stream};
-use crate::encryption::needs_seal;
 
 impl Outbox {
     /// Returns the writer for which to open the stream: that of the oldest unanswered post.
@@ -164,13 +163,13 @@ impl Outbox {
 
     /// Returns whether a post has to be sealed before it gets a number.
     pub(super) fn lacks_seal(&self, item: &Item) -> bool {
-        self.privacy == Privacy::Encrypted && needs_seal(item.draft.kind) && item.draft.sealed().is_none()
+        self.privacy == Privacy::Encrypted && item.draft.kind.is_encrypted() && item.draft.sealed().is_none()
     }
 
     /// Returns whether a post stays plain, like a deletion, and follows an unanswered text. The
     /// server would accept it after it has given `WrongEpoch` to the text.
     pub(super) fn could_overtake(&self, index: usize) -> bool {
-        let is_text = |entry: &Entry| needs_seal(entry.item.draft.kind);
+        let is_text = |entry: &Entry| entry.item.draft.kind.is_encrypted();
         self.privacy == Privacy::Encrypted && !is_text(&self.entries[index]) && self.entries.range(..index).any(is_text)
     }
 

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, ShardId};
 use rove_protocol::limits;
 use rove_protocol::message::Post;
-use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role};
+use rove_protocol::registry::{ContentType, ErrorCode, Role};
 
 use super::machine::Applier;
 use super::members::Change;
@@ -41,11 +41,6 @@ impl RosterRow {
         };
         self.accounts.iter().try_fold(self.changed.0, newest)
     }
-}
-
-/// Returns whether a post of this kind has a text, which an encrypted conversation must not see.
-pub(super) fn needs_seal(kind: EventKind) -> bool {
-    matches!(kind, EventKind::Message | EventKind::Edit | EventKind::Reaction)
 }
 
 impl<S: StateRead> Applier<'_, S> {

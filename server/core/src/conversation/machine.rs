@@ -7,7 +7,7 @@ use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::Event;
-use rove_protocol::registry::{ErrorCode, EventKind};
+use rove_protocol::registry::ErrorCode;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::cache::Cache;
@@ -421,7 +421,7 @@ impl<S: StateRead> Applier<'_, S> {
         event.message_id = message_id;
         event.time_ms = self.row.last_time_ms;
         let is_reply = self.row.apply_version >= WITH_THREADS && event.extensions.thread().is_some();
-        let message_of = (event.kind == EventKind::Message && !is_reply).then_some(event.author);
+        let message_of = (event.kind.counts_as_unread() && !is_reply).then_some(event.author);
         let messages = end.messages + u64::from(message_of.is_some());
         let row = EventRow::new(&event, messages, self.row.apply_version);
         Draft { seq: event.seq, message_id, hi, row, message_of }

@@ -33,7 +33,7 @@ impl Extras {
         }
         let everyone = extensions.has(PostExtension::Everyone);
         // The server erases an edit together with its message.
-        let expires_s = extensions.expires_s().filter(|_| *kind == EventKind::Message);
+        let expires_s = extensions.expires_s().filter(|_| kind.expires() && !kind.belongs_to_message());
         Self { mentioned, thread: extensions.thread(), everyone, expires_s, files: files_of(event) }
     }
 }
@@ -66,7 +66,7 @@ impl<S: StateRead> Applier<'_, S> {
         let (row, is_message) = (self.conversation(id)?, post.kind == EventKind::Message);
         let settings = row.settings();
         let allows = |right| settings.allows(right, role, row.kind, row.member_count);
-        if (is_message || post.kind == EventKind::Edit) && !allows(Right::Post) {
+        if post.kind.needs_right_to_post() && !allows(Right::Post) {
             return Ok(Some(ErrorCode::Forbidden));
         }
         let asked = std::mem::take(&mut post.extensions);
@@ -74,9 +74,9 @@ impl<S: StateRead> Applier<'_, S> {
         let mentions_all = asked.has(PostExtension::Everyone) && allows(Right::MentionAll);
         let everyone = mentions_all && is_message && target.is_none();
         let expiry = match post.kind {
-            EventKind::Message => asked.expires_s().into_iter().chain(settings.keep_s()).chain(keep_s).min(),
-            EventKind::Edit => self.remaining_s(id, post.refers_to)?,
-            _ => None,
+            kind if !kind.expires() => None,
+            kind if kind.belongs_to_message() => self.remaining_s(id, post.refers_to)?,
+            _ => asked.expires_s().into_iter().chain(settings.keep_s()).chain(keep_s).min(),
         };
         let root = target.map(|seq| self.root_for(id, author, seq)).transpose()?;
         post.extensions =

@@ -19,7 +19,6 @@ use rove_protocol::message::{Body, Event, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, Role};
 use rove_protocol::wire::varint_prefix;
 
-use super::encryption::needs_seal;
 use super::erase::decoded;
 use super::machine::{Applier, End, advance};
 use super::messages::Extras;
@@ -76,7 +75,7 @@ impl<S: StateRead> Applier<'_, S> {
         };
         let end = End::of(row);
         let lacks_consent = row.lacks_consent(actor.account, post.kind);
-        let encryption = row.encryption().filter(|_| needs_seal(post.kind));
+        let encryption = row.encryption().filter(|_| post.kind.is_encrypted());
         // The first post of the asked account accepts the request.
         let accepts = row.asker().is_some_and(|asker| asker != actor.account);
         let member = self.rows.members.get(self.store, self.rows.partition, (conversation, actor.account))?;
@@ -342,8 +341,7 @@ enum Refers {
 
 fn reference(head: Seq, member: &MemberRow, post: &Post) -> Refers {
     let must_be_read = match post.kind {
-        EventKind::Message => false,
-        EventKind::Edit | EventKind::Deletion | EventKind::Reaction => true,
+        kind if kind.is_posted() => kind.belongs_to_message(),
         // Only the server creates these events.
         EventKind::Created | EventKind::MembersChanged | EventKind::SettingsChanged => {
             return Refers::Wrongly(ErrorCode::InvalidArgument);

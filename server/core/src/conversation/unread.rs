@@ -11,7 +11,6 @@
 //! `seen` of the author stops including the message.
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::registry::EventKind;
 
 use super::machine::{Applier, End};
 use super::rows::{ErasedRow, Row as _};
@@ -136,7 +135,7 @@ impl<S: StateRead> Applier<'_, S> {
             budget -= searched;
             for seq in last.0 + 1 - searched..=last.0 {
                 let event = read::EventPrefix::of(&self.event(id, Seq(seq))?.body())?;
-                let is_own = event.kind == EventKind::Message && event.author == account;
+                let is_own = event.kind.counts_as_unread() && event.author == account;
                 if is_own && (event.seq > last_erased || !self.erased(id, event.seq)?.has(event.seq)) {
                     // A reply in a thread has not raised the count.
                     unread -= self.messages_up_to(id, Seq(seq))? - self.messages_up_to(id, Seq(seq - 1))?;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId};
-use rove_protocol::registry::EventKind;
 
 use crate::command::Effect;
 use crate::conversation::read::EventPrefix;
@@ -25,10 +24,7 @@ pub enum Change {
 
 impl Change {
     fn of_event(body: &Bytes) -> Self {
-        match EventPrefix::of(body).map(|event| event.kind) {
-            Ok(EventKind::Message | EventKind::Edit | EventKind::Deletion | EventKind::Reaction) => Self::Post,
-            _ => Self::Shared,
-        }
+        if EventPrefix::of(body).is_ok_and(|event| event.kind.is_posted()) { Self::Post } else { Self::Shared }
     }
 }
 

@@ -5,7 +5,7 @@
 //! limits of these searches the number is too high, and never too low.
 
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
-use rove_protocol::registry::{ContentType, ConversationKind, EventKind};
+use rove_protocol::registry::{ContentType, ConversationKind};
 
 use super::{EventPrefix, all, events, thread_of, visible};
 use crate::conversation::rows::ErasedRow;
@@ -92,7 +92,7 @@ fn written_by(
     let mut written = 0;
     for stored in events(store, partition, id, from, last, SEARCHED_BYTES)? {
         let EventPrefix { kind, author, .. } = EventPrefix::of(&stored.body)?;
-        if kind == EventKind::Message && authors.binary_search(&author).is_ok() {
+        if kind.counts_as_unread() && authors.binary_search(&author).is_ok() {
             let message = stored.decode()?;
             let has_text = message.content_type != ContentType::Erased;
             written += u64::from(has_text && thread_of(store, (partition, id), &message)?.is_none());

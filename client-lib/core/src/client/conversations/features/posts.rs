@@ -184,7 +184,7 @@ fn try_post(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, dr
         return Err(Error::TooLong { what: "the message", limit: limits::BODY });
     }
     view::check_consent(&base.table, id)?;
-    let needs_keys = draft.kind != EventKind::Deletion && base.table.get(id).is_some_and(Conversation::is_encrypted);
+    let needs_keys = draft.kind.is_encrypted() && base.table.get(id).is_some_and(Conversation::is_encrypted);
     if needs_keys && !origin.expects_keys {
         base.table.encryption_status().check()?;
     }
