@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Counts the instructions per message in the codec, in apply and in the fan-out with valgrind, and
-# compares them with benches/instructions.json. The exit code is 1 if a count is more than 5 %
-# higher. BENCH_KEEP=1 writes the file instead.
+# Counts the instructions per message in the codec, apply, the fan-out and the client core with
+# valgrind, and compares them with benches/instructions.json. The exit code is 1 if a count is more
+# than 5 % higher. BENCH_KEEP=1 writes the file instead.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh

@@ -4,10 +4,12 @@
 //! `rove-instructions`. A piece panics if its result is not the expected one, because the cost of a
 //! rejected post says nothing about that of an accepted one.
 
+mod client;
 mod fan_out;
 mod frames;
 mod partition;
 
+pub use client::App;
 pub use fan_out::FanOut;
 pub use frames::decode_all;
 pub use partition::{MANY, Partition};

@@ -1,10 +1,10 @@
-//! The pieces of work whose instructions are counted. The micro benchmarks (`micro/`) measure the
-//! same ones. Batches are those of a busy server.
+//! The pieces of work whose instructions are counted. The micro benchmarks (`micro/`) measure those
+//! of the server too. Batches are those of a busy server.
 
 use std::hint::black_box;
 
 use rove_benches::sample;
-use rove_benches::work::{FanOut, Partition, decode_all};
+use rove_benches::work::{App, FanOut, Partition, decode_all};
 use rove_core::store::MemoryStore;
 use rove_protocol::message::{ConversationDown, ConversationUp, Message as _};
 
@@ -15,13 +15,16 @@ const MEMBERS: u64 = 100;
 /// A name, the number of messages in one repetition, and a function that repeats the work.
 type Piece = (&'static str, u64, fn(u64));
 
-const PIECES: [Piece; 6] = [
+const PIECES: [Piece; 9] = [
     ("post_encode", 1, post_encode),
     ("post_decode", 1, post_decode),
     ("event_decode", BATCH, event_decode),
     ("apply", BATCH, apply),
     ("dedup", BATCH, dedup),
     ("fan_out_to_100", 1, fan_out),
+    ("client_post", 1, client_post),
+    ("client_receive", 1, |times| client_receive(times, 1)),
+    ("client_catch_up", BATCH, |times| client_receive(times, BATCH)),
 ];
 
 /// Returns the name of each piece, and the number of messages in one repetition.
@@ -85,4 +88,17 @@ fn dedup(times: u64) {
 fn fan_out(times: u64) {
     let mut conversation = FanOut::to(MEMBERS);
     (0..times).for_each(|_| conversation.publish());
+}
+
+fn client_post(times: u64) {
+    let mut app = App::in_a_conversation();
+    (0..times).for_each(|_| app.post());
+}
+
+fn client_receive(times: u64, messages: u64) {
+    let mut app = App::in_a_conversation();
+    let packets: Vec<_> = (0..crate::MANY).map(|number| App::packet(number * messages, messages)).collect();
+    for packet in packets.into_iter().take(usize::try_from(times).unwrap_or(usize::MAX)) {
+        app.receive(packet, messages);
+    }
 }
