@@ -13,7 +13,7 @@ use rove_client_core::http::{HttpFailure, HttpRequest};
 use rove_client_core::outbox::Draft;
 use rove_client_core::store::{AccountRow, Change, Loaded};
 use rove_client_core::timeline::target;
-use rove_client_core::types::Carrier;
+use rove_client_core::types::{Carrier, ConversationSummary};
 use rove_protocol::extension::Extensions;
 use rove_protocol::frame::FrameDecoder;
 use rove_protocol::ids::{
@@ -95,10 +95,21 @@ impl Shell {
         }
     }
 
+    /// Returns the row of each conversation in the list, and who is typing there.
+    fn shown(&self) -> BTreeMap<ConversationId, (ConversationSummary, Vec<AccountId>)> {
+        let all = self.client.conversations();
+        all.map(|conv| (conv.row.id, (self.client.summary(conv, self.now_ms), conv.typing(self.now_ms)))).collect()
+    }
+
+    /// Handles an event, and checks that the client tells the app of each change.
     pub(crate) fn handle(&mut self, event: Event) {
         let random = [u8::try_from(self.now_ms % 251).unwrap(); 32];
+        let mut untold = self.shown();
         self.client.handle(event, Now { clock_ms: self.now_ms, wall_ms: self.now_ms, random });
         while let Some(action) = self.client.poll_action() {
+            if let Action::Updated(id) = action {
+                untold.remove(&id);
+            }
             match action {
                 Action::Connect { connection, place, carrier, resume } => {
                     self.connections.push((connection, place, resume, carrier));
@@ -110,6 +121,9 @@ impl Shell {
                 Action::Write(changes) => self.writes.push(changes),
                 action => self.actions.push(action),
             }
+        }
+        for (id, shown) in self.shown() {
+            assert_eq!(untold.get(&id).unwrap_or(&shown), &shown, "the app was not told of a change");
         }
         if let Some(stream) = self.sent.pop() {
             self.handle(Event::Sent { stream });

@@ -1,11 +1,13 @@
 //! How a conversation is opened, and requests on the control stream.
 
 use bytes::Bytes;
-use rove_client_core::client::{Command, Event, StreamId};
+use rove_client_core::client::{Action, Command, Event, StreamId};
 use rove_client_core::error::Error;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, PostNo, Seq};
-use rove_protocol::message::{Body, Confirmed, ControlUp, ConversationUp, InboxLine, Response, Welcome};
+use rove_protocol::message::{
+    Body, Confirmed, ControlUp, ConversationUp, InboxLine, Message as _, Response, Typing, Welcome,
+};
 use rove_protocol::registry::{ConversationKind, ErrorCode, Method, Role, StreamType};
 
 use super::shell::{Shell, Up, event, opened, welcome};
@@ -116,4 +118,15 @@ fn a_request_is_repeated_after_a_lost_session_and_times_out_after_20_s() {
     shell.now_ms += 19_000;
     shell.handle(Event::Woke);
     assert!(matches!(shell.done(1), Some(Err(Error::Timeout(_)))));
+}
+
+#[test]
+fn the_app_learns_that_typing_ends_with_the_session() {
+    let (mut shell, connection) = Shell::in_room(&[]);
+    let typing = Typing { conversation: ROOM, account: BOB, typing: true };
+    shell.handle(Event::Datagram { connection, bytes: typing.to_frame().into() });
+    assert_eq!(shell.client.conversation(ROOM).unwrap().typing(shell.now_ms), [typing.account]);
+    shell.actions.clear();
+    shell.handle(Event::ConnectionLost { connection, code: ErrorCode::Timeout, by_peer: false });
+    assert!(shell.actions.iter().any(|action| matches!(action, Action::Updated(ROOM))));
 }

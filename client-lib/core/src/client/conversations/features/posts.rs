@@ -87,14 +87,8 @@ impl Posts {
             }
             (Location::Log(refers_to), ItemChange::Edit(draft)) => {
                 let (mentions, extensions) = (Vec::new(), Extensions::default());
-                self.edit(
-                    io,
-                    base,
-                    shown,
-                    origin,
-                    id,
-                    Draft { kind: EventKind::Edit, refers_to, mentions, extensions, ..draft },
-                );
+                let draft = Draft { kind: EventKind::Edit, refers_to, mentions, extensions, ..draft };
+                self.edit(io, base, shown, origin, id, draft);
             }
             (Location::Log(seq), ItemChange::Delete) => {
                 post(io, base, origin, id, Draft::text(EventKind::Deletion, seq, ""));
@@ -141,11 +135,10 @@ impl Posts {
         if message.is_none() && (is_stored || has_related(base)) {
             self.edits.push((origin, draft));
             // The files of a message never change, so a store that is behind is good enough.
-            return if is_stored {
-                pages.read_message(io, origin.call, id, seq);
-            } else {
-                pages.load_message(io, base, origin.call, id, seq);
-            };
+            if is_stored {
+                return pages.read_message(io, origin.call, id, seq);
+            }
+            return pages.load_message(io, base, origin.call, id, seq);
         }
         post_edit(io, base, origin, id, draft, message.as_ref());
     }
@@ -278,7 +271,6 @@ fn rewrite(
     if !base.table.rewrite(io, call, id, local, draft) {
         return io.done(call, Err(refused("the message is being sent: wait until it is posted")));
     }
-
     io.done_when_stored(call, Answer::Queued(item, local));
 }
 
