@@ -50,7 +50,8 @@ impl Event {
     /// if the event has no text to erase.
     #[must_use]
     pub fn erased(&self) -> Option<Self> {
-        (self.kind.expires() && self.content_type != ContentType::Erased).then(|| Self {
+        let has_text = [EventKind::Message, EventKind::Edit].contains(&self.kind);
+        (has_text && self.content_type != ContentType::Erased).then(|| Self {
             content_type: ContentType::Erased,
             crypto_epoch: 0,
             mentions: List::default(),

@@ -13,7 +13,7 @@
 //! After each event, the client checks everything that may be due (`advance_…`). So no work depends
 //! on a notification that may be lost.
 //!
-//! The client consists of parts with private state. No part imports another one. A part acts
+//! The client consists of three parts. No part imports another one. A part acts
 //! through `io`, and tells the others of a change by an event. [`Client`] only passes events on.
 //!
 //! | module | contents |

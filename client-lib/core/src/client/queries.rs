@@ -115,7 +115,7 @@ impl Client {
     }
 
     pub fn list_changes(&mut self, feed: FeedId, wall_ms: u64) -> Vec<Change<ConversationSummary>> {
-        self.conversations.feeds.list_changes(&mut self.conversations.base, feed, wall_ms)
+        self.conversations.feeds.list_changes(&self.conversations.base, feed, wall_ms)
     }
 
     /// Returns whether a feed contains the newest item. Then new items are added automatically.
@@ -124,12 +124,12 @@ impl Client {
     }
 
     pub fn timeline_changes(&mut self, feed: FeedId) -> Vec<Change<TimelineItem>> {
-        self.conversations.feeds.timeline_changes(&mut self.conversations.base, feed)
+        self.conversations.feeds.timeline_changes(&self.conversations.base, feed)
     }
 
     /// Returns which other members have read, received or typed something since the last call.
     pub fn people_changes(&mut self, feed: FeedId) -> Vec<Change<Person>> {
-        self.conversations.feeds.people_changes(&self.io, &mut self.conversations.base, feed)
+        self.conversations.feeds.people_changes(&self.io, &self.conversations.base, feed)
     }
 
     /// Returns the sealed files that posts need. When the store is opened, the shell deletes all

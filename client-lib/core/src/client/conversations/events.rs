@@ -1,4 +1,4 @@
-//! The one path on which an event enters the table, from a stream, a page or an inbox entry.
+//! The one path on which a new event enters the table, from a stream, a page or an inbox entry.
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{

@@ -25,14 +25,14 @@ impl Conversations {
         self.encryption.advance(io, &mut self.base);
         self.react(io);
         for id in self.base.exchange.due_streams(io, &mut self.base.table, |id| self.encryption.holds_stream(id)) {
-            self.base.exchange.open_stream(io, &mut self.base.table, id);
-            self.encryption.seal(io, &mut self.base, &self.feeds, id);
+            self.base.exchange.prepare_stream(io, &mut self.base.table, id);
+            self.encryption.commit_and_seal(io, &mut self.base, &self.feeds, id);
             self.base.exchange.send_posts(io, &mut self.base.table, id);
         }
         self.react(io);
         self.files.advance(io, &mut self.base, places, token);
         self.react(io);
-        // The rest only asks the server or the store.
+        // The rest queues no changes.
         self.preferences.advance(io, &mut self.base);
         self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
         self.last_messages.advance(io, &mut self.base);

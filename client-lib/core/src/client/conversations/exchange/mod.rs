@@ -1,7 +1,6 @@
 //! The middle layer: the streams of the session, and the questions that wait for the server.
 //!
-//! The exchange calls only the table. It returns each answer with the ticket of its question, and
-//! does not know what the answer means.
+//! The exchange calls only the table. It returns each answer with the ticket of its question.
 //!
 //! | module | contents |
 //! |---|---|
@@ -193,8 +192,8 @@ impl Exchange {
         self.session().is_none_or(|session| session.minor > 0)
     }
 
-    /// Gives a conversation that is due its stream, unless it has one.
-    pub(crate) fn open_stream(&mut self, io: &mut Io, table: &mut Table, id: ConversationId) {
+    /// Prepares a conversation that is due for its posts: it must exist, and have a stream.
+    pub(crate) fn prepare_stream(&mut self, io: &mut Io, table: &mut Table, id: ConversationId) {
         self.create_again(table, id);
         if let Some(connection) = self.connection
             && !self.subscriptions.has_stream(id)
@@ -236,9 +235,10 @@ impl Exchange {
     pub(crate) fn stream_closed(&mut self, io: &mut Io, table: &mut Table, id: ConversationId, code: ErrorCode) {
         io.act(Action::Note(Note::StreamClosed { conversation: id, code }));
         self.doubts.refused(table, id, code);
+        table.show_again(id);
         // In pull mode, the stream has not brought the last events before its end. The next one
         // brings them.
-        let unseen = table.edit(id).transit.pulls && code == ErrorCode::Forbidden;
+        let unseen = table.transit(id).pulls && code == ErrorCode::Forbidden;
         let is_shut_out =
             [ErrorCode::Forbidden, ErrorCode::NotFound].contains(&code) && !unseen && !self.is_healing(id);
         if let Some(stream) = self.subscriptions.stream_lost(io, table, id, is_shut_out.then_some(SHUT_OUT_MS)) {

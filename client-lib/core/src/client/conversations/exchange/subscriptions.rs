@@ -259,7 +259,8 @@ impl Subscriptions {
 
     /// Names a new fence for the following posts. This proves that the program still runs.
     pub(crate) fn repeat_fence(&mut self, io: &mut Io, table: &mut Table, id: ConversationId, number: u64) {
-        if std::mem::replace(&mut table.edit(id).transit.fence, number) == number {
+        table.show_again(id);
+        if std::mem::replace(&mut table.transit(id).fence, number) == number {
             return;
         }
         let stream = self.all.get(&id).and_then(|subscription| subscription.stream.ok());

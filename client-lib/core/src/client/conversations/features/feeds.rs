@@ -153,12 +153,7 @@ impl Feeds {
         }
     }
 
-    pub(crate) fn list_changes(
-        &mut self,
-        base: &mut Base,
-        feed: FeedId,
-        wall_ms: u64,
-    ) -> Vec<Change<ConversationSummary>> {
+    pub(crate) fn list_changes(&mut self, base: &Base, feed: FeedId, wall_ms: u64) -> Vec<Change<ConversationSummary>> {
         let Some((_, list)) = self.lists.get_mut(&feed) else { return Vec::new() };
         list.changes(|id| base.table.get(id).map(|conv| view::summary(&base.table, conv, wall_ms)))
     }
@@ -167,7 +162,7 @@ impl Feeds {
         self.timelines.get(&feed).is_none_or(|(_, timeline)| timeline.follows())
     }
 
-    pub(crate) fn timeline_changes(&mut self, base: &mut Base, feed: FeedId) -> Vec<Change<TimelineItem>> {
+    pub(crate) fn timeline_changes(&mut self, base: &Base, feed: FeedId) -> Vec<Change<TimelineItem>> {
         let Some((id, timeline)) = self.timelines.get_mut(&feed) else { return Vec::new() };
         let pending = base.table.get(*id).map(|conv| conv.outbox.pending()).unwrap_or_default();
         let changes = timeline.changes(&pending).unwrap_or_default();
@@ -175,7 +170,7 @@ impl Feeds {
         changes.into_iter().map(|change| change.map(|item| view::shown(&base.table, id, item))).collect()
     }
 
-    pub(crate) fn people_changes(&mut self, io: &Io, base: &mut Base, feed: FeedId) -> Vec<Change<Person>> {
+    pub(crate) fn people_changes(&mut self, io: &Io, base: &Base, feed: FeedId) -> Vec<Change<Person>> {
         let Some(people) = self.people.get_mut(&feed) else { return Vec::new() };
         let mut now: BTreeMap<AccountId, Person> = BTreeMap::new();
         if let Some(conv) = base.table.get(people.conversation) {

@@ -1,4 +1,4 @@
-//! The top layer. Each feature has private state, and acts through the table and the exchange.
+//! The top layer. A feature keeps its state private, and acts through the table and the exchange.
 //!
 //! Features do not call each other, with two exceptions: those that need `feeds` or `pages` get
 //! them as arguments.
@@ -50,6 +50,6 @@ pub(super) trait Feature {
     /// Reacts to a change in the table.
     fn changed(&mut self, _: &mut Io, _: &mut Base, _: ConversationId, _: &Changed) {}
 
-    /// Reacts to the beginning or the end of a session, after the exchange.
+    /// Reacts to an event of the link, such as the end of a session, after the exchange.
     fn link_event(&mut self, _: &mut Io, _: &mut Base, _: &LinkEvent) {}
 }

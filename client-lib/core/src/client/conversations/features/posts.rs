@@ -150,10 +150,11 @@ impl Posts {
         base: &mut Base,
         call: CallId,
         message: &LoadedMessage,
+        expects_keys: bool,
     ) -> bool {
         let Some(at) = self.edits.iter().position(|(origin, _)| origin.call == call) else { return false };
         let (origin, draft) = self.edits.swap_remove(at);
-        post_edit(io, base, origin, message.conversation, draft, message.event.as_ref());
+        post_edit(io, base, Origin { expects_keys, ..origin }, message.conversation, draft, message.event.as_ref());
         true
     }
 
@@ -177,7 +178,9 @@ fn try_post(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, dr
         return Err(Error::TooLong { what: "the message", limit: limits::BODY });
     }
     view::check_consent(&base.table, id)?;
-    let needs_keys = draft.kind.is_encrypted() && base.table.get(id).is_some_and(Conversation::is_encrypted);
+    // An unknown kind may have a text.
+    let needs_keys = (draft.kind.is_encrypted() || !draft.kind.is_posted())
+        && base.table.get(id).is_some_and(Conversation::is_encrypted);
     if needs_keys && !origin.expects_keys {
         base.table.encryption_status().check()?;
     }

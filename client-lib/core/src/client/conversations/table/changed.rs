@@ -18,7 +18,7 @@ pub(crate) enum Changed {
     Listed(Box<Listing>),
     /// The last message was fetched, because its inbox entry did not contain it.
     LastMessage,
-    /// The conversation has to be compared with the server, or was created there again.
+    /// The cluster was restored, or has created the lost conversation again.
     Healing,
     /// The comparison is over: both logs are the same up to `common`.
     Healed {
@@ -40,7 +40,7 @@ pub(crate) enum Changed {
     Sendable,
     /// The conversation has given up its stream, which may not have sent its last `Mark`.
     Unsubscribed,
-    /// More bytes of this item's files are uploaded.
+    /// The upload of this item's files has made progress, or has ended.
     Uploaded(ItemId),
     /// A preference or a flag has to be sent.
     Preference,

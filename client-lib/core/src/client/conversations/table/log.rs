@@ -105,11 +105,13 @@ impl Table {
         unavailable: &[Unavailable],
     ) -> bool {
         let id = end.conversation;
-        let Some(conv) = self.all.edit_known(id) else { return false };
-        let floor = conv.row.held.floor;
-        if !conv.row.held.page(end.first, end.last) {
+        let Some(mut held) = self.get(id).map(|conv| conv.row.held) else { return false };
+        let floor = held.floor;
+        if !held.page(end.first, end.last) {
             return false;
         }
+        let conv = self.all.edit(id);
+        conv.row.held = held;
         // Pages overlap if two commands have asked at the same time.
         let events = &events[..events.partition_point(|event| event.seq <= floor)];
         conv.older(events, self.me.account, &self.blocked);
@@ -154,11 +156,11 @@ impl Table {
     /// Writes a part of an import, unless the log has changed since the store was read for it.
     pub(crate) fn import(&mut self, io: &mut Io, merged: &Merged) -> bool {
         let conversation = merged.conversation;
-        let Some(held) = self.all.edit_known(conversation).map(|conv| &mut conv.row.held) else { return false };
+        let Some(held) = self.get(conversation).map(|conv| conv.row.held) else { return false };
         if held.epoch != merged.epoch || merged.to < held.floor || merged.to > held.cursor {
             return false;
         }
-        held.floor = held.floor.min(Seq(merged.from.0 - 1));
+        self.edit(conversation).row.held.floor = held.floor.min(Seq(merged.from.0 - 1));
         for seq in &merged.dropped {
             io.write(Change::Remove { conversation, from: *seq, to: *seq });
         }

@@ -1,8 +1,8 @@
 //! The lowest layer: what the device knows. These are the conversations, the names and the keys.
 //!
-//! Every change of a conversation goes through [`Table::edit`], or a method that does the same. So
-//! the table knows what the app has to read again, and no caller can forget to tell it. The table
-//! calls no upper layer. It queues each [`Changed`], and the upper layers react to these.
+//! The upper layers change what the app sees only through [`Table::edit`], or a method that records
+//! its change too. So they cannot forget to tell the app. The table calls no upper layer. It queues
+//! each [`Changed`], and the upper layers react to these.
 //!
 //! | module | contents |
 //! |---|---|

@@ -42,11 +42,11 @@ impl Tracked {
 
     /// As [`Self::edit`], but adds no conversation.
     pub(super) fn edit_known(&mut self, id: ConversationId) -> Option<&mut Conversation> {
-        self.show_again(id);
-        self.all.get_mut(&id).map(Box::as_mut)
+        self.all.contains_key(&id).then(|| self.edit(id))
     }
 
-    /// Returns a conversation for a change that the app cannot see. Adds an unknown one.
+    /// Returns a conversation for a change that the app cannot see, or that the table records after
+    /// it has succeeded. Adds an unknown one.
     pub(super) fn untracked(&mut self, id: ConversationId) -> &mut Conversation {
         let outbox = || Outbox::new(self.writer, self.outbox_posts);
         self.all.entry(id).or_insert_with(|| Box::new(Conversation::new(ConversationRow::new(id), outbox())))

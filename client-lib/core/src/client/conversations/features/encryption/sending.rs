@@ -71,7 +71,7 @@ impl Target {
 
 impl Encryption {
     /// Seals the posts that get the next numbers, or prepares that.
-    pub(crate) fn seal(&mut self, io: &mut Io, base: &mut Base, feeds: &Feeds, id: ConversationId) {
+    pub(crate) fn commit_and_seal(&mut self, io: &mut Io, base: &mut Base, feeds: &Feeds, id: ConversationId) {
         match base.table.encryption_status() {
             _ if !base.table.get_or_add(id).is_encrypted() => {}
             EncryptionStatus::On => {
