@@ -27,7 +27,7 @@ use super::status::Status;
 use super::{Drain, Failure, Reload, Reloaded, Remote, SOCKET, Settings, TransferLeader};
 use crate::acme::Acme;
 use crate::backup::Backups;
-use crate::cluster::Roster;
+use crate::cluster::MapKeeper;
 use crate::cluster::change::{Change, ChangeRefused};
 use crate::cluster::{DrainProgress, Drainer};
 use crate::cluster::{Nodes, TransferError};
@@ -41,7 +41,7 @@ use crate::push::{Push, Tested};
 pub struct Admin {
     pub nodes: Arc<Nodes>,
     pub drainer: Arc<Drainer>,
-    pub roster: Option<Arc<Roster>>,
+    pub keeper: Option<Arc<MapKeeper>>,
     pub inviter: Option<Arc<Inviter>>,
     pub push: Option<Arc<Push>>,
     pub media: Media,
@@ -52,9 +52,9 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// Returns the roster, unless this node is alone with a closed cluster port.
-    fn cluster(&self) -> Option<&Roster> {
-        self.roster.as_deref().filter(|roster| roster.is_open())
+    /// Returns the keeper, unless this node is alone with a closed cluster port.
+    fn cluster(&self) -> Option<&MapKeeper> {
+        self.keeper.as_deref().filter(|keeper| keeper.is_open())
     }
 }
 
@@ -220,7 +220,7 @@ async fn set(
 async fn status(State(admin): State<Admin>, extract::RawQuery(query): extract::RawQuery) -> Json<Status> {
     let is_fresh = query.is_some_and(|query| query.split('&').any(|pair| pair == "fresh=true"));
     let seen = if is_fresh { admin.nodes.seen_afresh().await } else { admin.nodes.seen() };
-    let members = admin.cluster().map(|roster| roster.status(admin.nodes.node()));
+    let members = admin.cluster().map(|keeper| keeper.status(admin.nodes.node()));
     let mut status = Status::new(&admin.nodes, &seen, admin.drainer.progress(), members);
     status.warnings.extend(admin.backups.stopped());
     Json(Status { backup: admin.backups.status().ok(), ..status })
@@ -284,7 +284,7 @@ async fn drain(State(admin): State<Admin>, Json(body): Json<Drain>) -> Response 
 
 async fn members(State(admin): State<Admin>) -> Response {
     match admin.cluster() {
-        Some(roster) => Json(roster.status(admin.nodes.node())).into_response(),
+        Some(keeper) => Json(keeper.status(admin.nodes.node())).into_response(),
         None => failure(StatusCode::CONFLICT, ChangeRefused::Alone.to_string()),
     }
 }
@@ -303,7 +303,7 @@ async fn invite(State(admin): State<Admin>, Json(invite): Json<Invite>) -> Respo
 
 async fn change_members(State(admin): State<Admin>, Json(change): Json<Change>) -> Response {
     let changed = match admin.cluster() {
-        Some(roster) => roster.change(&change, &admin.nodes).await,
+        Some(keeper) => keeper.change(&change, &admin.nodes).await,
         None => Err(ChangeRefused::Alone),
     };
     match changed {

@@ -10,9 +10,9 @@ use rove_protocol::ids::NodeId;
 
 use super::Nodes;
 use super::change::{Change, ChangeRefused, What, check};
-use super::roster::Roster;
+use super::keeper::MapKeeper;
 
-impl Roster {
+impl MapKeeper {
     /// Returns whether `node` has connected with the data directory of an invitation.
     pub(super) fn is_invited(&self, formation: &Formation, node: NodeId) -> bool {
         let (Some(map), Some(stranger)) = (formation.map(), formation.strangers().get(&node)) else { return false };

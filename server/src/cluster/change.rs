@@ -3,7 +3,7 @@
 //! 1. The change is checked against the member map and the status of the nodes.
 //! 2. The directory decides about the new map. Of two changes at the same time, it accepts one.
 //! 3. Every node adopts the new map, and the Raft groups change their members step by step.
-//!    [`Roster::status`] reports the progress.
+//!    [`MapKeeper::status`] reports the progress.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ use rove_core::directory::{DirectoryCommand, DirectoryOutcome};
 use rove_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::roster::Roster;
+use super::keeper::MapKeeper;
 use super::status::MembersStatus;
 use crate::cluster::{Nodes, Seen};
 use crate::engine::{CallError, Node, ProposeError};
@@ -89,7 +89,7 @@ pub enum ChangeRefused {
     Directory(CallError),
 }
 
-impl Roster {
+impl MapKeeper {
     pub fn status(&self, node: &Node) -> MembersStatus {
         MembersStatus::new(self, node)
     }
@@ -324,13 +324,13 @@ mod tests {
         assert!(error.contains("use --force"), "{error}");
     }
 
-    fn roster(dir: &std::path::Path, map: Option<MemberMap>) -> Arc<Roster> {
+    fn keeper(dir: &std::path::Path, map: Option<MemberMap>) -> Arc<MapKeeper> {
         let (file, _) = FormationFile::open(dir).unwrap();
         let boot = Boot { store: store(1), number: 1, nonce: 1 };
         let applies = ApplyVersions::THIS;
         let me = Identity { node: ME, boot, address: String::new(), partitions: 2, applies };
         let formation = Formation::new(me, vec![ME, NodeId(2)], Record { map, ..Record::default() });
-        Roster::new(ME, BTreeMap::new(), file, formation)
+        MapKeeper::new(ME, BTreeMap::new(), file, formation)
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -343,11 +343,11 @@ mod tests {
         let forced = Change { force: true, ..change(What::Remove, 3) };
         // This node has the map of a later change, which the directory does not know.
         let later = map().leave(NodeId(2)).unwrap();
-        let error = roster(dir.path(), Some(later)).change(&forced, &nodes).await.unwrap_err();
+        let error = keeper(dir.path(), Some(later)).change(&forced, &nodes).await.unwrap_err();
         assert!(matches!(error, ChangeRefused::Overtaken), "{error}");
         assert!(error.to_string().contains("rove-server cluster status"), "{error}");
 
-        let error = roster(dir.path(), None).change(&forced, &nodes).await.unwrap_err();
+        let error = keeper(dir.path(), None).change(&forced, &nodes).await.unwrap_err();
         assert!(matches!(error, ChangeRefused::Alone), "{error}");
         runner.stop().await.unwrap();
     }

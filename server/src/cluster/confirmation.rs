@@ -19,8 +19,8 @@ use rove_core::cluster::runs::{Runs, Testimony, Verdict, verdict};
 use rove_protocol::ids::NodeId;
 use tokio::time::Instant;
 
+use super::keeper::{LOG_EVERY, MapKeeper};
 use super::report::{self, Question};
-use super::roster::{LOG_EVERY, Roster};
 use crate::interconnect::Interconnect;
 use crate::storage::runs::RunRecord;
 
@@ -37,12 +37,12 @@ const ASK_EVERY: Duration = Duration::from_millis(50);
 
 /// Answers the question of a node whether its data directory is an old copy. `None` for other
 /// questions.
-pub fn answer(roster: &Roster, runs: &RunRecord, from: NodeId, question: &[u8]) -> Option<Bytes> {
+pub fn answer(keeper: &MapKeeper, runs: &RunRecord, from: NodeId, question: &[u8]) -> Option<Bytes> {
     let Some(Question::Confirm(theirs)) = Question::decode(question) else { return None };
     let testimony = theirs.compare(runs.remembered(from));
     if testimony == Testimony::WentBack {
         tracing::error!(node = %from, "the node runs on an old copy of its data directory, and must not take part");
-        roster.note_old_copy(from);
+        keeper.note_old_copy(from);
     }
     Some(report::answer(&testimony))
 }
@@ -53,27 +53,27 @@ pub fn answer(roster: &Roster, runs: &RunRecord, from: NodeId, question: &[u8]) 
 /// [`FormationError::OldCopy`] if the directory went back in time.
 pub async fn confirmed(
     cluster: &Interconnect,
-    roster: &Roster,
+    keeper: &MapKeeper,
     runs: &Runs,
     data_dir: &Path,
 ) -> Result<(), FormationError> {
     let mut answers = BTreeMap::new();
     let mut waiting = Waiting::new(data_dir);
     loop {
-        let silent = roster.others().into_iter().filter(|node| !answers.contains_key(node));
+        let silent = keeper.others().into_iter().filter(|node| !answers.contains_key(node));
         let asked = join_all(silent.map(async |node| Some((node, ask(cluster, runs, node).await?)))).await;
         answers.extend(asked.into_iter().flatten());
         let testimony = |node: &NodeId| {
-            let forgot = roster.is_without_disk(*node).then_some(Testimony::Unknown);
+            let forgot = keeper.is_without_disk(*node).then_some(Testimony::Unknown);
             answers.get(node).copied().or(forgot)
         };
-        let others = roster.others().into_iter().map(|node| (node, testimony(&node))).collect();
-        roster.could_confirm.lock().clear();
+        let others = keeper.others().into_iter().map(|node| (node, testimony(&node))).collect();
+        keeper.could_confirm.lock().clear();
         match verdict(runs, &others) {
             Verdict::Start => return Ok(()),
             Verdict::WentBack(by) => {
                 tracing::error!(%by, "another node remembers a later state of this data directory");
-                return Err(FormationError::OldCopy { node: roster.me });
+                return Err(FormationError::OldCopy { node: keeper.me });
             }
             Verdict::WaitFor(_) if waiting.is_accepted() => {
                 tracing::warn!("the operator trusts the data directory");
@@ -83,7 +83,7 @@ pub async fn confirmed(
                 waiting.log(&nodes);
                 // `cluster trust` works only from then on.
                 if waiting.exists {
-                    *roster.could_confirm.lock() = nodes;
+                    *keeper.could_confirm.lock() = nodes;
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! Cluster membership, health checks, draining, and the duties of this node.
 //!
-//! - `roster` keeps the member map: it saves each new map, and passes it to the transport and to
+//! - `keeper` keeps the member map: it saves each new map, and passes it to the transport and to
 //!   the Raft groups.
 //! - `confirmation` asks the other nodes whether the data directory is an old copy, before the
 //!   replicas start.
@@ -25,21 +25,21 @@ pub mod change;
 pub mod confirmation;
 mod drain;
 mod duties;
+mod keeper;
 mod leaving;
 mod nodes;
 pub mod notes;
 pub(crate) mod opening;
 mod raising;
 pub mod report;
-mod roster;
 pub mod status;
 pub(crate) mod time;
 mod waiting;
 
 pub use drain::{DrainError, DrainPhase, DrainProgress, Drainer};
 pub(crate) use duties::{leads_nothing, watch as carry_out_duties};
+pub use keeper::MapKeeper;
 pub use leaving::{Leaving, Turn, Wave, Why};
 pub use nodes::{About, CountSessions, Nodes, Seen, TransferError};
 pub use raising::raise;
-pub use roster::Roster;
 pub use waiting::Waiting;

@@ -9,16 +9,16 @@ use rove_protocol::ids::PartitionId;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
+use super::keeper::MapKeeper;
 use super::opening;
-use super::roster::Roster;
 use crate::engine::Node;
 
 /// The interval between two checks. An upgrade takes minutes, so a second more does not matter.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// Raises the version while this node leads the directory, until `stop` is cancelled. A node
-/// without a cluster has no `roster`.
-pub async fn raise(node: Node, roster: Option<Arc<Roster>>, stop: CancellationToken) {
+/// without a cluster has no `keeper`.
+pub async fn raise(node: Node, keeper: Option<Arc<MapKeeper>>, stop: CancellationToken) {
     let mut ticks = tokio::time::interval(CHECK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut changes = node.apply_version_changes();
@@ -30,11 +30,11 @@ pub async fn raise(node: Node, roster: Option<Arc<Roster>>, stop: CancellationTo
             // The clients of a new cluster wait for the raise.
             () = tokio::time::sleep(opening::CHECK_EVERY), if !node.is_open() => {}
         }
-        if let Some(roster) = &roster {
-            roster.announce_apply_version(*changes.borrow_and_update());
+        if let Some(keeper) = &keeper {
+            keeper.announce_apply_version(*changes.borrow_and_update());
         }
         if node.leader(PartitionId(0)) == Some(node.id())
-            && let Some((version, members)) = wanted(&node, roster.as_deref())
+            && let Some((version, members)) = wanted(&node, keeper.as_deref())
         {
             // The command waits for a gate in every partition, which takes long if one of them has
             // no leader. If the leader of the directory changes, the new one delivers the gate.
@@ -49,9 +49,9 @@ pub async fn raise(node: Node, roster: Option<Arc<Roster>>, stop: CancellationTo
 }
 
 /// Returns the version to raise to, and the version of the member map that was checked.
-fn wanted(node: &Node, roster: Option<&Roster>) -> Option<(u16, u64)> {
-    if let Some(roster) = roster {
-        return roster.formation.lock().raised();
+fn wanted(node: &Node, keeper: Option<&MapKeeper>) -> Option<(u16, u64)> {
+    if let Some(keeper) = keeper {
+        return keeper.formation.lock().raised();
     }
     let members = node.member_map().borrow().as_ref().map_or(0, |map| map.version);
     apply_version::raised(node.apply_version(), [Some(node.applies())]).map(|version| (version, members))

@@ -8,7 +8,7 @@ use rove_core::raft::{Group, node_of};
 use rove_protocol::ids::{NodeId, PartitionId};
 use serde::{Deserialize, Serialize};
 
-use super::roster::Roster;
+use super::keeper::MapKeeper;
 use crate::engine::Node;
 
 /// The members of the cluster and the progress of the last change, as one node knows them.
@@ -70,9 +70,9 @@ pub struct GroupStatus {
 }
 
 impl MembersStatus {
-    /// Returns the members from `roster`, and the Raft groups from `node`.
-    pub(super) fn new(roster: &Roster, node: &Node) -> Self {
-        let formation = roster.formation.lock();
+    /// Returns the members from `keeper`, and the Raft groups from `node`.
+    pub(super) fn new(keeper: &MapKeeper, node: &Node) -> Self {
+        let formation = keeper.formation.lock();
         let Some(map) = formation.map() else { return Self::default() };
         let lost = lost_majority(&node.groups(), |node| formation.is_without_disk(node));
         let waiting = formation.strangers().iter().map(|(node, stranger)| {
@@ -82,7 +82,7 @@ impl MembersStatus {
                 store: stranger.store.to_string(),
                 address: stranger.address.clone(),
                 empty: stranger.empty,
-                advice: if lost.is_empty() && roster.is_invited(&formation, *node) {
+                advice: if lost.is_empty() && keeper.is_invited(&formation, *node) {
                     format!(
                         "node {node} has joined with a token, and waits; this node's log says if it cannot be added"
                     )
@@ -95,7 +95,7 @@ impl MembersStatus {
         });
         let mut present = map.clone();
         for (node, member) in &mut present.nodes {
-            member.address = roster.addresses.lock().moved(*node, member).unwrap_or(&member.address).clone();
+            member.address = keeper.addresses.lock().moved(*node, member).unwrap_or(&member.address).clone();
         }
         Self {
             version: map.version,

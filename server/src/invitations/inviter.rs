@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Answer, Request, Secret, Token, VERSION, Welcome};
 use crate::cluster::change::ChangeRefused;
-use crate::cluster::{Nodes, Roster};
+use crate::cluster::{MapKeeper, Nodes};
 use crate::config::{Source, portable};
 use crate::interconnect::{self, Interconnect, Signer};
 
@@ -94,7 +94,7 @@ pub(super) fn with_advice(error: &ClaimError) -> String {
 
 pub struct Inviter {
     pub nodes: Arc<Nodes>,
-    pub roster: Arc<Roster>,
+    pub keeper: Arc<MapKeeper>,
     pub transport: Interconnect,
     pub signer: Signer,
     /// `cluster.listen`.
@@ -139,7 +139,7 @@ impl Inviter {
         timeout_at(Instant::now() + DECIDED_WITHIN, created).await.map_err(|_| {
             if node.apply_version() < WITH_INVITATIONS { InviteRefused::Old } else { InviteRefused::Directory }
         })??;
-        let peers = self.roster.peers().into_iter().filter(|peer| Some(peer.node) != replaces);
+        let peers = self.keeper.peers().into_iter().filter(|peer| Some(peer.node) != replaces);
         let addresses: Vec<_> = peers.map(|peer| peer.address).filter(|address| !address.is_empty()).collect();
         let token = |secret| Token { authority, secret, expires_ms, addresses: addresses.clone() }.to_string();
         Ok(Invited { tokens: secrets.into_iter().map(token).collect(), addresses })
@@ -193,7 +193,7 @@ impl Inviter {
         node.catch_up_directory().await.ok()?;
         let (invitations, map) = node.read_directory(|rows| (rows.invitations(), rows.members())).await.ok()?;
         // The directory does not have the first map.
-        Some((invitations.ok()?, map.ok()?.or_else(|| self.roster.map())?))
+        Some((invitations.ok()?, map.ok()?.or_else(|| self.keeper.map())?))
     }
 
     /// Returns whether the directory is known to have accepted the list.
@@ -237,7 +237,7 @@ impl Inviter {
             Err(ClaimError::Unknown) => return Some(Answer::Unknown),
             Err(error) => return Some(Answer::Refused(with_advice(&error))),
         };
-        let peers = self.roster.peers().into_iter().filter(|peer| peer.node != node && !peer.address.is_empty());
+        let peers = self.keeper.peers().into_iter().filter(|peer| peer.node != node && !peer.address.is_empty());
         let peers: std::collections::BTreeMap<_, _> = peers.map(|peer| (peer.node, peer.address)).collect();
         if let Some((owner, address)) = peers.iter().find(|(_, other)| other.eq_ignore_ascii_case(&request.address)) {
             return Some(Answer::Refused(format!(
@@ -276,7 +276,7 @@ impl Inviter {
             let Ok(Ok(invitations)) = self.nodes.node().read_directory(|rows| rows.invitations()).await else {
                 continue;
             };
-            let waiting = match self.roster.admit_invited(invitations, &self.nodes).await {
+            let waiting = match self.keeper.admit_invited(invitations, &self.nodes).await {
                 // Both pass by themselves.
                 Ok(()) | Err((_, ChangeRefused::UnderWay(_) | ChangeRefused::Overtaken)) => None,
                 Err((node, why)) => Some((node, why.to_string())),

@@ -18,7 +18,7 @@ use super::peers::{self, Members, Transport};
 use crate::address::{authority, reachable};
 use crate::admin;
 use crate::backup::{HALF_DATA, Remembered};
-use crate::cluster::{Nodes, Roster, confirmation, time};
+use crate::cluster::{MapKeeper, Nodes, confirmation, time};
 use crate::config::{ClusterSection, Config, ConfigError, Source};
 use crate::edge::{Hub, HubConfig, Refusals};
 use crate::engine::{EffectSink, Node, NodeConfig, NodeRunner, Opened, ReplicaRuntime, Sinks, StartError, inbox};
@@ -166,8 +166,8 @@ async fn join_cluster(
         file.save(formation.record())?;
     }
     formation.set_apply_version(opened.apply_version());
-    let roster = Roster::new(me, configured, file, formation);
-    let members = Members::new(inbox, roster.clone(), hub.clone(), runs.clone());
+    let keeper = MapKeeper::new(me, configured, file, formation);
+    let members = Members::new(inbox, keeper.clone(), hub.clone(), runs.clone());
     let socket = (!section.is_alone()).then(|| interconnect::bind(section.listen)).transpose();
     let socket =
         socket.map_err(|source| RunError::Listen { key: "cluster.listen", address: section.listen, source })?;
@@ -176,9 +176,9 @@ async fn join_cluster(
         node: config.node(),
         store: boot.store.0,
         incarnation,
-        formation: roster.introduction(),
+        formation: keeper.introduction(),
         files: section.files(),
-        peers: roster.peers(),
+        peers: keeper.peers(),
         socket,
         program: config.release.version,
         versions: config.release.speaks,
@@ -188,14 +188,14 @@ async fn join_cluster(
         let _on = replicas.handle().enter();
         Interconnect::start(cluster_config, members.clone())?
     };
-    roster.started(transport.clone());
-    admin.waiting().with_roster(roster.clone());
+    keeper.started(transport.clone());
+    admin.waiting().with_keeper(keeper.clone());
     admin.open();
-    let map = admitted(config, &transport, &roster, &runs.own(), had_map).await?;
+    let map = admitted(config, &transport, &keeper, &runs.own(), had_map).await?;
     let peers = Arc::new(Transport(transport.clone()));
     hub.join_peers(peers.clone());
     let (node, node_runner) = opened.start(&map, sinks, peers, mail, replicas.handle())?;
-    roster.running(node.clone());
+    keeper.running(node.clone());
     Ok((node, node_runner, JoinedCluster { transport, members, runner, replicas }))
 }
 
@@ -203,17 +203,17 @@ async fn join_cluster(
 async fn admitted(
     config: &Config,
     transport: &Interconnect,
-    roster: &Roster,
+    keeper: &MapKeeper,
     runs: &Runs,
     had_map: bool,
 ) -> Result<MemberMap, RunError> {
     let dir = &config.data_dir;
     let joining = async {
-        let map = roster.formed().await;
+        let map = keeper.formed().await;
         if !had_map {
             time::inherit(transport, dir).await.map_err(|source| StartError::data_dir(dir, source))?;
         }
-        confirmation::confirmed(transport, roster, runs, dir).await.map_err(|why| exclude(dir, why))?;
+        confirmation::confirmed(transport, keeper, runs, dir).await.map_err(|why| exclude(dir, why))?;
         Ok(map)
     };
     // The operator may correct the clock meanwhile, and so end the certificate.
@@ -221,7 +221,7 @@ async fn admitted(
     let renewing = OptionFuture::from(signer.map(|signer| signer.watch(transport.clone(), CancellationToken::new())));
     tokio::select! {
         joined = joining => joined,
-        why = roster.permanently_excluded() => Err(exclude(dir, why)),
+        why = keeper.permanently_excluded() => Err(exclude(dir, why)),
         never = renewing.then(|_| std::future::pending()) => never,
     }
 }
@@ -243,12 +243,12 @@ pub(super) fn inviter(
     config: &Config,
     source: &Source,
     nodes: &Arc<Nodes>,
-    roster: Option<&Arc<Roster>>,
+    keeper: Option<&Arc<MapKeeper>>,
 ) -> Option<Arc<Inviter>> {
-    let (section, roster) = (config.cluster.as_ref()?, roster?.clone());
-    let (signer, transport) = (section.signer(config.node())?, roster.transport()?.clone());
+    let (section, keeper) = (config.cluster.as_ref()?, keeper?.clone());
+    let (signer, transport) = (section.signer(config.node())?, keeper.transport()?.clone());
     let (nodes, source) = (nodes.clone(), source.clone());
-    Some(Arc::new(Inviter { nodes, roster, transport, signer, listen: section.listen, source }))
+    Some(Arc::new(Inviter { nodes, keeper, transport, signer, listen: section.listen, source }))
 }
 
 /// Checks that the member map in the data directory, if there is one, needs no `[cluster]`.

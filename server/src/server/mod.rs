@@ -40,7 +40,7 @@ use crate::admin::{self, Admin, AdminServer, Remote};
 use crate::backup::Backups;
 use crate::cluster::{About, Nodes, Waiting};
 use crate::cluster::{Drainer, carry_out_duties, leads_nothing};
-use crate::cluster::{Roster, opening, raise, time};
+use crate::cluster::{MapKeeper, opening, raise, time};
 use crate::config::NotificationLimits;
 use crate::config::{AdminSection, Config, Source};
 use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
@@ -201,8 +201,8 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
             Some(cluster) => (Some(cluster.transport), Some((cluster.members, cluster.runner, cluster.replicas))),
             None => (None, None),
         };
-        let roster = connected.as_ref().map(|(members, ..)| members.roster().clone());
-        opening::close_if_new(&node, roster.as_deref()).await;
+        let keeper = connected.as_ref().map(|(members, ..)| members.keeper().clone());
+        opening::close_if_new(&node, keeper.as_deref()).await;
         let push = gateways.zip(news);
         let clients = Clients { quic, sessions, udp, https, served, acme: acme.clone(), web };
         let disk_reserve = Arc::new(AtomicU64::new(config.disk_reserve << 20));
@@ -214,7 +214,7 @@ pub(crate) fn run(config: &Config, start: Start) -> Result<(), RunError> {
             media: media.clone(),
             disk_reserve,
             transport,
-            roster,
+            keeper,
             clients,
             interface,
             hangup,
@@ -244,7 +244,7 @@ struct Parts {
     /// `disk_reserve` in bytes.
     disk_reserve: Arc<AtomicU64>,
     transport: Option<Interconnect>,
-    roster: Option<Arc<Roster>>,
+    keeper: Option<Arc<MapKeeper>>,
     clients: Clients,
     interface: admin::Starting,
     hangup: Option<Signal>,
@@ -380,7 +380,7 @@ struct Running {
     /// Background tasks, such as the health checks of the other nodes.
     watching: JoinHandle<()>,
     /// The cluster membership; `None` on a single node.
-    roster: Option<Arc<Roster>>,
+    keeper: Option<Arc<MapKeeper>>,
     inviter: Option<Arc<Inviter>>,
     admin: Option<AdminServer>,
     listening: Arc<Listening>,
@@ -390,7 +390,7 @@ struct Running {
 
 impl Running {
     fn start(config: &Config, start: Start, parts: Parts) -> Result<Self, RunError> {
-        let Parts { hub, push, node, media, disk_reserve, transport, roster, clients, interface, hangup, shutdown } =
+        let Parts { hub, push, node, media, disk_reserve, transport, keeper, clients, interface, hangup, shutdown } =
             parts;
         let Clients { quic, sessions, udp, https, served, acme, web } = clients;
         node.set_keep_days(config.keep_days);
@@ -433,16 +433,16 @@ impl Running {
         let dir = config.data_dir.clone();
         let duties = carry_out_duties(nodes.clone(), disk_reserve.clone(), move || space_of(&dir), shutdown.clone());
         let drainer = Arc::new(Drainer::new(nodes.clone(), drain));
-        let raising = raise(node.clone(), roster.clone(), shutdown.clone());
-        let raising = futures::future::join(raising, opening::open(node.clone(), roster.clone(), shutdown.clone()));
+        let raising = raise(node.clone(), keeper.clone(), shutdown.clone());
+        let raising = futures::future::join(raising, opening::open(node.clone(), keeper.clone(), shutdown.clone()));
         let erasing = erasure::watch(node.clone(), config.erase_within(), shutdown.clone());
         let erasing = futures::future::join(erasing, time::watch(node.clone(), shutdown.clone()));
         let backing_up = backups.clone().watch(nodes.clone(), shutdown.clone());
         let repairing = media.clone().watch(shutdown.clone());
         let members =
-            roster.clone().map(|roster| roster.watch(nodes.clone(), media.clone(), drainer.clone(), shutdown.clone()));
+            keeper.clone().map(|keeper| keeper.watch(nodes.clone(), media.clone(), drainer.clone(), shutdown.clone()));
         let Start { ready_file, announce, log, read_config, source } = start;
-        let inviter = join::inviter(config, &source, &nodes, roster.as_ref());
+        let inviter = join::inviter(config, &source, &nodes, keeper.as_ref());
         let inviting = OptionFuture::from(inviter.clone().map(|inviter| inviter.watch(shutdown.clone())));
         let listening = Arc::new(Listening {
             quic: quic_address,
@@ -476,7 +476,7 @@ impl Running {
         let admin = Admin {
             nodes: nodes.clone(),
             drainer: drainer.clone(),
-            roster: roster.clone(),
+            keeper: keeper.clone(),
             inviter: inviter.clone(),
             push,
             media,
@@ -486,7 +486,7 @@ impl Running {
             api,
         };
         let admin = interface.serve(admin);
-        Ok(Self { node, nodes, drainer, edge, http: https.task, watching, roster, inviter, admin, listening, shutdown })
+        Ok(Self { node, nodes, drainer, edge, http: https.task, watching, keeper, inviter, admin, listening, shutdown })
     }
 
     /// Serves until a signal arrives, then drains the node. Returns an error if the node has to
@@ -509,8 +509,8 @@ impl Running {
 
     /// Waits until the cluster no longer admits this node.
     async fn permanently_excluded(&self) -> FormationError {
-        match &self.roster {
-            Some(roster) => roster.permanently_excluded().await,
+        match &self.keeper {
+            Some(keeper) => keeper.permanently_excluded().await,
             None => std::future::pending().await,
         }
     }

@@ -14,7 +14,7 @@ use tokio::runtime::Handle;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::acme::Acme;
-use crate::cluster::{Nodes, Roster, confirmation};
+use crate::cluster::{MapKeeper, Nodes, confirmation};
 use crate::edge::{Hub, PresencePeers};
 use crate::engine::{PeerInbox, Peers};
 use crate::interconnect::{
@@ -28,7 +28,7 @@ use crate::storage::runs::RunRecord;
 /// Receives the messages of the peers, and passes each to the part that handles it.
 pub(super) struct Members {
     inbox: PeerInbox,
-    roster: Arc<Roster>,
+    keeper: Arc<MapKeeper>,
     hub: Arc<Hub>,
     runs: Arc<RunRecord>,
     /// Set when this node serves. Until then, queries about its health get an empty answer.
@@ -42,10 +42,10 @@ pub(super) struct Members {
 }
 
 impl Members {
-    pub(super) fn new(inbox: PeerInbox, roster: Arc<Roster>, hub: Arc<Hub>, runs: Arc<RunRecord>) -> Arc<Self> {
+    pub(super) fn new(inbox: PeerInbox, keeper: Arc<MapKeeper>, hub: Arc<Hub>, runs: Arc<RunRecord>) -> Arc<Self> {
         Arc::new(Self {
             inbox,
-            roster,
+            keeper,
             hub,
             runs,
             nodes: OnceLock::new(),
@@ -55,8 +55,8 @@ impl Members {
         })
     }
 
-    pub(super) fn roster(&self) -> &Arc<Roster> {
-        &self.roster
+    pub(super) fn keeper(&self) -> &Arc<MapKeeper> {
+        &self.keeper
     }
 
     /// Starts answering queries of the peers.
@@ -102,25 +102,25 @@ impl PeerSink for Members {
     }
 
     fn hello_allowed(&self, hello: &PeerHello) -> Result<(), NotAllowed> {
-        self.roster.greet(hello.node, &hello.formation)
+        self.keeper.greet(hello.node, &hello.formation)
     }
 
     fn link_allowed(&self, hello: &PeerHello) -> Result<(), NotAllowed> {
-        self.roster.hear(hello.node, &hello.formation)
+        self.keeper.hear(hello.node, &hello.formation)
     }
 
     fn removed(&self, by: NodeId) {
-        self.roster.removed(by);
+        self.keeper.removed(by);
     }
 
     fn formation(&self, from: NodeId, formation: Bytes) {
-        if let Err(error) = self.roster.hear(from, &formation) {
+        if let Err(error) = self.keeper.hear(from, &formation) {
             tracing::warn!(peer = %from, %error, "the peer's view of the cluster was rejected");
         }
     }
 
     fn call(&self, from: NodeId, question: Bytes) -> BoxFuture<'static, Bytes> {
-        if let Some(answer) = confirmation::answer(&self.roster, &self.runs, from, &question) {
+        if let Some(answer) = confirmation::answer(&self.keeper, &self.runs, from, &question) {
             return Box::pin(std::future::ready(answer));
         }
         if let Some(answer) = self.acme.get().and_then(|acme| acme.answer(&question)) {

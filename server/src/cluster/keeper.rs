@@ -2,18 +2,18 @@
 //!
 //! ```text
 //! directory (applied here) ─┐                    ┌─▶ transport: its peers, and what it sends them
-//!                           ├─▶ Roster ─▶ disk ──┤
+//!                           ├─▶ keeper ─▶ disk ──┤
 //! introductions of peers ───┘                    └─▶ Raft groups: their members
 //! ```
 //!
 //! 1. Before the cluster is formed, the nodes of the configuration introduce themselves to each
 //!    other. When all have done so, each creates the same first map.
 //! 2. Later maps come from the directory, or from a peer with a newer one.
-//! 3. The roster saves a new map before anything else uses it.
+//! 3. The keeper saves a new map before anything else uses it.
 //! 4. The transport then connects to the nodes in the map, and disconnects all others. The Raft
 //!    groups that this node leads change their members.
 //!
-//! The roster also decides which peers are admitted. A node may be rejected because of its data
+//! The keeper also decides which peers are admitted. A node may be rejected because of its data
 //! directory, its configuration or its apply versions.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,7 +49,7 @@ const CHECK_EVERY: Duration = Duration::from_millis(200);
 const DOWN_AFTER: Duration = Duration::from_secs(10);
 
 /// Keeps the member map.
-pub struct Roster {
+pub struct MapKeeper {
     pub(super) me: NodeId,
     pub(super) addresses: Mutex<Addresses>,
     file: FormationFile,
@@ -70,14 +70,14 @@ pub struct Roster {
     node: OnceLock<Node>,
 }
 
-impl fmt::Debug for Roster {
+impl fmt::Debug for MapKeeper {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Roster").field("me", &self.me).finish_non_exhaustive()
+        f.debug_struct("MapKeeper").field("me", &self.me).finish_non_exhaustive()
     }
 }
 
-impl Roster {
-    /// Creates the roster of node `me`. `configured` are the nodes in the configuration, with their
+impl MapKeeper {
+    /// Creates the keeper of node `me`. `configured` are the nodes in the configuration, with their
     /// addresses.
     pub fn new(
         me: NodeId,
@@ -213,7 +213,7 @@ impl Roster {
     /// Admits a peer that connects, with its introduction.
     ///
     /// # Errors
-    /// As [`Roster::hear`].
+    /// As [`MapKeeper::hear`].
     pub fn greet(&self, from: NodeId, introduction: &[u8]) -> Result<(), NotAllowed> {
         let peer = self.admit(from, introduction, true)?;
         self.formation.lock().connected(from);
