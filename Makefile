@@ -59,10 +59,10 @@ tools: ## Install optional tools, without which verify and test-all skip some ch
 ##@ Look for bugs, and measure
 
 sim: ## Simulate a cluster under faults: RUNS=300 STEPS=12000 FAULTS=all; SEED=7 for one run
-	@scripts/sim.sh SEED="$(SEED)" RUNS="$(RUNS)" STEPS="$(STEPS)" FAULTS="$(FAULTS)" BUG="$(BUG)" HISTORY="$(HISTORY)"
+	@scripts/sim.sh SEED="$(SEED)" RUNS="$(RUNS)" STEPS="$(STEPS)" FAULTS="$(FAULTS)" BUG="$(BUG)" JOURNAL="$(or $(JOURNAL),$(HISTORY))"
 
 sim-encrypted: ## Simulate encrypted conversations under faults: RUNS=2000 STEPS=60; SEED=7 for one run
-	@scripts/sim.sh --encrypted SEED="$(SEED)" RUNS="$(or $(RUNS),$(if $(SEED),1,2000))" STEPS="$(STEPS)" FAULTS="$(FAULTS)" BUG="$(BUG)" HISTORY="$(HISTORY)"
+	@scripts/sim.sh --encrypted SEED="$(SEED)" RUNS="$(or $(RUNS),$(if $(SEED),1,2000))" STEPS="$(STEPS)" FAULTS="$(FAULTS)" BUG="$(BUG)" JOURNAL="$(or $(JOURNAL),$(HISTORY))"
 
 faults: bootstrap-quick ## Inject faults into three real nodes: FAULTS_SECONDS=600 FAULTS=F1,F22 SEED=1
 	@FAULTS_SECONDS="$(FAULTS_SECONDS)" FAULTS="$(FAULTS)" SEED="$(SEED)" scripts/faults.sh

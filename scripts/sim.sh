@@ -2,7 +2,7 @@
 # Simulates a cluster under faults. Needs neither libclang nor RocksDB.
 #
 #   scripts/sim.sh [--encrypted] [SEED=n] [RUNS=n] [STEPS=n] [FAULTS=all|none|name,…|-name,…]
-#                  [BUG=name] [HISTORY=file] [--hashes|--actions]
+#                  [BUG=name] [JOURNAL=file] [--hashes|--actions]
 #
 # With a seed it is one run, without one a batch. If a run fails, the output contains the command
 # that repeats it. `--encrypted` simulates end-to-end encryption, in an optimised build.

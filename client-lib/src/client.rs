@@ -9,7 +9,7 @@ mod conversation;
 mod encryption;
 mod feed;
 mod group;
-mod history;
+mod linking;
 mod preferences;
 mod profile;
 mod push;
@@ -125,7 +125,7 @@ impl Client {
         let client = Self::open_without_session(options).await?;
         remove_orphans(&client.inner).await;
         client.inner.submit(Command::Start);
-        client.keep_history();
+        client.keep_archives();
         Ok(client)
     }
 

@@ -164,7 +164,7 @@ const DOCUMENTS: [&str; 13] = [
     "files.md",
     "text.md",
     "search.md",
-    "history.md",
+    "linking.md",
     "encryption.md",
 ];
 

@@ -1,7 +1,7 @@
 //! A run: a cluster, clients who post and read on it, and the final checks.
 //!
 //! At the end of a run all faults heal, every post is answered, and the replicas converge. Then
-//! every conversation is read in full on every node, and the checker examines the history.
+//! every conversation is read in full on every node, and the checker examines the journal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, PartitionI
 use rove_protocol::message::{Body as _, CreateDirect, CreateGroup, MemberChange};
 use rove_protocol::registry::{Method as RpcMethod, Role};
 use rove_sim::checker::Violation;
-use rove_sim::history::Record;
+use rove_sim::journal::Record;
 use rove_sim::rng::Rng;
 use rove_tests::raw::Credentials;
 use serde_json::{Value, json};
@@ -215,7 +215,7 @@ impl Arena {
     }
 
     /// Ends the load, waits until every post is answered and read, compares the replicas, and
-    /// checks the history.
+    /// checks the journal.
     pub(crate) async fn finish(mut self) -> Outcome {
         let mut problems = Vec::new();
         self.recorder.be_quiet();

@@ -25,7 +25,7 @@ use rove_protocol::registry::{ALPN, ErrorCode, EventKind};
 use rove_protocol::transport::{Connection as _, SendStream as _};
 use rove_quic::client_tls;
 use rove_sim::client::{digest, message_of};
-use rove_sim::history::{ClientId, PostEnd, Record};
+use rove_sim::journal::{ClientId, PostEnd, Record};
 use rove_sim::rng::Rng;
 use rove_tests::raw::Credentials;
 use tokio::sync::watch::Receiver;
@@ -419,7 +419,7 @@ pub(crate) async fn full_read(
     who: &Credentials,
     conversation: ConversationId,
     head: Seq,
-) -> Result<Vec<(Seq, rove_sim::history::Message)>, String> {
+) -> Result<Vec<(Seq, rove_sim::journal::Message)>, String> {
     let session = Session::welcomed(node, tls, who).await?;
     let open = Open::new(conversation, Seq(0), head, WriterId([0xff; 16]));
     let mut stream = session.open(&open).await?;

@@ -3,7 +3,7 @@
 //! - [`nodes`] starts, stops and kills the processes. [`relay`] is the network between them.
 //! - [`client`]s post and read through any node. Each of them uses one session after the other.
 //! - [`recorder`] records what the clients do. The checker of the simulation (`rove_sim::checker`)
-//!   examines this history.
+//!   examines this journal.
 //! - [`watch`] reads the state of the replicas from the metrics of each node.
 //! - [`arena`] connects these parts: it starts a cluster with its clients, and checks the result.
 //! - [`faults`] has the faults. [`run`] injects one and prints the table of results.

@@ -1,4 +1,4 @@
-//! Records the history of a run, and measures it at the same time.
+//! Records the journal of a run, and measures it at the same time.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, PoisonError};
@@ -8,7 +8,7 @@ use rove_core::cluster::placement::ShardMap;
 use rove_protocol::ids::{ConversationId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::registry::ErrorCode;
 use rove_sim::checker::{Checker, Violation};
-use rove_sim::history::{PostEnd, Record};
+use rove_sim::journal::{PostEnd, Record};
 use tokio::time::Instant;
 
 /// The number of partitions with conversations in most tests, as in the default configuration.
@@ -75,7 +75,7 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
-    /// Begins the history of a cluster with this number of partitions for conversations.
+    /// Begins the journal of a cluster with this number of partitions for conversations.
     pub(crate) fn new(partitions: u16) -> Self {
         let inner = Inner {
             shards: ShardMap::even(partitions),
@@ -171,7 +171,7 @@ impl Recorder {
         u64::try_from(self.begun.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Ends the history and returns all violations.
+    /// Ends the journal and returns all violations.
     pub(crate) fn judge(&self) -> Vec<Violation> {
         self.with(|inner| inner.checker.take().map(Checker::finish).unwrap_or_default())
     }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use http::Method;
 use rove_client::Trust;
 use rove_protocol::ids::{NodeId, PartitionId};
-use rove_sim::history::Record;
+use rove_sim::journal::Record;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 

@@ -3,13 +3,13 @@
 //! A [`Query`] decides whether a text matches. Native apps have an index that finds candidates for
 //! it, and browsers read all messages. Both must pass `tests/search/cases.rs`.
 
-pub(crate) mod history;
+pub(crate) mod steps;
 
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
 use rove_protocol::message::Event;
 pub use rove_text::Query;
 
-pub use self::history::{Filters, Partial, SearchQuery, SearchResults};
+pub use self::steps::{Filters, Partial, SearchQuery, SearchResults};
 use crate::timeline::{Source, TimelineItem, fold};
 
 /// A search for messages.

@@ -112,7 +112,7 @@ impl Client {
             guard.handle.clone_from(&client.inner.client().account().handle);
         }
         client.inner.submit(Command::Start);
-        client.keep_history();
+        client.keep_archives();
         Ok(client)
     }
 

@@ -1,4 +1,4 @@
-//! The vaults and archives that bring keys and history to a new device. See `spec/history.md`.
+//! The vaults and archives that bring keys and history to a new device. See `spec/linking.md`.
 //!
 //! An account has at most one one-time vault and one lasting vault, each with at most one archive.
 

@@ -84,7 +84,7 @@ pub const WITH_VISIBLE_UNREAD: u16 = 9;
 pub const WITH_IMPORTED_FILES: u16 = 9;
 
 /// The first apply version in which a group can share its history with new members.
-pub const WITH_HISTORY: u16 = 9;
+pub const WITH_SHARED_HISTORY: u16 = 9;
 
 /// The first apply version with end-to-end encryption.
 pub const WITH_ENCRYPTION: u16 = 9;

@@ -23,7 +23,7 @@ pub use self::vault::VaultChange;
 #[cfg(doc)]
 use crate::apply_version::WITH_MESSAGE_COUNTS;
 use crate::apply_version::{
-    FIRST, WITH_CONSENT, WITH_ENCRYPTION, WITH_FILES, WITH_HISTORY, WITH_RETENTION, WITH_SETTINGS, WITH_THREADS,
+    FIRST, WITH_CONSENT, WITH_ENCRYPTION, WITH_FILES, WITH_RETENTION, WITH_SETTINGS, WITH_SHARED_HISTORY, WITH_THREADS,
 };
 use crate::versioned::RowField;
 use crate::versioned::{self, VersionedError};
@@ -243,7 +243,7 @@ pub enum ConversationCommand {
     /// reached this time.
     Purge { before_ms: u64, events: Vec<(ConversationId, Seq)> },
     /// Like `CreateGroup`, `Import` or `ChangeSettings`, also within `Ask` or `WithFiles`, but only
-    /// from apply version [`WITH_HISTORY`] on. If the command creates a group, this group shares
+    /// from apply version [`WITH_SHARED_HISTORY`] on. If the command creates a group, this group shares
     /// its history with new members from its first event on.
     WithHistory { command: Box<Self> },
     /// Like `CreateGroup` or `ChangeSettings`, also within `Ask` or `WithFiles`, but only from
@@ -363,7 +363,7 @@ impl ConversationCommand {
             Self::Import { import, .. } => import.first_version(),
             Self::WithFiles { command, .. } => command.first_version().max(WITH_FILES),
             Self::Limited { .. } | Self::Purge { .. } => WITH_RETENTION,
-            Self::WithHistory { .. } => WITH_HISTORY,
+            Self::WithHistory { .. } => WITH_SHARED_HISTORY,
             Self::Encrypted { .. } | Self::Commit { .. } | Self::Vault { .. } | Self::ReportWith { .. } => {
                 WITH_ENCRYPTION
             }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rove_core::apply_version::{WITH_FILES, WITH_HISTORY};
+use rove_core::apply_version::{WITH_FILES, WITH_SHARED_HISTORY};
 use rove_core::command::ConversationCommand;
 use rove_core::conversation::ReadError;
 use rove_core::conversation::read::{self, ThreadCursor, ThreadSearch};
@@ -31,7 +31,7 @@ const ROWS_PER_CALL: usize = 1_024;
 /// Refuses a request about the history of new members while older nodes would ignore it.
 /// `Unavailable` would make the client retry until its time-out.
 pub(super) fn must_share_history(session: &Session) -> Result<(), ErrorCode> {
-    if session.node.apply_version() >= WITH_HISTORY { Ok(()) } else { Err(ErrorCode::Unsupported) }
+    if session.node.apply_version() >= WITH_SHARED_HISTORY { Ok(()) } else { Err(ErrorCode::Unsupported) }
 }
 
 pub(super) async fn change_settings(
@@ -39,8 +39,8 @@ pub(super) async fn change_settings(
     ChangeSettings { conversation, changes }: ChangeSettings,
 ) -> Reply {
     session.edge.hub.limits().change(session.account(), changes.len(), session.node.now_ms())?;
-    let sets_history = changes.iter().any(|field| field.id == Setting::History.0);
-    if sets_history {
+    let sets_shared_history = changes.iter().any(|field| field.id == Setting::History.0);
+    if sets_shared_history {
         must_share_history(session)?;
     }
     let encrypts = changes.iter().any(|field| field.id == Setting::Encrypted.0);
@@ -54,7 +54,7 @@ pub(super) async fn change_settings(
         let check = files::check(session.clone(), conversation, vec![picture]).await?;
         command = ConversationCommand::WithFiles { check, command: Box::new(command) };
     }
-    if sets_history {
+    if sets_shared_history {
         // The partition may get the new apply version a little later than the directory.
         command = ConversationCommand::WithHistory { command: Box::new(command) };
     } else if encrypts {

@@ -1,4 +1,4 @@
-//! Answers the requests for the vaults and archives of an account (`spec/history.md`).
+//! Answers the requests for the vaults and archives of an account (`spec/linking.md`).
 
 use bytes::Bytes;
 use rove_core::apply_version::WITH_ENCRYPTION;

@@ -1,4 +1,4 @@
-//! The formats of codes, vaults and archives, with the vectors of `spec/history.md`.
+//! The formats of codes, vaults and archives, with the vectors of `spec/linking.md`.
 
 use std::fmt::Write as _;
 
@@ -13,7 +13,7 @@ use rove_protocol::registry::UnavailableReason;
 
 use super::*;
 
-const SPECIFICATION: &str = include_str!("../../../spec/history.md");
+const SPECIFICATION: &str = include_str!("../../../spec/linking.md");
 const CODE: Code = Code([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15]);
 
 fn hex(bytes: &[u8]) -> String {

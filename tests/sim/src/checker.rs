@@ -1,12 +1,12 @@
-//! Checks a history against all invariants.
+//! Checks a journal against all invariants.
 
-use crate::history::{History, Record};
 use crate::invariants::{self, Invariant};
+use crate::journal::{Journal, Record};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     pub invariant: &'static str,
-    /// When it was detected, in microseconds since the start of the history.
+    /// When it was detected, in microseconds since the start of the journal.
     pub at_us: u64,
     pub what: String,
 }
@@ -37,7 +37,7 @@ impl Checker {
         self.each(|invariant| invariant.observe(at_us, record));
     }
 
-    /// Ends the history and returns all violations.
+    /// Ends the journal and returns all violations.
     pub fn finish(mut self) -> Vec<Violation> {
         self.each(|invariant| invariant.finish());
         self.violations
@@ -63,9 +63,9 @@ impl Checker {
     }
 }
 
-pub fn check(history: &History) -> Vec<Violation> {
+pub fn check(journal: &Journal) -> Vec<Violation> {
     let mut checker = Checker::default();
-    for stamped in &history.records {
+    for stamped in &journal.records {
         checker.observe(stamped.at_us, &stamped.record);
     }
     checker.finish()

@@ -19,7 +19,7 @@ use rove_protocol::registry::Role;
 
 use crate::actions::ActionLog;
 use crate::bugs::Bug;
-use crate::history::{ClientId, Message, Record};
+use crate::journal::{ClientId, Message, Record};
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToNode};
 use app::App;
@@ -57,7 +57,7 @@ pub enum ClientAction {
     Disconnect(SessionId),
     /// Sends a message, in order.
     Send(SessionId, ToNode),
-    /// Adds a record to the history.
+    /// Adds a record to the journal.
     Record(Record),
 }
 
@@ -116,7 +116,7 @@ pub struct Client {
     removed: Option<AccountId>,
 }
 
-/// Returns the digest of an event's body for the history.
+/// Returns the digest of an event's body for the journal.
 pub fn digest(body: &[u8]) -> u64 {
     xxhash_rust::xxh3::xxh3_64(body)
 }

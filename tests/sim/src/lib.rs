@@ -8,7 +8,7 @@
 //!   [`network`] between them, and [`client`]s.
 //! - [`faults`] lists what can go wrong, and [`nemesis`] chooses the next fault. Safety is checked
 //!   during the whole run. At the end all faults heal, and liveness is checked too.
-//! - A [`history`] records what happened. The [`checker`] examines it with the [`invariants`]. They
+//! - A [`journal`] records what happened. The [`checker`] examines it with the [`invariants`]. They
 //!   do not depend on the simulation: the tests with real nodes use them too.
 //! - [`bugs`] are planted to test the checker.
 //! - [`actions`] lists what the client cores do, to compare two builds.
@@ -24,8 +24,8 @@ mod device;
 pub mod disk;
 pub mod encrypted;
 pub mod faults;
-pub mod history;
 pub mod invariants;
+pub mod journal;
 pub mod kinds;
 pub mod nemesis;
 pub mod network;

@@ -29,7 +29,7 @@ struct Arguments<S: Simulation> {
     options: OptionsOf<S>,
     output: Output,
     runs: u64,
-    history: Option<String>,
+    journal: Option<String>,
 }
 
 fn main() -> ExitCode {
@@ -48,7 +48,7 @@ fn main() -> ExitCode {
             let _ = writeln!(
                 io::stderr(),
                 "{problem}\nusage: rove-sim [--encrypted] [--hashes|--actions] [SEED=number] [RUNS=number] [STEPS=number] \
-                 [FAULTS=all|none|name,…|-name,…] [BUG=name] [HISTORY=file]"
+                 [FAULTS=all|none|name,…|-name,…] [BUG=name] [JOURNAL=file]"
             );
             ExitCode::from(2)
         }
@@ -57,7 +57,7 @@ fn main() -> ExitCode {
 
 fn parse<S: Simulation>(arguments: impl Iterator<Item = String>) -> Result<Arguments<S>, String> {
     let mut parsed =
-        Arguments { options: OptionsOf::new(1), output: Output::Result, runs: DEFAULT_RUNS, history: None };
+        Arguments { options: OptionsOf::new(1), output: Output::Result, runs: DEFAULT_RUNS, journal: None };
     let mut seeded = false;
     let mut counted = false;
     for argument in arguments {
@@ -80,7 +80,7 @@ fn parse<S: Simulation>(arguments: impl Iterator<Item = String>) -> Result<Argum
                 parsed.runs = value.parse().map_err(|_| format!("RUNS={value} is not a number"))?;
                 counted = true;
             }
-            "HISTORY" => parsed.history = Some(value.to_owned()),
+            "JOURNAL" | "HISTORY" => parsed.journal = Some(value.to_owned()),
             _ => return Err(format!("unknown option {name}")),
         }
     }
@@ -129,10 +129,10 @@ impl<S: Simulation> Arguments<S> {
         Ok(true)
     }
 
-    fn write_history(&self, out: &mut impl Write, lines: impl FnOnce() -> Vec<String>) -> io::Result<()> {
-        let Some(path) = &self.history else { return Ok(()) };
+    fn write_journal(&self, out: &mut impl Write, lines: impl FnOnce() -> Vec<String>) -> io::Result<()> {
+        let Some(path) = &self.journal else { return Ok(()) };
         std::fs::write(path, lines().join("\n") + "\n")?;
-        writeln!(out, "the history of this run is in {path}")
+        writeln!(out, "the journal of this run is in {path}")
     }
 
     /// Prints what a batch has never reached. A smaller batch may not contain all kinds of faults.
@@ -170,9 +170,9 @@ fn simulate(arguments: &Arguments<Replicated>, out: &mut impl Write) -> io::Resu
     writeln!(out, "{}", describe(failed))?;
     let smallest = shrink(failed);
     writeln!(out, "the smallest run that still fails:\n{}", describe(&smallest))?;
-    arguments.write_history(out, || {
-        let (_, history) = World::new(smallest.options).keeping_history().run();
-        let records = history.unwrap_or_default().records;
+    arguments.write_journal(out, || {
+        let (_, journal) = World::new(smallest.options).keeping_journal().run();
+        let records = journal.unwrap_or_default().records;
         records.iter().map(|stamped| format!("{:>12} {:?}", stamped.at_us, stamped.record)).collect()
     })?;
     Ok(false)
@@ -194,6 +194,6 @@ fn simulate_encrypted(arguments: &Arguments<Encrypted>, out: &mut impl Write) ->
     writeln!(out, "{}", failed.describe())?;
     let smallest = failed.shrink();
     writeln!(out, "the smallest run that still fails:\n{}", smallest.describe())?;
-    arguments.write_history(out, || smallest.history)?;
+    arguments.write_journal(out, || smallest.journal)?;
     Ok(false)
 }

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use rove_sim::actions::hash;
 use rove_sim::batch::{Batch, actions, run};
 use rove_sim::faults::{Fault, Faults};
-use rove_sim::history::{CallEnd, Record, Way};
+use rove_sim::journal::{CallEnd, Record, Way};
 use rove_sim::options::{DEFAULT_STEPS, Options};
 use rove_sim::world::World;
 
@@ -182,7 +182,7 @@ fn calls_end_in_every_way_that_the_checker_examines() {
         "reply",
     ]);
     for seed in 1..=ALL_RUNS {
-        for stamped in World::new(Options::new(seed)).keeping_history().run().1.unwrap().records {
+        for stamped in World::new(Options::new(seed)).keeping_journal().run().1.unwrap().records {
             let Record::CallEnded { end, .. } = stamped.record else { continue };
             missing.remove(match end {
                 CallEnd::Queued { named: Some(_), mentions, .. } if mentions.is_empty() => "late look-up",
@@ -230,12 +230,12 @@ fn the_same_seed_gives_the_same_hash_of_actions() {
 }
 
 #[test]
-fn a_history_can_be_saved_loaded_and_checked() {
+fn a_journal_can_be_saved_loaded_and_checked() {
     let options = Options::new(5);
-    let (report, history) = World::new(options).keeping_history().run();
+    let (report, journal) = World::new(options).keeping_journal().run();
     assert_eq!(report.trace, run(options).trace);
-    let written = serde_json::to_string(&history.unwrap()).unwrap();
-    let read: rove_sim::history::History = serde_json::from_str(&written).unwrap();
+    let written = serde_json::to_string(&journal.unwrap()).unwrap();
+    let read: rove_sim::journal::Journal = serde_json::from_str(&written).unwrap();
     assert_eq!(rove_sim::checker::check(&read), report.violations);
     assert!(read.records.len() > 1_000);
 }

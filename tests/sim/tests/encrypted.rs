@@ -39,8 +39,8 @@ fn more_seeds_are_readable_and_closed() {
 #[test]
 fn a_seed_repeats_although_mls_is_random() {
     let (first, second) = (run(Options::new(7)), run(Options::new(7)));
-    assert_eq!(first.history, second.history);
-    assert_ne!(first.history, run(Options::new(8)).history);
+    assert_eq!(first.journal, second.journal);
+    assert_ne!(first.journal, run(Options::new(8)).journal);
 }
 
 #[test]

@@ -17,7 +17,7 @@
 //! | `reports` | reports to the operators |
 //! | `conversations` | creating and joining, members, settings, preferences |
 //! | `encryption` | keys, encrypted conversations, safety numbers |
-//! | `history` | linking a device, the recovery code |
+//! | `linking` | linking a device, the recovery code |
 //! | `messages` | reading, feeds, threads, read positions |
 //! | `posts` | composing and cancelling posts |
 //! | `search` | the search in the whole history |
@@ -28,7 +28,7 @@ mod account;
 mod conversations;
 mod encryption;
 mod export;
-mod history;
+mod linking;
 mod messages;
 mod opened;
 mod people;

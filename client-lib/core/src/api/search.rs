@@ -21,7 +21,7 @@ use super::{Api, Shell, request};
 use crate::client::Client;
 use crate::encryption::IS_BUILT;
 use crate::error::Error;
-use crate::search::history::{Cursor, Position, Source, found, position};
+use crate::search::steps::{Cursor, Position, Source, found, position};
 use crate::search::{Filters, Found, Partial, Query, SearchQuery, SearchResults, Wanted};
 
 /// How long a step waits for a connection: an app that has just started, or has lost its node, has

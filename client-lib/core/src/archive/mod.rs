@@ -1,4 +1,4 @@
-//! Brings the keys and the history of encrypted conversations to a new device. `spec/history.md`
+//! Brings the keys and the history of encrypted conversations to a new device. `spec/linking.md`
 //! has the formats and the rules.
 //!
 //! A random *code* names and opens a small *vault* at the server. The vault has the account's
@@ -92,9 +92,9 @@ pub struct KnownVaults {
 }
 stored!(KnownVaults { recovery, importing, renewed_at });
 
-/// A step of the calls about the history.
+/// A step of linking or recovery.
 #[derive(Debug)]
-pub enum HistoryCommand {
+pub enum LinkingCommand {
     /// Begin a transfer. The answer is false if another one runs.
     Begin(HistoryStep),
     /// Report the progress of the transfer, or its end.

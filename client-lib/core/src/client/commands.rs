@@ -14,7 +14,7 @@ impl Client {
     /// Commands that do not return early are answered at once.
     pub(super) fn command(&mut self, call: CallId, command: Command, tag: Option<PostTag>) {
         let Self { io, link, account, conversations, .. } = self;
-        let Conversations { base, posts, feeds, pages, files, encryption, transfer, .. } = conversations;
+        let Conversations { base, posts, feeds, pages, files, encryption, linking, .. } = conversations;
         if let (Command::Request(..) | Command::FetchOlder(..), Some(code)) = (&command, link.closed()) {
             return io.done(call, Err(Error::Closed(code)));
         }
@@ -51,8 +51,8 @@ impl Client {
             Command::SetAvatar(jpeg) => return account.set_avatar(io, call, jpeg),
 
             Command::Keys(command) => return encryption.command(io, base, call, command),
-            Command::History(command) => {
-                return transfer.command(io, base, feeds, pages, call, command);
+            Command::Linking(command) => {
+                return linking.command(io, base, feeds, pages, call, command);
             }
             Command::Settle => return conversations.settle(call),
             Command::Open(id) => base.exchange.subscriptions.open(base.table.get_or_add(id)),

@@ -11,7 +11,7 @@ use rove_protocol::registry::{ErrorCode, Method};
 use super::account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
 use super::conversations::{FeedId, ItemChange, Shows};
 use super::trace::TraceEvent;
-use crate::archive::HistoryCommand;
+use crate::archive::LinkingCommand;
 use crate::encryption::KeysCommand;
 use crate::error::Error;
 use crate::feed::timeline::End;
@@ -219,7 +219,7 @@ pub enum Command {
     /// Change the keys of end-to-end encryption.
     Keys(KeysCommand),
     /// A step of linking or recovery.
-    History(HistoryCommand),
+    Linking(LinkingCommand),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

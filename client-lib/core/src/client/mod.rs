@@ -25,7 +25,7 @@
 //! | `event` | the events, commands and actions of the shell |
 //! | `commands`, `frames`, `relay` | which part gets a command, a frame, or an event of another part |
 //! | `queries` | the state that the shell may read |
-//! | `trace` | the history of the connection, for app developers |
+//! | `trace` | the record of the connection, for app developers |
 
 mod account;
 mod commands;

@@ -8,7 +8,7 @@ use rove_protocol::message::Status;
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::wire::Wire;
 
-use super::conversations::features::{pages, posts, transfer};
+use super::conversations::features::{linking, pages, posts};
 use super::conversations::{Table, mentions, view};
 use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry};
 use crate::archive::{HistoryProgress, KnownVaults};
@@ -31,7 +31,7 @@ impl Client {
         ClientStats { reconnects: self.link.reconnects(), ..self.table().stats() }
     }
 
-    /// Returns the history of the connection, oldest first: at most
+    /// Returns the record of the connection, oldest first: at most
     /// [`TRACE_ENTRIES`](super::TRACE_ENTRIES).
     pub fn trace(&self) -> Vec<TraceEntry> {
         self.io.traced()
@@ -224,7 +224,7 @@ impl Client {
     }
 
     pub(crate) fn history_progress(&self) -> Option<HistoryProgress> {
-        self.conversations.transfer.progress(&self.conversations.base)
+        self.conversations.linking.progress(&self.conversations.base)
     }
 
     pub(crate) fn known_vaults(&self) -> KnownVaults {
@@ -238,7 +238,7 @@ impl Client {
 
     /// Returns the server's time at the last event, in milliseconds of the Unix epoch.
     pub(crate) fn server_time_ms(&self) -> u64 {
-        transfer::server_time_ms(&self.io, &self.conversations.base)
+        linking::server_time_ms(&self.io, &self.conversations.base)
     }
 
     pub(crate) fn safety_number(&self, account: AccountId, identity: PublicKey) -> Option<SafetyNumber> {

@@ -1,4 +1,4 @@
-//! The trace: a history of the connection. It shows app developers why the app was slow.
+//! The trace: a record of the connection. It shows app developers why the app was slow.
 //!
 //! Each entry is also a [`Note`](super::Note) for the log. Events that repeat while the network is
 //! bad have a list of their own. So even after a night without network, the trace shows how it

@@ -1,4 +1,4 @@
-//! Tests of the trace, which is the history of a connection.
+//! Tests of the trace, which is the record of a connection.
 
 use rove_client_core::client::{Action, Command, Early, Event, TRACE_ENTRIES, TraceEvent};
 use rove_client_core::types::Carrier;

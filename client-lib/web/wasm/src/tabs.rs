@@ -174,7 +174,7 @@ impl Tabs {
         client.submit(Command::Start);
         if encryption::HAS_ENCRYPTION {
             let api = client.api();
-            self.io.spawn(async move { api.keep_history().await });
+            self.io.spawn(async move { api.keep_archives().await });
         }
         client
     }

@@ -1,4 +1,4 @@
-//! The changes of an account's vaults and archives (`spec/history.md`).
+//! The changes of an account's vaults and archives (`spec/linking.md`).
 
 use bytes::Bytes;
 use rove_protocol::message::VaultId;

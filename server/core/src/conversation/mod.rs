@@ -7,7 +7,7 @@
 //! The commands are implemented in `post` (posts), `members` (conversations and their members),
 //! `marks` (read positions, mentions, preferences), `consent` (requests, invitations, blocks),
 //! `settings`, `links`, `messages` (`@everyone`, expiry), `edits` (their mentions), `threads`,
-//! `history` (for new members), `encryption`, `commits`, `files`, `reports` and `purge`.
+//! `shared_history`, `encryption`, `commits`, `files`, `reports` and `purge`.
 //! The edge reads the state through [`read`].
 
 mod cache;
@@ -19,7 +19,6 @@ mod erase;
 mod erase_account;
 mod files;
 mod gates;
-mod history;
 mod import;
 mod keys;
 mod links;
@@ -35,6 +34,7 @@ mod rows;
 pub mod search;
 mod services;
 mod settings;
+mod shared_history;
 #[cfg(test)]
 pub(crate) mod tests;
 mod threads;

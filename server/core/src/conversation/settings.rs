@@ -15,7 +15,7 @@ use super::erase::decoded;
 use super::machine::{Applier, End, advance, failed};
 use super::members::system_event;
 use super::{ConversationRow, MemberRow, ReadError, Standing};
-use crate::apply_version::{WITH_ENCRYPTION, WITH_FILES, WITH_HISTORY, WITH_SETTINGS};
+use crate::apply_version::{WITH_ENCRYPTION, WITH_FILES, WITH_SETTINGS, WITH_SHARED_HISTORY};
 use crate::command::{Actor, ConversationOutcome, FileCheck};
 use crate::store::StateRead;
 use crate::versioned::RowField;
@@ -84,7 +84,7 @@ impl ConversationRow {
                 let is_for_owners = Role::from_bytes(&field.value) == Some(Role::Owner);
                 role.may_manage() && self.allows(right, role) && (role == Role::Owner || !is_for_owners)
             }
-            None if setting == Setting::Link || is_history(setting, apply) => {
+            None if setting == Setting::Link || is_shared_history(setting, apply) => {
                 role.may_manage() && self.allows(Right::Add, role)
             }
             None => self.allows(Right::Edit, role),
@@ -124,7 +124,7 @@ impl Values {
                 // The event stays for ever, but the key must end with the picture.
                 return Ok(setting.to(&GroupPicture { key: FileKey::default(), ..picture }));
             }
-            _ if is_history(setting, apply) && bool::from_bytes(value) != Some(true) => return Err(INVALID),
+            _ if is_shared_history(setting, apply) && bool::from_bytes(value) != Some(true) => return Err(INVALID),
             Setting::Topic if text(limits::TOPIC).is_err() => return Err(INVALID),
             Setting::Keep if u64::from_bytes(value).is_none_or(|seconds| seconds == 0) => return Err(INVALID),
             _ if right_of(setting).is_some() && !Role::from_bytes(value).is_some_and(Role::may_post) => {
@@ -157,7 +157,7 @@ impl Values {
 fn has_rule(setting: Setting, apply: u16) -> bool {
     matches!(setting, Setting::Topic | Setting::Pin | Setting::Link | Setting::Keep)
         || right_of(setting).is_some()
-        || is_history(setting, apply)
+        || is_shared_history(setting, apply)
         || is_encryption(setting, apply)
 }
 
@@ -166,8 +166,8 @@ fn is_encryption(setting: Setting, apply: u16) -> bool {
 }
 
 /// Earlier apply versions treat the setting like an unknown one.
-fn is_history(setting: Setting, apply: u16) -> bool {
-    setting == Setting::History && apply >= WITH_HISTORY
+fn is_shared_history(setting: Setting, apply: u16) -> bool {
+    setting == Setting::History && apply >= WITH_SHARED_HISTORY
 }
 
 fn right_of(setting: Setting) -> Option<Right> {
@@ -192,7 +192,7 @@ impl<S: StateRead> Applier<'_, S> {
         let row = self.conversation(id)?.clone();
         let mut values = Values { title: row.title.clone(), settings: row.settings() };
         let apply = self.row.apply_version;
-        if apply >= WITH_HISTORY {
+        if apply >= WITH_SHARED_HISTORY {
             values.settings.set_shares_history(row.shares_history());
         }
         if apply >= WITH_ENCRYPTION {
@@ -257,7 +257,7 @@ impl<S: StateRead> Applier<'_, S> {
         let body = SettingsChanged { title: title.clone() }.encode_body();
         let end = End::of(self.conversation(id)?);
         let draft = self.draft(id, end, Event { extensions, ..system_event(EventKind::SettingsChanged, author, body) });
-        let (time_ms, has_history) = (self.row.last_time_ms, self.row.apply_version >= WITH_HISTORY);
+        let (time_ms, has_history) = (self.row.last_time_ms, self.row.apply_version >= WITH_SHARED_HISTORY);
         self.change_conversation(id, |row| {
             advance(row, &draft, time_ms, true);
             row.title = title;

@@ -1,4 +1,4 @@
-//! The vaults and archives of an account (`spec/history.md`).
+//! The vaults and archives of an account (`spec/linking.md`).
 //!
 //! They are rows in the partition of the account's [home](crate::command::privacy_home), so
 //! snapshots and backups have them. An account has two slots, for a one-time and a lasting code.

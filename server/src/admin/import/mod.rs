@@ -1,7 +1,7 @@
 //! The node's side of `rove-server admin import`. The command reads the export and makes the plan.
 //! Every request can be repeated, so the node repeats it by itself while a leader changes.
 
-mod history;
+mod parts;
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use rove_protocol::limits;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-pub(crate) use self::history::{Added, FileLimit, Wanted};
+pub(crate) use self::parts::{Added, FileLimit, Wanted};
 use super::accounts::needs;
 use super::server::failure;
 use crate::engine::Node;
@@ -70,12 +70,12 @@ pub(super) type Attempt<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>
 pub(super) fn router(node: Node, media: Media) -> Router {
     let people = Router::new().route(PERSON, get(find_person).post(add_person)).with_state(node.clone());
     Router::new()
-        .route(HISTORY, post(history::add))
-        .route(SHARED_HISTORY, post(history::add_shared))
-        .route(WANTED, get(history::is_wanted))
-        .route(FILES, get(history::file_limit))
-        .route("/v1/import/files/{conversation}/{account}/{sha256}/{size}/{offset}", put(history::add_chunk))
-        .with_state(history::Importer { node, media })
+        .route(HISTORY, post(parts::add))
+        .route(SHARED_HISTORY, post(parts::add_shared))
+        .route(WANTED, get(parts::is_wanted))
+        .route(FILES, get(parts::file_limit))
+        .route("/v1/import/files/{conversation}/{account}/{sha256}/{size}/{offset}", put(parts::add_chunk))
+        .with_state(parts::Importer { node, media })
         .merge(people)
 }
 

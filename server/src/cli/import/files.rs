@@ -18,7 +18,7 @@ use rove_protocol::file::segments::{self, SEGMENT};
 use rove_protocol::file::{Attachments, FileHash, FileInfo, FileKey, FileRef};
 use rove_protocol::message::Body as _;
 
-use super::history::Piece;
+use super::planner::Piece;
 use super::{Admin, ImportError, Progress};
 use crate::admin::client::ask_with_bytes;
 use crate::admin::import::{FILES, FileLimit};

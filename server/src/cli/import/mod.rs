@@ -1,9 +1,9 @@
 //! `rove-server admin import`: reads an export, finds or creates the accounts ([`people`]), and
-//! sends each conversation to the node in parts ([`history`], [`send`]), with its [`files`].
+//! sends each conversation to the node in parts ([`planner`], [`send`]), with its [`files`].
 
 mod files;
-mod history;
 mod people;
+mod planner;
 mod send;
 
 use std::fmt;
@@ -22,7 +22,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use self::files::Files;
-use self::history::Planner;
+use self::planner::Planner;
 use self::send::Sender;
 use super::ConfigArgs;
 use super::admin::{AdminCliError, json};

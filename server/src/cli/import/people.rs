@@ -13,7 +13,7 @@ use rove_import::{ChannelKind, PersonId, Skipped};
 use rove_protocol::limits;
 use serde::Serialize;
 
-use super::history::{group_of, writer_of};
+use super::planner::{group_of, writer_of};
 use super::{Admin, ImportError, Options, Progress, title_of};
 use crate::admin::import::{Account, Found, PERSON, Person};
 

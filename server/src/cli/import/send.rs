@@ -5,7 +5,7 @@ use rove_import::model::{Archive, Channel, ChannelNo};
 use rove_protocol::limits;
 
 use super::files::Files;
-use super::history::{Planner, Survey, is_open};
+use super::planner::{Planner, Survey, is_open};
 use super::{Admin, ImportError, NewMembersSee, Progress, Summary};
 
 /// Bytes of the steps of one request: about five commands. Their JSON stays below the 2 MB that the

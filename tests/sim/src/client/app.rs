@@ -1,5 +1,5 @@
 //! What the app of a simulated client does, with the calls that real apps use. Each function
-//! returns its result for the history.
+//! returns its result for the journal.
 
 use rove_client_core::api::{Api, Shell as _};
 use rove_client_core::client::{Command, ItemChange};
@@ -13,7 +13,7 @@ use rove_protocol::registry::Role;
 
 use super::process::Process;
 use super::{Group, digest};
-use crate::history::CallEnd;
+use crate::journal::CallEnd;
 use crate::wire::handle;
 
 /// The events or items that a read asks for.

@@ -16,7 +16,7 @@ use rove_protocol::registry::Role;
 use super::app::{App, Ended, PAGE};
 use super::process::Process;
 use super::{READER, digest};
-use crate::history::{CallEnd, Mentions, Shown, Way};
+use crate::journal::{CallEnd, Mentions, Shown, Way};
 
 /// How long the user looks at a screen, or waits between a post and its edit.
 const LOOK_MS: u64 = 300;

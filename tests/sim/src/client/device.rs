@@ -21,7 +21,7 @@ use super::process::Process;
 use super::{ClientAction, ClientContext, digest};
 use crate::bugs::Bug;
 use crate::device::{Disk, Links, Rows, options};
-use crate::history::{ClientId, Message, PostEnd, Record};
+use crate::journal::{ClientId, Message, PostEnd, Record};
 use crate::node::FOUNDERS;
 use crate::wire::{SessionId, address};
 use calls::Call;

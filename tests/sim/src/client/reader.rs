@@ -12,7 +12,7 @@ use rove_protocol::registry::ConversationKind;
 
 use super::app::App;
 use super::{ClientContext, Device, User};
-use crate::history::ClientId;
+use crate::journal::ClientId;
 
 pub const READER: AccountId = AccountId(98);
 /// The owner of all side groups. It has no device, and the reader sometimes blocks it.

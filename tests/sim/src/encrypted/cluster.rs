@@ -18,7 +18,7 @@ use super::{Broken, Checked, DAY_MS, Fault};
 use crate::checker::Checker;
 use crate::disk::Crash;
 use crate::faults::Fired;
-use crate::history::Record;
+use crate::journal::Record;
 use crate::node::{Action, Context, FOUNDERS, Node, NodeEvent, TICK_US};
 use crate::options::Plan;
 use crate::rng::Rng;

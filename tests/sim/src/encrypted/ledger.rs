@@ -29,7 +29,7 @@ pub(super) struct Post {
     pub(super) device: usize,
     pub(super) conversation: ConversationId,
     pub(super) text: String,
-    /// Its name in the history.
+    /// Its name in the journal.
     pub(super) number: usize,
     /// Rises with each post that a store gets; 0 before. An edit waits until its message is loaded.
     pub(super) order: u64,

@@ -65,7 +65,7 @@ pub struct Report {
     pub fired: Counts<Fault>,
     pub cases: Counts<Case>,
     /// What has happened, without bytes of MLS.
-    pub history: Vec<String>,
+    pub journal: Vec<String>,
 }
 
 impl Report {

@@ -65,22 +65,22 @@ pub(super) struct World {
     /// The events that became due while only the nodes ran.
     postponed: VecDeque<Event>,
     events: u64,
-    history: Vec<String>,
+    journal: Vec<String>,
     pub(super) log: ActionLog,
 }
 
 impl World {
     /// Returns the report, and the text of the log.
     pub(super) fn run(options: Options, log: ActionLog) -> (Report, String) {
-        let (shared, mut history, mut actions, mut at_us) = (Shared::default(), Vec::new(), String::new(), 0);
+        let (shared, mut journal, mut actions, mut at_us) = (Shared::default(), Vec::new(), String::new(), 0);
         let result = Self::new(options, shared.clone(), log).and_then(|mut world| {
             let result = world.course();
-            (at_us, history, actions) = (world.queue.now_us(), world.history, world.log.into_text());
+            (at_us, journal, actions) = (world.queue.now_us(), world.journal, world.log.into_text());
             result
         });
         let violation = result.err().map(|Broken(invariant, what)| Violation { invariant, at_us, what });
         let Backstage { fired, cases, .. } = std::mem::take(&mut *shared.get());
-        (Report { options, violations: Vec::from_iter(violation), fired, cases, history }, actions)
+        (Report { options, violations: Vec::from_iter(violation), fired, cases, journal }, actions)
     }
 
     fn new(options: Options, shared: Shared, log: ActionLog) -> Checked<Self> {
@@ -105,7 +105,7 @@ impl World {
             shared,
             postponed: VecDeque::new(),
             events: 0,
-            history: Vec::new(),
+            journal: Vec::new(),
             log,
         })
     }
@@ -202,9 +202,9 @@ impl World {
         self.queue.after(ms * 1_000, event);
     }
 
-    /// Adds a line to the history. It must have no bytes of MLS.
+    /// Adds a line to the journal. It must have no bytes of MLS.
     pub(super) fn note(&mut self, what: impl std::fmt::Display) {
-        self.history.push(format!("{:>9} {what}", self.queue.now_us() / 1_000));
+        self.journal.push(format!("{:>9} {what}", self.queue.now_us() / 1_000));
     }
 
     pub(super) fn count(&self, case: Case) {

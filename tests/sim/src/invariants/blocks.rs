@@ -5,7 +5,7 @@
 
 use super::Invariant;
 use super::logs::Logs;
-use crate::history::{CallEnd, LoggedKind, Mentions, Record};
+use crate::journal::{CallEnd, LoggedKind, Mentions, Record};
 
 #[derive(Default)]
 pub(super) struct Blocks(Logs);
@@ -38,8 +38,8 @@ mod tests {
     use rove_protocol::ids::Seq;
 
     use super::*;
-    use crate::history::ClientId;
     use crate::invariants::example::{AUTHOR, MEMBER, PLACE, verdict, with_log};
+    use crate::journal::ClientId;
 
     #[test]
     fn every_unread_mention_is_back_after_an_unblock() {

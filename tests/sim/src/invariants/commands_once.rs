@@ -8,7 +8,7 @@ use rove_core::node::GATE_TICKETS;
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::Invariant;
-use crate::history::Record;
+use crate::journal::Record;
 
 #[derive(Default)]
 pub(super) struct CommandsOnce {

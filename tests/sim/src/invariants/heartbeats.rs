@@ -2,7 +2,7 @@
 //! store would cost all partitions of the node their leader.
 
 use super::Invariant;
-use crate::history::Record;
+use crate::journal::Record;
 
 /// The shortest election time-out of the server.
 const TIME_OUT_TICKS: u64 = 5;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rove_protocol::ids::{AccountId, ConversationId, NodeId, Seq};
 
 use super::Invariant;
-use crate::history::{ClientId, Record};
+use crate::journal::{ClientId, Record};
 
 #[derive(Default)]
 pub(super) struct Receipts {

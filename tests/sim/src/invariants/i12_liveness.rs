@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rove_protocol::ids::{ConversationId, PostNo, WriterId};
 
 use super::Invariant;
-use crate::history::{ClientId, PostEnd, Record};
+use crate::journal::{ClientId, PostEnd, Record};
 
 #[derive(Default)]
 pub(super) struct Liveness {

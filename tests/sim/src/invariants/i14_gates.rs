@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, WriterId};
 
 use super::Invariant;
-use crate::history::{ClientId, PostEnd, Record};
+use crate::journal::{ClientId, PostEnd, Record};
 
 type Post = (ConversationId, WriterId, PostNo);
 

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use rove_protocol::ids::{ConversationId, PostNo, WriterId};
 
 use super::Invariant;
-use crate::history::Record;
+use crate::journal::Record;
 
 /// A node follows its own clock while that is within 1 s of the others. The rest is for the errors
 /// of the clocks that are right, and of their comparison.
@@ -16,10 +16,10 @@ const BOUND_MS: u64 = 2_000;
 
 #[derive(Default)]
 pub(super) struct Time {
-    /// The Unix time at which the history begins. Without it, nothing is checked.
+    /// The Unix time at which the journal begins. Without it, nothing is checked.
     begins_ms: Option<u64>,
     sent_ms: HashMap<(ConversationId, WriterId, PostNo), u64>,
-    conversations: HashMap<crate::history::ClientId, ConversationId>,
+    conversations: HashMap<crate::journal::ClientId, ConversationId>,
 }
 
 impl Invariant for Time {
@@ -63,12 +63,12 @@ mod tests {
     use rove_protocol::ids::NodeId;
 
     use super::*;
-    use crate::history::Message;
     use crate::invariants::example::{arrived, client, message, sent, verdict};
+    use crate::journal::Message;
 
     const BEGINS: Record = Record::Begins { time_ms: 1_000_000 };
 
-    /// The event arrives 3 s after the start of the history, and its post was sent after 2 s.
+    /// The event arrives 3 s after the start of the journal, and its post was sent after 2 s.
     fn dated(time_ms: u64) -> Result<(), String> {
         let event = arrived(1, Message { time_ms, ..message(1) });
         verdict(Time::default(), &[BEGINS, client(1), sent(1), event])

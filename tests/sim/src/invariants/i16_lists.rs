@@ -2,7 +2,7 @@
 //! head, the last message with its text, the read position and the number of unread messages.
 
 use super::Invariant;
-use crate::history::{Listed, Record};
+use crate::journal::{Listed, Record};
 
 pub(super) struct Lists;
 
@@ -29,8 +29,8 @@ mod tests {
     use rove_protocol::ids::Seq;
 
     use super::*;
-    use crate::history::ClientId;
     use crate::invariants::example::{PLACE, verdict};
+    use crate::journal::ClientId;
 
     #[test]
     fn a_list_has_nothing_more_nothing_less_and_nothing_else() {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rove_protocol::ids::{ConversationId, PostNo, Seq, WriterId};
 
 use super::Invariant;
-use crate::history::{ClientId, PostEnd, Record};
+use crate::journal::{ClientId, PostEnd, Record};
 
 type Post = (WriterId, PostNo);
 
@@ -98,10 +98,10 @@ mod tests {
 
     #[test]
     fn an_acknowledged_post_must_be_in_every_final_log() {
-        let history = [sent(1), posted(1, 1), sent(2), log(&[1])];
-        assert_eq!(verdict(Kept::default(), &history), Ok(()));
-        let history = [sent(1), posted(1, 1), sent(2), posted(2, 2), log(&[1, 2]), log(&[1])];
-        assert!(verdict(Kept::default(), &history).unwrap_err().contains("post 2 "));
+        let journal = [sent(1), posted(1, 1), sent(2), log(&[1])];
+        assert_eq!(verdict(Kept::default(), &journal), Ok(()));
+        let journal = [sent(1), posted(1, 1), sent(2), posted(2, 2), log(&[1, 2]), log(&[1])];
+        assert!(verdict(Kept::default(), &journal).unwrap_err().contains("post 2 "));
     }
 
     #[test]

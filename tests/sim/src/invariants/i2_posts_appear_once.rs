@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rove_protocol::ids::{ConversationId, PostNo, Seq, WriterId};
 
 use super::Invariant;
-use crate::history::{ClientId, Message, PostEnd, Record};
+use crate::journal::{ClientId, Message, PostEnd, Record};
 
 type Post = (ConversationId, WriterId, PostNo);
 

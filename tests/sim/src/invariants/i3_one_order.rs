@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{ConversationId, Seq};
 
 use super::Invariant;
-use crate::history::{ClientId, Message, Record};
+use crate::journal::{ClientId, Message, Record};
 
 #[derive(Default)]
 pub(super) struct OneOrder {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{ConversationId, PostNo, Seq, WriterId};
 
 use super::Invariant;
-use crate::history::{PostEnd, Record};
+use crate::journal::{PostEnd, Record};
 
 #[derive(Default)]
 pub(super) struct RealTime {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::Seq;
 
 use super::Invariant;
-use crate::history::{ClientId, Record};
+use crate::journal::{ClientId, Record};
 
 #[derive(Default)]
 pub(super) struct Contiguous {

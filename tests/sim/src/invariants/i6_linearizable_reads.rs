@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 
 use super::Invariant;
-use crate::history::{PostEnd, Record};
+use crate::journal::{PostEnd, Record};
 
 #[derive(Default)]
 pub(super) struct Linearizable {

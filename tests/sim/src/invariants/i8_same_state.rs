@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::Invariant;
-use crate::history::Record;
+use crate::journal::Record;
 
 #[derive(Default)]
 pub(super) struct SameState {

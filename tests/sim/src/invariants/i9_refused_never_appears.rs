@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq, WriterId};
 
 use super::Invariant;
-use crate::history::{ClientId, Message, PostEnd, Record};
+use crate::journal::{ClientId, Message, PostEnd, Record};
 
 type Post = (ConversationId, WriterId, PostNo);
 

@@ -5,7 +5,7 @@ use rove_protocol::ids::Seq;
 
 use super::Invariant;
 use super::logs::Logs;
-use crate::history::{LoggedKind, Record};
+use crate::journal::{LoggedKind, Record};
 
 #[derive(Default)]
 pub(super) struct LastMessages(Logs);

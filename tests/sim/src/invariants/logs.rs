@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rove_core::conversation::EARLIER_STAYS;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 
-use crate::history::{Logged, LoggedKind, Record};
+use crate::journal::{Logged, LoggedKind, Record};
 
 #[derive(Default)]
 pub(super) struct Logs {

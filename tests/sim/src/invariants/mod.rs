@@ -1,5 +1,5 @@
 //! The invariants, one file each. An invariant examines the records in order. Some violations are
-//! visible only at the end of the history.
+//! visible only at the end of the journal.
 
 mod blocks;
 mod commands_once;
@@ -24,9 +24,9 @@ mod pages;
 mod results;
 mod sound;
 
-use crate::history::Record;
+use crate::journal::Record;
 
-/// A rule that every history must satisfy.
+/// A rule that every journal must satisfy.
 pub trait Invariant: Send {
     fn name(&self) -> &'static str;
 
@@ -36,10 +36,10 @@ pub trait Invariant: Send {
     /// If the record violates the invariant. The invariant gets no more records after that.
     fn observe(&mut self, at_us: u64, record: &Record) -> Result<(), String>;
 
-    /// Examines the history as a whole, after the last record.
+    /// Examines the journal as a whole, after the last record.
     ///
     /// # Errors
-    /// If the history violates the invariant.
+    /// If the journal violates the invariant.
     fn finish(&mut self) -> Result<(), String> {
         Ok(())
     }
@@ -71,13 +71,13 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
     ]
 }
 
-/// Short histories for the tests of the invariants.
+/// Short journals for the tests of the invariants.
 #[cfg(test)]
 mod example {
     use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq, WriterId};
 
     use super::Invariant;
-    use crate::history::{ClientId, Logged, LoggedKind, Message, PostEnd, Record};
+    use crate::journal::{ClientId, Logged, LoggedKind, Message, PostEnd, Record};
 
     pub(super) const PLACE: ConversationId = ConversationId([1; 16]);
     pub(super) const WRITER: WriterId = WriterId([2; 16]);

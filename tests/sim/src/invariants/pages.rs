@@ -5,7 +5,7 @@ use rove_protocol::ids::Seq;
 
 use super::Invariant;
 use super::logs::Logs;
-use crate::history::{CallEnd, LoggedKind, Record, Shown};
+use crate::journal::{CallEnd, LoggedKind, Record, Shown};
 
 #[derive(Default)]
 pub(super) struct Pages(Logs);
@@ -53,8 +53,8 @@ impl Invariant for Pages {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{ClientId, Way};
     use crate::invariants::example::{MEMBER, PLACE, verdict, with_log};
+    use crate::journal::{ClientId, Way};
 
     fn holds(known: u64, messages: &[(u64, u64)]) -> bool {
         let shown = Shown {

@@ -14,7 +14,7 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::ErrorCode;
 
 use super::Invariant;
-use crate::history::{CallEnd, ClientId, Message, Record};
+use crate::journal::{CallEnd, ClientId, Message, Record};
 
 #[derive(Default)]
 pub(super) struct Results {

@@ -1,8 +1,8 @@
-//! The writer of the history has detected no error itself. In particular, a node distrusts its disk
+//! The writer of the journal has detected no error itself. In particular, a node distrusts its disk
 //! only if the disk is damaged.
 
 use super::Invariant;
-use crate::history::Record;
+use crate::journal::Record;
 
 pub(super) struct Sound;
 

@@ -14,7 +14,7 @@ use super::directory::Machine;
 use super::engine::{Outcome, Served};
 use super::{Action, Context, Running};
 use crate::bugs::Bug;
-use crate::history::Record;
+use crate::journal::Record;
 
 /// The table of conversations: the third byte of the keys in the state.
 const CONVERSATIONS: u8 = 2;

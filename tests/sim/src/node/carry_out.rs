@@ -9,7 +9,7 @@ use super::engine::{Outcome, Served};
 use super::{Action, Context, FLUSH_US, Node, NodeEvent, Running, Writer, reason};
 use crate::bugs::Bug;
 use crate::faults::Fault;
-use crate::history::Record;
+use crate::journal::Record;
 
 impl Node {
     /// Carries out actions until the core has none left.

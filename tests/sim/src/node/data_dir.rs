@@ -14,7 +14,7 @@ use super::{Context, Node, snapshots};
 use crate::bugs::Bug;
 use crate::disk::LogDisk;
 use crate::faults::Fault;
-use crate::history;
+use crate::journal;
 
 /// The present run of a node, as it reports it.
 #[derive(Debug, Clone, Copy)]
@@ -113,7 +113,7 @@ impl Node {
         }
         running.unflushed.truncate(kept);
         if let Err(what) = self.flush() {
-            context.record(history::Record::Wrong { what });
+            context.record(journal::Record::Wrong { what });
         }
     }
 
@@ -124,7 +124,7 @@ impl Node {
         for partition in lost.map(PartitionId) {
             self.data.installed.remove(&partition);
             if let Err(error) = snapshots::replace(&self.data.flushed, partition, &Vec::new()) {
-                context.record(history::Record::Wrong { what: error.to_string() });
+                context.record(journal::Record::Wrong { what: error.to_string() });
             }
         }
         self.state_lost = true;

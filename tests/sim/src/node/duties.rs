@@ -11,7 +11,7 @@ use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::{Action, Clocks, Context, Node, NodeEvent, Pulse, Running, reason};
 use crate::bugs::Bug;
-use crate::history::Record;
+use crate::journal::Record;
 
 /// How often a node sends its report and checks its leaderships.
 const LOOK_US: u64 = 250_000;

@@ -14,7 +14,7 @@ use rove_protocol::registry::ErrorCode;
 use super::{Action, Context, NodeEvent, Running};
 use crate::bugs::Bug;
 use crate::faults::Fault;
-use crate::history::Record;
+use crate::journal::Record;
 use crate::wire::{SessionId, ToClient};
 
 /// Limit of pending commands in one partition; more are rejected as busy. Small, so that this

@@ -13,7 +13,7 @@ use super::duties::Report;
 use super::snapshots::{Due, SnapshotMessage};
 use crate::bugs::Bug;
 use crate::faults::{Fault, Fired};
-use crate::history::Record;
+use crate::journal::Record;
 use crate::options::Plan;
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToClient, ToNode};

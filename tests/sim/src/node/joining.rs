@@ -15,7 +15,7 @@ use rove_protocol::ids::NodeId;
 
 use super::{Context, NODES, Node, Pulse};
 use crate::bugs::Bug;
-use crate::history::Record;
+use crate::journal::Record;
 
 /// The messages of a node to a peer that it connects to.
 #[derive(Debug, Clone)]

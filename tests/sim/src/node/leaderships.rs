@@ -6,7 +6,7 @@ use rove_core::raft::ReplicaRole;
 use rove_protocol::ids::PartitionId;
 
 use super::{Context, Running};
-use crate::history::Record;
+use crate::journal::Record;
 
 /// The usual ticks between two messages of a leader. Only a longer silence is recorded.
 const HEARTBEAT_TICKS: u64 = 2;

@@ -39,7 +39,7 @@ use slog::{Discard, Logger, o};
 use crate::bugs::Bug;
 use crate::disk::{Crash, Done, Loss};
 use crate::faults::Fault;
-use crate::history::Record;
+use crate::journal::Record;
 use crate::rng::Rng;
 pub use clock::{Clocks, EPOCH_MS};
 pub use data_dir::{DataDir, Pulse};

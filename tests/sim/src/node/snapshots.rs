@@ -23,7 +23,7 @@ use super::directory::Machine;
 use super::engine::Served;
 use super::{Action, Context, Node, NodeEvent, Running};
 use crate::faults::Fault;
-use crate::history::Record;
+use crate::journal::Record;
 
 /// The approximate number of pieces. A transfer can be interrupted between them.
 const PIECES: usize = 6;

@@ -9,7 +9,7 @@ use rove_protocol::message::{Body, Event};
 
 use super::World;
 use crate::client::{Client, message_of};
-use crate::history::{ClientId, Record};
+use crate::journal::{ClientId, Record};
 use crate::node::Node;
 
 impl World {

@@ -5,7 +5,7 @@ use rove_protocol::ids::NodeId;
 use super::{HEAL_WITHIN_US, World, WorldEvent};
 use crate::disk::Crash;
 use crate::faults::Fault;
-use crate::history::Record;
+use crate::journal::Record;
 use crate::nemesis::{Cure, Nemesis};
 use crate::node::{Node, NodeEvent};
 

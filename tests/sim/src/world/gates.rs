@@ -12,7 +12,7 @@ use rove_protocol::ids::AccountId;
 use super::World;
 use crate::client::Client;
 use crate::faults::Fault;
-use crate::history::Record;
+use crate::journal::Record;
 use crate::node::{NodeEvent, founded};
 
 /// How long an operator waits before the next attempt, perhaps at another node.

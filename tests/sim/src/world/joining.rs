@@ -6,7 +6,7 @@ use rove_protocol::ids::NodeId;
 
 use super::{World, WorldEvent};
 use crate::disk::Crash;
-use crate::history::Record;
+use crate::journal::Record;
 use crate::node::{DataDir, NODES, Node, Pulse, Waits};
 
 /// The share of processes with news that reach each other in one step, in thousandths. So they meet

@@ -12,7 +12,7 @@ use rove_protocol::registry::EventKind;
 use super::World;
 use super::side_groups::side_group;
 use crate::client::{Client, Device, SIDE_OWNER, digest};
-use crate::history::{Listed, Logged, LoggedKind, Record};
+use crate::journal::{Listed, Logged, LoggedKind, Record};
 use crate::node::Node;
 
 /// How long lists may differ after everything else has settled: more than the longest backoffs of

@@ -12,7 +12,7 @@ use super::{World, WorldEvent};
 use crate::bugs::Bug;
 use crate::disk::Crash;
 use crate::faults::Fault;
-use crate::history::Record;
+use crate::journal::Record;
 use crate::node::{FOUNDERS, NODES, Node};
 
 /// The longest time until a node receives a new member map.

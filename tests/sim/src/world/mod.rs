@@ -26,7 +26,7 @@ use crate::checker::{Checker, Violation};
 use crate::client::{Client, Reader};
 use crate::disk::Crash;
 use crate::faults::{Fault, Fired};
-use crate::history::{CallEnd, History, Record, Stamped};
+use crate::journal::{CallEnd, Journal, Record, Stamped};
 use crate::nemesis::{Cure, Nemesis};
 use crate::network::{Arrival, Network};
 use crate::node::{Action, Clocks, Context, DataDir, EPOCH_MS, FOUNDERS, NODES, Node, NodeEvent};
@@ -128,7 +128,7 @@ pub struct World {
     nemesis: Nemesis,
     fired: Fired,
     checker: Checker,
-    history: Option<History>,
+    journal: Option<Journal>,
     log: ActionLog,
     trace: Xxh3,
     next_name: u64,
@@ -169,7 +169,7 @@ impl World {
             nemesis: Nemesis::new(plan.faults),
             fired: Fired::default(),
             checker: Checker::default(),
-            history: None,
+            journal: None,
             log: ActionLog::default(),
             trace: Xxh3::new(),
             next_name: 0,
@@ -203,11 +203,11 @@ impl World {
         world
     }
 
-    /// Keeps the history and returns it at the end of the run.
+    /// Keeps the journal and returns it at the end of the run.
     #[must_use]
-    pub fn keeping_history(mut self) -> Self {
+    pub fn keeping_journal(mut self) -> Self {
         let records = self.first_records().into_iter().map(|record| Stamped { at_us: 0, record }).collect();
-        self.history = Some(History { records });
+        self.journal = Some(Journal { records });
         self
     }
 
@@ -225,7 +225,7 @@ impl World {
     }
 
     /// Runs to the end, first with faults and then without.
-    pub fn run(mut self) -> (Report, Option<History>) {
+    pub fn run(mut self) -> (Report, Option<Journal>) {
         while self.events < self.options.steps && !self.checker.has_failed() {
             self.step();
         }
@@ -266,14 +266,14 @@ impl World {
             acknowledged: self.acknowledged,
             elections: self.elections,
         };
-        (report, self.history)
+        (report, self.journal)
     }
 
     fn record(&mut self, record: Record) {
         let at_us = self.queue.now_us();
         at_us.hash(&mut self.trace);
         record.hash(&mut self.trace);
-        if matches!(record, Record::PostEnded { end: crate::history::PostEnd::Posted(_), .. }) {
+        if matches!(record, Record::PostEnded { end: crate::journal::PostEnd::Posted(_), .. }) {
             self.acknowledged += 1;
         }
         if matches!(&record, Record::CallEnded { end: CallEnd::Shown(shown), .. } if shown.is_fetched) {
@@ -281,8 +281,8 @@ impl World {
         }
         self.elections += u64::from(matches!(record, Record::Leads { .. }));
         self.checker.observe(at_us, &record);
-        if let Some(history) = &mut self.history {
-            history.records.push(Stamped { at_us, record });
+        if let Some(journal) = &mut self.journal {
+            journal.records.push(Stamped { at_us, record });
         }
     }
 

@@ -5,7 +5,7 @@ use rove_protocol::ids::NodeId;
 use super::{World, WorldEvent};
 use crate::disk::Crash;
 use crate::faults::Fault;
-use crate::history::Record;
+use crate::journal::Record;
 use crate::node::Node;
 use crate::wire::SessionId;
 

@@ -59,7 +59,7 @@ pub enum EncryptionCommand {
     },
 
     #[command(flatten)]
-    History(super::history::Command),
+    Linking(super::linking::Command),
 
     /// Replace the keys of your account, if you have lost the devices that have them
     Reset {

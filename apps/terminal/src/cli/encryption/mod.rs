@@ -1,7 +1,7 @@
 //! The commands `rove encryption`, `rove encrypt` and `rove safety-number`.
 
 mod args;
-mod history;
+mod linking;
 
 use std::io::{IsTerminal as _, stderr, stdin};
 use std::path::Path;
@@ -43,7 +43,7 @@ async fn keys(client: &Client, command: EncryptionCommand) -> Result<(), Failure
             confirm_keys(client).await?;
             status(client, json).await
         }
-        EncryptionCommand::History(command) => history::run(client, command).await,
+        EncryptionCommand::Linking(command) => linking::run(client, command).await,
         EncryptionCommand::Reset { yes, json } => {
             confirm(encryption::RESET_WARNING, "Reset the keys?", yes)?;
             client.reset_encryption().await?;

@@ -11,7 +11,7 @@ use crate::api::opened::{if_built, is_reading};
 use crate::api::{Api, Shell};
 use crate::client::{Client, Conversation};
 use crate::error::Error;
-use crate::search::history::{Position, matched, position};
+use crate::search::steps::{Position, matched, position};
 use crate::search::{Filters, Found, Query, Wanted};
 use crate::timeline::line;
 

@@ -194,16 +194,16 @@ impl Model {
     }
 }
 
-/// The result of a random history in which a disk goes back.
-struct History {
+/// The result of a random story in which a disk goes back.
+struct Story {
     lost: bool,
     /// Set if the copy was made close to the end of a process, or while its node had no contact to
     /// another one. These old copies remain undetected.
     in_window: bool,
 }
 
-/// Runs a random history. Without `checks`, each node trusts its disk.
-fn history(seed: u64, checks: bool) -> History {
+/// Runs a random story. Without `checks`, each node trusts its disk.
+fn story(seed: u64, checks: bool) -> Story {
     let mut model = Model {
         random: seed,
         disks: Default::default(),
@@ -247,17 +247,17 @@ fn history(seed: u64, checks: bool) -> History {
         model.pass();
         if model.lost() {
             let in_window = no_contact || ended.iter().any(|ended| ended.abs_diff(copied) <= RECENT + 1);
-            return History { lost: true, in_window };
+            return Story { lost: true, in_window };
         }
     }
-    History { lost: false, in_window: false }
+    Story { lost: false, in_window: false }
 }
 
 #[test]
 fn a_disk_that_goes_back_loses_no_post_outside_the_stated_window() {
     let lost = |checks| {
-        let histories = (0..3_000).map(|seed| history(seed, checks));
-        histories.filter(|history| history.lost && !history.in_window).count()
+        let stories = (0..3_000).map(|seed| story(seed, checks));
+        stories.filter(|story| story.lost && !story.in_window).count()
     };
     assert_eq!(lost(true), 0);
     assert!(lost(false) > 30, "the model must contain the fault");

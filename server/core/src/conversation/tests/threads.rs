@@ -245,7 +245,7 @@ fn belongs_to(log: &[Event], event: &Event, messages: std::ops::RangeInclusive<u
 }
 
 proptest! {
-    /// The histories are too short to reach the limits of the lists.
+    /// The stories are too short to reach the limits of the lists.
     #[test]
     fn rove_8_4_1_numbers_and_related_events_equal_a_recount(
         acts in prop::collection::vec((1..4u64, 0..12u8, 0..5u64, 1..6u64), 1..32),

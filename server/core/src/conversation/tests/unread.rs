@@ -38,14 +38,14 @@ fn acts() -> impl Strategy<Value = Vec<(Actor, Act)>> {
     prop::collection::vec((actor, act), 1..100)
 }
 
-struct History {
+struct Story {
     world: World,
     id: ConversationId,
     is_group: bool,
     posts: BTreeMap<DeviceId, u64>,
 }
 
-impl History {
+impl Story {
     fn new(mut world: World, is_group: bool) -> Self {
         let members = [(alice(), Role::Admin), (bob(), Role::Member)];
         let id = if is_group { world.group(carol(), &members) } else { world.direct(alice(), bob()) };
@@ -94,41 +94,41 @@ impl History {
 proptest! {
     #[test]
     fn unread_messages_and_mentions_equal_a_recount(acts in acts(), is_group: bool) {
-        let mut history = History::new(World::raised(), is_group);
+        let mut story = Story::new(World::raised(), is_group);
         for (actor, act) in acts {
-            history.act(actor, act);
-            prop_assert_eq!([alice(), bob()].map(|who| history.surplus(who)), [0, 0]);
+            story.act(actor, act);
+            prop_assert_eq!([alice(), bob()].map(|who| story.surplus(who)), [0, 0]);
         }
-        prop_assert_eq!(history.world.replay(usize::MAX).0.rows(), history.world.store.rows());
+        prop_assert_eq!(story.world.replay(usize::MAX).0.rows(), story.world.store.rows());
     }
 }
 
 #[test]
 fn own_messages_from_before_an_upgrade_hide_no_unread_ones() {
-    let mut history = History::new(World::raised_to(WITH_EXACT_UNREAD - 1), false);
+    let mut story = Story::new(World::raised_to(WITH_EXACT_UNREAD - 1), false);
     for who in [alice(), bob()] {
-        history.act(who, SAY);
+        story.act(who, SAY);
     }
-    history.world.raise();
+    story.world.raise();
     for who in [alice(), bob(), alice(), alice()] {
-        history.act(who, SAY);
+        story.act(who, SAY);
     }
     let surplus = [0, 2, 3].map(|events| {
-        history.act(bob(), Act::Read(events));
-        history.surplus(bob())
+        story.act(bob(), Act::Read(events));
+        story.surplus(bob())
     });
     assert_eq!(surplus, [1, 1, 0]);
 }
 
 #[test]
 fn a_mark_amid_very_many_messages_leaves_the_number_too_high_at_worst() {
-    let mut history = History::new(World::raised(), false);
+    let mut story = Story::new(World::raised(), false);
     for _ in 0..2 * SEARCHED_EVENTS {
-        history.act(alice(), SAY);
-        history.act(bob(), SAY);
+        story.act(alice(), SAY);
+        story.act(bob(), SAY);
     }
-    history.act(bob(), Act::Read(2 * SEARCHED_EVENTS));
-    assert!(history.surplus(bob()) > 0, "the search has a limit");
-    history.act(bob(), Act::Read(SEARCHED_EVENTS + 1));
-    assert_eq!(history.surplus(bob()), 0);
+    story.act(bob(), Act::Read(2 * SEARCHED_EVENTS));
+    assert!(story.surplus(bob()) > 0, "the search has a limit");
+    story.act(bob(), Act::Read(SEARCHED_EVENTS + 1));
+    assert_eq!(story.surplus(bob()), 0);
 }

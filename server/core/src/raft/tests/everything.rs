@@ -70,7 +70,7 @@ fn run(seed: u64, counts: &mut Counts) -> Vec<Applied> {
     cluster.elect(&ALL);
     cluster.join(4);
     cluster.join(5);
-    let mut history: Vec<Applied> = Vec::new();
+    let mut longest: Vec<Applied> = Vec::new();
     for round in 0..ROUNDS {
         cluster.loss_percent = 5;
         let alive = |cluster: &Cluster| FIVE.iter().filter(|id| cluster.members[id].replica.is_some()).count();
@@ -84,15 +84,15 @@ fn run(seed: u64, counts: &mut Counts) -> Vec<Applied> {
         cluster.tick(1);
         counts.deaths += before.saturating_sub(alive(&cluster));
         for member in cluster.members.values() {
-            let both = history.len().min(member.machine.log.len());
-            assert_eq!(history[..both], member.machine.log[..both], "seed {seed}, round {round}");
-            history.extend_from_slice(&member.machine.log[both..]);
+            let both = longest.len().min(member.machine.log.len());
+            assert_eq!(longest[..both], member.machine.log[..both], "seed {seed}, round {round}");
+            longest.extend_from_slice(&member.machine.log[both..]);
         }
     }
     counts.installs += cluster.members.values().map(|member| member.installs).sum::<usize>();
     settle_down(&mut cluster, seed);
-    assert_eq!(history[..], cluster.members[&1].machine.log[..history.len()], "seed {seed}: an applied entry is gone");
-    history
+    assert_eq!(longest[..], cluster.members[&1].machine.log[..longest.len()], "seed {seed}: an applied entry is gone");
+    longest
 }
 
 /// Ends all faults. All members must then reach the same state.

@@ -10,7 +10,7 @@ use rove_protocol::ids::ConversationId;
 use super::Device;
 use crate::client::ClientContext;
 use crate::client::app::App;
-use crate::history::{CallEnd, Record};
+use crate::journal::{CallEnd, Record};
 
 /// A call in progress.
 pub(super) struct Call {

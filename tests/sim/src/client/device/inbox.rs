@@ -14,7 +14,7 @@ use rove_protocol::registry::{ConversationKind, Role};
 use super::Device;
 use crate::bugs::Bug;
 use crate::client::{ClientContext, digest};
-use crate::history::{Listed, Record};
+use crate::journal::{Listed, Record};
 use crate::wire::SessionId;
 
 /// What the inbox of the present session has brought.

@@ -13,7 +13,7 @@ use rove_protocol::registry::{ErrorCode, EventKind, StreamType};
 use super::Device;
 use crate::bugs::Bug;
 use crate::client::{ClientAction, ClientContext, digest, message_of};
-use crate::history::{self, Record};
+use crate::journal::{self, Record};
 use crate::wire::{Frames, SessionId, ToClient, ToNode, alternatives};
 
 pub(super) struct Session {
@@ -206,7 +206,7 @@ impl Device {
         self.is_shut_out = false;
     }
 
-    pub(super) fn note_arrival(&mut self, event: &LogEvent, context: &mut ClientContext<'_>) -> history::Message {
+    pub(super) fn note_arrival(&mut self, event: &LogEvent, context: &mut ClientContext<'_>) -> journal::Message {
         let message = message_of(event);
         if self.cancelled_posts.contains(&message.digest) {
             self.wrong(&format!("cancelled a post, but it is seq {}", event.seq), context);

@@ -21,7 +21,7 @@ use rove_protocol::registry::{ErrorCode, StreamMode};
 
 use super::{Context, Edge, Key, Running, Served, WINDOW, send};
 use crate::bugs::Bug;
-use crate::history::Record;
+use crate::journal::Record;
 use crate::node::engine::Outcome;
 use crate::wire::{Frames, SessionId};
 

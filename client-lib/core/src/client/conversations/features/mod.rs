@@ -10,7 +10,7 @@
 //! | `pages` | older messages, jumps and threads, from the store or the server |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
-//! | `transfer` | the steps of linking and recovery |
+//! | `linking` | the steps of linking and recovery |
 //! | `healing` | the store after the cluster was restored from a backup |
 //! | `calls` | requests of the app, which wait until the list shows their effect |
 //! | `names` | requests for names, profiles and presence |
@@ -32,11 +32,11 @@ pub(crate) mod files;
 pub(crate) mod flags;
 pub(crate) mod healing;
 pub(crate) mod last_messages;
+pub(crate) mod linking;
 pub(crate) mod names;
 pub(crate) mod pages;
 pub(crate) mod posts;
 pub(crate) mod preferences;
-pub(crate) mod transfer;
 pub(crate) mod typing;
 
 use rove_protocol::ids::ConversationId;

@@ -1,4 +1,4 @@
-//! Carries out the steps of the calls about the [history](crate::archive).
+//! Carries out the steps of [linking and recovery](crate::archive).
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use rove_protocol::wire::Wire as _;
 use super::Feature;
 use super::feeds::Feeds;
 use super::pages::Pages;
-use crate::archive::{HistoryCommand, HistoryProgress};
+use crate::archive::{HistoryProgress, LinkingCommand};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::Changed;
 use crate::client::io::{Io, ReadTicket};
@@ -22,14 +22,14 @@ use crate::unread::erases_author;
 const RELOADED_ITEMS: usize = 200;
 
 #[derive(Debug, Default)]
-pub(crate) struct Transfer {
+pub(crate) struct Linking {
     /// `None` unless a transfer runs. There is one at a time.
     progress: Option<HistoryProgress>,
     /// The newest deletion or erasure in each conversation since the transfer began.
     erased_at: BTreeMap<ConversationId, Seq>,
 }
 
-impl Transfer {
+impl Linking {
     pub(crate) fn progress(&self, base: &Base) -> Option<HistoryProgress> {
         base.table.keyring().and(self.progress)
     }
@@ -41,28 +41,28 @@ impl Transfer {
         feeds: &mut Feeds,
         pages: &mut Pages,
         call: CallId,
-        command: HistoryCommand,
+        command: LinkingCommand,
     ) {
         let Some(keyring) = base.table.keyring_mut() else {
             return io.done(call, EncryptionStatus::Unsupported.check().map(|()| Answer::Done));
         };
         match command {
-            HistoryCommand::Keep(vaults) => {
+            LinkingCommand::Keep(vaults) => {
                 keyring.keep_vaults(&vaults.to_bytes());
                 io.done_when_stored(call, Answer::Done);
             }
-            HistoryCommand::Begin(step) => {
+            LinkingCommand::Begin(step) => {
                 let progress = &mut self.progress;
                 let is_free = progress.is_none();
                 progress.get_or_insert(HistoryProgress { step, done: 0, total: 0 });
                 io.done(call, Ok(Answer::End(is_free)));
             }
-            HistoryCommand::Progress(progress) => {
+            LinkingCommand::Progress(progress) => {
                 self.progress = progress;
                 self.erased_at.retain(|_, _| progress.is_some());
                 io.done(call, Ok(Answer::Done));
             }
-            HistoryCommand::Follow(id) => {
+            LinkingCommand::Follow(id) => {
                 if base.table.set_encrypted(id, true) {
                     base.exchange.subscriptions.reopen(io, &mut base.table, id);
                 }
@@ -70,14 +70,14 @@ impl Transfer {
                 base.exchange.subscriptions.wake(io, id);
                 io.done(call, Ok(Answer::Done));
             }
-            HistoryCommand::Ranges(id, from, to) => io.read(ReadTicket::Rows(call), id, Query::Unavailable(from, to)),
-            HistoryCommand::Fetch(id, last, limit) => pages.fetch_page(io, base, call, id, last, limit),
-            HistoryCommand::Write(merged) => {
+            LinkingCommand::Ranges(id, from, to) => io.read(ReadTicket::Rows(call), id, Query::Unavailable(from, to)),
+            LinkingCommand::Fetch(id, last, limit) => pages.fetch_page(io, base, call, id, last, limit),
+            LinkingCommand::Write(merged) => {
                 let erased_at = self.erased_at.get(&merged.conversation);
                 let is_written = erased_at.is_none_or(|seq| *seq <= merged.checked) && base.table.import(io, &merged);
                 io.done_when_stored(call, Answer::End(is_written));
             }
-            HistoryCommand::Reload(feed) => {
+            LinkingCommand::Reload(feed) => {
                 if let Some((_, timeline)) = feeds.timeline(feed) {
                     timeline.restart();
                 }
@@ -93,7 +93,7 @@ pub(crate) fn server_time_ms(io: &Io, base: &Base) -> u64 {
     times.fold(base.exchange.time_ms(io), u64::max)
 }
 
-impl Feature for Transfer {
+impl Feature for Linking {
     fn changed(&mut self, _: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
         // The event may erase a text which an import is about to write.
         if let Changed::Event(event) = changed

@@ -14,7 +14,7 @@ use super::export::CHUNK_EVENTS;
 use super::{Turn, refused};
 use crate::api::reply::{only, response};
 use crate::api::{Api, Shell};
-use crate::archive::{ArchiveKey, Chunk, HistoryCommand, HistoryStep, Later, Opener, merge};
+use crate::archive::{ArchiveKey, Chunk, HistoryStep, Later, LinkingCommand, Opener, merge};
 use crate::client::{Answer, Command};
 use crate::encryption::closed;
 use crate::error::Error;
@@ -40,7 +40,7 @@ impl<S: Shell> Api<S> {
         for id in targets.into_keys() {
             for feed in self.0.look(|core| core.timelines(id)) {
                 // A timeline that fails to load shows the history when the app asks for more.
-                _ = self.ask(Ok(Command::History(HistoryCommand::Reload(feed))), |_| Ok(())).await;
+                _ = self.ask(Ok(Command::Linking(LinkingCommand::Reload(feed))), |_| Ok(())).await;
             }
         }
         imported
@@ -85,7 +85,7 @@ impl<S: Shell> Api<S> {
     async fn follow_left(&self, turn: &Turn<'_, S>, id: ConversationId) -> Result<(), Error> {
         let head = self.0.look(|core| core.conversation(id).filter(|it| !it.is_encrypted()).map(|it| it.row.held.head));
         let Some(head) = head else { return Ok(()) };
-        self.run(Command::History(HistoryCommand::Follow(id))).await?;
+        self.run(Command::Linking(LinkingCommand::Follow(id))).await?;
         let mut heads = BTreeMap::new();
         heads.insert(id, head);
         self.read_to(turn, &heads).await
@@ -100,7 +100,7 @@ impl<S: Shell> Api<S> {
         let mut to = skipped.fold(held.floor, |to, range| to.max(range.to));
         while to > end {
             let limit = u32::try_from(to.0 - end.0).unwrap_or(u32::MAX).min(CHUNK_EVENTS);
-            let fetch = Command::History(HistoryCommand::Fetch(conversation, to, limit));
+            let fetch = Command::Linking(LinkingCommand::Fetch(conversation, to, limit));
             let (events, unavailable) =
                 self.ask(Ok(fetch), only!(Answer::Log(events, ranges) => (events, ranges))).await?;
             let firsts = events.iter().map(|event| event.seq).chain(unavailable.iter().map(|range| range.from));
@@ -131,8 +131,8 @@ impl<S: Shell> Api<S> {
                 }
             }
             let own = self.stored_chunk(id, chunk.from, chunk.to).await?;
-            let write = HistoryCommand::Write(Box::new(merge(chunk, &own, &target.later, target.epoch)));
-            if self.ask(Ok(Command::History(write)), only!(Answer::End(is_written) => is_written)).await? {
+            let write = LinkingCommand::Write(Box::new(merge(chunk, &own, &target.later, target.epoch)));
+            if self.ask(Ok(Command::Linking(write)), only!(Answer::End(is_written) => is_written)).await? {
                 target.later.unmarked = None;
                 return Ok(());
             }

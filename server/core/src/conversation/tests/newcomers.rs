@@ -10,11 +10,11 @@ use rove_protocol::registry::{ErrorCode, EventKind, Role, Setting};
 
 use super::import;
 use super::support::*;
-use crate::apply_version::WITH_HISTORY;
+use crate::apply_version::WITH_SHARED_HISTORY;
 use crate::command::ConversationOutcome::Done;
 use crate::command::{Actor, ConversationCommand};
-use crate::conversation::history::PERIODS;
 use crate::conversation::read::{self, ThreadCursor, ThreadSearch};
+use crate::conversation::shared_history::PERIODS;
 use crate::push::bots;
 
 const LINK: JoinLink = JoinLink { secret: [7; 16], until_ms: 0, max_uses: 0, used: 0, approval: false };
@@ -107,7 +107,7 @@ fn only_an_admin_sets_the_rule_and_only_to_a_known_value() {
 
 #[test]
 fn rove_8_8_4_a_value_from_before_the_upgrade_shares_nothing() {
-    let mut world = World::raised_to(WITH_HISTORY - 1);
+    let mut world = World::raised_to(WITH_SHARED_HISTORY - 1);
     assert_eq!(world.run(shared(create())), failed(ErrorCode::Unavailable));
     let id = world.group(alice(), &[]);
     assert_eq!(world.set(alice(), id, &[rule(true)]), Done);

@@ -1,6 +1,6 @@
 //! The record of a run. The checker reads nothing else.
 //!
-//! The simulation writes a history while it runs. The tests with real nodes write one from what
+//! The simulation writes a journal while it runs. The tests with real nodes write one from what
 //! their clients saw, and from what they read from each node at the end. Records are ordered by
 //! time. Some kinds exist only in a simulation, such as every applied entry and every leader.
 //! Without them, the rules that need them are not checked.
@@ -8,7 +8,7 @@
 use rove_protocol::ids::{AccountId, ConversationId, NodeId, PartitionId, PostNo, Seq, WriterId};
 use serde::{Deserialize, Serialize};
 
-/// A device of an account, with one conversation open. The writer of the history numbers them.
+/// A device of an account, with one conversation open. The writer of the journal numbers them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientId(pub u64);
 
@@ -158,7 +158,7 @@ pub enum CallEnd {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Record {
-    /// The Unix time at which the history begins. Only a simulation knows it exactly.
+    /// The Unix time at which the journal begins. Only a simulation knows it exactly.
     Begins {
         time_ms: u64,
     },
@@ -174,7 +174,7 @@ pub enum Record {
         account: AccountId,
         conversation: ConversationId,
     },
-    /// The app of a client begins a call, whose number is unique in the history.
+    /// The app of a client begins a call, whose number is unique in the journal.
     CallBegun {
         client: ClientId,
         call: u64,
@@ -208,7 +208,7 @@ pub enum Record {
     },
     /// A client requests a linearizable read of a conversation's head.
     ReadSent {
-        /// Unique in the history.
+        /// Unique in the journal.
         call: u64,
         conversation: ConversationId,
     },
@@ -393,7 +393,7 @@ pub enum Record {
         conversation: ConversationId,
         messages: Vec<(Seq, Message)>,
     },
-    /// An error that the writer of the history detected itself.
+    /// An error that the writer of the journal detected itself.
     Wrong {
         what: String,
     },
@@ -401,13 +401,13 @@ pub enum Record {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Stamped {
-    /// Since the start of the history.
+    /// Since the start of the journal.
     pub at_us: u64,
     pub record: Record,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct History {
+pub struct Journal {
     /// Ordered by time.
     pub records: Vec<Stamped>,
 }

@@ -95,10 +95,10 @@ impl Client {
     }
 
     /// Starts the background work, which ends with the client.
-    pub(super) fn keep_history(&self) {
+    pub(super) fn keep_archives(&self) {
         if IS_BUILT {
             let (api, stop) = (Api(Native(self.inner.clone())), self.inner.stop.clone());
-            self.inner.spawn(async move { _ = stop.run_until_cancelled(api.keep_history()).await });
+            self.inner.spawn(async move { _ = stop.run_until_cancelled(api.keep_archives()).await });
         }
     }
 }

@@ -7,7 +7,7 @@ use axum::extract::{Path, State};
 use axum::response::Response;
 use bytes::Bytes;
 use http::StatusCode;
-use rove_core::apply_version::{WITH_HISTORY, WITH_IMPORT, WITH_IMPORTED_FILES};
+use rove_core::apply_version::{WITH_IMPORT, WITH_IMPORTED_FILES, WITH_SHARED_HISTORY};
 use rove_core::command::import::{Import, Imported, Readers, Step};
 use rove_core::command::{ConversationCommand, ConversationOutcome, FileCheck};
 use rove_core::conversation::read;
@@ -87,7 +87,7 @@ pub(super) async fn add_shared(
     State(this): State<Importer>,
     Json(import): Json<Import>,
 ) -> Result<Json<Option<Added>>, Response> {
-    needs(&this.node, WITH_HISTORY).await?;
+    needs(&this.node, WITH_SHARED_HISTORY).await?;
     add_with(this, import, true).await
 }
 

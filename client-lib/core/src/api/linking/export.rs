@@ -11,7 +11,7 @@ use super::Turn;
 use super::steps::LOOK_EVERY_MS;
 use crate::api::reply::{body, only, response};
 use crate::api::{Api, Shell};
-use crate::archive::{ArchiveKey, Chunk, HistoryCommand, HistoryStep, HistorySummary, Sealer, is_readable};
+use crate::archive::{ArchiveKey, Chunk, HistoryStep, HistorySummary, LinkingCommand, Sealer, is_readable};
 use crate::client::{Answer, Client, Command, Conversation};
 use crate::consent::Standing;
 use crate::encryption::Secret;
@@ -154,7 +154,7 @@ impl<S: Shell> Api<S> {
 
     /// Reads the unavailable ranges that begin at or before `to`.
     pub(super) async fn stored_ranges(&self, id: ConversationId, to: Seq) -> Result<Vec<UnavailableRange>, Error> {
-        let read = Command::History(HistoryCommand::Ranges(id, Seq(0), to));
+        let read = Command::Linking(LinkingCommand::Ranges(id, Seq(0), to));
         self.ask(Ok(read), only!(Answer::Log(_, ranges) => ranges)).await
     }
 }

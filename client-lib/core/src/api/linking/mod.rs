@@ -15,7 +15,7 @@ use super::opened::if_built;
 use super::reply::{body, only, response};
 use super::{Api, Shell, request};
 use crate::archive::{
-    ArchiveKey, Code, Contents, HistoryCommand, HistoryProgress, HistoryStep, HistorySummary, KnownVaults,
+    ArchiveKey, Code, Contents, HistoryProgress, HistoryStep, HistorySummary, KnownVaults, LinkingCommand,
     RecoveryStatus, VaultKey,
 };
 use crate::client::{Answer, Client, Command};
@@ -67,13 +67,13 @@ struct Turn<'a, S: Shell>(&'a S);
 
 impl<S: Shell> Turn<'_, S> {
     fn report(&self, step: HistoryStep, done: u64, total: u64) {
-        drop(self.0.call(Command::History(HistoryCommand::Progress(Some(HistoryProgress { step, done, total })))));
+        drop(self.0.call(Command::Linking(LinkingCommand::Progress(Some(HistoryProgress { step, done, total })))));
     }
 }
 
 impl<S: Shell> Drop for Turn<'_, S> {
     fn drop(&mut self) {
-        drop(self.0.call(Command::History(HistoryCommand::Progress(None))));
+        drop(self.0.call(Command::Linking(LinkingCommand::Progress(None))));
     }
 }
 
@@ -194,22 +194,22 @@ impl<S: Shell> Api<S> {
 
     /// Finishes an interrupted import, and renews the recovery archive when it is due. A shell runs
     /// this in the background until the client is closed.
-    pub async fn keep_history(&self) {
+    pub async fn keep_archives(&self) {
         let mut wait_ms = FIRST_ROUND_MS;
         while IS_BUILT && !self.0.look(Client::is_closed) {
             self.0.sleep(std::mem::replace(&mut wait_ms, ROUND_MS)).await;
             let look = |core: &Client| (core.known_vaults() != KnownVaults::default(), core.is_up_to_date());
             match self.0.look(look) {
                 // The next round repeats what has failed.
-                (true, true) => _ = if_built(|| self.tend_history()).await,
+                (true, true) => _ = if_built(|| self.tend_archives()).await,
                 (true, false) => wait_ms = FIRST_ROUND_MS,
                 (false, _) => {}
             }
         }
     }
 
-    /// Does one round of [`Api::keep_history`].
-    async fn tend_history(&self) -> Result<(), Error> {
+    /// Does one round of [`Api::keep_archives`].
+    async fn tend_archives(&self) -> Result<(), Error> {
         let (known, is_on) =
             self.0.look(|core| (core.known_vaults(), core.encryption_status() == EncryptionStatus::On));
         if !is_on || self.history_progress().is_some() {
@@ -360,7 +360,7 @@ impl<S: Shell> Api<S> {
     async fn turn(&self, step: HistoryStep) -> Result<Turn<'_, S>, Error> {
         loop {
             if self.history_progress().is_none() {
-                let begin = Ok(Command::History(HistoryCommand::Begin(step)));
+                let begin = Ok(Command::Linking(LinkingCommand::Begin(step)));
                 // The guard exists before the first wait, because the call may be dropped there.
                 let (begun, turn) = (self.ask(begin, only!(Answer::End(is) => is)), Turn(&self.0));
                 if begun.await? {
@@ -375,7 +375,7 @@ impl<S: Shell> Api<S> {
     async fn keep(&self, change: impl FnOnce(&mut KnownVaults)) -> Result<(), Error> {
         let mut vaults = Box::new(self.0.look(Client::known_vaults));
         change(&mut vaults);
-        self.run(Command::History(HistoryCommand::Keep(vaults))).await
+        self.run(Command::Linking(LinkingCommand::Keep(vaults))).await
     }
 
     /// Returns the sum of the cursors of the encrypted conversations.
