@@ -103,7 +103,7 @@ test("chromium: open tabs notify once", { skip: !BROWSERS.includes("chromium") }
   /** Sends a message that must not notify, and waits until the list has it. */
   async function quietly(chat: typeof group, text: string) {
     await chat.send(text);
-    await alice.sees(text, ".preview");
+    await alice.sees(text, ".last-message");
   }
 
   await step("own messages, history and the open conversation are silent, in all tabs", async () => {
@@ -111,7 +111,7 @@ test("chromium: open tabs notify once", { skip: !BROWSERS.includes("chromium") }
     await group.send("while you were away");
     await until("the post", async () => (await group.items()).at(-1)?.delivery === "posted");
     hidden = await Tab.open(recording, server.url);
-    await hidden.sees("while you were away", ".preview");
+    await hidden.sees("while you were away", ".last-message");
     alice = await Tab.open(recording, server.url);
     await alice.enter("bob");
     await quietly(direct, "you see this");

@@ -64,7 +64,7 @@ for (const name of BROWSERS) {
     await step("a reload keeps the conversation and the draft", async () => {
       await alice.fill({ Message: "half a thought" });
       await alice.click("Settings");
-      await alice.sees("Draft: half a thought", ".preview");
+      await alice.sees("Draft: half a thought", ".last-message");
       await alice.enter("bob");
       await alice.page.evaluateOnNewDocument(watchFirstMessage);
       await alice.page.reload();

@@ -84,7 +84,7 @@ async function chat({ step, alice, bob, saved }: World): Promise<void> {
     await alice.submit("Encrypt");
     await alice.sees(LOCK, ".identity [role=img]");
     await alice.send(DIRECT[1]!);
-    await bob.sees(DIRECT[1]!, ".preview");
+    await bob.sees(DIRECT[1]!, ".last-message");
     await bob.sees(LOCK, ".row [role=img]");
     await bob.enter("alice");
     await bob.sees("alice turned on end-to-end encryption", ".event");
@@ -135,7 +135,7 @@ async function chat({ step, alice, bob, saved }: World): Promise<void> {
 async function link({ step, alice, bob, phone }: World): Promise<void> {
   await step("a new device explains what it lacks, and a code brings the history", async () => {
     await phone.logIn("alice");
-    await phone.sees("bob: Encrypted message", ".preview");
+    await phone.sees("bob: Encrypted message", ".last-message");
     await phone.enter("bob");
     await phone.sees("this device lacks the keys", ".standing");
     await phone.misses("", "textarea");
@@ -214,7 +214,7 @@ async function verify({ step, alice, bob }: World): Promise<void> {
     await alice.click("Close", "Accept");
     await alice.submit("Accept");
     await alice.misses("safety number", ".banner");
-    await bob.sees("is it still you?", ".preview");
+    await bob.sees("is it still you?", ".last-message");
   });
 }
 

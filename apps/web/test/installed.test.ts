@@ -164,10 +164,10 @@ test(
 
     // An open tab leaves the notification to the push. It would take a lock for one of its own.
     const open = await Tab.open(browser, server!.url);
-    await open.sees("are you there?", ".preview");
+    await open.sees("are you there?", ".last-message");
     await other.page.bringToFront();
     await bob.send("alice", "hello again");
-    await open.sees("hello again", ".preview");
+    await open.sees("hello again", ".last-message");
     const bodies = () =>
       navigator.serviceWorker.ready.then(async (it) => (await it.getNotifications()).map(({ body }) => body));
     await other.until("the second push", async () => String(await other.page.evaluate(bodies)).includes("hello again"));

@@ -42,7 +42,7 @@ for (const name of BROWSERS.slice(0, 1)) {
         ...options,
         ...config,
       ]);
-      await alice.sees("user7: can anyone help", ".preview");
+      await alice.sees("user7: can anyone help", ".last-message");
     });
 
     await step("a fellow member is found by name, and an unknown name gets a hint", async () => {

@@ -348,7 +348,7 @@ async function organize({ step, alice }: World, direct: Conversation, group: Con
   await step("history, search and jumps", async () => {
     for (let number = 1; number < 130; number++) await direct.send(`log entry ${number}`);
     await (await direct.send("end of the log")).posted();
-    await alice.sees("end of the log", ".preview");
+    await alice.sees("end of the log", ".last-message");
     await alice.enter("Bob");
     await alice.sees("See you there", ".text");
     await alice.click("Go to the newest message");

@@ -9,7 +9,7 @@
 use std::error::Error;
 use std::path::Path;
 
-use rove_push::{Config, Job, Limits, Message, Preview, Sender, Target, Urgency};
+use rove_push::{Config, Excerpt, Job, Limits, Message, Sender, Target, Urgency};
 use tokio_util::sync::CancellationToken;
 
 #[derive(serde::Deserialize)]
@@ -30,7 +30,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let target: Target = serde_json::from_str(target)?;
     let mut message = Message::new(rand::random(), serde_json::from_str(content)?)?;
     message.urgency = Urgency::High;
-    message.preview = Some(Preview::new("Rove", "This is a test."));
+    message.excerpt = Some(Excerpt::new("Rove", "This is a test."));
     let (done, ended) = tokio::sync::oneshot::channel();
     sender.submit(Job::new(target, message).done(move |verdict| drop(done.send(verdict))))?;
     println!("{:?}", ended.await?);

@@ -130,9 +130,9 @@ impl Apns {
         Ok(Post { endpoint, headers, body: body.into() })
     }
 
-    fn payload(&self, message: &Message, with_preview: bool) -> Value {
-        let alert = match message.preview.as_ref().filter(|_| with_preview) {
-            Some(preview) => json!({ "title": preview.title(), "body": preview.body() }),
+    fn payload(&self, message: &Message, with_excerpt: bool) -> Value {
+        let alert = match message.excerpt.as_ref().filter(|_| with_excerpt) {
+            Some(excerpt) => json!({ "title": excerpt.title(), "body": excerpt.body() }),
             // iOS calls the extension only if there is a text.
             None => json!({ "body": self.placeholder }),
         };

@@ -157,8 +157,8 @@ fn is_installation_id(token: &str) -> bool {
 }
 
 /// Returns the fields of a data message. All values are strings, `content` is JSON in a string.
-fn data(message: &Message, with_preview: bool) -> Value {
-    let mut data = message.to_json(with_preview);
+fn data(message: &Message, with_excerpt: bool) -> Value {
+    let mut data = message.to_json(with_excerpt);
     for (_, value) in data.as_object_mut().into_iter().flatten() {
         if !value.is_string() {
             *value = value.to_string().into();

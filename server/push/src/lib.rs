@@ -39,7 +39,7 @@ pub use config::{Apns, Config, ConfigError, Fcm, Gateways, Web, Webhook};
 pub use endpoint::{Endpoint, MAX_URL, UrlError};
 pub use gateway::{Gateway, Outcome};
 pub use key::{KeyError, PushKey};
-pub use message::{MAX_CONTENT, MAX_PREVIEW, MAX_TTL, Message, Preview, TooLarge, Urgency};
+pub use message::{Excerpt, MAX_CONTENT, MAX_EXCERPT, MAX_TTL, Message, TooLarge, Urgency};
 pub use net::{DocumentError, Documents};
 pub use seal::{Seal, SealError};
 pub use sender::{Counters, Job, Limits, Sender, SubmitError, TIMES_MS, Verdict, Wanted};

@@ -10,8 +10,8 @@ use crate::target::Target;
 /// The maximum size of the content as JSON: 3 KiB. APNs and WebPush accept 4,096 bytes, including
 /// their own fields and the encryption.
 pub const MAX_CONTENT: usize = 3 * 1_024;
-/// The maximum length of title and text of a preview: 512 bytes, more than a lock screen shows.
-pub const MAX_PREVIEW: usize = 512;
+/// The maximum length of title and text of an excerpt: 512 bytes, more than a lock screen shows.
+pub const MAX_EXCERPT: usize = 512;
 /// The maximum TTL: 28 days, the limit of FCM.
 pub const MAX_TTL: Duration = Duration::from_secs(28 * 86_400);
 
@@ -37,15 +37,15 @@ pub enum Urgency {
 /// A title and text for the lock screen. Set it only if the operator and the user allow the push
 /// service to read them.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Preview {
+pub struct Excerpt {
     title: String,
     body: String,
 }
 
-impl Preview {
-    /// Returns a preview. Truncates both texts to [`MAX_PREVIEW`] bytes.
+impl Excerpt {
+    /// Returns an excerpt. Truncates both texts to [`MAX_EXCERPT`] bytes.
     pub fn new(title: &str, body: &str) -> Self {
-        let cut = |text| rove_text::cut(text, MAX_PREVIEW).to_owned();
+        let cut = |text| rove_text::cut(text, MAX_EXCERPT).to_owned();
         Self { title: cut(title), body: cut(body) }
     }
 
@@ -73,11 +73,11 @@ pub struct Message {
     pub sound: bool,
     /// The number on the app's icon.
     pub badge: Option<u32>,
-    pub preview: Option<Preview>,
+    pub excerpt: Option<Excerpt>,
 }
 
 impl Message {
-    /// Returns a message with a sound, a TTL of one day, and no preview.
+    /// Returns a message with a sound, a TTL of one day, and no excerpt.
     ///
     /// `id` must be the same when any node sends the same push again: receivers of webhooks detect
     /// duplicates by it. The app receives `content` unchanged. Use a base64 string for bytes.
@@ -93,7 +93,7 @@ impl Message {
     /// webhooks accept more than [`MAX_CONTENT`].
     pub fn for_webhook(id: [u8; 16], content: Value) -> Self {
         let ttl = Duration::from_secs(86_400);
-        Self { id, content, collapse: None, urgency: Urgency::Normal, ttl, sound: false, badge: None, preview: None }
+        Self { id, content, collapse: None, urgency: Urgency::Normal, ttl, sound: false, badge: None, excerpt: None }
     }
 
     pub fn id(&self) -> [u8; 16] {
@@ -106,14 +106,14 @@ impl Message {
 
     /// Returns the JSON object for WebPush and webhooks: `content`, `sound`, and optionally
     /// `badge`, `title` and `body`.
-    pub(crate) fn to_json(&self, with_preview: bool) -> Value {
+    pub(crate) fn to_json(&self, with_excerpt: bool) -> Value {
         let mut json = json!({ "content": self.content, "sound": self.sound });
         if let Some(badge) = self.badge {
             json["badge"] = badge.into();
         }
-        if let Some(preview) = self.preview.as_ref().filter(|_| with_preview) {
-            json["title"] = preview.title.as_str().into();
-            json["body"] = preview.body.as_str().into();
+        if let Some(excerpt) = self.excerpt.as_ref().filter(|_| with_excerpt) {
+            json["title"] = excerpt.title.as_str().into();
+            json["body"] = excerpt.body.as_str().into();
         }
         json
     }
@@ -143,12 +143,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn content_is_bounded_and_previews_are_cut() {
+    fn content_is_bounded_and_excerpts_are_cut() {
         assert!(Message::new([0; 16], "x".repeat(MAX_CONTENT - 2).into()).is_ok());
         assert_eq!(Message::new([0; 16], "x".repeat(MAX_CONTENT - 1).into()), Err(TooLarge(MAX_CONTENT + 1)));
-        let preview = Preview::new("short", &"ä€".repeat(500));
-        assert_eq!(preview.title(), "short");
-        assert!((MAX_PREVIEW - 4..=MAX_PREVIEW).contains(&preview.body().len()));
+        let excerpt = Excerpt::new("short", &"ä€".repeat(500));
+        assert_eq!(excerpt.title(), "short");
+        assert!((MAX_EXCERPT - 4..=MAX_EXCERPT).contains(&excerpt.body().len()));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use rove_core::push::rules::is_quiet;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::Event;
 use rove_protocol::registry::ConversationKind;
-use rove_push::{Message, Preview, Urgency};
+use rove_push::{Excerpt, Message, Urgency};
 use serde_json::json;
 
 use super::stats::Stamp;
@@ -51,11 +51,11 @@ pub(super) fn message(
     message.sound = !is_quiet(target.options.quiet, now_ms);
     message.urgency = if message.sound { Urgency::High } else { Urgency::Normal };
     message.badge = badge;
-    message.preview = if target.options.preview { preview(about, recipient.seq) } else { None };
+    message.excerpt = if target.options.preview { excerpt(about, recipient.seq) } else { None };
     Some(message)
 }
 
-fn preview(about: &About<'_>, seq: Seq) -> Option<Preview> {
+fn excerpt(about: &About<'_>, seq: Seq) -> Option<Excerpt> {
     let event = about.events.get(&seq)?;
     let from = name_of(about.names.get(&event.author)?);
     let title = match about.row.kind {
@@ -63,5 +63,5 @@ fn preview(about: &About<'_>, seq: Seq) -> Option<Preview> {
         _ if about.row.title.is_empty() => from.to_owned(),
         _ => format!("{from} · {}", about.row.title),
     };
-    Some(Preview::new(&title, &readable::summary(event).unwrap_or_default()))
+    Some(Excerpt::new(&title, &readable::summary(event).unwrap_or_default()))
 }

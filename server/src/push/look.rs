@@ -188,7 +188,7 @@ fn ready(
                 Ok(([Ok(false), Ok(false)], _)) => Wanted::No,
                 // The text has changed since the look, or the earlier message has no push of its
                 // own. And if a read fails, an unnecessary push is better than a missing one.
-                _ => Wanted::WithoutPreview,
+                _ => Wanted::WithoutExcerpt,
             }
         }
         .boxed()

@@ -1,4 +1,4 @@
-// An item as plain text, for previews and for the lines about events.
+// An item as plain text, for the list and for the lines about events.
 
 import type { FileInfo, Role, TimelineItem } from "rove-client";
 import { extras } from "../later.tsx";

@@ -38,13 +38,13 @@ export function Row({ summary, isOnline, opensMention }: RowProps) {
             {last && <time>{formatMoment(last.timeMs)}</time>}
           </span>
           <span class="row-line">
-            <span class="grow preview">
+            <span class="grow last-message">
               {summary.draft && !isOpen ? (
                 <>
                   <em>{t("Draft:")}</em> <bdi>{summary.draft}</bdi>
                 </>
               ) : (
-                <bdi>{preview(summary)}</bdi>
+                <bdi>{lastMessage(summary)}</bdi>
               )}
             </span>
             {summary.queued > 0 && <Icon name="clock" label={t("Not sent yet")} />}
@@ -68,7 +68,7 @@ export function Row({ summary, isOnline, opensMention }: RowProps) {
   );
 }
 
-function preview({ standing, kind, askedBy, last, isNotes }: ConversationSummary): string {
+function lastMessage({ standing, kind, askedBy, last, isNotes }: ConversationSummary): string {
   if (standing === "asked") return t("Waiting for approval");
   if (askedBy && kind !== "direct") return t("Invitation from @{username}", { username: askedBy.handle });
   if (!last) return "";

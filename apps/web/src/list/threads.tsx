@@ -76,10 +76,10 @@ function Thread({ thread, summary }: { thread: FollowedThread; summary?: Convers
             <time>{formatMoment(lastMs)}</time>
           </span>
           <span class="row-line">
-            <bdi class="grow preview topic">{message ? quote(message) : t("An earlier message")}</bdi>
+            <bdi class="grow last-message topic">{message ? quote(message) : t("An earlier message")}</bdi>
           </span>
           <span class="row-line">
-            <bdi class="grow preview">{lastReply ? quote(lastReply) : t("No replies yet")}</bdi>
+            <bdi class="grow last-message">{lastReply ? quote(lastReply) : t("No replies yet")}</bdi>
             {unread > 0 && (
               <span class="badge unread">
                 {unread >= MOST_UNREAD ? t("{count}+", { count: MOST_UNREAD }) : formatNumber(unread)}

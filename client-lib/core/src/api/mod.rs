@@ -21,19 +21,19 @@
 //! | `messages` | reading, feeds, threads, read positions |
 //! | `posts` | composing and cancelling posts |
 //! | `search` | the search in the whole history |
-//! | `preview` | the group of a join link |
+//! | `join_links` | the group of a join link |
 //! | `threads` | the list of followed threads |
 
 mod account;
 mod conversations;
 mod encryption;
 mod export;
+mod join_links;
 mod linking;
 mod messages;
 mod opened;
 mod people;
 mod posts;
-mod preview;
 mod reply;
 mod reports;
 mod search;

@@ -49,7 +49,7 @@ impl<S: Shell> Api<S> {
         let start = (query.until_ms.unwrap_or(u64::MAX), MessageId(0));
         let mut cursor = match &query.after {
             Some(after) => after.parse()?,
-            None => Cursor { before: start, percent: 0, source: Source::Server { has_preview: true } },
+            None => Cursor { before: start, percent: 0, source: Source::Server { has_local: true } },
         };
         let mut search = query.request(cursor.before);
         search.check().map_err(|_| Error::TooLong { what: "the search", limit: limits::SEARCH_TEXT })?;
@@ -86,7 +86,7 @@ impl<S: Shell> Api<S> {
         if let Source::Device(_, below) = cursor.source {
             wanted.before = below;
         }
-        let needs_store = cursor.source != Source::Server { has_preview: false };
+        let needs_store = cursor.source != Source::Server { has_local: false };
         let mut local = if needs_store { stored(wanted, Filters::of(&search)).await? } else { Vec::new() };
         let lowest = local.last().filter(|_| local.len() == limit).map(|last| last.item.message_id);
         local.sort_by_key(|found| Reverse(position(found)));
@@ -95,7 +95,7 @@ impl<S: Shell> Api<S> {
             lowest.map(|lowest| Source::Device(partial, lowest))
         } else {
             results.preview = local;
-            Some(Source::Server { has_preview: !results.preview.is_empty() })
+            Some(Source::Server { has_local: !results.preview.is_empty() })
         };
         let next = source.map(|source| Cursor { source, ..cursor }.to_string());
         Ok(SearchResults { percent: cursor.percent, next, ..results })

@@ -166,8 +166,8 @@ pub(crate) struct Cursor {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Source {
-    /// `has_preview` is false if the device has no further match, which saves its search.
-    Server { has_preview: bool },
+    /// `has_local` is false if the device has no further match, which saves its search.
+    Server { has_local: bool },
     /// The store orders its matches by id. The next ones are below this id.
     Device(Partial, MessageId),
 }
@@ -175,7 +175,7 @@ pub(crate) enum Source {
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (kind, id) = match self.source {
-            Source::Server { has_preview } => (u8::from(has_preview), 0),
+            Source::Server { has_local } => (u8::from(has_local), 0),
             Source::Device(Partial::Offline, id) => (2, id.0),
             Source::Device(Partial::OldServer, id) => (3, id.0),
         };
@@ -193,7 +193,7 @@ impl FromStr for Cursor {
         let source = match kind {
             2 => Source::Device(Partial::Offline, MessageId(below)),
             3 => Source::Device(Partial::OldServer, MessageId(below)),
-            _ => Source::Server { has_preview: kind == 1 },
+            _ => Source::Server { has_local: kind == 1 },
         };
         Ok(Self { before: (time_ms, MessageId(id)), percent: percent.try_into().map_err(|_| invalid())?, source })
     }

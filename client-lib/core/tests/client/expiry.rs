@@ -26,7 +26,7 @@ fn erases_at(shell: &mut Shell, now_ms: u64) -> bool {
 }
 
 #[test]
-fn a_message_leaves_feed_preview_numbers_and_store_at_its_time() {
+fn a_message_leaves_feed_list_numbers_and_store_at_its_time() {
     let mut world = World::new(vec![event(1, 1)], 0);
     world.open(Shows::Timeline(ROOM));
     world.more(End::Older, 9);

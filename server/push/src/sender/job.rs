@@ -28,7 +28,7 @@ pub enum Verdict {
 pub enum Wanted {
     Yes,
     /// The device must wake, but the text may have been deleted.
-    WithoutPreview,
+    WithoutExcerpt,
     No,
 }
 
@@ -63,7 +63,7 @@ impl Job {
     }
 
     /// Sets a hook that decides, immediately before each attempt, whether the push is still wanted.
-    /// If it takes more than 5 s, the push is sent without its preview.
+    /// If it takes more than 5 s, the push is sent without its excerpt.
     #[must_use]
     pub fn wanted(mut self, hook: impl Fn() -> BoxFuture<'static, Wanted> + Send + Sync + 'static) -> Self {
         self.wanted = Some(Box::new(hook));
@@ -82,9 +82,9 @@ impl Job {
         // 5 s: much longer than a read from another node.
         const TIME: std::time::Duration = std::time::Duration::from_secs(5);
         let Some(wanted) = &self.wanted else { return true };
-        let wanted = tokio::time::timeout(TIME, wanted()).await.unwrap_or(Wanted::WithoutPreview);
-        if wanted == Wanted::WithoutPreview {
-            self.message.preview = None;
+        let wanted = tokio::time::timeout(TIME, wanted()).await.unwrap_or(Wanted::WithoutExcerpt);
+        if wanted == Wanted::WithoutExcerpt {
+            self.message.excerpt = None;
         }
         wanted != Wanted::No
     }

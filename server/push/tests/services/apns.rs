@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rove_push::{Environment, MAX_CONTENT, Message, Outcome, Preview, Target, Urgency, Verdict};
+use rove_push::{Environment, Excerpt, MAX_CONTENT, Message, Outcome, Target, Urgency, Verdict};
 use rove_push_fakes::{Apns, Fault};
 use serde_json::json;
 
@@ -28,11 +28,11 @@ async fn the_app_can_replace_the_text_of_a_notification() {
     let aps = json!({ "alert": { "body": "New message" }, "mutable-content": 1, "sound": "default", "badge": 3 });
     assert_eq!(first.payload, json!({ "aps": aps, "content": { "conversation": "c1", "seq": 42 } }));
 
-    // A repeated push is silent, replaces the first one, and has the preview that the operator
+    // A repeated push is silent, replaces the first one, and has the excerpt that the operator
     // allows.
     message.sound = false;
     message.ttl = Duration::ZERO;
-    message.preview = Some(Preview::new("Ann", "Hello"));
+    message.excerpt = Some(Excerpt::new("Ann", "Hello"));
     assert_eq!(push(&sender, &target(&service, &token), message).await, Verdict::Delivered);
     let second = service.pushes.next().await;
     assert_eq!((second.collapse_id, second.expiration), (first.collapse_id, 0));
@@ -70,12 +70,12 @@ async fn a_token_or_a_key_of_the_wrong_environment_gets_advice() {
 }
 
 #[tokio::test]
-async fn the_largest_message_fits_without_its_preview() {
+async fn the_largest_message_fits_without_its_excerpt() {
     let service = Apns::start().await;
     let dir = tempfile::tempdir().unwrap();
     let sender = start(&[service.section(dir.path())], &hasty());
     let mut message = Message::new([1; 16], "x".repeat(MAX_CONTENT - 2).into()).unwrap();
-    message.preview = Some(Preview::new(&"\n".repeat(500), &"\n".repeat(500)));
+    message.excerpt = Some(Excerpt::new(&"\n".repeat(500), &"\n".repeat(500)));
     let target = target(&service, &service.register());
     assert_eq!(push(&sender, &target, message).await, Verdict::Delivered);
     assert_eq!(service.pushes.next().await.payload["aps"]["alert"]["body"], "New message");

@@ -3,7 +3,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use rove_push::{Counters, Job, Limits, Preview, Sender, Service, SubmitError, Target, Verdict, Wanted};
+use rove_push::{Counters, Excerpt, Job, Limits, Sender, Service, SubmitError, Target, Verdict, Wanted};
 use rove_push_fakes::{Fault, Fcm, Http, WebPush, Webhook};
 use tokio::sync::mpsc;
 
@@ -62,13 +62,13 @@ async fn a_message_that_was_read_is_not_retried() {
 }
 
 #[tokio::test]
-async fn the_hook_can_withdraw_a_preview_and_keep_the_push() {
+async fn the_hook_can_withdraw_an_excerpt_and_keep_the_push() {
     let service = WebPush::start(Http::Any).await;
     let dir = tempfile::tempdir().unwrap();
     let sender = start(&[service.section(dir.path())], &hasty());
-    for (wanted, has_text) in [(Wanted::Yes, true), (Wanted::WithoutPreview, false)] {
+    for (wanted, has_text) in [(Wanted::Yes, true), (Wanted::WithoutExcerpt, false)] {
         let mut message = message();
-        message.preview = Some(Preview::new("alice", "secret"));
+        message.excerpt = Some(Excerpt::new("alice", "secret"));
         let job = Job::new(target(&service.subscribe()), message).wanted(move || std::future::ready(wanted).boxed());
         sender.submit(job).unwrap();
         assert_eq!(service.pushes.next().await.json()["body"] == "secret", has_text);

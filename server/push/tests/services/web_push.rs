@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rove_push::{MAX_CONTENT, Message, Preview, Target, Urgency, Verdict};
+use rove_push::{Excerpt, MAX_CONTENT, Message, Target, Urgency, Verdict};
 use rove_push_fakes::{Fault, Http, Subscription, WebPush};
 use serde_json::json;
 
@@ -37,16 +37,16 @@ async fn a_browser_decrypts_messages_over_both_versions_of_http() {
 }
 
 #[tokio::test]
-async fn the_largest_message_fits_without_its_preview() {
+async fn the_largest_message_fits_without_its_excerpt() {
     let service = WebPush::start(Http::Any).await;
     let dir = tempfile::tempdir().unwrap();
     let sender = start(&[service.section(dir.path())], &hasty());
     let target = target(&service.subscribe());
     let mut message = Message::new([1; 16], "x".repeat(MAX_CONTENT - 2).into()).unwrap();
-    message.preview = Some(Preview::new("Ann", "Hello"));
+    message.excerpt = Some(Excerpt::new("Ann", "Hello"));
     assert_eq!(push(&sender, &target, message.clone()).await, Verdict::Delivered);
     assert_eq!(service.pushes.next().await.json()["body"], "Hello");
-    message.preview = Some(Preview::new("Ann", &"\n".repeat(500)));
+    message.excerpt = Some(Excerpt::new("Ann", &"\n".repeat(500)));
     assert_eq!(push(&sender, &target, message).await, Verdict::Delivered);
     assert_eq!(service.pushes.next().await.json()["body"], json!(null));
 }

@@ -11,8 +11,8 @@ use rove_protocol::registry::{EventKind, NotifyLevel, Role, Standing};
 
 use crate::readable;
 
-/// The length of a preview in characters. An on-screen notification has room for this many.
-const PREVIEW: usize = 140;
+/// The length of an excerpt in characters. An on-screen notification has room for this many.
+const EXCERPT: usize = 140;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Person {
@@ -117,7 +117,7 @@ fn notice(
         counts: Counts::of(&line, wants.now_ms),
         from: prefix.author,
         time_ms: prefix.time_ms,
-        preview: if is_shown { preview(&line, event) } else { None },
+        preview: if is_shown { excerpt(&line, event) } else { None },
         line,
     })
 }
@@ -127,7 +127,7 @@ fn newest(store: &impl StateRead, line: &InboxLine) -> Result<Bytes, ReadError> 
     stored.map(|stored| stored.body).ok_or(ReadError::Inconsistent("an event is missing"))
 }
 
-fn preview(line: &InboxLine, event: Bytes) -> Option<String> {
+fn excerpt(line: &InboxLine, event: Bytes) -> Option<String> {
     let has_newest_text = |event: &Event| match event.kind {
         EventKind::Edit => {
             LineDetails::of(&line.extensions).last_message.is_some_and(|last| last.seq == event.refers_to)
@@ -135,7 +135,7 @@ fn preview(line: &InboxLine, event: Bytes) -> Option<String> {
         kind => kind == EventKind::Message,
     };
     let event = Event::decode_body(event).ok().filter(has_newest_text)?;
-    readable::summary(&event).map(|text| rove_text::cut_chars(&text, PREVIEW).to_owned())
+    readable::summary(&event).map(|text| rove_text::cut_chars(&text, EXCERPT).to_owned())
 }
 
 impl Notice {

@@ -124,7 +124,7 @@ pub(super) fn hint_line(state: &State, pane: &Pane, columns: usize) -> Line<'sta
         } else if !pane.may_mention_all() && spans.iter().any(|span| span.kind == SpanKind::Everyone) {
             return hint("@everyone notifies nobody here");
         } else if rich::text(&spans) != text {
-            return preview(state, &spans, columns);
+            return formatted_draft(state, &spans, columns);
         }
     }
     let asking = || match pane.asking.as_slice() {
@@ -139,7 +139,7 @@ pub(super) fn hint_line(state: &State, pane: &Pane, columns: usize) -> Line<'sta
 }
 
 /// Shows how the end of an input with marks will look.
-fn preview(state: &State, spans: &[rove_client::Span], columns: usize) -> Line<'static> {
+fn formatted_draft(state: &State, spans: &[rove_client::Span], columns: usize) -> Line<'static> {
     let lead = match (state.is_formatted(), state.step()) {
         (true, Some(Step::Edit)) => " Edit: ",
         (true, _) => " Preview (^F plain): ",
