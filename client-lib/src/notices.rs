@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rove_client_core::event_stream::ServerEvent;
 use rove_client_core::http::{invalid_answer, parse};
-use rove_client_core::places::Places;
+use rove_client_core::nodes::Nodes;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::ErrorCode;
 use serde::Deserialize;
@@ -138,7 +138,7 @@ impl ConversationNotice {
 /// ```
 pub struct Notifications {
     client: Client,
-    places: Places,
+    nodes: Nodes,
     /// The next node, and the wait before connecting to it.
     at: String,
     wait_ms: u64,
@@ -160,9 +160,9 @@ impl Notifications {
     /// The errors of [`Client::open`].
     pub async fn open(options: Options, last_id: Option<String>) -> Result<Self, Error> {
         let client = Client::open_without_session(options).await?;
-        let places = client.inner.client().places().clone();
-        let at = places.first();
-        Ok(Self { client, places, at, wait_ms: 0, last_id, stream: None })
+        let nodes = client.inner.client().nodes().clone();
+        let at = nodes.first();
+        Ok(Self { client, nodes, at, wait_ms: 0, last_id, stream: None })
     }
 
     /// Waits for the next notification. If the future is dropped, nothing is lost.
@@ -177,7 +177,7 @@ impl Notifications {
                     Ok(()) => continue,
                     Err(error @ (Error::Closed(_) | Error::Store(_))) => return Err(error),
                     Err(error) => {
-                        self.places.failed(&self.at);
+                        self.nodes.failed(&self.at);
                         self.choose_node();
                         return Ok(Notice::Interrupted { error });
                     }
@@ -225,8 +225,8 @@ impl Notifications {
             "too_many_streams" => {
                 let retry_ms = self.stream.as_ref().and_then(Stream::retry_ms).unwrap_or(0);
                 self.stream = None;
-                let attempt = self.places.stay(0, retry_ms, random());
-                (self.at, self.wait_ms) = (attempt.place, attempt.wait_ms);
+                let attempt = self.nodes.stay(0, retry_ms, random());
+                (self.at, self.wait_ms) = (attempt.node, attempt.wait_ms);
             }
             _ => self.lost(),
         }
@@ -235,13 +235,13 @@ impl Notifications {
     /// Handles the loss of the stream: the next attempt goes to another node.
     fn lost(&mut self) {
         let lived = self.stream.take().map_or(Duration::ZERO, |stream| stream.lived());
-        self.places.lost(u64::try_from(lived.as_millis()).unwrap_or(u64::MAX));
+        self.nodes.lost(u64::try_from(lived.as_millis()).unwrap_or(u64::MAX));
         self.choose_node();
     }
 
     fn choose_node(&mut self) {
-        let attempt = self.places.next(random());
-        (self.at, self.wait_ms) = (attempt.place, attempt.wait_ms);
+        let attempt = self.nodes.next(random());
+        (self.at, self.wait_ms) = (attempt.node, attempt.wait_ms);
     }
 
     /// Opens a stream at the next node. Renews the access token if the node rejects it.
@@ -256,7 +256,7 @@ impl Notifications {
             stream => stream?,
         };
         self.stream = Some(stream);
-        if let Some(nodes) = self.places.welcomed(&self.at, nodes) {
+        if let Some(nodes) = self.nodes.welcomed(&self.at, nodes) {
             // The next start needs these addresses if the one that the app was given no longer
             // exists.
             self.client.inner.call(Command::SetNodes(nodes)).await?;

@@ -64,8 +64,8 @@ impl Retries {
     }
 
     /// Returns the node for the next request, of the best ones first.
-    pub fn place<'a>(&self, places: &'a [String]) -> &'a str {
-        places.get(self.failures as usize % places.len().max(1)).map_or("", String::as_str)
+    pub fn node<'a>(&self, nodes: &'a [String]) -> &'a str {
+        nodes.get(self.failures as usize % nodes.len().max(1)).map_or("", String::as_str)
     }
 
     pub fn failed(&mut self, error: &Error, now_ms: u64) -> Next {
@@ -94,18 +94,18 @@ mod tests {
 
     #[test]
     fn pauses_grow_and_nodes_alternate_until_the_patience_ends() {
-        let places = ["a", "b"].map(str::to_owned);
+        let nodes = ["a", "b"].map(str::to_owned);
         let (mut retries, mut now_ms, mut steps) = (Retries::new(1_000), 1_000, Vec::new());
         while let Next::Pause(ms) = retries.failed(&Error::Timeout("a download"), now_ms) {
             now_ms += ms;
-            steps.push((ms, retries.place(&places)));
+            steps.push((ms, retries.node(&nodes)));
         }
         assert_eq!(steps[..3], [(200, "b"), (400, "a"), (600, "b")]);
         assert_eq!(steps.iter().map(|step| step.0).max(), Some(5_000));
         assert_eq!((now_ms, retries.left_ms(now_ms)), (91_000, 0));
         retries.extend(5_000);
         assert_eq!(retries.failed(&Error::Timeout("a download"), now_ms), Next::Pause(5_000));
-        assert_eq!(retries.place(&[]), "");
+        assert_eq!(retries.node(&[]), "");
     }
 
     #[test]

@@ -49,20 +49,20 @@ impl<T> Change<T> {
     }
 }
 
-/// The list as the app has it. `I` is the permanent id of an item. `P` is its place, by which the
+/// The list as the app has it. `I` is the permanent id of an item. `P` is its rank, by which the
 /// list is sorted.
 #[derive(Debug, Clone)]
 pub struct Feed<I, P> {
     order: Vec<(P, I)>,
-    /// The place of each item in `order`.
-    places: BTreeMap<I, P>,
+    /// The rank of each item in `order`.
+    ranks: BTreeMap<I, P>,
     marked: BTreeSet<I>,
     is_new: bool,
 }
 
 impl<I, P> Default for Feed<I, P> {
     fn default() -> Self {
-        Self { order: Vec::new(), places: BTreeMap::new(), marked: BTreeSet::new(), is_new: true }
+        Self { order: Vec::new(), ranks: BTreeMap::new(), marked: BTreeSet::new(), is_new: true }
     }
 }
 
@@ -75,7 +75,7 @@ impl<I: Ord + Clone, P: Ord + Clone> Feed<I, P> {
     /// Marks an item that has left the list. If the app never had it, its mark is removed, so that
     /// the marks of a list that the app does not read stay few.
     pub fn remove(&mut self, item: I) {
-        if self.places.contains_key(&item) {
+        if self.ranks.contains_key(&item) {
             self.marked.insert(item);
         } else {
             self.marked.remove(&item);
@@ -91,19 +91,19 @@ impl<I: Ord + Clone, P: Ord + Clone> Feed<I, P> {
         self.is_new || !self.marked.is_empty()
     }
 
-    /// Returns the changes since the last call. `find` returns an item and its place, or `None` if
+    /// Returns the changes since the last call. `find` returns an item and its rank, or `None` if
     /// the item is not in the list.
     pub fn changes<T>(&mut self, mut find: impl FnMut(&I) -> Option<(P, T)>) -> Vec<Change<T>> {
         // By index in the old list. An inserted item comes before the old item at its index.
         let mut removed = BTreeSet::new();
         let mut inserted = BTreeMap::new();
         for item in std::mem::take(&mut self.marked) {
-            if let Some(place) = self.places.remove(&item) {
-                removed.insert(self.index(&(place, item.clone())));
+            if let Some(rank) = self.ranks.remove(&item) {
+                removed.insert(self.index(&(rank, item.clone())));
             }
-            if let Some((place, value)) = find(&item) {
-                self.places.insert(item.clone(), place.clone());
-                inserted.insert((place, item), value);
+            if let Some((rank, value)) = find(&item) {
+                self.ranks.insert(item.clone(), rank.clone());
+                inserted.insert((rank, item), value);
             }
         }
         if std::mem::take(&mut self.is_new) {
@@ -112,13 +112,13 @@ impl<I: Ord + Clone, P: Ord + Clone> Feed<I, P> {
             return vec![Change::Reset(items)];
         }
         let mut splices: Vec<Splice<(P, I), T>> = Vec::new();
-        let mut inserted = inserted.into_iter().map(|(place, item)| (self.index(&place), place, item)).peekable();
+        let mut inserted = inserted.into_iter().map(|(rank, item)| (self.index(&rank), rank, item)).peekable();
         let mut removed = removed.into_iter().peekable();
         loop {
             let next_removed = removed.peek().copied();
-            if let Some((at, place, item)) = inserted.next_if(|(at, ..)| next_removed.is_none_or(|next| *at <= next)) {
+            if let Some((at, rank, item)) = inserted.next_if(|(at, ..)| next_removed.is_none_or(|next| *at <= next)) {
                 let splice = Splice::at(&mut splices, at);
-                splice.places.push(place);
+                splice.ranks.push(rank);
                 splice.items.push(item);
             } else if let Some(at) = removed.next() {
                 Splice::at(&mut splices, at).end = at + 1;
@@ -129,9 +129,9 @@ impl<I: Ord + Clone, P: Ord + Clone> Feed<I, P> {
         self.splice(splices)
     }
 
-    /// Returns the index where a place is or would be.
-    fn index(&self, place: &(P, I)) -> usize {
-        self.order.partition_point(|other| other < place)
+    /// Returns the index where a rank is or would be.
+    fn index(&self, rank: &(P, I)) -> usize {
+        self.order.partition_point(|other| other < rank)
     }
 
     /// Changes `order`, and returns the changes for the app.
@@ -142,7 +142,7 @@ impl<I: Ord + Clone, P: Ord + Clone> Feed<I, P> {
             let (at, remove) = (splice.start + added - gone, splice.end - splice.start);
             added += splice.items.len();
             gone += remove;
-            self.order.splice(at..at + remove, splice.places);
+            self.order.splice(at..at + remove, splice.ranks);
             Change::Splice { at, remove, insert: splice.items }
         };
         splices.into_iter().map(change).collect()
@@ -152,14 +152,14 @@ impl<I: Ord + Clone, P: Ord + Clone> Feed<I, P> {
 struct Splice<P, T> {
     start: usize,
     end: usize,
-    places: Vec<P>,
+    ranks: Vec<P>,
     items: Vec<T>,
 }
 
 impl<P, T> Splice<P, T> {
     fn at(splices: &mut Vec<Self>, at: usize) -> &mut Self {
         if splices.last().is_none_or(|last| last.end < at) {
-            splices.push(Self { start: at, end: at, places: Vec::new(), items: Vec::new() });
+            splices.push(Self { start: at, end: at, ranks: Vec::new(), items: Vec::new() });
         }
         let last = splices.len() - 1;
         &mut splices[last]
@@ -190,7 +190,7 @@ mod tests {
         }
 
         fn look(&mut self) -> Vec<Change<(u8, char)>> {
-            let find = |item: &u8| self.items.get(item).map(|(place, text)| (*place, (*item, *text)));
+            let find = |item: &u8| self.items.get(item).map(|(rank, text)| (*rank, (*item, *text)));
             let changes = self.feed.changes(find);
             for change in changes.clone() {
                 change.apply(&mut self.app);
@@ -199,7 +199,7 @@ mod tests {
         }
 
         fn expected(&self) -> Vec<(u8, char)> {
-            let mut items: Vec<_> = self.items.iter().map(|(item, (place, text))| (*place, *item, *text)).collect();
+            let mut items: Vec<_> = self.items.iter().map(|(item, (rank, text))| (*rank, *item, *text)).collect();
             items.sort_unstable();
             items.into_iter().map(|(_, item, text)| (item, text)).collect()
         }

@@ -15,7 +15,7 @@
 //! | [`inbox`] | the inbox cursors (D10) |
 //! | [`streams`] | which conversations have a stream |
 //! | [`address`] | the nodes that an app names |
-//! | [`places`], [`reconnect`] | the next node to connect to, and the backoff |
+//! | [`nodes`], [`reconnect`] | the next node to connect to, and the backoff |
 //! | [`carriers`] | the networks that block UDP, and when to try QUIC again |
 //! | [`heartbeat`], [`failover`] | when a connection is dead, and when to try another node early |
 //! | [`path`], [`knock`] | when to check a path that may have changed, and when an outage is over |
@@ -61,10 +61,10 @@ pub mod knock;
 pub mod lifecycle;
 mod look_alike;
 pub mod mention;
+pub mod nodes;
 pub mod outbox;
 pub mod path;
 pub mod people;
-pub mod places;
 pub mod preference;
 pub mod presence;
 pub mod push;

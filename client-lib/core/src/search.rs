@@ -78,10 +78,10 @@ pub fn excerpt(text: &str, query: &Query) -> Option<Vec<Part>> {
         }
     };
     let (mut at, mut before) = (shown.start, if shown.start == 0 { "" } else { "…" });
-    for place in matches {
-        push([before, &text[at..place.start], ""], false);
-        (at, before) = (place.end, "");
-        push(["", &text[place], ""], true);
+    for extent in matches {
+        push([before, &text[at..extent.start], ""], false);
+        (at, before) = (extent.end, "");
+        push(["", &text[extent], ""], true);
     }
     push([before, &text[at..shown.end], if shown.end == text.len() { "" } else { "…" }], false);
     Some(parts)

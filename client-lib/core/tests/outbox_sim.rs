@@ -542,18 +542,18 @@ impl Sim {
     fn check(&self) {
         assert!(self.outbox.is_empty(), "I10: these posts have no outcome: {:?}", self.outbox.pending());
         let log: Vec<u64> = self.server.log.iter().map(|event| text_of(event.extensions.tag())).collect();
-        let place: BTreeMap<u64, usize> = log.iter().enumerate().map(|(place, text)| (*text, place)).collect();
-        assert_eq!(place.len(), log.len(), "I2: a post is in the log twice: {log:?}");
-        for (text, at) in &place {
+        let position: BTreeMap<u64, usize> = log.iter().enumerate().map(|(position, text)| (*text, position)).collect();
+        assert_eq!(position.len(), log.len(), "I2: a post is in the log twice: {log:?}");
+        for (text, at) in &position {
             let last = self.before[text].iter().filter(|text| !self.wanted_back.contains(text));
-            let last = last.filter_map(|text| place.get(text)).max();
+            let last = last.filter_map(|text| position.get(text)).max();
             assert!(last < Some(at), "I4: post {text} is before an older one: {log:?}");
         }
         for (text, outcome) in &self.ended {
             match outcome {
                 Outcome::Posted { seq, .. } => assert_eq!(log[seq.0 as usize - 1], *text, "I1"),
                 Outcome::Refused(code) => {
-                    assert!(!place.contains_key(text), "I9: refused post {text} is in the log: {code}");
+                    assert!(!position.contains_key(text), "I9: refused post {text} is in the log: {code}");
                 }
             }
         }

@@ -44,8 +44,8 @@ impl Client {
         let given = server.nodes();
         let known = {
             let client = self.inner.client();
-            let places = client.places();
-            places.home().map(str::to_owned).into_iter().chain(places.elsewhere())
+            let nodes = client.nodes();
+            nodes.home().map(str::to_owned).into_iter().chain(nodes.elsewhere())
         };
         server.others.extend(known.filter(|node| !given.contains(node)));
         server.others.truncate(NODES - 1);

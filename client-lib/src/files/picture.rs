@@ -183,13 +183,13 @@ pub(super) mod tests {
 
     use super::*;
 
-    const PLACE: &[u8] = b"52.5163N 13.3777E";
+    const LOCATION: &[u8] = b"52.5163N 13.3777E";
 
     /// Returns a JPEG whose left half is red and whose right half is blue. Its EXIF data has
-    /// [`PLACE`], and says that it must be turned by 90 degrees.
+    /// [`LOCATION`], and says that it must be turned by 90 degrees.
     pub(in crate::files) fn photo(width: u32, height: u32) -> Bytes {
         let colour = |x, _| if x < width / 2 { Rgb([255, 0, 0]) } else { Rgb([0, 0, 255]) };
-        let exif = [b"MM\0\x2a\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0\x06\0\0\0\0\0\0", PLACE].concat();
+        let exif = [b"MM\0\x2a\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0\x06\0\0\0\0\0\0", LOCATION].concat();
         let mut bytes = Vec::new();
         let mut encoder = JpegEncoder::new(&mut bytes);
         encoder.set_exif_metadata(exif).unwrap();
@@ -204,7 +204,7 @@ pub(super) mod tests {
     }
 
     fn has_place(bytes: &[u8]) -> bool {
-        bytes.windows(PLACE.len()).any(|window| window == PLACE)
+        bytes.windows(LOCATION.len()).any(|window| window == LOCATION)
     }
 
     #[test]

@@ -48,10 +48,10 @@ struct Opening {
 }
 
 impl ConnectionHandle {
-    pub(crate) fn connect(inner: &Arc<Inner>, id: ConnectionId, place: String, carrier: Carrier, resume: bool) -> Self {
+    pub(crate) fn connect(inner: &Arc<Inner>, id: ConnectionId, node: String, carrier: Carrier, resume: bool) -> Self {
         let (opening, openings) = mpsc::channel(MAX_OPENING);
         let stop = CancellationToken::new();
-        let (task, stopped) = (run(inner.clone(), id, place, carrier, resume, openings), stop.clone());
+        let (task, stopped) = (run(inner.clone(), id, node, carrier, resume, openings), stop.clone());
         inner.spawn(async move {
             tokio::select! {
                 () = task => {}
@@ -84,11 +84,11 @@ fn lost(inner: &Arc<Inner>, connection: ConnectionId, error: &Error) {
     inner.lost(connection, Event::ConnectionLost { connection, code: error.code(), by_peer });
 }
 
-async fn dial(inner: &Inner, place: &str, carrier: Carrier, resume: bool) -> Result<Dialled, Error> {
+async fn dial(inner: &Inner, node: &str, carrier: Carrier, resume: bool) -> Result<Dialled, Error> {
     match carrier {
-        Carrier::Quic => inner.network.connect(&inner.server, place, resume).await,
+        Carrier::Quic => inner.network.connect(&inner.server, node, resume).await,
         Carrier::WebSocket => {
-            let addresses = inner.network.resolve_node(place).await?;
+            let addresses = inner.network.resolve_node(node).await?;
             let (connection, driver) = Box::pin(inner.network.tcp.websocket(&inner.server, addresses)).await?;
             inner.spawn(driver);
             Ok(Dialled { connection, early: None })
@@ -99,15 +99,15 @@ async fn dial(inner: &Inner, place: &str, carrier: Carrier, resume: bool) -> Res
 async fn run(
     inner: Arc<Inner>,
     id: ConnectionId,
-    place: String,
+    node: String,
     carrier: Carrier,
     resume: bool,
     openings: mpsc::Receiver<Opening>,
 ) {
-    let Dialled { connection, mut early } = match dial(&inner, &place, carrier, resume).await {
+    let Dialled { connection, mut early } = match dial(&inner, &node, carrier, resume).await {
         Ok(dialled) => dialled,
         Err(error) => {
-            tracing::debug!(%error, place, %carrier, "no connection");
+            tracing::debug!(%error, node, %carrier, "no connection");
             return lost(&inner, id, &error);
         }
     };

@@ -229,12 +229,12 @@ async fn fetch(inner: &Arc<Inner>, path: &str, wanted: Wanted, progress: Progres
         // A session means that the network works, and that the app has not paused the client.
         let left = Duration::from_millis(retries.left_ms(inner.now_ms()));
         timeout(left, inner.wait_connected()).await.map_err(|_| Error::Timeout("a download"))??;
-        let (places, token) = {
+        let (nodes, token) = {
             let core = inner.client();
-            (core.download_places(), core.account().access_token.clone())
+            (core.download_nodes(), core.account().access_token.clone())
         };
         let (had, dropped) = (bytes.len(), inner.network.lines.dropped());
-        let request = get(inner, retries.place(&places), path, &token, &wanted, &mut bytes, progress);
+        let request = get(inner, retries.node(&nodes), path, &token, &wanted, &mut bytes, progress);
         let error = match dropped.run_until_cancelled(Box::pin(request)).await {
             Some(Ok(())) => return Ok(bytes),
             Some(Err(error)) => Some(error),
@@ -261,7 +261,7 @@ async fn fetch(inner: &Arc<Inner>, path: &str, wanted: Wanted, progress: Progres
 /// Sends one request, and appends its body to `bytes`.
 async fn get(
     inner: &Inner,
-    place: &str,
+    node: &str,
     path: &str,
     token: &str,
     wanted: &Wanted,
@@ -282,7 +282,7 @@ async fn get(
         Wanted::All(limit) => (StatusCode::OK, 0..=*limit),
     };
     let stalled = |_| Error::Timeout("a download");
-    let mut line = inner.network.line(&inner.server, place).await?;
+    let mut line = inner.network.line(&inner.server, node).await?;
     let answer = line.http.send(request, path, Payload::from(Bytes::new()));
     let (head, mut body) = timeout(STALL, answer).await.map_err(stalled)??.into_parts();
     if head.status != status {

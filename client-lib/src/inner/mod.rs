@@ -423,11 +423,11 @@ impl Inner {
     /// Carries out an action. Returns the resulting event if it is known at once.
     fn carry_out(self: &Arc<Self>, state: &mut State, action: Action) -> Option<Event> {
         match action {
-            Action::Connect { connection, place, carrier, resume } => {
-                let handle = ConnectionHandle::connect(self, connection, place, carrier, resume);
+            Action::Connect { connection, node, carrier, resume } => {
+                let handle = ConnectionHandle::connect(self, connection, node, carrier, resume);
                 state.connections.insert(connection, handle);
             }
-            Action::Knock { id, place, carrier } => self.knock(id, place, carrier),
+            Action::Knock { id, node, carrier } => self.knock(id, node, carrier),
             Action::Disconnect { connection, code } => {
                 state.streams.retain(|_, stream| stream.connection != connection);
                 if let Some(handle) = state.connections.remove(&connection) {

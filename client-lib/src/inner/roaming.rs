@@ -53,13 +53,13 @@ impl Inner {
         Ok(())
     }
 
-    pub(super) fn knock(self: &Arc<Self>, id: KnockId, place: String, carrier: Carrier) {
+    pub(super) fn knock(self: &Arc<Self>, id: KnockId, node: String, carrier: Carrier) {
         let (inner, mut connection) = (self.clone(), self.connection.subscribe());
         self.spawn(async move {
             let paused = async { _ = connection.wait_for(|state| matches!(state, ConnectionState::Paused)).await };
             tokio::select! {
-                is_answered = inner.network.knock(&place, carrier) => if is_answered {
-                    inner.handle(Event::KnockAnswered { id, place: place.clone() });
+                is_answered = inner.network.knock(&node, carrier) => if is_answered {
+                    inner.handle(Event::KnockAnswered { id, node: node.clone() });
                 },
                 () = paused => {}
                 () = inner.stop.cancelled() => {}

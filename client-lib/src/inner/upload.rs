@@ -47,7 +47,7 @@ async fn exchange(inner: &Inner, request: TransferRequest, body: Payload) -> Res
     for (name, value) in request.headers {
         head = head.header(name, value);
     }
-    let mut line = inner.network.line(&inner.server, &request.place).await?;
+    let mut line = inner.network.line(&inner.server, &request.node).await?;
     let (head, mut body) = line.http.send(head, &request.path, body).await?.into_parts();
     let body = line.http.read_all(&mut body).await?;
     // After an error, the server may not have read the whole request.

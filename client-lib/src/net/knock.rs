@@ -23,13 +23,13 @@ const PACKET: usize = 1_200;
 const ID: u8 = 8;
 
 impl Network {
-    /// Returns whether the node at `place` (`host:port`) answers within [`KNOCK_MS`].
-    pub(crate) async fn knock(&self, place: &str, carrier: Carrier) -> bool {
+    /// Returns whether the node at `node` (`host:port`) answers within [`KNOCK_MS`].
+    pub(crate) async fn knock(&self, node: &str, carrier: Carrier) -> bool {
         let knock = async {
             // A resolver blocks a thread for seconds in an outage, so it is the last resort.
-            let addresses = match self.routes.addresses(place) {
+            let addresses = match self.routes.addresses(node) {
                 Some(addresses) => addresses,
-                None => resolve(place).await?,
+                None => resolve(node).await?,
             };
             let one = async |address| match carrier {
                 Carrier::Quic => over_udp(address).await.map_err(lost),

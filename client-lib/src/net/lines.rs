@@ -28,7 +28,7 @@ const UNSENT: u32 = 64 * 1024;
 
 pub(crate) struct Line {
     pub(crate) http: Http,
-    place: String,
+    node: String,
     /// Cancelled if the network has changed since the connection was made.
     dropped: CancellationToken,
 }
@@ -68,27 +68,27 @@ impl Lines {
         }
     }
 
-    fn take(&self, place: &str) -> Option<Line> {
+    fn take(&self, node: &str) -> Option<Line> {
         let idle = &mut self.state.lock().idle;
         idle.retain(|(since, _)| since.elapsed() < IDLE_FOR);
-        let index = idle.iter().rposition(|(_, line)| line.place == place)?;
+        let index = idle.iter().rposition(|(_, line)| line.node == node)?;
         Some(idle.remove(index).1)
     }
 }
 
 impl Network {
-    /// Returns a connection to the node at `place` (`host:port`).
-    pub(crate) async fn line(&self, server: &ServerAddress, place: &str) -> Result<Line, Error> {
-        if let Some(line) = self.lines.take(place) {
+    /// Returns a connection to the node at `node` (`host:port`).
+    pub(crate) async fn line(&self, server: &ServerAddress, node: &str) -> Result<Line, Error> {
+        if let Some(line) = self.lines.take(node) {
             return Ok(line);
         }
         let dropped = self.lines.dropped();
         let connect = async {
-            let (stream, _) = self.tcp.connect(server, resolve(place).await?).await?;
+            let (stream, _) = self.tcp.connect(server, resolve(node).await?).await?;
             tune(stream.get_ref().0);
             Http::over_tcp(stream, server).await
         };
-        Ok(Line { http: within(CONNECT_TIMEOUT, connect).await?, place: place.to_owned(), dropped })
+        Ok(Line { http: within(CONNECT_TIMEOUT, connect).await?, node: node.to_owned(), dropped })
     }
 }
 

@@ -6,7 +6,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use parking_lot::Mutex;
-use rove_client_core::places::MAX_STORED;
+use rove_client_core::nodes::MAX_STORED;
 
 use super::name::{FAR, local_address};
 
@@ -33,23 +33,23 @@ impl Routes {
     }
 
     /// Notes the addresses of the node that the client connects to.
-    pub(super) fn resolved(&self, place: &str, addresses: &[SocketAddr]) {
+    pub(super) fn resolved(&self, node: &str, addresses: &[SocketAddr]) {
         let addresses: Vec<SocketAddr> = addresses.iter().take(MAX_ADDRESSES).copied().collect();
         let state = &mut *self.0.lock();
         // A change that has not been noticed yet must not be forgotten.
         let known = |remote| state.watched.iter().find(|(watched, _)| *watched == remote).copied();
         let entry = |address: &SocketAddr| known(address.ip()).unwrap_or((address.ip(), local_address(address.ip())));
         state.watched = addresses.iter().map(entry).collect();
-        state.nodes.retain(|(known, _)| known != place);
-        state.nodes.insert(0, (place.to_owned(), addresses));
+        state.nodes.retain(|(known, _)| known != node);
+        state.nodes.insert(0, (node.to_owned(), addresses));
         state.nodes.truncate(MAX_STORED);
     }
 
     /// Returns the known addresses of a node, or `None` if no node at all was ever resolved.
-    pub(super) fn addresses(&self, place: &str) -> Option<Vec<SocketAddr>> {
+    pub(super) fn addresses(&self, node: &str) -> Option<Vec<SocketAddr>> {
         let nodes = &self.0.lock().nodes;
-        let known = nodes.iter().find(|(known, _)| known == place).map(|(_, addresses)| addresses.clone());
-        (!nodes.is_empty()).then(|| known.unwrap_or_else(|| place.parse().into_iter().collect()))
+        let known = nodes.iter().find(|(known, _)| known == node).map(|(_, addresses)| addresses.clone());
+        (!nodes.is_empty()).then(|| known.unwrap_or_else(|| node.parse().into_iter().collect()))
     }
 
     /// Returns whether the device has a new own address since the last call. A route that is gone

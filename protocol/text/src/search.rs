@@ -96,26 +96,26 @@ impl Query {
 
     /// Returns the places of all terms in a text, ascending. They are whole words and graphemes.
     pub fn find(&self, text: &str) -> Vec<Range<usize>> {
-        self.places(text, &Words::of(text))
+        self.extents(text, &Words::of(text))
     }
 
-    fn places(&self, text: &str, words: &Words) -> Vec<Range<usize>> {
-        let (mut places, mut matched) = (Vec::<Range<usize>>::new(), 0);
+    fn extents(&self, text: &str, words: &Words) -> Vec<Range<usize>> {
+        let (mut extents, mut matched) = (Vec::<Range<usize>>::new(), 0);
         for token in &words.tokens {
             for term in self.terms.iter().filter(|term| term.begins(words, token)) {
                 matched = matched.max(token.at + term.0.len());
             }
             if token.at < matched {
-                match places.last_mut() {
+                match extents.last_mut() {
                     Some(last) if token.source.end <= last.end => {}
                     last => match (last, graphemes(text, token.source.clone())) {
-                        (Some(last), place) if place.start <= last.end => last.end = place.end,
-                        (_, place) => places.push(place),
+                        (Some(last), extent) if extent.start <= last.end => last.end = extent.end,
+                        (_, extent) => extents.push(extent),
                     },
                 }
             }
         }
-        places
+        extents
     }
 
     /// Returns the text around the first match, or `None` if the text does not match.
@@ -124,7 +124,7 @@ impl Query {
         if !self.is_in(&words) {
             return None;
         }
-        let mut matches = self.places(text, &words);
+        let mut matches = self.extents(text, &words);
         // Each token has one entry for each letter that it counts as.
         let mut slots: Vec<&Range<usize>> = Vec::new();
         for token in words.tokens.iter().filter(|token| token.kind != Kind::Part) {
@@ -137,18 +137,18 @@ impl Query {
         let start = if first == 0 { 0 } else { slots[first].start };
         let end = if first + length >= slots.len() { text.len() } else { slots[first + length - 1].end };
         let shown = graphemes(text, start..end);
-        matches.retain_mut(|place| {
-            *place = place.start.max(shown.start)..place.end.min(shown.end);
-            place.start < place.end
+        matches.retain_mut(|extent| {
+            *extent = extent.start.max(shown.start)..extent.end.min(shown.end);
+            extent.start < extent.end
         });
         Some(Excerpt { shown, matches })
     }
 }
 
 /// Widens a place to whole graphemes.
-fn graphemes(text: &str, place: Range<usize>) -> Range<usize> {
-    let start = (0..=place.start).rfind(|at| is_border(text, *at)).unwrap_or(0);
-    start..(place.end..text.len()).find(|at| is_border(text, *at)).unwrap_or(text.len())
+fn graphemes(text: &str, extent: Range<usize>) -> Range<usize> {
+    let start = (0..=extent.start).rfind(|at| is_border(text, *at)).unwrap_or(0);
+    start..(extent.end..text.len()).find(|at| is_border(text, *at)).unwrap_or(text.len())
 }
 
 #[cfg(test)]
@@ -178,7 +178,7 @@ mod tests {
         fn any_run_of_chinese_letters_is_found_and_marked(text in "[一-十]{1,40}", from in 0_usize..40, length in 1_usize..5) {
             let run: String = text.chars().skip(from % text.chars().count()).take(length).collect();
             let found = Query::new(&run).find(&text);
-            prop_assert!(!found.is_empty() && found.iter().all(|place| text[place.clone()].starts_with(&run)));
+            prop_assert!(!found.is_empty() && found.iter().all(|extent| text[extent.clone()].starts_with(&run)));
         }
 
         #[test]
@@ -187,7 +187,7 @@ mod tests {
             let excerpt = query.excerpt(&text);
             prop_assert_eq!(excerpt.is_some(), query.matches(&text));
             if let Some(Excerpt { shown, matches }) = excerpt {
-                let inner = matches.iter().flat_map(|place| [place.start, place.end]);
+                let inner = matches.iter().flat_map(|extent| [extent.start, extent.end]);
                 let borders: Vec<usize> = [shown.start].into_iter().chain(inner).chain([shown.end]).collect();
                 prop_assert!(!matches.is_empty() && borders.is_sorted());
                 prop_assert!(borders.iter().all(|at| is_border(&text, *at)));

@@ -75,9 +75,9 @@ impl Skipped {
         }
     }
 
-    pub fn add(&mut self, what: &'static str, count: u64, place: impl fmt::Display) {
+    pub fn add(&mut self, what: &'static str, count: u64, location: impl fmt::Display) {
         if count > 0 {
-            let first = || Occurrences { count: 0, first: place.to_string(), names: BTreeSet::new() };
+            let first = || Occurrences { count: 0, first: location.to_string(), names: BTreeSet::new() };
             let known = self.0.entry(what).or_insert_with(first);
             known.count = known.count.saturating_add(count);
         }
@@ -89,9 +89,9 @@ impl fmt::Display for Skipped {
         f.write_str(if self.0.is_empty() { "Nothing was skipped." } else { "Skipped:" })?;
         for (what, Occurrences { count, first, names }) in &self.0 {
             let more = (names.len() == NAMES).then_some("…");
-            let places = names.iter().map(String::as_str).chain(more).collect::<Vec<_>>().join(", ");
-            let places = if names.is_empty() { format!("first: {first}") } else { places };
-            write!(f, "\n{count:>9}  {what} ({})", places.replace(char::is_control, " "))?;
+            let locations = names.iter().map(String::as_str).chain(more).collect::<Vec<_>>().join(", ");
+            let locations = if names.is_empty() { format!("first: {first}") } else { locations };
+            write!(f, "\n{count:>9}  {what} ({})", locations.replace(char::is_control, " "))?;
         }
         Ok(())
     }

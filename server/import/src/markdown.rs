@@ -45,8 +45,8 @@ pub(crate) fn convert(source: &str, names: Names<'_>) -> Text {
         is_after_marker: false,
     };
     let options = Options::ENABLE_STRIKETHROUGH | Options::ENABLE_TABLES;
-    for (event, place) in Parser::new_ext(source, options).into_offset_iter() {
-        converter.event(event, place);
+    for (event, extent) in Parser::new_ext(source, options).into_offset_iter() {
+        converter.event(event, extent);
     }
     converter.flush();
     converter.text
@@ -64,8 +64,8 @@ fn addresses(text: &str) -> Vec<Range<usize>> {
     found
 }
 
-fn is_within(places: &[Range<usize>], at: usize) -> bool {
-    places.get(places.partition_point(|place| place.end <= at)).is_some_and(|place| place.contains(&at))
+fn is_within(extents: &[Range<usize>], at: usize) -> bool {
+    extents.get(extents.partition_point(|extent| extent.end <= at)).is_some_and(|extent| extent.contains(&at))
 }
 
 impl Converter<'_> {
@@ -73,17 +73,17 @@ impl Converter<'_> {
         self.styles.last().copied().unwrap_or_default()
     }
 
-    fn event(&mut self, event: Event<'_>, place: Range<usize>) {
+    fn event(&mut self, event: Event<'_>, extent: Range<usize>) {
         let tag = match &event {
             Event::Start(tag) => Some(tag.to_end()),
             Event::End(tag) => Some(*tag),
             _ => None,
         };
-        if let Some(marks) = tag.and_then(|tag| self.literal_marks(tag, place.start)) {
+        if let Some(marks) = tag.and_then(|tag| self.literal_marks(tag, extent.start)) {
             return self.pending.push_str(&marks);
         }
         match event {
-            Event::Start(tag) => self.start(tag, place),
+            Event::Start(tag) => self.start(tag, extent),
             Event::End(tag) => self.end(tag),
             Event::Text(text) | Event::Html(text) | Event::InlineHtml(text) => self.pending.push_str(&text),
             Event::SoftBreak | Event::HardBreak => self.pending.push('\n'),
@@ -93,7 +93,7 @@ impl Converter<'_> {
                 self.is_after_marker = false;
             }
             Event::Rule => {
-                self.separate(place.start);
+                self.separate(extent.start);
                 self.pending.push_str("---");
             }
             // These need options that are not set.
@@ -122,7 +122,7 @@ impl Converter<'_> {
         }
     }
 
-    fn start(&mut self, tag: Tag<'_>, place: Range<usize>) {
+    fn start(&mut self, tag: Tag<'_>, extent: Range<usize>) {
         self.flush();
         let mut style = self.style();
         match tag {
@@ -136,7 +136,7 @@ impl Converter<'_> {
             Tag::List(first) => self.lists.push(first),
             Tag::Item => {
                 self.is_after_marker = false;
-                self.separate(place.start);
+                self.separate(extent.start);
                 let depth = self.lists.len().saturating_sub(1) as u64;
                 let next = self.lists.last_mut().and_then(Option::as_mut);
                 let number = next.map(|next| std::mem::replace(next, next.saturating_add(1)));
@@ -151,7 +151,7 @@ impl Converter<'_> {
                 self.is_after_marker = true;
             }
             _ => {
-                self.separate(place.start);
+                self.separate(extent.start);
                 style.bold |= matches!(tag, Tag::Heading { .. });
                 self.language = match tag {
                     Tag::CodeBlock(CodeBlockKind::Fenced(info)) => {

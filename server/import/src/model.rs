@@ -155,26 +155,26 @@ impl Collector {
 
     /// Adds a message. Messages with the same time keep their order.
     ///
-    /// A file that the export lacks is counted at `place`, and its name is added to the text. A
+    /// A file that the export lacks is counted at `location`, and its name is added to the text. A
     /// message without text and files is counted too, and the result is `false`.
     pub fn add(
         &mut self,
         channel: ChannelNo,
         mut message: Message,
-        place: impl std::fmt::Display,
+        location: impl std::fmt::Display,
     ) -> Result<bool, ReadError> {
         let Message { files, text, .. } = &mut message;
         files.retain(|file| {
             let exists = self.export.as_ref().is_some_and(|export| export.size(&file.path).is_some());
             if !exists {
                 text.name_file(&file.name);
-                self.skipped.add(FILES, 1, &place);
+                self.skipped.add(FILES, 1, &location);
             }
             exists
         });
         if text.is_blank() && files.is_empty() {
-            self.skipped.add(EMPTY, 1, &place);
-            self.skipped.add(ORPHANED, message.reactions.len() as u64, &place);
+            self.skipped.add(EMPTY, 1, &location);
+            self.skipped.add(ORPHANED, message.reactions.len() as u64, &location);
             return Ok(false);
         }
         for person in message.people() {

@@ -62,10 +62,10 @@ impl Spool {
         self.waiting.sort_by_key(|(channel, time_ms, _)| (*channel, *time_ms));
         for messages in self.waiting.chunk_by(|one, other| one.0 == other.0) {
             let (channel, start) = (messages[0].0, self.written);
-            for (_, _, place) in messages {
-                out.write_all(&(place.len() as u64).to_le_bytes())?;
-                out.write_all(&self.bytes[place.clone()])?;
-                self.written += 8 + place.len() as u64;
+            for (_, _, extent) in messages {
+                out.write_all(&(extent.len() as u64).to_le_bytes())?;
+                out.write_all(&self.bytes[extent.clone()])?;
+                self.written += 8 + extent.len() as u64;
             }
             self.sorted.parts.resize_with(self.sorted.parts.len().max(channel + 1), Vec::new);
             self.sorted.parts[channel].push(start..self.written);

@@ -35,11 +35,11 @@ pub(crate) struct Purge {
     /// Milliseconds of the Unix epoch.
     pub(crate) before_ms: u64,
     /// `next` of the last answer. `None` in the first request.
-    pub(crate) from: Option<Place>,
+    pub(crate) from: Option<Position>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub(crate) struct Position {
     partition: u16,
     after: Option<(ConversationId, Seq)>,
 }
@@ -51,7 +51,7 @@ pub(crate) struct Purged {
     #[serde(flatten)]
     pub(crate) found: PurgeCount,
     /// `None` at the end.
-    pub(crate) next: Option<Place>,
+    pub(crate) next: Option<Position>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,18 +77,18 @@ async fn work(node: &Node, Purge { before_ms, from }: Purge, mode: Mode) -> Resu
         let text = "the date is in the future by the clock of the node; nothing was erased";
         return Err(failure(StatusCode::UNPROCESSABLE_ENTITY, text));
     }
-    let first = from.unwrap_or(Place { partition: 1, after: None });
+    let first = from.unwrap_or(Position { partition: 1, after: None });
     if !(1..=node.partitions()).contains(&first.partition) {
         return Err(failure(StatusCode::UNPROCESSABLE_ENTITY, "`from` must be `next` of an earlier answer"));
     }
     needs(node, WITH_RETENTION).await?;
     let mut purged = Purged { found: PurgeCount::default(), next: Some(first) };
     let until = Instant::now() + WORK_FOR;
-    while let Some(place) = purged.next.filter(|_| Instant::now() < until) {
-        let (partition, after) = (PartitionId(place.partition), place.after);
+    while let Some(position) = purged.next.filter(|_| Instant::now() < until) {
+        let (partition, after) = (PartitionId(position.partition), position.after);
         let search = || async move {
             // A replica that lags would miss old messages, for example those of an import.
-            if after.is_none() || place == first {
+            if after.is_none() || position == first {
                 node.catch_up(partition).await?;
             }
             Ok(node.read(move |state| purge_step(state, partition, before_ms, after)).await??)
@@ -98,7 +98,7 @@ async fn work(node: &Node, Purge { before_ms, from }: Purge, mode: Mode) -> Resu
             retried(|| erase(node, partition, command)).await?;
         }
         purged.found += step.found;
-        let next = Place { partition: place.partition + u16::from(step.next.is_none()), after: step.next };
+        let next = Position { partition: position.partition + u16::from(step.next.is_none()), after: step.next };
         purged.next = (next.partition <= node.partitions()).then_some(next);
     }
     Ok(purged)
@@ -185,7 +185,7 @@ mod tests {
         let purge = Purge { before_ms: node.now_ms(), from: None };
         assert_eq!(expiry_of_post(&node, group, 2).await, Some(2 * 86_400));
         assert!(refusal(&node, Purge { before_ms: u64::MAX, ..purge }).await.contains("in the future"));
-        let from = Some(Place { partition: 0, after: None });
+        let from = Some(Position { partition: 0, after: None });
         assert!(refusal(&node, Purge { from, ..purge }).await.contains("earlier answer"));
         let (mut purge, mut found) = (purge, PurgeCount::default());
         loop {

@@ -65,9 +65,9 @@ fn if_found<T>(result: object_store::Result<T>) -> object_store::Result<Option<T
 
 impl Client {
     /// Creates the client, without a request.
-    pub(super) fn open(place: &BucketSection, patience: Patience) -> Result<Self, BackupError> {
-        let url = place.url.trim_end_matches('/').to_owned();
-        let dir = directory_of(&place.url);
+    pub(super) fn open(destination: &BucketSection, patience: Patience) -> Result<Self, BackupError> {
+        let url = destination.url.trim_end_matches('/').to_owned();
+        let dir = directory_of(&destination.url);
         let wrong = |advice: String| BackupError::Url { url: url.clone(), advice };
         let (objects, prefix): (Arc<dyn ObjectStore>, _) = match &dir {
             // A missing directory is not created: its disk may not be mounted.
@@ -79,7 +79,7 @@ impl Client {
                 let local = LocalFileSystem::new_with_prefix(dir).map_err(|error| wrong(error.to_string()))?;
                 (Arc::new(local.with_fsync(true)), Path::default())
             }
-            None => crate::media::connect_to_bucket(place).map_err(wrong)?,
+            None => crate::media::connect_to_bucket(destination).map_err(wrong)?,
         };
         let runtime =
             RUNTIME.as_ref().map_err(|error| BackupError::Store { url: url.clone(), why: error.to_string() })?;

@@ -21,8 +21,8 @@ const ANSWER_BEATS: u32 = 5;
 /// A node that wants to write backups.
 pub(crate) struct Claimant<'a> {
     pub(super) owner: Owner,
-    /// See [`Header::place`].
-    pub(super) place: u64,
+    /// See [`Header::site`].
+    pub(super) site: u64,
     pub(super) memory: &'a Remembered,
 }
 
@@ -30,8 +30,8 @@ impl<'a> Claimant<'a> {
     pub(crate) fn new(section: &BackupSection, data_dir: &Path, memory: &'a Remembered) -> Self {
         let dir = data_dir.canonicalize().or_else(|_| std::path::absolute(data_dir)).unwrap_or_default();
         let (host, machine) = (crate::tls::host_name().unwrap_or_default(), std::fs::read("/etc/machine-id"));
-        let place = [host.as_bytes(), &machine.unwrap_or_default(), dir.as_os_str().as_bytes()].concat();
-        Self { owner: Owner::of(section), place: xxhash_rust::xxh3::xxh3_64(&place), memory }
+        let site = [host.as_bytes(), &machine.unwrap_or_default(), dir.as_os_str().as_bytes()].concat();
+        Self { owner: Owner::of(section), site: xxhash_rust::xxh3::xxh3_64(&site), memory }
     }
 
     /// Checks that the node may write. Returns since when.
@@ -67,7 +67,7 @@ impl<'a> Claimant<'a> {
     }
 
     pub(super) fn is_elsewhere(&self, header: &Header) -> bool {
-        header.place.is_some_and(|place| place != self.place)
+        header.site.is_some_and(|site| site != self.site)
     }
 
     /// Answers a question, if this node owns the repository. A running node calls this each beat.
@@ -82,7 +82,7 @@ impl<'a> Claimant<'a> {
     /// cluster may still write them.
     pub(crate) fn take(&self, repository: &Repository, force: bool, now_ms: u64) -> Result<(), BackupError> {
         let (key, owner, data) = (repository.key.fingerprint(), self.owner.clone(), self.memory.get().data);
-        let own = Header { key, owner, since_ms: now_ms, data, place: Some(self.place), turn: None };
+        let own = Header { key, owner, since_ms: now_ms, data, site: Some(self.site), turn: None };
         let header = match repository.header() {
             Err(BackupError::NoRepository(_)) if repository.backups()?.is_empty() => {
                 repository.put_header(&own)?;
@@ -106,7 +106,7 @@ impl<'a> Claimant<'a> {
     /// Release 0.1.0 answers no question. Only a backup after the restore shows that it runs.
     fn check_unchanged(&self, repository: &Repository, header: &Header) -> Result<(), BackupError> {
         let restored = self.memory.get().writers.into_values().find(|writer| writer.standing == Standing::Restored);
-        if let (Some(restored), None) = (restored, header.place)
+        if let (Some(restored), None) = (restored, header.site)
             && repository.backups()?.pop().is_some_and(|newest| newest.time_ms > restored.newest_ms)
         {
             return Err(BackupError::OwnerWrites(repository.url()));

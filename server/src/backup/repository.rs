@@ -52,7 +52,8 @@ pub(super) struct Header {
     #[serde(default)]
     pub(super) data: u64,
     /// Identifies the machine and the directory of the owner. Release 0.1.0 writes none.
-    pub(super) place: Option<u64>,
+    #[serde(rename = "place")]
+    pub(super) site: Option<u64>,
     /// The owner's last [turn](super::turn). `None` before its first one.
     pub(super) turn: Option<u64>,
 }
@@ -132,28 +133,31 @@ pub(super) fn name_of(id: ObjectId) -> String {
 
 impl Repository {
     /// Opens a repository, and checks its format and the key.
-    pub(crate) fn open(place: &BucketSection, key: Key, patience: Patience) -> Result<Self, BackupError> {
-        let repository = Self { store: Box::new(Client::open(place, patience)?), key };
+    pub(crate) fn open(destination: &BucketSection, key: Key, patience: Patience) -> Result<Self, BackupError> {
+        let repository = Self { store: Box::new(Client::open(destination, patience)?), key };
         repository.header()?;
         Ok(repository)
     }
 
     /// Opens the repository of a node's configuration.
     pub(crate) fn of(section: &BackupSection, patience: Patience) -> Result<Self, BackupError> {
-        Self::open(&section.place(), Key::read(&section.key_file)?, patience)
+        Self::open(&section.destination(), Key::read(&section.key_file)?, patience)
     }
 
     /// Like [`Repository::of`], without a request.
     pub(super) fn unchecked(section: &BackupSection, patience: Patience) -> Result<Self, BackupError> {
-        Ok(Self { key: Key::read(&section.key_file)?, store: Box::new(Client::open(&section.place(), patience)?) })
+        Ok(Self {
+            key: Key::read(&section.key_file)?,
+            store: Box::new(Client::open(&section.destination(), patience)?),
+        })
     }
 
     /// Opens a place that is empty, or that has the backups of `key`. Writes nothing there.
-    pub(crate) fn prepare(place: &BucketSection, key: Key, patience: Patience) -> Result<Self, BackupError> {
-        if let Some(dir) = directory_of(&place.url).filter(|dir| !dir.exists()) {
+    pub(crate) fn prepare(destination: &BucketSection, key: Key, patience: Patience) -> Result<Self, BackupError> {
+        if let Some(dir) = directory_of(&destination.url).filter(|dir| !dir.exists()) {
             fs::create_dir_all(&dir).map_err(BackupError::file(&dir))?;
         }
-        let repository = Self { store: Box::new(Client::open(place, patience)?), key };
+        let repository = Self { store: Box::new(Client::open(destination, patience)?), key };
         let url = repository.url();
         match repository.header() {
             Ok(_) => {}
@@ -331,12 +335,15 @@ mod tests {
 
     fn created() -> (tempfile::TempDir, Repository) {
         let dir = tempfile::tempdir().unwrap();
-        let place = BucketSection { url: dir.path().display().to_string(), ..BucketSection::default() };
-        let repository =
-            Repository::prepare(&place, Key::generate(), Patience::short(tokio_util::sync::CancellationToken::new()))
-                .unwrap();
+        let destination = BucketSection { url: dir.path().display().to_string(), ..BucketSection::default() };
+        let repository = Repository::prepare(
+            &destination,
+            Key::generate(),
+            Patience::short(tokio_util::sync::CancellationToken::new()),
+        )
+        .unwrap();
         let (key, owner) = (repository.key.fingerprint(), Owner { node: 1, id: "one".to_owned() });
-        repository.put_header(&Header { key, owner, since_ms: 2, data: 3, place: Some(4), turn: Some(5) }).unwrap();
+        repository.put_header(&Header { key, owner, since_ms: 2, data: 3, site: Some(4), turn: Some(5) }).unwrap();
         (dir, repository)
     }
 

@@ -39,7 +39,7 @@ const MEDIA: [&str; 2] = ["files", "avatars"];
 pub(super) struct Target {
     dir: PathBuf,
     /// `dir`, and the directories for the data and the files. Each may be a disk of its own.
-    places: [PathBuf; 3],
+    folders: [PathBuf; 3],
     /// The directories that did not exist, the innermost last.
     created: Vec<PathBuf>,
     /// The locked file [`UNFINISHED`]. `None` while dropping deletes nothing.
@@ -62,42 +62,42 @@ impl Target {
     /// nothing.
     pub(super) fn check(dir: &Path, config: &Config) -> Result<Self, BackupError> {
         let absolute: PathBuf = std::path::absolute(dir).map_err(BackupError::file(dir))?.components().collect();
-        let places = [Path::new(""), &config.data_dir, &config.media.directory(&config.data_dir)];
-        let id = xxhash_rust::xxh3::xxh3_64(&places.map(|place| place.as_os_str().as_bytes()).join(&0));
-        let places = places.map(|place| absolute.join(place).components().collect::<PathBuf>());
+        let folders = [Path::new(""), &config.data_dir, &config.media.directory(&config.data_dir)];
+        let id = xxhash_rust::xxh3::xxh3_64(&folders.map(|folder| folder.as_os_str().as_bytes()).join(&0));
+        let folders = folders.map(|folder| absolute.join(folder).components().collect::<PathBuf>());
         let first_line = format!("# Written by `rove-server restore` ({id:016x}) from ");
         let earlier = fs::read_to_string(dir.join(UNFINISHED)).ok();
-        for place in &places {
+        for folder in &folders {
             let is_ours =
-                earlier.as_ref().is_some_and(|text| place.starts_with(&absolute) || text.starts_with(&first_line));
-            let entries = match fs::read_dir(place) {
+                earlier.as_ref().is_some_and(|text| folder.starts_with(&absolute) || text.starts_with(&first_line));
+            let entries = match fs::read_dir(folder) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                entries => entries.map_err(BackupError::file(place))?,
+                entries => entries.map_err(BackupError::file(folder))?,
             };
             for entry in entries {
-                let path = entry.map_err(BackupError::file(place))?.path();
+                let path = entry.map_err(BackupError::file(folder))?.path();
                 let is_left_over =
                     is_ours && (path.ends_with(UNFINISHED) || own_names().any(|own| path.ends_with(own)));
                 if !is_left_over
                     && !path.ends_with(LOST_AND_FOUND)
-                    && !places.iter().any(|other| other.starts_with(&path))
+                    && !folders.iter().any(|other| other.starts_with(&path))
                 {
                     return Err(BackupError::TargetNotEmpty(
-                        if place.starts_with(&absolute) { dir } else { place }.to_owned(),
+                        if folder.starts_with(&absolute) { dir } else { folder }.to_owned(),
                     ));
                 }
             }
         }
-        Ok(Self { dir: dir.to_owned(), places, created: Vec::new(), unfinished: None, first_line, continues: false })
+        Ok(Self { dir: dir.to_owned(), folders, created: Vec::new(), unfinished: None, first_line, continues: false })
     }
 
     /// Locks the directories for a backup of a repository. Keeps the work of an interrupted restore
     /// of this backup, and the files of an earlier backup.
     pub(super) fn begin(&mut self, repository: &str, backup: &str) -> Result<(), BackupError> {
-        for place in &self.places {
-            let new: Vec<_> = place.ancestors().take_while(|dir| !dir.exists()).map(Path::to_owned).collect();
+        for folder in &self.folders {
+            let new: Vec<_> = folder.ancestors().take_while(|dir| !dir.exists()).map(Path::to_owned).collect();
             self.created.extend(new.into_iter().rev());
-            fs::create_dir_all(place).map_err(BackupError::file(place))?;
+            fs::create_dir_all(folder).map_err(BackupError::file(folder))?;
         }
         let (dir, path) = (self.dir.clone(), self.dir.join(UNFINISHED));
         let failed = BackupError::file(&dir);
@@ -122,7 +122,7 @@ impl Target {
         self.clear(own_names().filter(|name| name != HALF_DATA && !is_kept(name))).map_err(&failed)?;
         self.first_line = format!("{start}{backup}\n");
         self.write_unfinished("").and_then(|()| sync(&dir)).map_err(&failed)?;
-        let data = &self.places[1];
+        let data = &self.folders[1];
         fs::write(data.join(HALF_DATA), "").and_then(|()| sync(data)).map_err(BackupError::file(data))
     }
 
@@ -151,9 +151,9 @@ impl Target {
         self.write_unfinished(config).map_err(BackupError::file(&path))?;
         Source { file: Some(path.clone()), ..Source::default() }.load().map_err(BackupError::restore)?;
         kill::step();
-        fs::remove_file(self.places[1].join(HALF_DATA)).map_err(BackupError::file(&self.places[1]))?;
+        fs::remove_file(self.folders[1].join(HALF_DATA)).map_err(BackupError::file(&self.folders[1]))?;
         let parents = self.created.iter().map(|created| created.join(".."));
-        let mut dirs = self.places.iter().cloned().chain([dir.join("ca")]).chain(parents);
+        let mut dirs = self.folders.iter().cloned().chain([dir.join("ca")]).chain(parents);
         let renamed = dirs.try_for_each(|dir| sync(&dir)).and_then(|()| fs::rename(&path, dir.join(CONFIG)));
         renamed.map_err(BackupError::file(&dir))?;
         self.keep();
@@ -166,8 +166,8 @@ impl Target {
     }
 
     fn clear(&self, names: impl Iterator<Item = String>) -> io::Result<()> {
-        let paths = names.flat_map(|name| self.places.each_ref().map(|place| place.join(&name)));
-        for path in paths.filter(|path| !self.places.iter().any(|place| place.starts_with(path))) {
+        let paths = names.flat_map(|name| self.folders.each_ref().map(|folder| folder.join(&name)));
+        for path in paths.filter(|path| !self.folders.iter().any(|folder| folder.starts_with(path))) {
             match fs::symlink_metadata(&path) {
                 Ok(found) if found.is_dir() => fs::remove_dir_all(path)?,
                 Ok(_) => fs::remove_file(path)?,

@@ -63,7 +63,7 @@ impl<'a> Turn<'a> {
         let (turn, id) = (rand::random(), NodeId(node.owner.node));
         let remembered = node.memory.change(|memory| memory.change(id, |own| own.add_turn(turn, header.turn)));
         remembered.map_err(BackupError::Memory)?;
-        let next = Header { data: node.memory.get().data, place: Some(node.place), turn: Some(turn), ..header.clone() };
+        let next = Header { data: node.memory.get().data, site: Some(node.site), turn: Some(turn), ..header.clone() };
         if unless_full(repository.put_header(&next))? {
             header = next;
         }

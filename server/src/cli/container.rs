@@ -12,8 +12,8 @@ use clap::Args;
 use super::acme::AcmeArgs;
 use super::backup::{BackupCliError, BucketArgs, patience};
 use super::init::{self, InitError};
-use super::place::{self, CONFIG, Place};
 use super::say;
+use super::site::{self, CONFIG, Site};
 use crate::backup::{BackupError, Key, RESTORED_CA_KEY, Repository};
 use crate::config::{Config, ConfigError, Source, WEB_PUSH_KEY, change_file};
 use crate::interconnect::pki::{self, CA_CERTIFICATE, CA_CLUSTER, CA_KEY, PkiError};
@@ -46,7 +46,7 @@ pub(super) struct SharedArgs {
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
     /// Name or address at which clients reach a node; repeat it for each
-    #[arg(long = "host", value_name = "NAME", value_parser = place::host)]
+    #[arg(long = "host", value_name = "NAME", value_parser = site::host)]
     hosts: Vec<String>,
     /// Take the keys for clients and for Web Push from the newest of these backups
     #[arg(long, value_name = "URL", requires = "key")]
@@ -105,7 +105,7 @@ pub(super) fn make_shared(args: &SharedArgs) -> Result<(), ContainerError> {
 }
 
 fn copy_from_backup(url: &str, key: &Path, SharedArgs { out, bucket, .. }: &SharedArgs) -> Result<(), BackupCliError> {
-    let files = Repository::open(&bucket.place(url)?, Key::read(key)?, patience())?.settings_files()?;
+    let files = Repository::open(&bucket.destination(url)?, Key::read(key)?, patience())?.settings_files()?;
     fs::create_dir_all(out).map_err(BackupError::file(out))?;
     for (packed, name) in [("key.pem", "key.pem"), ("cert.pem", "cert.pem"), ("push.pem", WEB_PUSH_KEY)] {
         let (Some((_, content)), path) = (files.iter().find(|(file, _)| *file == packed), out.join(name)) else {
@@ -197,13 +197,13 @@ fn variable(name: &str) -> Option<String> {
 
 /// Writes the files of `init`, for the host of `advertise`.
 fn init_alone(dir: &Path, advertise: &str) -> Result<(), ContainerError> {
-    let host = place::host(advertise.rsplit_once(':').map_or("", |(host, _)| host)).ok();
+    let host = site::host(advertise.rsplit_once(':').map_or("", |(host, _)| host)).ok();
     if host.is_none() && !advertise.is_empty() {
         return Err(ContainerError::Advertise(advertise.to_owned()));
     }
     let listen = Config::default().listen_quic;
-    let place = Place { dir: dir.to_owned(), listen, cluster_listen: None, hosts: host.into_iter().collect() };
-    let identity = init::write(&place, &AcmeArgs::default())?;
+    let site = Site { dir: dir.to_owned(), listen, cluster_listen: None, hosts: host.into_iter().collect() };
+    let identity = init::write(&site, &AcmeArgs::default())?;
     let address = if advertise.is_empty() { &format!("localhost:{}", listen.port()) } else { advertise };
     say(&format!("wrote {}; clients connect to rove://{address}?pin={}", dir.join(CONFIG).display(), identity.pin()));
     Ok(())

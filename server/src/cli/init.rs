@@ -9,7 +9,7 @@ use clap::Args;
 
 use super::acme::AcmeArgs;
 use super::installed;
-use super::place::{CONFIG, Place};
+use super::site::{CONFIG, Site};
 use crate::config::{commented, prepared};
 use crate::interconnect::pki::{self, PkiError};
 use crate::storage::private::write_atomically;
@@ -27,7 +27,7 @@ Clients pin its key. For a public server, --acme gets a certificate for it from 
 The node is a cluster of one. `rove-server cluster invite` opens its cluster port and adds others.")]
 pub(super) struct InitArgs {
     #[command(flatten)]
-    pub(super) place: Place,
+    pub(super) site: Site,
     #[command(flatten)]
     acme: AcmeArgs,
 }
@@ -51,40 +51,40 @@ pub(super) enum InitError {
 }
 
 pub(super) fn run(args: &InitArgs) -> Result<(), InitError> {
-    let place = &args.place;
-    let (identity, config) = (write(place, &args.acme)?, place.dir.join(CONFIG));
-    super::say(&format!("wrote {}; start it with: {}", config.display(), installed::start_command(&place.dir)));
-    place.announce(&identity);
+    let site = &args.site;
+    let (identity, config) = (write(site, &args.acme)?, site.dir.join(CONFIG));
+    super::say(&format!("wrote {}; start it with: {}", config.display(), installed::start_command(&site.dir)));
+    site.announce(&identity);
     Ok(())
 }
 
 /// Writes the files of a new node, and returns its certificate for clients.
-pub(super) fn write(place: &Place, acme: &AcmeArgs) -> Result<Identity, InitError> {
-    let (config, cluster_listen) = (place.dir.join(CONFIG), place.cluster_listen());
-    if cluster_listen == place.listen {
+pub(super) fn write(site: &Site, acme: &AcmeArgs) -> Result<Identity, InitError> {
+    let (config, cluster_listen) = (site.dir.join(CONFIG), site.cluster_listen());
+    if cluster_listen == site.listen {
         return Err(InitError::SamePort);
     }
     if config.exists() {
         return Err(InitError::Exists(config));
     }
-    check_no_restore(&place.dir)?;
-    let acme = acme.table(place.host(), place.listen.port() != 0).map_err(InitError::Acme)?;
+    check_no_restore(&site.dir)?;
+    let acme = acme.table(site.host(), site.listen.port() != 0).map_err(InitError::Acme)?;
     let failed = |path: &Path| {
         let path = path.to_owned();
         move |source| InitError::Write { path, source }
     };
-    fs::create_dir_all(&place.dir).map_err(failed(&place.dir))?;
-    let identity = certificate(&place.dir, &place.hosts)?;
+    fs::create_dir_all(&site.dir).map_err(failed(&site.dir))?;
+    let identity = certificate(&site.dir, &site.hosts)?;
     let address =
-        place.host().map(|_| place.cluster_address(cluster_listen)).filter(|_| cluster_listen.ip().is_unspecified());
-    let cluster = prepared::text(&authority(&place.dir.join(prepared::AUTHORITY))?, cluster_listen, address.as_deref());
+        site.host().map(|_| site.cluster_address(cluster_listen)).filter(|_| cluster_listen.ip().is_unspecified());
+    let cluster = prepared::text(&authority(&site.dir.join(prepared::AUTHORITY))?, cluster_listen, address.as_deref());
     let path = prepared::path(&config);
     write_atomically(&path, cluster.as_bytes()).map_err(failed(&path))?;
-    push_key(&place.dir)?;
-    let advertise = place.advertise();
-    let text = commented(place.listen, place.listen, advertise.as_deref()) + &acme;
+    push_key(&site.dir)?;
+    let advertise = site.advertise();
+    let text = commented(site.listen, site.listen, advertise.as_deref()) + &acme;
     let text =
-        text.replacen("\ndata_dir = \"data\"", &format!("\ndata_dir = \"{}\"", installed::data_dir(&place.dir)), 1);
+        text.replacen("\ndata_dir = \"data\"", &format!("\ndata_dir = \"{}\"", installed::data_dir(&site.dir)), 1);
     let mut file = OpenOptions::new().write(true).create_new(true).open(&config).map_err(failed(&config))?;
     file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).map_err(failed(&config))?;
     Ok(identity)
@@ -148,7 +148,7 @@ mod tests {
     fn args(dir: &Path) -> InitArgs {
         let listen = "127.0.0.1:0".parse().unwrap();
         InitArgs {
-            place: Place { dir: dir.join("etc"), listen, cluster_listen: None, hosts: Vec::new() },
+            site: Site { dir: dir.join("etc"), listen, cluster_listen: None, hosts: Vec::new() },
             acme: AcmeArgs::default(),
         }
     }
@@ -158,8 +158,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let args = args(dir.path());
         run(&args).unwrap();
-        let config = Source { file: Some(args.place.dir.join(CONFIG)), ..Source::default() }.load().unwrap();
-        assert_eq!(config.listen_quic, args.place.listen);
+        let config = Source { file: Some(args.site.dir.join(CONFIG)), ..Source::default() }.load().unwrap();
+        assert_eq!(config.listen_quic, args.site.listen);
         Identity::load(&config.tls_cert, &config.tls_key).unwrap();
     }
 
@@ -168,8 +168,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let args = args(dir.path());
         run(&args).unwrap();
-        fs::write(args.place.dir.join(CONFIG), "mine").unwrap();
+        fs::write(args.site.dir.join(CONFIG), "mine").unwrap();
         assert!(matches!(run(&args), Err(InitError::Exists(_))));
-        assert_eq!(fs::read_to_string(args.place.dir.join(CONFIG)).unwrap(), "mine");
+        assert_eq!(fs::read_to_string(args.site.dir.join(CONFIG)).unwrap(), "mine");
     }
 }

@@ -29,13 +29,13 @@ mod invite;
 mod join;
 mod media;
 mod pki;
-mod place;
 mod purge;
 mod reload;
 mod renew;
 mod report;
 mod restore;
 mod shell;
+mod site;
 mod wait;
 
 use std::net::SocketAddr;
@@ -256,8 +256,8 @@ pub fn main_as(release: Release) -> ExitCode {
     // Files that the program and its libraries create are accessible to this user only.
     umask(Mode::S_IRWXG | Mode::S_IRWXO);
     let done = match command {
-        Command::Init(args) => prepared(init::run(&args), &args.place),
-        Command::Join(args) => prepared(join::run(&args), &args.place),
+        Command::Init(args) => prepared(init::run(&args), &args.site),
+        Command::Join(args) => prepared(join::run(&args), &args.site),
         Command::Pki(args) => pki::run(&args),
         Command::Serve(args) => serve(args, release),
         Command::Dev(args) => dev::run(&args),
@@ -286,8 +286,8 @@ pub fn main_as(release: Release) -> ExitCode {
 }
 
 /// Gives the files of a new node to its user, also those of a failed attempt.
-fn prepared(result: Result<(), impl Into<CliError>>, place: &place::Place) -> Result<(), CliError> {
-    let given = installed::hand_over(&place.dir, &[]);
+fn prepared(result: Result<(), impl Into<CliError>>, site: &site::Site) -> Result<(), CliError> {
+    let given = installed::hand_over(&site.dir, &[]);
     result.map_err(Into::into).and(given.map_err(CliError::from))
 }
 

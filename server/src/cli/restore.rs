@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::backup::{BackupCliError, BucketArgs, patience, show_progress};
-use super::place::{free_port, host};
+use super::site::{free_port, host};
 use super::{installed, print, say};
 use crate::backup::{BackupError, Key, Placement, Repository, Restored, restore, time};
 use crate::config::Environment;
@@ -61,7 +61,7 @@ pub(super) struct RestoreArgs {
 
 pub(super) fn command(args: &RestoreArgs) -> Result<(), BackupCliError> {
     let (patience, mut placement) = (patience(), placement(args)?);
-    let repository = Repository::open(&args.bucket.place(&args.url)?, Key::read(&args.key)?, patience.clone())?;
+    let repository = Repository::open(&args.bucket.destination(&args.url)?, Key::read(&args.key)?, patience.clone())?;
     let run = |placement: &Placement| restore(&repository, args.backup, (placement, &patience), &mut show_progress());
     let restored = match run(&placement) {
         // The package's directory may still have the data of the old node.
@@ -85,7 +85,7 @@ pub(super) fn command(args: &RestoreArgs) -> Result<(), BackupCliError> {
         )),
         error => error.into(),
     })?;
-    let data = [&placement.data_dir, &placement.media_dir].map(|place| args.dir.join(place));
+    let data = [&placement.data_dir, &placement.media_dir].map(|site| args.dir.join(site));
     installed::hand_over(&args.dir, &data).map_err(|error| BackupCliError::Failed(error.to_string()))?;
     say(&next_steps(&restored, &args.dir, &args.bucket.words(&args.url)?));
     if !restored.config.advertise.is_empty() {

@@ -118,7 +118,7 @@ impl BackupSection {
         *self = Self { every_s, keep_s, keep_hourly, keep_daily, keep_monthly, mb_per_s, ..self.clone() };
     }
 
-    pub fn place(&self) -> BucketSection {
+    pub fn destination(&self) -> BucketSection {
         BucketSection { url: self.url.clone(), secrets_file: self.secrets_file.clone(), options: self.options.clone() }
     }
 
@@ -232,7 +232,7 @@ mod tests {
         (edit.section.url, edit.section.options) = ("/a b/\"c\"".to_owned(), BTreeMap::new());
         let text = edit.changed().unwrap();
         assert!(text.contains("# A week.\nkeep_s ="), "{text}");
-        assert_eq!(load(&text).unwrap().backup.unwrap().place(), edit.section.place());
+        assert_eq!(load(&text).unwrap().backup.unwrap().destination(), edit.section.destination());
     }
 
     #[test]

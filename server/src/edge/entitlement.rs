@@ -27,8 +27,8 @@ pub(super) async fn shown(session: &Session, wanted: BTreeSet<AccountId>) -> Res
         _ => Audience::Nobody,
     };
     let node = session.node.clone();
-    let place = move |id| node.partition_of(id);
-    let read = session.node.read(move |state| shared(state, partitions, &place, account, wanted, &audience));
+    let partition_of = move |id| node.partition_of(id);
+    let read = session.node.read(move |state| shared(state, partitions, &partition_of, account, wanted, &audience));
     control::state(read.await)
 }
 
@@ -37,7 +37,7 @@ pub(super) async fn shown(session: &Session, wanted: BTreeSet<AccountId>) -> Res
 fn shared(
     store: &impl StateRead,
     partitions: u16,
-    place: &impl Fn(ConversationId) -> PartitionId,
+    partition_of: &impl Fn(ConversationId) -> PartitionId,
     account: AccountId,
     mut wanted: BTreeSet<AccountId>,
     audience: &dyn Fn(AccountId) -> Audience,
@@ -45,7 +45,7 @@ fn shared(
     let mut found = BTreeSet::new();
     let is_contact = |other| -> Result<bool, ReadError> {
         let id = ConversationId::direct(account, other);
-        let row = read::conversation(store, place(id), id)?;
+        let row = read::conversation(store, partition_of(id), id)?;
         Ok(row.is_some_and(|row| row.consent.is_mutual() && row.member_count > 0))
     };
     wanted.retain(|other| *other == account || audience(*other) != Audience::Nobody);

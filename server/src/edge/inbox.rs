@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rove_core::conversation::ReadError as StateError;
-use rove_core::inbox::{Inbox, Place, Search, Step, entries};
+use rove_core::inbox::{Inbox, Located, Search, Step, entries};
 use rove_core::push::look::People as _;
 use rove_protocol::error::Violation;
 use rove_protocol::ids::Seq;
@@ -98,7 +98,7 @@ impl Stream {
             }
             match step {
                 Step::Search(search) => Box::pin(self.search(search)).await?,
-                Step::Read(places) => Box::pin(self.read(places)).await?,
+                Step::Read(all_located) => Box::pin(self.read(all_located)).await?,
                 Step::Synced(synced) => synced.put_frame(&mut self.frames),
                 Step::Wait(None) => subscriber.inbox_wake.notified().await,
                 Step::Wait(Some(at_ms)) => {
@@ -120,9 +120,10 @@ impl Stream {
         Ok(())
     }
 
-    async fn read(&mut self, places: Vec<Place>) -> Result<(), ErrorCode> {
+    async fn read(&mut self, all_located: Vec<Located>) -> Result<(), ErrorCode> {
         let (session, account) = (&self.session, self.session.account());
-        let wanted: Vec<_> = places.into_iter().map(|place| (place, session.subscriber.held(place.1))).collect();
+        let wanted: Vec<_> =
+            all_located.into_iter().map(|located| (located, session.subscriber.held(located.1))).collect();
         let blocked = session.edge.hub.blocked_by(account);
         let read = if wanted.len() <= SHARED_ENTRIES {
             session.node.read_shared(move |rows| entries(rows, account, &wanted, &blocked)).await

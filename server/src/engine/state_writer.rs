@@ -153,8 +153,8 @@ impl StateWriter {
         applier.term = install.term;
         let hash = applier.machine.state_hash();
         let row = read::partition(self.state.as_ref(), partition).map_err(|error| failed(error.to_string()))?;
-        let place = self.appliers.iter_mut().find(|applier| applier.partition == partition);
-        *place.ok_or_else(|| failed("there is no such partition".to_owned()))? = applier;
+        let position = self.appliers.iter_mut().find(|applier| applier.partition == partition);
+        *position.ok_or_else(|| failed("there is no such partition".to_owned()))? = applier;
         self.sink.reset(partition, row.map_or(0, |row| row.last_hi));
         self.shared.stats.snapshots_installed.inc();
         tracing::info!(%partition, index = install.index, "a snapshot is installed");

@@ -130,12 +130,12 @@ pub(super) enum ExportLine {
 
 /// The last event that was exported. Conversations come in the order of their partitions and ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Place {
+struct Position {
     conversation: ConversationId,
     seq: Seq,
 }
 
-impl Place {
+impl Position {
     fn parse(text: &str) -> Option<Self> {
         let (conversation, seq) = text.split_once('-')?;
         Some(Self { conversation: conversation.parse().ok()?, seq: Seq(seq.parse().ok()?) })
@@ -164,33 +164,33 @@ impl Page {
         self.lines.push(line);
     }
 
-    /// Adds what `account` may see of the partition after `place`. Returns where it stopped, if the
+    /// Adds what `account` may see of the partition after `position`. Returns where it stopped, if the
     /// partition has more.
     fn fill(
         &mut self,
         state: &impl StateRead,
         partition: PartitionId,
         account: AccountId,
-        mut place: Option<Place>,
-    ) -> Result<Option<Place>, ReadError> {
+        mut position: Option<Position>,
+    ) -> Result<Option<Position>, ReadError> {
         loop {
             let mut ids = Vec::new();
             read::memberships(state, partition, account, &mut |id| {
-                if place.is_none_or(|place| id >= place.conversation) {
+                if position.is_none_or(|position| id >= position.conversation) {
                     ids.push(id);
                 }
                 ids.len() < CONVERSATIONS
             })?;
             for id in &ids {
-                let after = place.filter(|place| place.conversation == *id).map(|place| place.seq);
+                let after = position.filter(|position| position.conversation == *id).map(|position| position.seq);
                 if let Some(seq) = self.conversation(state, partition, account, *id, after)? {
-                    return Ok(Some(Place { conversation: *id, seq }));
+                    return Ok(Some(Position { conversation: *id, seq }));
                 }
             }
             if ids.len() < CONVERSATIONS {
                 return Ok(None);
             }
-            place = ids.last().map(|last| Place { conversation: *last, seq: Seq(u64::MAX) });
+            position = ids.last().map(|last| Position { conversation: *last, seq: Seq(u64::MAX) });
         }
     }
 
@@ -275,19 +275,19 @@ pub(super) async fn export(
 ) -> Result<Response, ApiError> {
     let wrong = || ApiError::invalid("after: must be from the last line of a page, or missing");
     api.0.hub.limits().call(actor.account, EXPORT_CALLS, api.node().now_ms())?;
-    let mut place = query.after.as_deref().map(|after| Place::parse(after).ok_or_else(wrong)).transpose()?;
-    let mut page = if place.is_none() { about(&api, actor).await? } else { Page::default() };
+    let mut position = query.after.as_deref().map(|after| Position::parse(after).ok_or_else(wrong)).transpose()?;
+    let mut page = if position.is_none() { about(&api, actor).await? } else { Page::default() };
     let node = api.node_for(actor.account);
-    let first = place.map_or(PartitionId(1), |place| node.partition_of(place.conversation));
+    let first = position.map_or(PartitionId(1), |position| node.partition_of(position.conversation));
     for partition in (first.0..=node.partitions()).map(PartitionId) {
         // This replica may lack the newest conversations.
         node.catch_up(partition).await?;
-        let from = place.take();
+        let from = position.take();
         let read = node.read(move |state| page.fill(state, partition, actor.account, from).map(|next| (page, next)));
         let next;
         (page, next) = read.await?.map_err(|error| ApiError::internal(&error))?;
-        if let Some(place) = next {
-            page.lines.push(ExportLine::Next { after: place.text() });
+        if let Some(position) = next {
+            page.lines.push(ExportLine::Next { after: position.text() });
             break;
         }
     }

@@ -76,14 +76,14 @@ async fn dial_any<'a>(
     left: &mut Vec<(&'a str, SocketAddr)>,
     reasons: &mut Vec<String>,
 ) -> Option<(&'a str, JoinConnection)> {
-    let dial = async |place: (&'a str, SocketAddr)| {
+    let dial = async |target: (&'a str, SocketAddr)| {
         let mut dialled = Err(DialError::NoAnswer);
         for _ in 0..DIALS {
             if matches!(dialled, Err(DialError::NoAnswer)) {
-                dialled = JoinConnection::dial(place.1, token.authority).await;
+                dialled = JoinConnection::dial(target.1, token.authority).await;
             }
         }
-        (place, dialled)
+        (target, dialled)
     };
     let mut dials: FuturesUnordered<_> = left.iter().copied().map(dial).collect();
     while let Some(((name, address), dialled)) = dials.next().await {

@@ -40,9 +40,9 @@ impl Media {
 
     /// Returns for each file whether the state has a row for it, with one read of each store.
     pub(super) async fn have_rows(&self, files: &[Found]) -> Result<Vec<bool>, MediaError> {
-        let place = |found: &Found| (self.partition(found.scope), found.scope, found.file.sha256);
-        let places: Vec<_> = files.iter().map(place).collect();
-        let same = places.clone();
+        let located = |found: &Found| (self.partition(found.scope), found.scope, found.file.sha256);
+        let all_located: Vec<_> = files.iter().map(located).collect();
+        let same = all_located.clone();
         let of_messages = self.0.node.read(move |state| {
             let has_row = |(partition, scope, sha256)| match scope {
                 Scope::Conversation(id) => read::file(state, partition, id, sha256).map(|row| row.is_some()),
@@ -56,7 +56,7 @@ impl Media {
                 Scope::Conversation(_) => Ok(has_row),
                 Scope::Avatar(account) => rows.avatar(account).map(|row| row.is_some_and(|row| row.sha256 == sha256)),
             };
-            places.into_iter().zip(of_messages).map(has_row).collect::<Result<Vec<_>, _>>()
+            all_located.into_iter().zip(of_messages).map(has_row).collect::<Result<Vec<_>, _>>()
         });
         all.await?.map_err(unreadable)
     }

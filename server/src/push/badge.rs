@@ -19,20 +19,20 @@ pub(super) fn badge(
     now_ms: u64,
     people: &dyn People,
 ) -> Result<Option<u32>, ReadError> {
-    let mut places = Vec::new();
+    let mut all_located = Vec::new();
     for partition in (1..=partitions).map(PartitionId) {
         read::memberships(state, partition, account, &mut |id| {
-            places.push((partition, id));
-            places.len() <= CONVERSATIONS
+            all_located.push((partition, id));
+            all_located.len() <= CONVERSATIONS
         })?;
-        if places.len() > CONVERSATIONS {
+        if all_located.len() > CONVERSATIONS {
             return Ok(None);
         }
     }
     let blocked = people.blocked_by(account);
     let has_blocked = |other: AccountId| blocked.binary_search(&other).is_ok();
     let mut unread = 0;
-    for (partition, id) in places {
+    for (partition, id) in all_located {
         let Some(member) = read::member(state, partition, id, account)?.filter(MemberRow::is_member) else {
             continue;
         };

@@ -24,8 +24,8 @@ pub(crate) fn order(chain: &mut [CertificateDer<'static>], key: &PrivateKeyDer<'
     let Ok(key) = rove_quic::provider().key_provider.load_private_key(key.clone_key()) else { return };
     let Some(public) = key.public_key() else { return };
     let mut issuer: Option<Vec<u8>> = None;
-    for place in 0..chain.len() {
-        let next = chain[place..].iter().enumerate().find_map(|(distance, certificate)| {
+    for position in 0..chain.len() {
+        let next = chain[position..].iter().enumerate().find_map(|(distance, certificate)| {
             let (_, parsed) = parse_x509_certificate(certificate).ok()?;
             let is_next = match &issuer {
                 None => parsed.public_key().raw == public.as_ref(),
@@ -34,7 +34,7 @@ pub(crate) fn order(chain: &mut [CertificateDer<'static>], key: &PrivateKeyDer<'
             is_next.then(|| (distance, parsed.issuer().as_raw().to_vec()))
         });
         let Some((distance, its_issuer)) = next else { return };
-        chain[place..=place + distance].rotate_right(1);
+        chain[position..=position + distance].rotate_right(1);
         issuer = Some(its_issuer);
     }
 }

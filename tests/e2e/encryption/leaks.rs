@@ -4,7 +4,7 @@
 //! nodes and a client are killed. Each place is searched for the secrets of both. Those of the
 //! plain group must be where they belong, which shows that the search can read that place.
 
-mod places;
+mod stores;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::task::block_in_place;
 
-use self::places::Secrets;
+use self::stores::Secrets;
 use super::around::{posted, send_file};
 use super::open;
 use super::pushes::keyed;
@@ -186,8 +186,8 @@ async fn check_nodes(mut cluster: Cluster, groups: &[Group; 2]) {
     }
     cluster.kill_all();
     for home in cluster.ids().map(|node| cluster.home(node)) {
-        assert_eq!(search(groups, "the Raft log", &places::raft_log(&home)), all);
-        search(groups, "the files of a node", &places::files(&home.join("data")));
+        assert_eq!(search(groups, "the Raft log", &stores::raft_log(&home)), all);
+        search(groups, "the files of a node", &stores::files(&home.join("data")));
         edit(&home, |text| text.replace("flush_s = 600", "flush_s = 1"));
     }
     // The state reaches its files only with a flush.
@@ -195,17 +195,17 @@ async fn check_nodes(mut cluster: Cluster, groups: &[Group; 2]) {
     let last = groups[1].texts.last().unwrap().as_bytes();
     for home in cluster.ids().map(|node| cluster.home(node)) {
         let has_last = |rows: Vec<u8>| rows.windows(last.len()).any(|bytes| bytes == last);
-        until("a flush", async || places::state(&home).is_some_and(has_last)).await;
+        until("a flush", async || stores::state(&home).is_some_and(has_last)).await;
     }
     cluster.kill_all();
     for node in cluster.ids() {
         let (home, log) = (cluster.home(node), cluster.node(node).log());
-        assert_eq!(search(groups, "the state", &places::state(&home).unwrap()), all);
-        let directory = places::directory(&home);
+        assert_eq!(search(groups, "the state", &stores::state(&home).unwrap()), all);
+        let directory = stores::directory(&home);
         assert!(
             search(groups, "the directory", &directory).is_empty() && directory.windows(5).any(|name| name == b"alice")
         );
-        search(groups, "the files of a node", &places::files(&home.join("data")));
+        search(groups, "the files of a node", &stores::files(&home.join("data")));
         assert!(log.contains("TRACE") && search(groups, "the log", log.as_bytes()).is_empty());
     }
 }
@@ -263,11 +263,11 @@ async fn no_node_backup_log_or_push_has_an_encrypted_text_or_key() {
     alice.close().await;
 
     let home = block_in_place(|| restored(&cluster, dir));
-    assert_eq!(search(&groups, "the backup", &places::state(&home).unwrap()), groups[1].secrets.names());
+    assert_eq!(search(&groups, "the backup", &stores::state(&home).unwrap()), groups[1].secrets.names());
     search(
         &groups,
         "the backup",
-        &[places::directory(&home), places::files(&home), places::files(&dir.join("backups"))].concat(),
+        &[stores::directory(&home), stores::files(&home), stores::files(&dir.join("backups"))].concat(),
     );
     check_nodes(cluster, &groups).await;
 }

@@ -4,9 +4,9 @@ mod actions;
 mod encryption;
 mod files;
 mod groups;
+mod jumps;
 mod list;
 mod mentions;
-mod places;
 mod search;
 mod shown;
 
@@ -122,7 +122,7 @@ enum Done {
     },
     LinkCreated(ConversationId),
     /// With the [`App::visit`] in which the task began.
-    Loaded(u64, Result<places::Loaded, rove_client::Error>),
+    Loaded(u64, Result<jumps::Loaded, rove_client::Error>),
     Following(u64, bool),
     Offered(Result<groups::Offer, rove_client::Error>),
     ThreadNotMarked,

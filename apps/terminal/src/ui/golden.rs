@@ -7,9 +7,9 @@ mod actions;
 mod composer;
 mod encryption;
 mod files;
+mod jumps;
 mod pages;
 mod people;
-mod places;
 
 use std::path::PathBuf;
 

@@ -3,10 +3,10 @@
 
 mod encryption;
 mod files;
+mod jumps;
 mod keys;
 mod menu;
 mod pages;
-mod places;
 mod selection;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,9 +18,9 @@ use rove_client::{AttachedFile, Flag, LocalId, Replies, Right, SettingChange, Se
 
 pub use self::encryption::EncryptionAction;
 pub use self::files::{FileAction, Files, Outgoing, Use};
+pub use self::jumps::Thread;
 pub use self::menu::Completion;
 pub use self::pages::{GroupAction, Page, Picker};
-pub use self::places::Thread;
 pub use self::selection::{MessageAction, Selection, Step};
 use super::command::NewLink;
 use super::input::Input;

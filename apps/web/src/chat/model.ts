@@ -7,7 +7,7 @@ import type { Conversation, ConversationSummary, Member, Person, TimelineItem } 
 import { hasKeys } from "../state/encryption.ts";
 import { ignore } from "../state/errors.ts";
 import { follow } from "../state/hooks.ts";
-import { type Place, addressOf, go } from "../state/route.ts";
+import { type Focus, addressOf, go } from "../state/route.ts";
 import { connection } from "../state/session.ts";
 
 /** Messages read the computed signals, so that a saved draft or a key of a member draws none. */
@@ -64,8 +64,8 @@ export class Chat {
     this.memberCount.value = count;
   }
 
-  go(place: Place): void {
-    go(addressOf(this.conversation.id, place));
+  go(focus: Focus): void {
+    go(addressOf(this.conversation.id, focus));
   }
 
   close(): void {

@@ -2,8 +2,8 @@
 
 import { signal } from "@preact/signals";
 
-/** A place within a conversation. */
-export interface Place {
+/** What is shown of a conversation. */
+export interface Focus {
   /** The position of a message to highlight. */
   at?: number;
   /** The position of the root of the open thread. */
@@ -11,7 +11,7 @@ export interface Place {
   panel?: string;
 }
 
-export interface Route extends Place {
+export interface Route extends Focus {
   conversation?: string;
   isSettings?: boolean;
 }
@@ -73,8 +73,8 @@ export function onBack(close: () => boolean): void {
   });
 }
 
-export function addressOf(conversation: string, place: Place = {}): string {
-  const query = Object.entries(place).flatMap(([name, value]) => (value ? `${name}=${value}` : []));
+export function addressOf(conversation: string, focus: Focus = {}): string {
+  const query = Object.entries(focus).flatMap(([name, value]) => (value ? `${name}=${value}` : []));
   return `#/c/${conversation}${query.length ? "?" : ""}${query.join("&")}`;
 }
 

@@ -20,7 +20,7 @@ export const language: Language = { tag: "en", direction: "ltr", texts: {} };
 export const isRightToLeft = (): boolean => language.direction === "rtl";
 export const isEnglish = (): boolean => /^en\b/.test(language.tag);
 
-const PLACE = /\{(\w+)\}/g;
+const PLACEHOLDER = /\{(\w+)\}/g;
 
 let numbers: Intl.NumberFormat | undefined;
 let rules: Intl.PluralRules | undefined;
@@ -30,7 +30,7 @@ export function formatNumber(value: number): string {
 }
 
 function fill(text: string, values: Values): string {
-  return text.replace(PLACE, (place, name: string) => {
+  return text.replace(PLACEHOLDER, (place, name: string) => {
     const value = values[name] ?? place;
     if (typeof value === "number") return formatNumber(value);
     // Without isolation, a Latin name at the start would turn the whole sentence around.
@@ -54,5 +54,5 @@ export function plural(count: number, one: string, other: string, values: Values
 
 /** Fills the places that `t` has left open with elements. */
 export function rich<Element>(text: string, elements: Record<string, Element>): (Element | string)[] {
-  return text.split(PLACE).map((piece, index) => (index % 2 ? (elements[piece] ?? `{${piece}}`) : piece));
+  return text.split(PLACEHOLDER).map((piece, index) => (index % 2 ? (elements[piece] ?? `{${piece}}`) : piece));
 }

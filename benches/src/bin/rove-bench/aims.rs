@@ -9,7 +9,7 @@ use rove_benches::{Report, digits, rounded};
 use serde_json::{Value, json};
 
 use crate::compare::{self, Figures};
-use crate::run::{ArrivalArgs, Place, Times};
+use crate::run::{ArrivalArgs, Setup, Times};
 use crate::{connect, group, history, idle, latency, over_floor, pairs};
 
 #[derive(Debug, Clone, clap::Args)]
@@ -79,11 +79,11 @@ const AIMS: [(&str, Origin, Bound); 13] = {
     ]
 };
 
-pub(crate) async fn run(place: &Place, args: &Args, against: Option<(&Path, u16)>) -> Result<Report, LoadError> {
+pub(crate) async fn run(setup: &Setup, args: &Args, against: Option<(&Path, u16)>) -> Result<Report, LoadError> {
     let mut sources = json!({ "peers": args.peers.as_deref().map(peers).transpose()? });
     let times = Times { seconds: args.seconds, warm_up: 1 };
     let size = |full: u32| full / args.shrink;
-    let one = &Place { nodes: 1, ..place.clone() };
+    let one = &Setup { nodes: 1, ..setup.clone() };
     let all = <Load as clap::ValueEnum>::value_variants();
     for load in if args.only.is_empty() { all } else { &args.only } {
         let (name, report) = match load {
@@ -111,7 +111,7 @@ pub(crate) async fn run(place: &Place, args: &Args, against: Option<(&Path, u16)
             Load::OverFloor => {
                 let (rate, arrivals) = (size(1_000).max(20), ArrivalArgs::default());
                 let load = latency::Args { rate, writers: None, arrivals, times: times.clone() };
-                ("over-floor", over_floor::run(&Place { nodes: 3, ..place.clone() }, &load).await?)
+                ("over-floor", over_floor::run(&Setup { nodes: 3, ..setup.clone() }, &load).await?)
             }
             Load::Idle => {
                 let load = idle::Args { sessions: size(2_000), seconds: 1, websocket: false };

@@ -21,7 +21,7 @@ use rove_protocol::limits;
 use serde_json::Value;
 use tokio::process::Command;
 
-use crate::run::{self, Place};
+use crate::run::{self, Setup};
 
 /// Sessions that write the messages. They keep a server busy, like those of `posts`.
 const SESSIONS: usize = 32;
@@ -69,8 +69,8 @@ struct Author {
     groups: Vec<Group>,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place.with("", SESSIONS, async |service, accounts| measure(&place.binary, service, &accounts, args).await).await
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup.with("", SESSIONS, async |service, accounts| measure(&setup.binary, service, &accounts, args).await).await
 }
 
 async fn measure(binary: &Path, service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {

@@ -17,7 +17,7 @@ use rove_protocol::message::{Fetch, FetchDown, InboxDown, Message as _};
 use rove_protocol::registry::{Anchor, FrameType};
 use rove_protocol::transport::SendStream as _;
 
-use crate::run::{self, Place};
+use crate::run::{self, Setup};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -49,9 +49,9 @@ struct CaughtUp {
     usage: Usage,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
     let accounts = usize::from(args.devices) + 1;
-    place.with("", accounts, async |service, accounts| measure(service, &accounts, args).await).await
+    setup.with("", accounts, async |service, accounts| measure(service, &accounts, args).await).await
 }
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {

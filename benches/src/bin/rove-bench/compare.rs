@@ -8,7 +8,7 @@ use rove_benches::load::LoadError;
 use rove_benches::{Report, digits, rounded, say};
 use serde_json::Value;
 
-use crate::run::{Place, median};
+use crate::run::{Setup, median};
 
 /// The values of each figure, one for each round.
 #[derive(Debug, Default)]
@@ -53,20 +53,20 @@ impl Figures {
     }
 }
 
-/// Measures the program of `place` and `other`, and returns their figures in this order. The
+/// Measures the program of `setup` and `other`, and returns their figures in this order. The
 /// program that begins a round changes, so that a trend of the machine favours neither.
 pub(crate) async fn in_turns(
-    place: &Place,
+    setup: &Setup,
     other: &Path,
     rounds: u16,
-    load: impl AsyncFn(&Place) -> Result<Report, LoadError>,
+    load: impl AsyncFn(&Setup) -> Result<Report, LoadError>,
 ) -> Result<[Figures; 2], LoadError> {
-    let places = [place.clone(), Place { binary: other.to_owned(), ..place.clone() }];
+    let setups = [setup.clone(), Setup { binary: other.to_owned(), ..setup.clone() }];
     let mut figures = [Figures::default(), Figures::default()];
     for round in 1..=rounds {
         for side in if round.is_multiple_of(2) { [0, 1] } else { [1, 0] } {
-            say(format_args!("round {round} of {rounds}: {}", places[side].binary.display()));
-            let report = load(&places[side]).await?;
+            say(format_args!("round {round} of {rounds}: {}", setups[side].binary.display()));
+            let report = load(&setups[side]).await?;
             say(report.to_string().lines().nth(2).unwrap_or_default());
             figures[side].add(&report);
         }
@@ -74,8 +74,8 @@ pub(crate) async fn in_turns(
     Ok(figures)
 }
 
-pub(crate) fn report(place: &Place, other: &Path, rounds: u16, [ours, theirs]: &[Figures; 2]) -> Report {
-    let what = format!("{} against {}", place.binary.display(), other.display());
+pub(crate) fn report(setup: &Setup, other: &Path, rounds: u16, [ours, theirs]: &[Figures; 2]) -> Report {
+    let what = format!("{} against {}", setup.binary.display(), other.display());
     let mut report = Report::new("comparison", what).figure("rounds", rounds.to_string(), "rounds", rounds);
     let mut table = "| figure | median (rounds) | of the other program | ratio |\n|---|---|---|---|\n".to_owned();
     for key in ours.0.keys() {

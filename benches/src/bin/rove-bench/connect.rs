@@ -12,7 +12,7 @@ use rove_benches::load::{App, Credentials, Dialer, LoadError, Service};
 use rove_benches::{Histogram, Report, milliseconds, say};
 use rove_client_core::client::Command;
 
-use crate::run::{self, Place};
+use crate::run::{self, Setup};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -38,8 +38,8 @@ struct Costs {
     load_cpu_ms: f64,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place.with_many(2, async |service, accounts| measure(service, &accounts, args).await).await
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup.with_many(2, async |service, accounts| measure(service, &accounts, args).await).await
 }
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {

@@ -15,7 +15,7 @@ use rove_protocol::limits;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::run::{self, ArrivalArgs, Place, Times};
+use crate::run::{self, ArrivalArgs, Setup, Times};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -50,11 +50,11 @@ struct Deliveries {
     times: Histogram,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
     // Makes the server send the events to a large group too. Otherwise its members would fetch them
     // (D14).
     let keys = format!("pull_active = {}\n", args.members.max(500) + 1);
-    place
+    setup
         .with(&keys, args.members as usize + 1, async |service, accounts| measure(service, &accounts, args).await)
         .await
 }

@@ -17,7 +17,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
 use crate::crowd::{self, Crowd, Ticket};
-use crate::run::{self, Place};
+use crate::run::{self, Setup};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -58,8 +58,8 @@ impl Drop for SampleThread {
     }
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place.with_many(args.members as usize, async |service, accounts| measure(service, &accounts, args).await).await
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup.with_many(args.members as usize, async |service, accounts| measure(service, &accounts, args).await).await
 }
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {

@@ -8,7 +8,7 @@ use rove_benches::load::session::Stream;
 use rove_benches::load::{Credentials, LoadError, Service, Session};
 use rove_benches::{Bar, Progress, Report, Schedule, rounded, say};
 
-use crate::run::{self, Place};
+use crate::run::{self, Setup};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -41,8 +41,8 @@ const POLLS: usize = 40;
 /// times longer.
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup
         .with_many((BEFORE + args.sessions) as usize, async |service, accounts| measure(service, &accounts, args).await)
         .await
 }

@@ -14,7 +14,7 @@ use rove_protocol::limits;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::run::{self, ArrivalArgs, Place, Times};
+use crate::run::{self, ArrivalArgs, Setup, Times};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -58,8 +58,8 @@ struct PairResult {
     delivered: Histogram,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place.with("", 2 * args.writers() as usize, async |service, accounts| measure(service, &accounts, args).await).await
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup.with("", 2 * args.writers() as usize, async |service, accounts| measure(service, &accounts, args).await).await
 }
 
 /// The results of all writers and listeners.

@@ -17,7 +17,7 @@ use rove_protocol::limits;
 use tokio::sync::mpsc;
 
 use crate::crowd::{self, Crowd, Ticket};
-use crate::run::{self, Place};
+use crate::run::{self, Setup};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -65,7 +65,7 @@ struct Seen {
     reconnects: u64,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
     let variable = std::env::var_os("ROVE_IRC_LOGS").filter(|folder| !folder.is_empty());
     let Some(folder) = args.from.clone().or(variable.map(PathBuf::from)) else {
         let why = "skipped: ROVE_IRC_LOGS is not set, and there is no --from";
@@ -73,7 +73,7 @@ pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError>
     };
     let logs = read(&folder, args)?;
     let speakers = logs.iter().map(|log| log.speakers).sum();
-    place.with_many(speakers, async |service, accounts| measure(service, &accounts, &logs, args.rate).await).await
+    setup.with_many(speakers, async |service, accounts| measure(service, &accounts, &logs, args.rate).await).await
 }
 
 fn read(folder: &Path, args: &Args) -> Result<Vec<Log>, LoadError> {

@@ -49,7 +49,7 @@ use rove_benches::{Machine, Output, Report};
 
 use tokio::signal::unix::{SignalKind, signal};
 
-use run::Place;
+use run::Setup;
 
 /// Measures a real Rove server under load
 #[derive(Debug, Parser)]
@@ -190,56 +190,56 @@ async fn run_until_signal(args: Args) -> Result<ExitCode, LoadError> {
 async fn run(args: Args) -> Result<ExitCode, LoadError> {
     let binary = args.server_binary.map_or_else(server::beside_this_program, Ok)?;
     let dir = std::path::absolute(args.dir).map_err(io("finding the directory"))?;
-    let place = Place { binary, dir, nodes: args.nodes };
+    let setup = Setup { binary, dir, nodes: args.nodes };
     let finish = |report: Report| {
         let report = report
-            .machine(Machine::read(&place.dir))
-            .config("nodes", place.nodes)
+            .machine(Machine::read(&setup.dir))
+            .config("nodes", setup.nodes)
             .config("client_threads", args.threads)
-            .config("dir", place.dir.display().to_string());
+            .config("dir", setup.dir.display().to_string());
         report.emit(&args.output).map_err(io("writing the report"))?;
         Ok(ExitCode::SUCCESS)
     };
     match (&args.mode, &args.against) {
         (Mode::Quick(args), None) => {
-            let (report, worse) = Box::pin(quick::run(&place, args)).await?;
+            let (report, worse) = Box::pin(quick::run(&setup, args)).await?;
             finish(report)?;
             if worse.0.is_empty() { Ok(ExitCode::SUCCESS) } else { Ok(ExitCode::FAILURE) }
         }
         (Mode::Aims(aims), other) => {
-            finish(Box::pin(aims::run(&place, aims, other.as_deref().map(|other| (other, args.turns)))).await?)
+            finish(Box::pin(aims::run(&setup, aims, other.as_deref().map(|other| (other, args.turns)))).await?)
         }
         (Mode::EchoServer, _) => floor::echo_server().await.map(|()| ExitCode::SUCCESS),
-        (mode, None) => finish(Box::pin(measure(&place, mode)).await?),
+        (mode, None) => finish(Box::pin(measure(&setup, mode)).await?),
         (mode, Some(other)) => {
-            let load = async |place: &Place| Box::pin(measure(place, mode)).await;
-            let figures = compare::in_turns(&place, other, args.turns, load).await?;
-            finish(compare::report(&place, other, args.turns, &figures))
+            let load = async |setup: &Setup| Box::pin(measure(setup, mode)).await;
+            let figures = compare::in_turns(&setup, other, args.turns, load).await?;
+            finish(compare::report(&setup, other, args.turns, &figures))
         }
     }
 }
 
-async fn measure(place: &Place, mode: &Mode) -> Result<Report, LoadError> {
+async fn measure(setup: &Setup, mode: &Mode) -> Result<Report, LoadError> {
     match mode {
-        Mode::Pairs(args) => pairs::run(place, args).await,
-        Mode::Logs(args) => logs::run(place, args).await,
-        Mode::Group(args) => group::run(place, args).await,
-        Mode::Connect(args) => connect::run(place, args).await,
-        Mode::History(args) => history::run(place, args).await,
-        Mode::OverFloor(args) => over_floor::run(place, args).await,
-        Mode::Posts(args) => posts::run(place, args).await,
-        Mode::Latency(args) => latency::run(place, args).await,
-        Mode::Path(args) => path::run(place, args).await,
-        Mode::FanOut(args) => fan_out::run(place, args).await,
-        Mode::Idle(args) => idle::run(place, args).await,
-        Mode::Storm(args) => storm::run(place, args).await,
-        Mode::CatchUp(args) => catch_up::run(place, args).await,
-        Mode::Search(args) => search::run(place, args).await,
-        Mode::Encryption(args) => encryption::run(place, args).await,
-        Mode::Recovery(args) => recovery::run(place, args).await,
-        Mode::Backup(args) => backup::run(place, args).await,
-        Mode::Rest(args) => rest::run(place, args).await,
-        Mode::Floor(args) => floor::run(&place.dir, args).await,
+        Mode::Pairs(args) => pairs::run(setup, args).await,
+        Mode::Logs(args) => logs::run(setup, args).await,
+        Mode::Group(args) => group::run(setup, args).await,
+        Mode::Connect(args) => connect::run(setup, args).await,
+        Mode::History(args) => history::run(setup, args).await,
+        Mode::OverFloor(args) => over_floor::run(setup, args).await,
+        Mode::Posts(args) => posts::run(setup, args).await,
+        Mode::Latency(args) => latency::run(setup, args).await,
+        Mode::Path(args) => path::run(setup, args).await,
+        Mode::FanOut(args) => fan_out::run(setup, args).await,
+        Mode::Idle(args) => idle::run(setup, args).await,
+        Mode::Storm(args) => storm::run(setup, args).await,
+        Mode::CatchUp(args) => catch_up::run(setup, args).await,
+        Mode::Search(args) => search::run(setup, args).await,
+        Mode::Encryption(args) => encryption::run(setup, args).await,
+        Mode::Recovery(args) => recovery::run(setup, args).await,
+        Mode::Backup(args) => backup::run(setup, args).await,
+        Mode::Rest(args) => rest::run(setup, args).await,
+        Mode::Floor(args) => floor::run(&setup.dir, args).await,
         Mode::Aims(_) | Mode::Quick(_) | Mode::EchoServer => {
             Err(LoadError::Nothing("this command does not work with --against"))
         }

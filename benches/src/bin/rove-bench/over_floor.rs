@@ -8,21 +8,21 @@ use rove_benches::{Report, say};
 
 use crate::floor::EchoServer;
 use crate::latency;
-use crate::run::Place;
+use crate::run::Setup;
 
 /// Echoes that a connection may have unanswered, as many as posts.
 const WINDOW: u16 = 64;
 /// The time of the syncs: about a thousand rounds.
 const SYNCS: Duration = Duration::from_secs(1);
 
-pub(crate) async fn run(place: &Place, args: &latency::Args) -> Result<Report, LoadError> {
+pub(crate) async fn run(setup: &Setup, args: &latency::Args) -> Result<Report, LoadError> {
     let rate = Some((args.rate, args.arrivals));
     let echoes = EchoServer::start().await?.measure(args.writers(), WINDOW, rate, &args.times).await?.outcome.times;
-    say(format_args!("synced writes to {} file(s) at once", place.nodes));
-    let (dir, files) = (place.dir.clone(), usize::from(place.nodes));
+    say(format_args!("synced writes to {} file(s) at once", setup.nodes));
+    let (dir, files) = (setup.dir.clone(), usize::from(setup.nodes));
     let syncs = tokio::task::spawn_blocking(move || disk::majority_syncs(&dir, files, SYNCS)).await;
     let syncs = syncs.map_err(|_| LoadError::Ended("a task of the load"))?.map_err(io("syncing a file"))?;
-    let report = latency::run(place, args).await?;
+    let report = latency::run(setup, args).await?;
     let delivered = report.distribution("delivered").ok_or(LoadError::Nothing("no post was delivered"))?;
     let floor = syncs.percentile_ms(50.0) + echoes.percentile_ms(50.0);
     let ratio = delivered.percentile_ms(50.0) / floor;

@@ -14,7 +14,7 @@ use rove_protocol::message::{Body as _, ConversationInfo, CreateDirect};
 use rove_protocol::registry::{Method, PresenceStatus};
 
 use crate::crowd::{self, Crowd, Ticket};
-use crate::run::{self, ArrivalArgs, Place, Times};
+use crate::run::{self, ArrivalArgs, Setup, Times};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -72,8 +72,8 @@ struct PairResult {
     reconnects: u64,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place.with_many(2 * args.pairs as usize, async |service, accounts| measure(service, &accounts, args).await).await
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup.with_many(2 * args.pairs as usize, async |service, accounts| measure(service, &accounts, args).await).await
 }
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {

@@ -21,7 +21,7 @@ use rove_protocol::message::Open;
 use tokio::task::JoinSet;
 
 use crate::latency::{self, Results};
-use crate::run::{self, ArrivalArgs, Place, Times};
+use crate::run::{self, ArrivalArgs, Setup, Times};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -70,8 +70,8 @@ fn percent(text: &str) -> Result<f64, String> {
     if (0.0..=50.0).contains(&percent) { Ok(percent) } else { Err("must be from 0 to 50".to_owned()) }
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place.with("", 2 * PAIRS as usize, async |service, accounts| measure(service, &accounts, args).await).await
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup.with("", 2 * PAIRS as usize, async |service, accounts| measure(service, &accounts, args).await).await
 }
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {

@@ -13,7 +13,7 @@ use rove_protocol::ids::WriterId;
 use rove_protocol::limits;
 use tokio::task::JoinSet;
 
-use crate::run::{self, ArrivalArgs, Place, Times};
+use crate::run::{self, ArrivalArgs, Setup, Times};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -42,8 +42,8 @@ pub(crate) struct Args {
     pub(crate) times: Times,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place.with("", args.sessions as usize, async |service, accounts| measure(service, &accounts, args).await).await
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup.with("", args.sessions as usize, async |service, accounts| measure(service, &accounts, args).await).await
 }
 
 pub(crate) async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {

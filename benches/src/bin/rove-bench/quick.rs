@@ -13,7 +13,7 @@ use rove_benches::{Bar, Histogram, Report, digits, rounded, say};
 
 use crate::baseline::{self, Baseline, Verdict};
 use crate::floor::{self, EchoServer};
-use crate::run::{ArrivalArgs, Place, Times, median};
+use crate::run::{ArrivalArgs, Setup, Times, median};
 use crate::{connect, fan_out, group, history, idle, latency, pairs, posts};
 
 #[derive(Debug, Clone, clap::Args)]
@@ -63,13 +63,13 @@ const IDLE: idle::Args = idle::Args { sessions: 1_000, seconds: 1, websocket: fa
 /// The results of one round: a ratio for each name in [`baseline::RATIOS`].
 type Ratios = Vec<(&'static str, f64)>;
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<(Report, Verdict), LoadError> {
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<(Report, Verdict), LoadError> {
     let kept = if args.keep { Baseline::read(&args.baseline).ok() } else { Some(Baseline::read(&args.baseline)?) };
     let mut rounds = Vec::new();
     let mut report = Report::new("quick", format!("medians of {} rounds", args.rounds));
     for number in 1..=args.rounds {
         say(format_args!("round {number} of {}", args.rounds));
-        let (ratios, others) = round(place, args).await?;
+        let (ratios, others) = round(setup, args).await?;
         rounds.push(ratios);
         report = report.others(others);
     }
@@ -102,21 +102,21 @@ pub(crate) async fn run(place: &Place, args: &Args) -> Result<(Report, Verdict),
 }
 
 /// Measures everything once. The floor and Rove take turns, so that both have the same conditions.
-async fn round(place: &Place, args: &Args) -> Result<(Ratios, rove_benches::Others), LoadError> {
+async fn round(setup: &Setup, args: &Args) -> Result<(Ratios, rove_benches::Others), LoadError> {
     let times = Times { seconds: args.seconds, warm_up: 1 };
     let nothing = || LoadError::Nothing("a measurement has no result");
     let (server, arrivals) = (EchoServer::start().await?, ArrivalArgs::default());
     let before = server.measure(ECHO.0, ECHO.1, None, &times).await?;
     let posts = posts::Args { sessions: POSTS.0, window: POSTS.1, rate: None, arrivals, times: times.clone() };
-    let posts = posts::run(place, &posts).await?;
+    let posts = posts::run(setup, &posts).await?;
     let between = server.measure(ECHO.0, ECHO.1, None, &times).await?;
     let fan_out = fan_out::Args { members: MEMBERS, window: 32, rate: None, arrivals, times: times.clone() };
-    let fan_out = fan_out::run(place, &fan_out).await?;
+    let fan_out = fan_out::run(setup, &fan_out).await?;
     let after = server.measure(ECHO.0, ECHO.1, None, &times).await?;
     let due = server.measure(WRITERS, 64, Some((RATE, arrivals)), &times).await?;
-    let syncs = floor::syncs(&place.dir, Duration::from_secs(1)).await?;
+    let syncs = floor::syncs(&setup.dir, Duration::from_secs(1)).await?;
     let latency = latency::Args { rate: RATE, writers: Some(WRITERS), arrivals, times: times.clone() };
-    let latency = latency::run(place, &latency).await?;
+    let latency = latency::run(setup, &latency).await?;
 
     let of = |report: &Report, key: &str| report.value(key).ok_or_else(nothing);
     let delivered = latency.distribution("delivered").ok_or_else(nothing)?;
@@ -133,25 +133,25 @@ async fn round(place: &Place, args: &Args) -> Result<(Ratios, rove_benches::Othe
         ("p50_per_floor_p50", delivered.percentile_ms(50.0) / least(50.0)),
         ("p99_per_floor_p99", delivered.percentile_ms(99.0) / least(99.0)),
     ];
-    ratios.extend(Box::pin(real_use(place, &server, times)).await?);
+    ratios.extend(Box::pin(real_use(setup, &server, times)).await?);
     Ok((ratios, before.usage.others))
 }
 
 /// Measures the loads of real use, between two measurements of the floor.
-async fn real_use(place: &Place, server: &EchoServer, times: Times) -> Result<Ratios, LoadError> {
+async fn real_use(setup: &Setup, server: &EchoServer, times: Times) -> Result<Ratios, LoadError> {
     let echo_cpu = async || {
         let echo = server.measure(ECHO.0, ECHO.1, None, &times).await?;
         Ok::<_, LoadError>(echo.usage.cpu_per_100k(echo.outcome.acknowledged))
     };
     let before = echo_cpu().await?;
     let pairs =
-        pairs::run(place, &pairs::Args { rate: Some(PAIRS_RATE), ..pairs::Args::lasting(times.clone()) }).await?;
-    let group = group::run(place, &GROUP).await?;
+        pairs::run(setup, &pairs::Args { rate: Some(PAIRS_RATE), ..pairs::Args::lasting(times.clone()) }).await?;
+    let group = group::run(setup, &GROUP).await?;
     let history = history::Args { messages: HISTORY.0, keep: None, cache_mib: HISTORY.1, times: times.clone() };
-    let history = history::run(place, &history).await?;
+    let history = history::run(setup, &history).await?;
     let echo = f64::midpoint(before, echo_cpu().await?);
-    let connect = connect::run(place, &connect::Args { conversations: CONVERSATIONS, seconds: 1 }).await?;
-    let idle = idle::run(place, &IDLE).await?;
+    let connect = connect::run(setup, &connect::Args { conversations: CONVERSATIONS, seconds: 1 }).await?;
+    let idle = idle::run(setup, &IDLE).await?;
     let of = |report: &Report, key: &str| report.value(key).ok_or(LoadError::Nothing("a measurement has no result"));
     Ok(vec![
         ("message_cpu_per_echo_cpu", of(&pairs, "cpu_s_per_100k")? / echo),

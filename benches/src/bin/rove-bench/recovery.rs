@@ -23,7 +23,7 @@ use rove_benches::{
 use rove_protocol::ids::WriterId;
 use tokio::task::JoinSet;
 
-use crate::run::{self, ArrivalArgs, Place, Times};
+use crate::run::{self, ArrivalArgs, Setup, Times};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -122,8 +122,8 @@ struct Lines {
     longest: Vec<(f64, f64)>,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place.with("", args.writers() as usize, async |service, accounts| measure(service, accounts, args).await).await
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup.with("", args.writers() as usize, async |service, accounts| measure(service, accounts, args).await).await
 }
 
 async fn measure(service: &mut Service, accounts: Vec<Credentials>, args: &Args) -> Result<Report, LoadError> {

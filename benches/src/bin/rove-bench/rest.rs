@@ -6,7 +6,7 @@ use rove_benches::load::error::io;
 use rove_benches::load::{LoadError, Service};
 use rove_benches::{Report, process, rounded, say};
 
-use crate::run::Place;
+use crate::run::Setup;
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -22,8 +22,8 @@ pub(crate) struct Args {
     warm_up: u64,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place.with("", 0, async |service, _| measure(service, args).await).await
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup.with("", 0, async |service, _| measure(service, args).await).await
 }
 
 async fn measure(service: &Service, args: &Args) -> Result<Report, LoadError> {

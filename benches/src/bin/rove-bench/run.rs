@@ -23,14 +23,14 @@ const REST: Duration = Duration::from_millis(300);
 
 /// Where to start servers, and how many.
 #[derive(Debug, Clone)]
-pub(crate) struct Place {
+pub(crate) struct Setup {
     pub(crate) binary: PathBuf,
     /// The directory for their data, which selects the disk.
     pub(crate) dir: PathBuf,
     pub(crate) nodes: u16,
 }
 
-impl Place {
+impl Setup {
     /// Starts a service with accounts, runs `work`, and stops the service even if `work` fails.
     /// `keys` are lines of configuration.
     ///
@@ -45,7 +45,7 @@ impl Place {
         self.start(keys, None, accounts, work).await
     }
 
-    /// Like [`Place::with`], but quick also for thousands of accounts: they have no passwords.
+    /// Like [`Setup::with`], but quick also for thousands of accounts: they have no passwords.
     pub(crate) async fn with_many<T>(
         &self,
         accounts: usize,

@@ -17,7 +17,7 @@ use rove_protocol::registry::{ContentType, EventKind, Method};
 use rove_protocol::transport::SendStream as _;
 use rove_protocol::wire::List;
 
-use crate::run::{self, Place};
+use crate::run::{self, Setup};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -55,9 +55,9 @@ const SCREEN: usize = 50;
 fn text(number: u64, cyrillic: bool) -> String {
     let letters: Vec<char> = if cyrillic { "абвгдеиклмнопрту" } else { "abcdefgiklmnoprt" }.chars().collect();
     let mut words: Vec<String> = (0..12)
-        .map(|place| {
+        .map(|setup| {
             // A vocabulary of 4,096 words lets the files compress about as well as real text.
-            let word = (number * 12 + place).wrapping_mul(0x9e37_79b9_7f4a_7c15).swap_bytes() % 4_096 + 1;
+            let word = (number * 12 + setup).wrapping_mul(0x9e37_79b9_7f4a_7c15).swap_bytes() % 4_096 + 1;
             let bytes = word.wrapping_mul(0xbf58_476d_1ce4_e5b9).to_be_bytes();
             bytes.iter().take(2 + usize::from(bytes[7] % 7)).map(|byte| letters[usize::from(byte % 16)]).collect()
         })
@@ -68,8 +68,8 @@ fn text(number: u64, cyrillic: bool) -> String {
     words.join(" ")
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place.with("", 1, async |service, accounts| measure(service, &accounts[0], args).await).await
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup.with("", 1, async |service, accounts| measure(service, &accounts[0], args).await).await
 }
 
 async fn measure(service: &mut Service, account: &Credentials, args: &Args) -> Result<Report, LoadError> {

@@ -14,7 +14,7 @@ use rove_benches::load::{Credentials, Dialer, LoadError, Pace, Service};
 use rove_benches::{Bar, Histogram, Report, Span, digits, rounded};
 use tokio::task::JoinSet;
 
-use crate::run::{self, ArrivalArgs, Place, Times};
+use crate::run::{self, ArrivalArgs, Setup, Times};
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -77,8 +77,8 @@ struct Entered {
     other_handshakes: u64,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    place.with("", args.at_once as usize, async |service, accounts| measure(service, &accounts, args).await).await
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    setup.with("", args.at_once as usize, async |service, accounts| measure(service, &accounts, args).await).await
 }
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {

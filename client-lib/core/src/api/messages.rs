@@ -18,7 +18,7 @@ use crate::types::StoredEvent;
 const SCANNED_EVENTS: usize = 256;
 
 /// A posted message through which the server gives out files.
-pub type Place = (ConversationId, Seq);
+pub type FileLocation = (ConversationId, Seq);
 
 fn mark_thread(conversation: ConversationId, thread: Seq, read: Seq, follow: Option<bool>) -> Command {
     request(Method::MarkThread, &MarkThread { conversation, thread, read, follow })
@@ -71,7 +71,7 @@ impl<S: Shell> Api<S> {
         id: ConversationId,
         item: ItemId,
         index: usize,
-    ) -> Result<(Attachment, Option<Place>), Error> {
+    ) -> Result<(Attachment, Option<FileLocation>), Error> {
         // The outbox comes first, because a post moves from there to the log.
         let queued = self.0.look(|core| {
             let pending = core.conversation(id)?.outbox.pending();
@@ -79,14 +79,14 @@ impl<S: Shell> Api<S> {
             let (_caption, files) = attachments(&post.draft.body, &post.draft.extensions)?;
             Some((files, post.seq.map(|seq| (id, seq)).or(post.draft.source())))
         });
-        let (mut files, place) = match queued {
+        let (mut files, location) = match queued {
             Some(queued) => queued,
             None => self.posted(id, item).await.map(|message| (message.files, message.seq.map(|seq| (id, seq))))?,
         };
         if index >= files.len() {
             return Err(Error::NotFound("this file of the message; the message may be deleted".to_owned()));
         }
-        Ok((files.swap_remove(index), place))
+        Ok((files.swap_remove(index), location))
     }
 
     /// Loads more items at one end of a feed. Returns whether the feed has reached this end.

@@ -46,7 +46,7 @@ use std::task::Poll;
 use rove_protocol::message::Body;
 use rove_protocol::registry::Method;
 
-pub use self::messages::Place;
+pub use self::messages::FileLocation;
 pub use self::reply::Reply;
 use crate::client::{Answer, Client, Command};
 use crate::error::Error;

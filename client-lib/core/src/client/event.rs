@@ -110,7 +110,7 @@ pub enum Event {
     /// A node has answered [`Action::Knock`].
     KnockAnswered {
         id: KnockId,
-        place: String,
+        node: String,
     },
     /// The time of [`Client::next_wake_ms`](super::Client::next_wake_ms) has come.
     Woke,
@@ -263,7 +263,7 @@ pub enum Action {
     Connect {
         connection: ConnectionId,
         /// `host:port`.
-        place: String,
+        node: String,
         carrier: Carrier,
         /// Whether early data may be sent over QUIC. If not, [`Event::Connected`] means that a
         /// packet has arrived after the handshake.
@@ -274,7 +274,7 @@ pub enum Action {
     /// [`KNOCK_MS`](crate::knock::KNOCK_MS). A shell that cannot do this ignores the action.
     Knock {
         id: KnockId,
-        place: String,
+        node: String,
         carrier: Carrier,
     },
     /// End a connection, or an attempt to connect.

@@ -149,7 +149,7 @@ impl Client {
                 conversations.files.transferred(io, id, result, link.unanswered_heartbeat_ms());
             }
             Event::Rebound { connection } => link.rebound(io, connection),
-            Event::KnockAnswered { id, place } => link.knock_answered(io, id, place),
+            Event::KnockAnswered { id, node } => link.knock_answered(io, id, node),
             Event::Woke => {}
         }
         self.relay();
@@ -167,8 +167,8 @@ impl Client {
         self.link.advance_liveness(&mut self.io, self.conversations.base.exchange.inbox.version(), presence_version);
         self.link.advance_connections(&mut self.io);
         self.relay();
-        let places = Some(self.link.places()).filter(|_| !self.link.is_stopping());
-        self.conversations.advance(&mut self.io, places, &self.account.row().access_token);
+        let nodes = Some(self.link.nodes()).filter(|_| !self.link.is_stopping());
+        self.conversations.advance(&mut self.io, nodes, &self.account.row().access_token);
         self.link.send_foreground(&mut self.io);
         self.conversations.advance_control(&mut self.io);
         self.relay();

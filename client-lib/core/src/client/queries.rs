@@ -15,7 +15,7 @@ use crate::archive::{HistoryProgress, KnownVaults};
 use crate::encryption::{EncryptionStatus, Keyring, Mls, PublicKey, SafetyNumber, Shared, safety_number};
 use crate::error::Error;
 use crate::feed::Change;
-use crate::places::Places;
+use crate::nodes::Nodes;
 use crate::presence::PresenceTable;
 use crate::search::{Found, Wanted};
 use crate::store::AccountRow;
@@ -63,13 +63,13 @@ impl Client {
         view::unsent(self.table())
     }
 
-    pub fn places(&self) -> &Places {
-        self.link.places()
+    pub fn nodes(&self) -> &Nodes {
+        self.link.nodes()
     }
 
     /// Returns the nodes for transfers of files, that of the session first.
-    pub fn download_places(&self) -> Vec<String> {
-        self.link.places().home_first()
+    pub fn download_nodes(&self) -> Vec<String> {
+        self.link.nodes().home_first()
     }
 
     /// Returns the carrier that probably works now. A shell may choose the transport of an HTTP

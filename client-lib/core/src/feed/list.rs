@@ -9,33 +9,33 @@ use super::{Change, Feed};
 use crate::small;
 
 /// Sorts the newest message first.
-type Place = Reverse<(MessageId, ConversationId)>;
+type Rank = Reverse<(MessageId, ConversationId)>;
 
 #[derive(Debug)]
 pub struct List {
     limit: usize,
     /// All conversations that match the list, with those beyond the limit.
-    order: BTreeSet<Place>,
-    places: BTreeMap<ConversationId, Place>,
-    feed: Feed<ConversationId, Place>,
-    shown: BTreeSet<Place>,
+    order: BTreeSet<Rank>,
+    ranks: BTreeMap<ConversationId, Rank>,
+    feed: Feed<ConversationId, Rank>,
+    shown: BTreeSet<Rank>,
 }
 
 impl List {
     pub fn new(limit: usize) -> Self {
-        Self { limit, order: BTreeSet::new(), places: BTreeMap::new(), feed: Feed::default(), shown: BTreeSet::new() }
+        Self { limit, order: BTreeSet::new(), ranks: BTreeMap::new(), feed: Feed::default(), shown: BTreeSet::new() }
     }
 
     /// Handles a change of a conversation. `newest` is its newest message, or `None` if the
     /// conversation does not match the list.
     pub fn update(&mut self, id: ConversationId, newest: Option<MessageId>) {
-        if let Some(before) = self.places.remove(&id) {
+        if let Some(before) = self.ranks.remove(&id) {
             self.order.remove(&before);
         }
         if let Some(newest) = newest {
-            let place = Reverse((newest, id));
-            self.places.insert(id, place);
-            self.order.insert(place);
+            let rank = Reverse((newest, id));
+            self.ranks.insert(id, rank);
+            self.order.insert(rank);
         }
         self.feed.mark(id);
     }
@@ -48,16 +48,16 @@ impl List {
 
     /// Returns the changes since the last call. `find` returns the item of a conversation.
     pub fn changes<T>(&mut self, mut find: impl FnMut(ConversationId) -> Option<T>) -> Vec<Change<T>> {
-        let shown: BTreeSet<Place> = small::tree(self.order.iter().take(self.limit).copied());
+        let shown: BTreeSet<Rank> = small::tree(self.order.iter().take(self.limit).copied());
         // A conversation that moves to the top may push out the last one.
         for Reverse((_, id)) in shown.symmetric_difference(&self.shown) {
             self.feed.mark(*id);
         }
         self.shown = shown;
-        let (shown, places) = (&self.shown, &self.places);
+        let (shown, ranks) = (&self.shown, &self.ranks);
         self.feed.changes(|id| {
-            let place = places.get(id).filter(|place| shown.contains(place))?;
-            Some((*place, find(*id)?))
+            let rank = ranks.get(id).filter(|rank| shown.contains(rank))?;
+            Some((*rank, find(*id)?))
         })
     }
 }

@@ -60,7 +60,7 @@ pub struct Page {
 
 /// The position of an item: own posts follow the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Place {
+enum Rank {
     Log(Seq),
     Outbox(LocalId),
 }
@@ -95,7 +95,7 @@ pub struct Timeline {
     /// The posts of the outbox that the app has.
     pending: BTreeMap<LocalId, (ItemId, Delivery, Bytes)>,
     changing: BTreeMap<Seq, Vec<LocalId>>,
-    feed: Feed<ItemId, Place>,
+    feed: Feed<ItemId, Rank>,
 }
 
 impl Timeline {
@@ -389,10 +389,10 @@ impl Timeline {
     }
 
     fn insert(&mut self, line: Line) {
-        if let Entry::Vacant(place) = self.lines.entry(line.origin.first()) {
+        if let Entry::Vacant(rank) = self.lines.entry(line.origin.first()) {
             self.bytes += line.origin.size();
             self.feed.mark(line.id);
-            place.insert(line);
+            rank.insert(line);
         }
     }
 
@@ -448,11 +448,11 @@ impl Timeline {
             };
             if let Some((at, line)) = at.and_then(|at| Some((at, lines.get(&at)?))) {
                 let pending: Vec<Pending<'_>> = changing.get(&at).into_iter().flatten().map(|one| **one).collect();
-                return Some((Place::Log(at), line.item(me, &pending)?));
+                return Some((Rank::Log(at), line.item(me, &pending)?));
             }
             let pending = **posts.get(id)?;
             let source = Source { me, events: &[], references: &[], unavailable: &[], pending: &[pending] };
-            Some((Place::Outbox(pending.local), fold(&source).pop()?))
+            Some((Rank::Outbox(pending.local), fold(&source).pop()?))
         }))
     }
 

@@ -47,7 +47,7 @@ pub struct TransferId(pub u64);
 #[derive(Clone, PartialEq, Eq)]
 pub struct TransferRequest {
     /// The node, `host:port`. Any other node would do too.
-    pub place: String,
+    pub node: String,
     pub method: &'static str,
     pub path: String,
     /// The access token.
@@ -59,7 +59,7 @@ pub struct TransferRequest {
 /// Leaves out the token, which must not appear in logs.
 impl fmt::Debug for TransferRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}{}", self.method, self.place, self.path)
+        write!(f, "{} {}{}", self.method, self.node, self.path)
     }
 }
 
@@ -148,7 +148,7 @@ pub struct Uploads {
     /// How many nodes to skip, because they gave no answers or refused.
     skipped: usize,
     /// The number of known nodes.
-    places: usize,
+    nodes: usize,
     is_renewing: bool,
     /// The owners whose progress has changed.
     progressed: BTreeSet<Owner>,
@@ -201,17 +201,17 @@ impl Uploads {
         self.pace.moved();
     }
 
-    /// Sends the requests that are due, and ends those that hang. `places` are the nodes, best
+    /// Sends the requests that are due, and ends those that hang. `nodes` are the nodes, best
     /// first, and empty while the client is offline. Returns when to call this again.
-    pub fn advance(&mut self, places: &[String], bearer: &str, now_ms: u64, random: u64) -> Option<u64> {
+    pub fn advance(&mut self, nodes: &[String], bearer: &str, now_ms: u64, random: u64) -> Option<u64> {
         let late: Vec<_> = self.flights().filter(|flight| flight.deadline_ms <= now_ms).map(|late| late.id).collect();
         for id in late {
             self.outputs.push_back(Output::Abort(id));
             self.answered(id, Err(TransferFailure::Network), now_ms, random);
         }
-        self.places = places.len();
-        let place = places.get(self.skipped % places.len().max(1)).filter(|_| !self.is_renewing);
-        while let Some(place) = place {
+        self.nodes = nodes.len();
+        let node = nodes.get(self.skipped % nodes.len().max(1)).filter(|_| !self.is_renewing);
+        while let Some(node) = node {
             let (requests, bytes) = (self.flights().count(), self.flights().map(|flight| flight.length).sum());
             let due = self.all.iter_mut().filter(|upload| upload.is_ready() && upload.not_before_ms <= now_ms);
             let rank =
@@ -222,7 +222,7 @@ impl Uploads {
                 break;
             }
             self.last_id += 1;
-            let (id, request) = (TransferId(self.last_id), upload.request(place, bearer, self.pace.next()));
+            let (id, request) = (TransferId(self.last_id), upload.request(node, bearer, self.pace.next()));
             let piece = request.body.as_ref().inspect(|_| self.pace.began(now_ms));
             let (length, spread_ms) =
                 piece.map_or((0, 0), |piece| (piece.range.end - piece.range.start, piece.spread_ms));
@@ -266,7 +266,7 @@ impl Uploads {
             Ok(answer) if answer.status == 503 => {
                 // Of several requests to one node, only the first moves on.
                 self.skipped += usize::from(flight.skipped == self.skipped);
-                let verdict = upload.take_refusal(&answer, self.places);
+                let verdict = upload.take_refusal(&answer, self.nodes);
                 if let (Verdict::Wait(wait_ms @ 1..), Error::Server { message, .. }) = (&verdict, final_error(&answer))
                 {
                     self.outputs.push_back(Output::Postponed(message, *wait_ms));

@@ -89,7 +89,7 @@ impl Device {
         self.shell.connections.iter().rfind(|(.., carrier)| *carrier == wanted).unwrap().0
     }
 
-    fn place(&self, id: ConnectionId) -> &str {
+    fn node(&self, id: ConnectionId) -> &str {
         &self.shell.connections.iter().find(|(connection, ..)| *connection == id).unwrap().1
     }
 
@@ -475,7 +475,7 @@ fn another_node_is_raced_too_when_the_session_is_silent() {
     device.post_into_silence();
     device.pass(1_500);
     let websocket = device.last(WebSocket);
-    assert_eq!((device.place(device.last(Quic)), device.place(websocket)), ("b", "b"));
+    assert_eq!((device.node(device.last(Quic)), device.node(websocket)), ("b", "b"));
     device.connect(websocket);
     device.welcome(websocket, &["a"]);
     assert_eq!(device.session(), Some(websocket));
@@ -544,7 +544,7 @@ fn a_websocket_whose_node_has_died_during_a_change_moves_on_soon() {
     assert_ne!(device.last(WebSocket), old, "it needs no head start for QUIC");
     device.fail(device.last(WebSocket));
     device.pass(500);
-    assert_eq!(device.place(device.last(WebSocket)), "b");
+    assert_eq!(device.node(device.last(WebSocket)), "b");
 }
 
 #[test]
@@ -566,7 +566,7 @@ fn a_leaving_node_ends_a_try_of_quic() {
     device.control(websocket, &GoAway { code: ErrorCode::GoingAway, deadline_ms: 10_000, alternatives });
     device.pass(500);
     assert!(device.is_disconnected(tried));
-    assert_eq!((device.place(device.last(Quic)), device.place(device.last(WebSocket))), ("b", "b"));
+    assert_eq!((device.node(device.last(Quic)), device.node(device.last(WebSocket))), ("b", "b"));
 }
 
 #[test]
@@ -574,7 +574,7 @@ fn a_try_of_quic_does_not_delay_the_move_from_a_silent_node() {
     let (mut device, _) = Device::on_websocket(&["b"]);
     device.post_into_silence();
     device.pass(1_500);
-    assert_eq!(device.place(device.last(WebSocket)), "b");
+    assert_eq!(device.node(device.last(WebSocket)), "b");
 }
 
 #[test]

@@ -82,9 +82,9 @@ impl World {
                     let frame = datagram_frames(bytes).unwrap().remove(0);
                     self.heartbeat(connection, Heartbeat::decode_body(frame.body).unwrap().number);
                 }
-                Action::Knock { id, place, .. } if self.can_knock => {
+                Action::Knock { id, node, .. } if self.can_knock => {
                     self.knocks += 1;
-                    self.answer(1, Arrival::Event(Event::KnockAnswered { id, place }));
+                    self.answer(1, Arrival::Event(Event::KnockAnswered { id, node }));
                 }
                 Action::Disconnect { connection, .. } => {
                     self.arrivals.retain(|(_, arrival)| !matches!(arrival, Arrival::Welcome(id) if *id == connection));

@@ -111,8 +111,8 @@ impl Shell {
                 untold.remove(&id);
             }
             match action {
-                Action::Connect { connection, place, carrier, resume } => {
-                    self.connections.push((connection, place, resume, carrier));
+                Action::Connect { connection, node, carrier, resume } => {
+                    self.connections.push((connection, node, resume, carrier));
                 }
                 Action::Open { connection, stream, .. } => {
                     self.streams.insert(stream, (connection, FrameDecoder::new(limits::FRAME), None));

@@ -148,8 +148,8 @@ pub(super) fn forget(transaction: &Transaction<'_>, key: i64) -> rusqlite::Resul
 /// The first search does this work, so that a migration does not delay the start of an app.
 fn catch_up(connection: &mut Connection) -> rusqlite::Result<bool> {
     let transaction = connection.transaction()?;
-    let place = |row: &rusqlite::Row<'_>| -> rusqlite::Result<[i64; 2]> { Ok([row.get(0)?, row.get(1)?]) };
-    let Some([key, seq]) = transaction.query_row("SELECT conversation, seq FROM unindexed", [], place).optional()?
+    let position = |row: &rusqlite::Row<'_>| -> rusqlite::Result<[i64; 2]> { Ok([row.get(0)?, row.get(1)?]) };
+    let Some([key, seq]) = transaction.query_row("SELECT conversation, seq FROM unindexed", [], position).optional()?
     else {
         return Ok(false);
     };
@@ -157,7 +157,7 @@ fn catch_up(connection: &mut Connection) -> rusqlite::Result<bool> {
                 ORDER BY conversation, seq LIMIT ?3";
     let events: Vec<([i64; 2], Bytes)> = transaction
         .prepare_cached(next)?
-        .query_map([key, seq, BATCH.into()], |row| Ok((place(row)?, blob(row, 2)?)))?
+        .query_map([key, seq, BATCH.into()], |row| Ok((position(row)?, blob(row, 2)?)))?
         .collect::<Result<_, _>>()?;
     match events.last() {
         Some((last, _)) => transaction.execute("UPDATE unindexed SET conversation = ?1, seq = ?2", *last)?,

@@ -207,8 +207,8 @@ impl Client {
     fn carry_out(self: &Rc<Self>, action: Action, core: &Core) -> Option<Value> {
         let base = self.base;
         match action {
-            Action::Connect { connection, place, carrier, .. } => {
-                let (connection, origin) = (base + connection.0, self.origin.of(&place));
+            Action::Connect { connection, node, carrier, .. } => {
+                let (connection, origin) = (base + connection.0, self.origin.of(&node));
                 return Some(record! {
                     "type": "connect",
                     "connection": connection,
@@ -240,7 +240,7 @@ impl Client {
             }
             Action::Transfer { id, request } => {
                 let target =
-                    |path, bearer| Show::<app::Target>::show(&self.target(core.download_places(), path, bearer));
+                    |path, bearer| Show::<app::Target>::show(&self.target(core.download_nodes(), path, bearer));
                 return Some(transfers::transfer(base + id.0, request, target));
             }
             Action::AbortTransfer(id) => {
@@ -286,24 +286,24 @@ impl Client {
     }
 
     /// Returns the URLs to try. The app's own comes first: a browser may trust only that one.
-    fn origins(&self, mut places: Vec<String>) -> Vec<String> {
-        places.retain(|place| *place != self.origin.place);
-        places.truncate(OTHER_NODES);
-        places.insert(0, self.origin.place.clone());
-        places.iter().map(|place| self.origin.of(place)).collect()
+    fn origins(&self, mut nodes: Vec<String>) -> Vec<String> {
+        nodes.retain(|node| *node != self.origin.node);
+        nodes.truncate(OTHER_NODES);
+        nodes.insert(0, self.origin.node.clone());
+        nodes.iter().map(|node| self.origin.of(node)).collect()
     }
 
-    /// `places` are the other nodes to try.
-    pub(crate) fn target(&self, places: Vec<String>, path: String, bearer: String) -> Target {
-        (self.origins(places), path, self.origin.server.clone(), bearer)
+    /// `nodes` are the other nodes to try.
+    pub(crate) fn target(&self, nodes: Vec<String>, path: String, bearer: String) -> Target {
+        (self.origins(nodes), path, self.origin.server.clone(), bearer)
     }
 
     /// Asks the nodes in turn until one answers. The idempotency key makes a repeat harmless.
     async fn http(&self, request: &HttpRequest) -> Ended<Bytes> {
-        let mut places = self.core().places().elsewhere();
-        places.splice(..0, self.core().places().home().map(str::to_owned));
+        let mut nodes = self.core().nodes().elsewhere();
+        nodes.splice(..0, self.core().nodes().home().map(str::to_owned));
         let mut reason = String::new();
-        for origin in self.origins(places) {
+        for origin in self.origins(nodes) {
             let headers = record! {
                 "content-type": request.body.is_some().then_some(request.content_type()),
                 "idempotency-key": (request.method == "POST").then_some(&request.key),

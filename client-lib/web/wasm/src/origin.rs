@@ -1,6 +1,6 @@
 //! The address of a server: `https://host[:port]`, `http://` on this computer, or `rove://…`.
 
-use rove_client_core::address::{Address, authority, canonical, node};
+use rove_client_core::address::{self, Address, authority, canonical};
 use rove_client_core::error::Error;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -9,7 +9,7 @@ pub(crate) struct Origin {
     pub(crate) server: String,
     is_plain: bool,
     /// The first node, as `host:port`.
-    pub(crate) place: String,
+    pub(crate) node: String,
     others: Vec<String>,
 }
 
@@ -17,7 +17,7 @@ impl Origin {
     pub(crate) fn parse(text: &str) -> Result<Self, Error> {
         let url = rove_text::unquote(text).to_ascii_lowercase();
         if let Some(rest) = url.strip_prefix("http://") {
-            let (host, port) = node(rest.trim_end_matches('/'), 80)?;
+            let (host, port) = address::node(rest.trim_end_matches('/'), 80)?;
             if !is_loopback(host) {
                 return Err(Error::Address("http:// works only with localhost".to_owned()));
             }
@@ -25,34 +25,34 @@ impl Origin {
         }
         let server = canonical(text)?;
         let Address { host, port, others, query } = Address::parse(&server)?;
-        let place = authority(host, port);
+        let node = authority(host, port);
         if url.starts_with("https://") && others.is_empty() && query.is_empty() {
-            return Ok(Self::of_url(false, place));
+            return Ok(Self::of_url(false, node));
         }
-        Ok(Self { server, is_plain: false, place, others })
+        Ok(Self { server, is_plain: false, node, others })
     }
 
-    fn of_url(is_plain: bool, place: String) -> Self {
-        let origin = Self { server: String::new(), is_plain, place, others: Vec::new() };
-        Self { server: origin.of(&origin.place), ..origin }
+    fn of_url(is_plain: bool, node: String) -> Self {
+        let origin = Self { server: String::new(), is_plain, node, others: Vec::new() };
+        Self { server: origin.of(&origin.node), ..origin }
     }
 
     /// Returns the nodes that the address names.
     pub(crate) fn nodes(&self) -> Vec<String> {
-        [std::slice::from_ref(&self.place), &self.others].concat()
+        [std::slice::from_ref(&self.node), &self.others].concat()
     }
 
     /// Returns the server for join links. A browser does not trust the certificate of a server that
     /// it reaches without TLS, so such links have `http://` too.
     pub(crate) fn of_links(&self) -> &str {
-        if self.is_plain { &self.server } else { &self.place }
+        if self.is_plain { &self.server } else { &self.node }
     }
 
     /// Returns the URL of a node of the cluster. Secrets never leave this computer without TLS.
-    pub(crate) fn of(&self, place: &str) -> String {
-        let is_plain = self.is_plain && node(place, 80).is_ok_and(|(host, _)| is_loopback(host));
+    pub(crate) fn of(&self, node: &str) -> String {
+        let is_plain = self.is_plain && address::node(node, 80).is_ok_and(|(host, _)| is_loopback(host));
         let (scheme, default_port) = if is_plain { ("http://", ":80") } else { ("https://", ":443") };
-        [scheme, place.strip_suffix(default_port).unwrap_or(place)].concat()
+        [scheme, node.strip_suffix(default_port).unwrap_or(node)].concat()
     }
 }
 
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn a_url_gets_the_port_of_its_scheme() {
-        for (url, place, origin) in [
+        for (url, node, origin) in [
             ("https://Chat.example/", "chat.example:443", "https://chat.example"),
             ("https://[::1]", "[::1]:443", "https://[::1]"),
             ("http://localhost:7683", "localhost:7683", "http://localhost:7683"),
@@ -77,7 +77,7 @@ mod tests {
             (" HTTPS://a:1/#/chats ", "a:1", "https://a:1"),
         ] {
             let parsed = Origin::parse(url).unwrap();
-            assert_eq!((parsed.place.as_str(), parsed.server.as_str()), (place, origin));
+            assert_eq!((parsed.node.as_str(), parsed.server.as_str()), (node, origin));
         }
     }
 

@@ -280,8 +280,8 @@ pub(crate) fn commit(partition: PartitionId, id: ConversationId, seq: Seq) -> Ve
 
 /// Returns the key of a part of a commit's record for welcomed devices, or of that for the others.
 pub(crate) fn commit_part(partition: PartitionId, id: ConversationId, seq: Seq, welcome: bool, part: usize) -> Vec<u8> {
-    let place = [u8::from(welcome), u8::try_from(part).unwrap_or(u8::MAX)];
-    key(partition, table::COMMIT_PART, &[&id.0, &seq.0.to_be_bytes(), &place])
+    let position = [u8::from(welcome), u8::try_from(part).unwrap_or(u8::MAX)];
+    key(partition, table::COMMIT_PART, &[&id.0, &seq.0.to_be_bytes(), &position])
 }
 
 pub(crate) fn welcome(partition: PartitionId, id: ConversationId, device: DeviceId, seq: Seq) -> Vec<u8> {

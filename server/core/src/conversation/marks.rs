@@ -100,8 +100,8 @@ impl<S: StateRead> Applier<'_, S> {
         let member = self.member(id, account)?;
         let mut merged = member.preferences.clone();
         for field in preferences {
-            let place = merged.binary_search_by_key(&field.id, |known| known.id);
-            match place {
+            let position = merged.binary_search_by_key(&field.id, |known| known.id);
+            match position {
                 Ok(at) if field.value.is_empty() => _ = merged.remove(at),
                 Ok(at) => merged[at] = field,
                 Err(_) if field.value.is_empty() => {}

@@ -254,13 +254,13 @@ impl<S: StateRead> Applier<'_, S> {
         no: PostNo,
         digest: Digest,
     ) -> Result<ConversationOutcome, ReadError> {
-        let (page, place) = ((no.0 - 1) / PAGE, ((no.0 - 1) % PAGE) as usize);
+        let (page, position) = ((no.0 - 1) / PAGE, ((no.0 - 1) % PAGE) as usize);
         let found = if page == last.0 / PAGE {
             let row = self.rows.writers.get(self.store, self.rows.partition, key)?;
-            row.and_then(|row| row.open.get(place).copied())
+            row.and_then(|row| row.open.get(position).copied())
         } else {
             let row = self.appended_row(&keys::writer_page(self.rows.partition, key.0, key.1, page))?;
-            row.map(|row| WriterPageRow::decode(&row)).transpose()?.and_then(|row| row.outcomes.get(place).copied())
+            row.map(|row| WriterPageRow::decode(&row)).transpose()?.and_then(|row| row.outcomes.get(position).copied())
         };
         let found = found.ok_or(ReadError::Inconsistent("the outcome of a post is missing"))?;
         if found.digest != digest {

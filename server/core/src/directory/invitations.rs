@@ -154,8 +154,9 @@ impl Invitations {
         map: &MemberMap,
         now_ms: u64,
     ) -> Result<(NodeId, Option<Self>), ClaimError> {
-        let place = self.list.iter().position(|invitation| invitation.secret == *secret).ok_or(ClaimError::Unknown)?;
-        let invitation = self.list[place];
+        let position =
+            self.list.iter().position(|invitation| invitation.secret == *secret).ok_or(ClaimError::Unknown)?;
+        let invitation = self.list[position];
         let node = match (invitation.claim, invitation.replaces) {
             (Some((node, owner)), _) if owner != store || !invitation.has_place(map) => {
                 return Err(ClaimError::Used(node));
@@ -167,7 +168,7 @@ impl Invitations {
             (None, None) => self.next_number(map)?,
         };
         let mut next = Self { version: self.version + 1, list: self.list.clone() };
-        next.list[place].claim = Some((node, store));
+        next.list[position].claim = Some((node, store));
         Ok((node, Some(next)))
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rove_protocol::ids::{ConversationId, PartitionId};
 
-use super::{Change, Place};
+use super::{Change, Located};
 use crate::fanout::Held;
 
 /// Limit of conversations. A session with more changes searches their partitions.
@@ -25,7 +25,7 @@ const RECENT: usize = 16;
 /// The contents of a dirty set.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Taken {
-    pub conversations: BTreeSet<Place>,
+    pub conversations: BTreeSet<Located>,
     /// Partitions whose changes are not listed. They must be searched after the inbox cursors.
     pub partitions: BTreeSet<PartitionId>,
 }
@@ -51,9 +51,9 @@ impl Dirty {
     }
 
     /// Adds a conversation that the session has open as `held`.
-    pub fn mark(&mut self, place: Place, change: Change, held: Held, now_ms: u64) -> bool {
+    pub fn mark(&mut self, located: Located, change: Change, held: Held, now_ms: u64) -> bool {
         let Taken { conversations, partitions } = &mut self.changed;
-        if conversations.insert(place) && conversations.len() > CONVERSATIONS {
+        if conversations.insert(located) && conversations.len() > CONVERSATIONS {
             partitions.extend(std::mem::take(conversations).into_iter().map(|(partition, _)| partition));
         }
         let is_known = matches!((change, held), (Change::Post, Held::Live) | (Change::Read, Held::Live | Held::Pull));
@@ -62,7 +62,7 @@ impl Dirty {
         } else if change == Change::Own {
             now_ms
         } else {
-            let last = self.recent.iter().rfind(|(id, _)| *id == place.1);
+            let last = self.recent.iter().rfind(|(id, _)| *id == located.1);
             last.map_or(now_ms, |(_, taken_ms)| now_ms.max(taken_ms + BURST_MS))
         };
         self.due_by(due_ms)
@@ -96,8 +96,9 @@ impl Dirty {
     }
 
     /// Returns whether only these conversations have changed, if any.
-    pub(super) fn is_among(&self, places: &[Place]) -> bool {
-        self.changed.partitions.is_empty() && self.changed.conversations.iter().all(|place| places.contains(place))
+    pub(super) fn is_among(&self, all_located: &[Located]) -> bool {
+        self.changed.partitions.is_empty()
+            && self.changed.conversations.iter().all(|located| all_located.contains(located))
     }
 
     /// Returns the version of the `InboxSynced` that covers all changes that are due.

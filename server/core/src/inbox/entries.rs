@@ -7,7 +7,7 @@ use bytes::Bytes;
 use rove_protocol::ids::{AccountId, MessageId};
 use rove_protocol::message::InboxLine;
 
-use super::Place;
+use super::Located;
 use super::line::line;
 use crate::conversation::{ReadError, View, is_member_key};
 use crate::fanout::Held;
@@ -30,7 +30,7 @@ pub struct Entry {
 pub fn entries(
     store: &impl StateRead,
     account: AccountId,
-    wanted: &[(Place, Held)],
+    wanted: &[(Located, Held)],
     blocked: &[AccountId],
 ) -> Result<Vec<Entry>, ReadError> {
     let mut found = Vec::with_capacity(wanted.len());

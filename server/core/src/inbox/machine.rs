@@ -9,7 +9,7 @@ use rove_protocol::ids::{AccountId, MessageId, PartitionId};
 use rove_protocol::message::{InboxLine, InboxOpen, InboxSynced};
 
 use super::published::index;
-use super::{Dirty, Entry, Place, Published, Search};
+use super::{Dirty, Entry, Located, Published, Search};
 
 /// Entries read at once. With an event in each, they fill two replay queues.
 pub const ENTRIES: usize = 32;
@@ -32,7 +32,7 @@ pub enum Step {
     /// Read one page, and call [`Inbox::searched`].
     Search(Search),
     /// Read these entries from one snapshot, and call [`Inbox::read`].
-    Read(Vec<Place>),
+    Read(Vec<Located>),
     /// Send this frame after the entries.
     Synced(InboxSynced),
     /// Poll again at this time, or when the dirty set is due earlier than before.
@@ -43,7 +43,7 @@ pub enum Step {
 struct Pass {
     /// By partition: what was published at the beginning.
     published: Vec<MessageId>,
-    conversations: VecDeque<Place>,
+    conversations: VecDeque<Located>,
     searches: VecDeque<Search>,
     /// Whether an entry has shown a block that began or ended after the cursors.
     has_new_block: bool,
@@ -60,7 +60,7 @@ pub struct Inbox {
     /// The newest sent entry of each partition, if it is newer than the beginning of its pass.
     ahead: BTreeMap<PartitionId, MessageId>,
     /// The conversations of the last read, while entries are ahead.
-    last_read: Vec<Place>,
+    last_read: Vec<Located>,
     refusals: u32,
     retry_at_ms: u64,
 }
@@ -116,7 +116,12 @@ impl Inbox {
         }
     }
 
-    fn begin(&mut self, all: &Published, conversations: VecDeque<Place>, unlisted: impl Iterator<Item = PartitionId>) {
+    fn begin(
+        &mut self,
+        all: &Published,
+        conversations: VecDeque<Located>,
+        unlisted: impl Iterator<Item = PartitionId>,
+    ) {
         let published: Vec<MessageId> = all.partitions().map(|partition| all.id(partition)).collect();
         self.ahead.retain(|partition, id| *id > id_of(&published, *partition));
         let search = Search::changed(self.account, unlisted.map(|one| (one, id_of(&self.cursors, one))));
@@ -148,7 +153,7 @@ impl Inbox {
     }
 
     /// Handles the result of [`Step::Search`]: the search after its page, and what it has found.
-    pub fn searched(&mut self, search: Search, found: Vec<Place>) {
+    pub fn searched(&mut self, search: Search, found: Vec<Located>) {
         self.refusals = 0;
         let Some(pass) = &mut self.pass else { return };
         pass.conversations.extend(found);

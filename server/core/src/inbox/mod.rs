@@ -37,4 +37,4 @@ pub use published::{Published, SearchLimits};
 pub use search::Search;
 
 /// A conversation with its partition.
-pub type Place = (PartitionId, ConversationId);
+pub type Located = (PartitionId, ConversationId);

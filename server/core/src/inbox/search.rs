@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId};
 use rove_protocol::registry::ConversationKind;
 
-use super::{Place, Published};
+use super::{Located, Published};
 use crate::conversation::{ReadError, View, read};
 use crate::store::StateRead;
 
@@ -56,7 +56,7 @@ impl Search {
     ///
     /// `store` must not be a snapshot: rows must be read after the node has begun to follow the
     /// account.
-    pub fn page(&mut self, store: &impl StateRead, published: &Published) -> Result<Vec<Place>, ReadError> {
+    pub fn page(&mut self, store: &impl StateRead, published: &Published) -> Result<Vec<Located>, ReadError> {
         let (mut found, mut budget) = (Vec::new(), published.limits.page);
         while let Some((partition, wanted)) = self.partitions.front().copied().filter(|_| budget > 0) {
             let (ids, is_last) = self.candidates(store, published, (partition, wanted), budget)?;
@@ -112,7 +112,7 @@ impl Search {
     fn check(
         &self,
         store: &impl StateRead,
-        (partition, id): Place,
+        (partition, id): Located,
         wanted: Wanted,
     ) -> Result<Option<MessageId>, ReadError> {
         let Some(view) = View::read(store, partition, id, self.account)? else { return Ok(None) };

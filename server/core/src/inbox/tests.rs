@@ -116,8 +116,8 @@ impl Node {
         inbox.poll(&mut self.dirty, &self.published, self.now_ms)
     }
 
-    fn read(&self, inbox: &mut Inbox, places: &[Place]) -> Vec<InboxLine> {
-        let wanted: Vec<_> = places.iter().map(|place| (*place, Held::Closed)).collect();
+    fn read(&self, inbox: &mut Inbox, all_located: &[Located]) -> Vec<InboxLine> {
+        let wanted: Vec<_> = all_located.iter().map(|located| (*located, Held::Closed)).collect();
         inbox.read(entries(&self.state, BOB, &wanted, &[]).unwrap())
     }
 
@@ -131,8 +131,8 @@ impl Node {
                     assert!(found.len() <= LIMITS.page);
                     inbox.searched(search, found);
                 }
-                Step::Read(places) => {
-                    lines.extend(self.read(inbox, &places));
+                Step::Read(all_located) => {
+                    lines.extend(self.read(inbox, &all_located));
                     is_synced = false;
                 }
                 Step::Synced(_) => is_synced = true,
@@ -180,7 +180,7 @@ fn event(conversation: ConversationId, number: u64) -> ConversationCommand {
     set_role(conversation, AccountId(100 + number), Role::Member)
 }
 
-fn place(number: u128) -> Place {
+fn located(number: u128) -> Located {
     (PARTITION, ConversationId(number.to_be_bytes()))
 }
 
@@ -189,7 +189,7 @@ fn only_what_a_stream_has_told_is_gathered() {
     let now_ms = YOUNG_MS + 1;
     let wait = |change, held| {
         let mut dirty = Dirty::new(0);
-        assert!(dirty.mark(place(1), change, held, now_ms));
+        assert!(dirty.mark(located(1), change, held, now_ms));
         dirty.due_ms().unwrap() - now_ms
     };
     for (change, held) in [(Change::Post, Held::Live), (Change::Read, Held::Live), (Change::Read, Held::Pull)] {
@@ -200,16 +200,16 @@ fn only_what_a_stream_has_told_is_gathered() {
         assert_eq!(wait(change, held), 0, "{change:?} {held:?}");
     }
     let mut young = Dirty::new(0);
-    young.mark(place(1), Change::Read, Held::Live, 5);
+    young.mark(located(1), Change::Read, Held::Live, 5);
     assert_eq!(young.due_ms(), Some(5));
 }
 
 #[test]
 fn gathered_changes_wake_once_and_do_not_raise_the_version() {
     let mut dirty = Dirty::new(0);
-    let wakes = (0..100).filter(|ms| dirty.mark(place(1), Change::Post, Held::Live, YOUNG_MS + ms)).count();
+    let wakes = (0..100).filter(|ms| dirty.mark(located(1), Change::Post, Held::Live, YOUNG_MS + ms)).count();
     assert_eq!((wakes, dirty.version(YOUNG_MS + 100)), (1, 0));
-    assert!(!dirty.closed(place(2).1) && dirty.closed(place(1).1));
+    assert!(!dirty.closed(located(2).1) && dirty.closed(located(1).1));
     assert_eq!(dirty.version(YOUNG_MS + 100), 1);
     assert_eq!(dirty.take(YOUNG_MS + 100).conversations.len(), 1);
     assert_eq!((dirty.version(u64::MAX), dirty.due_ms()), (1, None));
@@ -218,11 +218,11 @@ fn gathered_changes_wake_once_and_do_not_raise_the_version() {
 #[test]
 fn a_burst_merges_but_does_not_delay_another_conversation() {
     let mut dirty = Dirty::new(0);
-    dirty.mark(place(1), Change::Post, Held::Closed, 10);
+    dirty.mark(located(1), Change::Post, Held::Closed, 10);
     dirty.take(10);
-    dirty.mark(place(1), Change::Post, Held::Closed, 11);
+    dirty.mark(located(1), Change::Post, Held::Closed, 11);
     assert_eq!(dirty.due_ms(), Some(10 + BURST_MS));
-    assert!(dirty.mark(place(2), Change::Post, Held::Closed, 12));
+    assert!(dirty.mark(located(2), Change::Post, Held::Closed, 12));
     assert_eq!(dirty.due_ms(), Some(12));
 }
 
@@ -230,7 +230,7 @@ fn a_burst_merges_but_does_not_delay_another_conversation() {
 fn a_full_dirty_set_lists_partitions() {
     let mut dirty = Dirty::new(0);
     for number in 0..5_000 {
-        dirty.mark(place(number), Change::Post, Held::Closed, 0);
+        dirty.mark(located(number), Change::Post, Held::Closed, 0);
     }
     let taken = dirty.take(0);
     assert!(taken.conversations.len() <= CONVERSATIONS && taken.partitions == [PARTITION].into());
@@ -259,15 +259,15 @@ fn synced_waits_for_an_older_change_that_an_entry_has_overtaken() {
     let groups = node.groups(BOB, 2);
     let mut inbox = node.synced();
     node.run(&event(groups[0], 1));
-    let Step::Read(places) = node.poll(&mut inbox) else { panic!("no read") };
+    let Step::Read(all_located) = node.poll(&mut inbox) else { panic!("no read") };
     // Two changes are written while the read waits.
     let unpublished = [node.write(&event(groups[1], 1)), node.write(&event(groups[0], 2))];
-    assert_eq!(node.read(&mut inbox, &places)[0].head, Seq(3));
+    assert_eq!(node.read(&mut inbox, &all_located)[0].head, Seq(3));
     assert!(matches!(node.poll(&mut inbox), Step::Wait(Some(_))));
     for changes in &unpublished {
         node.publish(changes);
     }
-    assert!(matches!(node.poll(&mut inbox), Step::Read(places) if places.contains(&(PARTITION, groups[1]))));
+    assert!(matches!(node.poll(&mut inbox), Step::Read(all_located) if all_located.contains(&(PARTITION, groups[1]))));
     assert!(node.serve(&mut inbox).1);
 }
 
@@ -279,9 +279,9 @@ fn a_conversation_that_changes_during_each_read_is_still_synced() {
     node.run(&event(group, 0));
     for number in 1..4 {
         node.now_ms += BURST_MS;
-        let Step::Read(places) = node.poll(&mut inbox) else { panic!("no read") };
+        let Step::Read(all_located) = node.poll(&mut inbox) else { panic!("no read") };
         node.run(&event(group, number));
-        assert_eq!(node.read(&mut inbox, &places).len(), 1);
+        assert_eq!(node.read(&mut inbox, &all_located).len(), 1);
         assert!(matches!(node.poll(&mut inbox), Step::Synced(synced) if synced.version == number));
     }
 }

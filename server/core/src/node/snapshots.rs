@@ -76,14 +76,14 @@ impl Node {
             Some(term) => replica.snapshot_message(to, index, term).map_err(|error| error.to_string()),
             None => Err("the log no longer has the last entry of the captured state".to_owned()),
         };
-        if let Some(place) = self.snapshots.find(partition, to) {
-            self.snapshots.sending[place].begun = message.is_ok();
+        if let Some(position) = self.snapshots.find(partition, to) {
+            self.snapshots.sending[position].begun = message.is_ok();
         }
         self.actions.push_back(Action::SnapshotMessage { partition, to, message: message.map(Box::new) });
     }
 
     pub(super) fn snapshot_sent(&mut self, partition: PartitionId, to: GroupMember, ok: bool) {
-        let ended = self.snapshots.find(partition, to).map(|place| self.snapshots.sending.swap_remove(place));
+        let ended = self.snapshots.find(partition, to).map(|position| self.snapshots.sending.swap_remove(position));
         if ended.is_some_and(|ended| ended.begun) {
             self.with(partition, |one| one.replica().snapshot_done(to, ok));
         }

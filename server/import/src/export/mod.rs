@@ -156,7 +156,7 @@ impl Export {
     }
 
     /// Returns the path of a file for messages. A ZIP appears as a folder.
-    pub fn place(&self, name: &str) -> PathBuf {
+    pub fn location(&self, name: &str) -> PathBuf {
         match format!("{}{name}", self.prefix).trim_matches('/') {
             "" => self.path.clone(),
             inner => self.path.join(inner),
@@ -164,7 +164,7 @@ impl Export {
     }
 
     pub fn error(&self, name: &str, problem: impl std::fmt::Display) -> ReadError {
-        ReadError::new(&self.place(name), problem)
+        ReadError::new(&self.location(name), problem)
     }
 
     fn parts<'a>(&'a self, name: &'a str) -> Option<Vec<&'a str>> {

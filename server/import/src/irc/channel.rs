@@ -183,7 +183,7 @@ impl Reader<'_> {
         let (dated_id, start) = (log.dated_id(), start.unwrap_or_default());
         let mut timeline = Timeline::new(log.offset().map_or_else(|| self.options.zone.clone(), TimeZone::fixed));
         log.lines(|number, line| {
-            let place = format_args!("{}:{number}", log.path.display());
+            let location = format_args!("{}:{number}", log.path.display());
             let reason = match parser.line(line, &self.authors) {
                 Entry::Blank => return Ok(()),
                 Entry::Notice => NOTICES,
@@ -197,10 +197,10 @@ impl Reader<'_> {
                         Some(file) if said.is_plain => format!("{file} {number}"),
                         _ => format!("{start} {number} {}", said.nick.to_lowercase()),
                     };
-                    return self.add(id, &said, &mut timeline, place);
+                    return self.add(id, &said, &mut timeline, location);
                 }
             };
-            self.into.skipped.add(reason, 1, place);
+            self.into.skipped.add(reason, 1, location);
             Ok(())
         })
     }
@@ -210,23 +210,23 @@ impl Reader<'_> {
         id: String,
         said: &Said,
         timeline: &mut Timeline,
-        place: std::fmt::Arguments<'_>,
+        location: std::fmt::Arguments<'_>,
     ) -> Result<(), ReadError> {
         let jitter = if said.dating == Dating::Own { SignedDuration::from_hours(1) } else { WRAP };
         let skipped = &mut self.into.skipped;
         let Some(instant) = timeline.next(said.local, said.offset, jitter) else {
-            skipped.add(MALFORMED, 1, place);
+            skipped.add(MALFORMED, 1, location);
             return Ok(());
         };
-        skipped.add(WENT_BACK, (instant.ordered_ms != instant.written_ms).into(), place);
-        skipped.add(CODES, said.had_codes.into(), place);
-        skipped.add(REPAIRED, (said.decoding == Decoding::Damaged).into(), place);
+        skipped.add(WENT_BACK, (instant.ordered_ms != instant.written_ms).into(), location);
+        skipped.add(CODES, said.had_codes.into(), location);
+        skipped.add(REPAIRED, (said.decoding == Decoding::Damaged).into(), location);
         if said.decoding == Decoding::Legacy {
-            self.legacy.get_or_insert_with(|| (0, place.to_string())).0 += 1;
+            self.legacy.get_or_insert_with(|| (0, location.to_string())).0 += 1;
         }
         let (author, text) = (said.nick.to_lowercase(), self.text_of(&said.text));
         let message = Message { id, author, time_ms: instant.ordered_ms, text, ..Message::default() };
-        self.into.add(self.channel, message, place).map(drop)
+        self.into.add(self.channel, message, location).map(drop)
     }
 
     /// Converts `nick: hello` and `nick, hello` to a mention.

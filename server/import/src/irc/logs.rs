@@ -42,9 +42,11 @@ pub(super) fn find(title: &str, paths: &[PathBuf], skipped: &mut Skipped) -> Res
         walk(&export, "", &mut names, skipped)?;
         let (own, others) = of_channel(title, names).map_err(|problem| ReadError::new(path, problem))?;
         for name in others {
-            skipped.add(OTHER_CHANNELS, 1, export.place(&name).display());
+            skipped.add(OTHER_CHANNELS, 1, export.location(&name).display());
         }
-        logs.extend(own.into_iter().map(|name| Log { path: export.place(&name), found: Some((export.clone(), name)) }));
+        logs.extend(
+            own.into_iter().map(|name| Log { path: export.location(&name), found: Some((export.clone(), name)) }),
+        );
     }
     Ok(logs)
 }
@@ -57,7 +59,7 @@ fn walk(export: &Export, folder: &str, names: &mut Vec<String>, skipped: &mut Sk
     }
     let listing = export.list(folder)?;
     for name in &listing.unusable {
-        skipped.add(NO_LOGS, 1, export.place(&format!("{folder}{name}")).display());
+        skipped.add(NO_LOGS, 1, export.location(&format!("{folder}{name}")).display());
     }
     let is_visible = |name: &&String| !name.starts_with('.');
     names.extend(listing.files.iter().filter(is_visible).map(|name| format!("{folder}{name}")));

@@ -73,11 +73,11 @@ pub(super) fn is_event(deed: &str) -> bool {
         | ["changes", "topic", "to", ..]
         | ["has", "changed", "the", "topic", "to:", ..]
         | ["was", "kicked", "by", _] => true,
-        ["has", "joined" | "left" | "quit", place, ..]
-        | ["Quit" | "quit" | "part", place, ..]
-        | ["was", "kicked", "by", _, place, ..]
-        | ["was", "kicked", "from", place, ..]
-        | ["has", "kicked", _, "from", place, ..] => is_place(place),
+        ["has", "joined" | "left" | "quit", location, ..]
+        | ["Quit" | "quit" | "part", location, ..]
+        | ["was", "kicked", "by", _, location, ..]
+        | ["was", "kicked", "from", location, ..]
+        | ["has", "kicked", _, "from", location, ..] => is_place(location),
         _ => has_host(deed),
     }
 }

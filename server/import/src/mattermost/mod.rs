@@ -244,7 +244,8 @@ impl Reader<'_> {
         // A `.jsonl` file may lie in a home folder, whose hidden files are no part of the export.
         let is_hidden = path.split(['/', '\\']).rev().skip(1).any(|folder| folder.len() > 1 && folder.starts_with('.'));
         let beside = (!is_hidden && !path.trim_start_matches("./").starts_with('.')).then(|| path.to_owned());
-        let found = [format!("data/{path}")].into_iter().chain(beside).find(|place| self.export.size(place).is_some());
+        let found =
+            [format!("data/{path}")].into_iter().chain(beside).find(|location| self.export.size(location).is_some());
         let name = path.rsplit(['/', '\\']).next().filter(|name| !name.is_empty()).unwrap_or("unknown");
         Attachment::new(name, found.unwrap_or_default())
     }

@@ -16,7 +16,7 @@ const MARKS: [u8; 3] = *b"*_~";
 pub(super) struct Writer<'a> {
     names: &'a mut Names,
     pub(super) into: &'a mut Collector,
-    place: &'a str,
+    location: &'a str,
     /// A block or an element is unknown, so the message's own text may have more.
     pub(super) has_lost_text: bool,
 }
@@ -53,14 +53,14 @@ impl Markup for Writer<'_> {
     }
 
     fn skip(&mut self, what: &'static str) {
-        self.into.skipped.add(what, 1, self.place);
+        self.into.skipped.add(what, 1, self.location);
     }
 }
 
 impl<'a> Writer<'a> {
     /// `text` is the text of the message. Only it has the names of groups, and of channels that
     /// the export lacks.
-    pub(super) fn new(names: &'a mut Names, into: &'a mut Collector, place: &'a str, text: &str) -> Self {
+    pub(super) fn new(names: &'a mut Names, into: &'a mut Collector, location: &'a str, text: &str) -> Self {
         for (target, label) in text.split('<').skip(1).filter_map(|rest| rest.split_once('>')?.0.split_once('|')) {
             let (known, id) = match (target.strip_prefix("!subteam^"), target.strip_prefix('#')) {
                 (Some(id), _) => (&mut names.groups, id),
@@ -71,7 +71,7 @@ impl<'a> Writer<'a> {
                 known.insert(id.to_owned(), unescaped(label.trim_start_matches('@')));
             }
         }
-        Self { names, into, place, has_lost_text: false }
+        Self { names, into, location, has_lost_text: false }
     }
 
     /// Converts a text in which marks do not count.

@@ -52,7 +52,7 @@ pub(super) struct History<'a> {
     names: &'a mut Names,
     into: &'a mut Collector,
     /// The file that is being read.
-    place: String,
+    location: String,
     /// The time of the newest known edit of a message.
     edited_ms: HashMap<String, u64>,
 }
@@ -67,7 +67,7 @@ impl<'a> History<'a> {
         into: &'a mut Collector,
     ) -> Self {
         let folder = format!("{workspace}{folder}");
-        Self { export, workspace, folder, channel, names, into, place: String::new(), edited_ms: HashMap::new() }
+        Self { export, workspace, folder, channel, names, into, location: String::new(), edited_ms: HashMap::new() }
     }
 
     pub(super) fn read(mut self) -> Result<(), ReadError> {
@@ -81,7 +81,7 @@ impl<'a> History<'a> {
         }
         for file in listing.files {
             let name = format!("{folder}/{file}");
-            self.place = export.place(&name).display().to_string();
+            self.location = export.location(&name).display().to_string();
             let is_json = file.rsplit_once('.').is_some_and(|(_, ending)| ending.eq_ignore_ascii_case("json"));
             let no_list = Err(io::ErrorKind::InvalidInput.into());
             match if is_json { each(export, &name, |item| self.entry(item))? } else { no_list } {
@@ -100,7 +100,7 @@ impl<'a> History<'a> {
     }
 
     fn skip(&mut self, what: &'static str, count: u64) {
-        self.into.skipped.add(what, count, &self.place);
+        self.into.skipped.add(what, count, &self.location);
     }
 
     fn entry(&mut self, item: Result<(Value, bool), ()>) -> Result<(), ReadError> {
@@ -121,7 +121,7 @@ impl<'a> History<'a> {
                 return Ok(());
             }
             _ => match self.message(&entry) {
-                Ok(message) => return self.into.add(self.channel, message, &self.place).map(drop),
+                Ok(message) => return self.into.add(self.channel, message, &self.location).map(drop),
                 Err(reason) => reason,
             },
         };
@@ -215,7 +215,7 @@ impl<'a> History<'a> {
 
     fn text(&mut self, entry: &Value) -> Text {
         let plain = entry["text"].as_str().unwrap_or_default();
-        let mut writer = Writer::new(self.names, self.into, &self.place, plain);
+        let mut writer = Writer::new(self.names, self.into, &self.location, plain);
         // Beside blocks, the text is only for notifications.
         let mut text = writer.blocks(entry.list("blocks"));
         if text.is_blank() || writer.has_lost_text {
@@ -238,22 +238,22 @@ impl<'a> History<'a> {
     /// Finds a file in the places that Slack, slackdump and mmetl use.
     fn file(&self, file: &Value) -> Attachment {
         let (id, name) = (file.text("id"), file.first(&["name", "title"]).unwrap_or("unknown"));
-        let mut places = Vec::new();
+        let mut locations = Vec::new();
         let address = file.first(&["url_private_download", "url_private"]);
-        places.extend(address.filter(|path| !path.contains("://")).map(|path| format!("{}/{path}", self.folder)));
+        locations.extend(address.filter(|path| !path.contains("://")).map(|path| format!("{}/{path}", self.folder)));
         if let Some(id) = id {
-            places.push(format!("{}/attachments/{id}-{name}", self.folder));
+            locations.push(format!("{}/attachments/{id}-{name}", self.folder));
             for folder in [format!("{}{UPLOADS}/{id}", self.workspace), format!("{UPLOADS}/{id}")] {
-                places.push(format!("{folder}/{name}"));
+                locations.push(format!("{folder}/{name}"));
                 // The stored name lacks the characters that file systems refuse.
                 let stored = self.export.list(&folder).unwrap_or_default().files;
-                places.extend(stored.first().map(|stored| format!("{folder}/{stored}")));
+                locations.extend(stored.first().map(|stored| format!("{folder}/{stored}")));
             }
         }
         let number = |field| file.number(field).and_then(|number| number.try_into().ok()).unwrap_or(0);
         Attachment {
             name: name.to_owned(),
-            path: places.into_iter().find(|place| self.export.size(place).is_some()).unwrap_or_default(),
+            path: locations.into_iter().find(|location| self.export.size(location).is_some()).unwrap_or_default(),
             kind: if file["subtype"] == "slack_audio" { FileKind::Voice } else { FileKind::File },
             width: number("original_w"),
             height: number("original_h"),

@@ -124,13 +124,13 @@ fn each_listed(
     if export.size(name).is_none() {
         return Ok(());
     }
-    let place = export.place(name);
+    let location = export.location(name);
     let listed = each(export, name, |item| {
         let (item, is_repaired) = item.unwrap_or_default();
-        into.skipped.add(REPAIRED, is_repaired.into(), place.display());
+        into.skipped.add(REPAIRED, is_repaired.into(), location.display());
         match item.text("id") {
             Some(id) => visit(id, &item, into),
-            None => into.skipped.add(MALFORMED, 1, place.display()),
+            None => into.skipped.add(MALFORMED, 1, location.display()),
         }
         Ok(())
     });
@@ -193,18 +193,18 @@ fn read_lists(
             channels.push(Listed { number, name, folder });
         })?;
     }
-    let place = |name: &str| if index == 0 { name.to_owned() } else { format!("{TEAMS}/{team}/{name}") };
+    let location = |name: &str| if index == 0 { name.to_owned() } else { format!("{TEAMS}/{team}/{name}") };
     let has_teams = index == 0 && export.list(TEAMS)?.files.is_empty();
     for folder in folders.keys().filter(|name| *name != UPLOADS && !(has_teams && *name == TEAMS)) {
-        into.skipped.add_named(UNLISTED, place(folder));
+        into.skipped.add_named(UNLISTED, location(folder));
     }
     let is_read = |name: &str| USERS.contains(&name) || name == USER_GROUPS || LISTS.iter().any(|list| list.0 == name);
     // Slack writes these files also if it has only `[]` for them.
     for file in listing.files.iter().filter(|name| !is_read(name) && export.size(name) > Some(4)) {
-        into.skipped.add_named(OTHER_FILES, place(file));
+        into.skipped.add_named(OTHER_FILES, location(file));
     }
     for entry in &listing.unusable {
-        into.skipped.add_named(UNUSABLE, place(entry));
+        into.skipped.add_named(UNUSABLE, location(entry));
     }
     Ok(channels)
 }

@@ -95,7 +95,7 @@ impl Chat {
         line: u64,
         context: &mut Context<'_>,
     ) -> Result<(), ReadError> {
-        let place = format!("{}:{line}", context.path.display());
+        let location = format!("{}:{line}", context.path.display());
         let (value, is_damaged) = value.unwrap_or_default();
         let reason = match (value["type"].as_str(), value["action"].as_str()) {
             _ if self.is_foreign => FOREIGN,
@@ -105,10 +105,10 @@ impl Chat {
                 self.service(action.unwrap_or_default(), &value, context);
                 NOTICES
             }
-            _ => match self.convert(&value, &place, context) {
+            _ => match self.convert(&value, &location, context) {
                 Some((id, key, message)) => {
-                    context.into.skipped.add(REPAIRED, is_damaged.into(), &place);
-                    if context.into.add(self.number, message, &place)? {
+                    context.into.skipped.add(REPAIRED, is_damaged.into(), &location);
+                    if context.into.add(self.number, message, &location)? {
                         self.roots.extend(id.map(|id| (id, key)));
                     }
                     return Ok(());
@@ -116,7 +116,7 @@ impl Chat {
                 None => MALFORMED,
             },
         };
-        context.into.skipped.add(reason, 1, &place);
+        context.into.skipped.add(reason, 1, &location);
         Ok(())
     }
 
@@ -124,7 +124,7 @@ impl Chat {
     fn convert(
         &mut self,
         value: &Value,
-        place: &str,
+        location: &str,
         context: &mut Context<'_>,
     ) -> Option<(Option<i32>, Key, Message)> {
         let id = integer(&value["id"]).and_then(|id| i32::try_from(id).ok());
@@ -145,19 +145,19 @@ impl Chat {
         let (text, files) = if is_topic {
             (Text::from(&*format!("[topic: {}]", value["title"].as_str().unwrap_or_default())), Vec::new())
         } else {
-            content::of(value, context.owner.as_ref(), &mut |what| context.into.skipped.add(what, 1, place))
+            content::of(value, context.owner.as_ref(), &mut |what| context.into.skipped.add(what, 1, location))
         };
         // Old exports write the year 1970 for "never".
         let is_edited = value["edited"].as_str().is_some_and(|time| !time.starts_with("19"));
-        context.into.skipped.add(EDITED, is_edited.into(), place);
-        context.into.skipped.add(LOST_REPLIES, (parent.is_some() && root.is_none()).into(), place);
+        context.into.skipped.add(EDITED, is_edited.into(), location);
+        context.into.skipped.add(LOST_REPLIES, (parent.is_some() && root.is_none()).into(), location);
         let message = Message {
             id: key.to_string(),
             author,
             time_ms: u64::from(second) * 1000,
             text,
             thread: root.map(|root| root.to_string()),
-            reactions: self.reactions(&value["reactions"], place, context),
+            reactions: self.reactions(&value["reactions"], location, context),
             files,
             is_automatic: false,
         };
@@ -199,12 +199,12 @@ impl Chat {
         Some(id)
     }
 
-    fn reactions(&mut self, reactions: &Value, place: &str, context: &mut Context<'_>) -> Vec<Reaction> {
+    fn reactions(&mut self, reactions: &Value, location: &str, context: &mut Context<'_>) -> Vec<Reaction> {
         let mut found = Vec::new();
         for reaction in reactions.as_array().into_iter().flatten() {
             let count = reaction["count"].as_u64().unwrap_or(0);
             let Some(emoji) = reaction["emoji"].as_str() else {
-                context.into.skipped.add(CUSTOM_REACTIONS, count, place);
+                context.into.skipped.add(CUSTOM_REACTIONS, count, location);
                 continue;
             };
             let (before, emoji) = (found.len(), emojis::get(emoji).map_or(emoji, emojis::Emoji::as_str));
@@ -213,7 +213,7 @@ impl Chat {
                     self.person(recent, ["from", "from_id"], context).map(|person| Reaction::new(person, emoji)),
                 );
             }
-            context.into.skipped.add(UNNAMED_REACTIONS, count.saturating_sub((found.len() - before) as u64), place);
+            context.into.skipped.add(UNNAMED_REACTIONS, count.saturating_sub((found.len() - before) as u64), location);
         }
         found
     }

@@ -175,15 +175,15 @@ impl Writer<'_> {
     /// Adds a place, a contact, a game or an invoice.
     fn card(&mut self, message: &Value) {
         let (point, contact) = (&message["location_information"], &message["contact_information"]);
-        let mut place = joined(message, &["place_name", "address"], ", ");
+        let mut location = joined(message, &["place_name", "address"], ", ");
         if let (Some(latitude), Some(longitude)) = (point["latitude"].as_f64(), point["longitude"].as_f64()) {
-            place = format!("{place}{}{latitude}, {longitude}", if place.is_empty() { "" } else { ": " });
+            location = format!("{location}{}{latitude}, {longitude}", if location.is_empty() { "" } else { ": " });
         }
         // Telegram writes an invoice as JSON within a string.
         let invoice = &message["invoice_information"];
         let parsed = invoice.as_str().and_then(|text| serde_json::from_str::<Value>(text).ok());
         for (label, text) in [
-            ("location", place),
+            ("location", location),
             ("contact", joined(contact, &["first_name", "last_name", "phone_number"], " ")),
             ("game", joined(message, &["game_title", "game_description", "game_link"], " ")),
             ("invoice", joined(parsed.as_ref().unwrap_or(invoice), &["title", "description"], ": ")),

@@ -34,7 +34,7 @@ pub fn read(path: &Path, zone: Option<&TimeZone>, into: &mut Collector) -> Resul
     }
     let [name] = &names[..] else { return Err(export.error("", format!("there is no result.json: {ADVICE}"))) };
     into.files_from(&export);
-    let context = Context { into, path: export.place(name), zone, owner: None, local_times: 0 };
+    let context = Context { into, path: export.location(name), zone, owner: None, local_times: 0 };
     let mut reader = Reader { json: Walker::new(export.text(name)?), context };
     match reader.export() {
         Ok(true) => {}

@@ -56,7 +56,7 @@ pub fn read(path: &Path, options: &Options, into: &mut Collector) -> Result<(), 
         (None, orders) => return Err(export.error(&name, survey.evidence.problem(orders))),
     };
     let title = options.title.as_deref().map(cleaned).filter(|title| !title.is_empty());
-    let title = title.unwrap_or_else(|| title_of(&export.place(&name), survey.announcer.as_deref()));
+    let title = title.unwrap_or_else(|| title_of(&export.location(&name), survey.announcer.as_deref()));
     let (id, _) = person_of(&title);
     // The export of two people has the name of the other.
     let is_direct = survey.authors.len() == 2 && survey.authors.contains(&id);
@@ -170,7 +170,7 @@ impl Survey {
             }
             Ok(())
         })?;
-        let path = export.place(name);
+        let path = export.location(name);
         into.skipped.add(MALFORMED, strays.before, format_args!("{}:1", path.display()));
         if let Some((count, line)) = strays.lookalikes {
             into.notes.push(format!(
@@ -198,20 +198,20 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn entry(&mut self, entry: &Entry) -> Result<(), ReadError> {
-        let path = self.export.place(self.name);
-        let place = format_args!("{}:{}", path.display(), entry.line);
+        let path = self.export.location(self.name);
+        let location = format_args!("{}:{}", path.display(), entry.line);
         let exists = |name: &str| self.path_of(name).is_some();
         let (Some(author), content @ (Content::Deleted | Content::Withheld | Content::Said { .. })) =
             (&entry.author, content::of(entry, &exists))
         else {
             self.notice(&entry.text);
-            self.into.skipped.add(NOTICES, 1, place);
+            self.into.skipped.add(NOTICES, 1, location);
             return Ok(());
         };
         let local = entry.day.date(self.order, None).map(|date| at(date, entry.second));
         let Some(instant) = local.and_then(|local| self.timeline.next(local, None, SignedDuration::from_hours(1)))
         else {
-            self.into.skipped.add(MALFORMED, 1, place);
+            self.into.skipped.add(MALFORMED, 1, location);
             return Ok(());
         };
         // The id has neither the author nor the seconds. So it survives a renamed contact and a new
@@ -222,7 +222,7 @@ impl Reader<'_> {
         let (id, (author, _)) = (format!("{minute} {number}"), person_of(author));
         self.members.insert(author.clone());
         let Content::Said { text, media, is_edited } = content else {
-            self.into.skipped.add(if content == Content::Deleted { DELETED } else { WITHHELD }, 1, place);
+            self.into.skipped.add(if content == Content::Deleted { DELETED } else { WITHHELD }, 1, location);
             return Ok(());
         };
         let text = markup::text(&text, &|name| Some(person_of(name).0).filter(|id| self.survey.authors.contains(id)));
@@ -230,7 +230,7 @@ impl Reader<'_> {
         match media {
             Some(Media::Attached(name)) => message.files.push(self.attachment(&name)),
             Some(Media::Omitted) => {
-                self.into.skipped.add(OMITTED, 1, place);
+                self.into.skipped.add(OMITTED, 1, location);
                 if message.text.is_blank() {
                     return Ok(());
                 }
@@ -238,10 +238,10 @@ impl Reader<'_> {
             None => {}
         }
         let skipped = &mut self.into.skipped;
-        skipped.add(EDITED, is_edited.into(), place);
-        skipped.add(REPAIRED, entry.is_damaged.into(), place);
-        skipped.add(WENT_BACK, (instant.ordered_ms != instant.written_ms).into(), place);
-        self.into.add(self.channel, message, place).map(drop)
+        skipped.add(EDITED, is_edited.into(), location);
+        skipped.add(REPAIRED, entry.is_damaged.into(), location);
+        skipped.add(WENT_BACK, (instant.ordered_ms != instant.written_ms).into(), location);
+        self.into.add(self.channel, message, location).map(drop)
     }
 
     /// Follows who leaves, because a former member must not read later messages.

@@ -32,7 +32,7 @@ const STEPS: usize = 25;
 
 struct Machine {
     owner: Owner,
-    place: u64,
+    site: u64,
     memory: Remembered,
     runs: Cell<bool>,
     is_busy: Cell<bool>,
@@ -41,13 +41,13 @@ struct Machine {
 }
 
 impl Machine {
-    fn new(owner: Owner, place: u64, memory: Memory, past: BTreeSet<u64>) -> Rc<Self> {
+    fn new(owner: Owner, site: u64, memory: Memory, past: BTreeSet<u64>) -> Rc<Self> {
         let memory = Remembered::without_file(memory);
-        Rc::new(Self { owner, place, memory, runs: true.into(), is_busy: false.into(), past: past.into() })
+        Rc::new(Self { owner, site, memory, runs: true.into(), is_busy: false.into(), past: past.into() })
     }
 
     fn claimant(&self) -> Claimant<'_> {
-        Claimant { owner: self.owner.clone(), place: self.place, memory: &self.memory }
+        Claimant { owner: self.owner.clone(), site: self.site, memory: &self.memory }
     }
 }
 
@@ -116,9 +116,9 @@ impl World {
         let (owner, id) = (old.owner.clone(), machines.len() as u64 + 1);
         let empty = |data| Memory { data, ..Memory::default() };
         let new = match self.below(if old.is_busy.get() { 4 } else { 12 }) {
-            0 => Machine::new(owner, old.place, old.memory.get(), old.past.borrow().clone()),
+            0 => Machine::new(owner, old.site, old.memory.get(), old.past.borrow().clone()),
             1 => Machine::new(owner, id, old.memory.get(), old.past.borrow().clone()),
-            2 => Machine::new(owner, old.place, empty(id), BTreeSet::new()),
+            2 => Machine::new(owner, old.site, empty(id), BTreeSet::new()),
             3 => Machine::new(Owner { node: 1, id: id.to_string() }, id, empty(old.memory.get().data), BTreeSet::new()),
             _ => return old,
         };
@@ -155,7 +155,7 @@ impl World {
         let was_alone = self.commands.get() == number;
         let Some(holder) = holder.filter(|_| result.is_ok() && has_backups && was_alone && !is_forced) else { return };
         self.require(holder.machine.memory.get().data == machine.memory.get().data, "other data took the backups");
-        self.require(!holder.machine.runs.get() || holder.machine.place == machine.place, "a running owner lost them");
+        self.require(!holder.machine.runs.get() || holder.machine.site == machine.site, "a running owner lost them");
         self.require(is_init || holder.is_init || machine.past.borrow().contains(&holder.number), "an old copy wrote");
     }
 

@@ -74,10 +74,12 @@ pub(super) fn run(args: &InitArgs) -> Result<(), BackupCliError> {
     let mut edit = BackupEdit::read(&file, &source).map_err(unchanged)?;
     let old_url = edit.section.url.clone();
     let section = &mut edit.section;
-    let place = args.bucket.place(&args.url)?;
-    let keeps_access = place.url == old_url && place.options.is_empty() && place.secrets_file.as_os_str().is_empty();
+    let destination = args.bucket.destination(&args.url)?;
+    let keeps_access =
+        destination.url == old_url && destination.options.is_empty() && destination.secrets_file.as_os_str().is_empty();
     if !keeps_access {
-        (section.url, section.secrets_file, section.options) = (place.url, place.secrets_file, place.options);
+        (section.url, section.secrets_file, section.options) =
+            (destination.url, destination.secrets_file, destination.options);
     }
     let secrets = adopt_environment(section);
     if section.owner.is_empty() {
@@ -140,8 +142,8 @@ pub(super) fn run(args: &InitArgs) -> Result<(), BackupCliError> {
 
 /// Refuses a variable that would override what this command writes.
 fn check_variables(written: &BackupSection, in_force: &BackupSection, args: &InitArgs) -> Result<(), BackupCliError> {
-    let url = BucketArgs::default().place(&in_force.url)?.url;
-    let (variable, value) = if url != args.bucket.place(&args.url)?.url {
+    let url = BucketArgs::default().destination(&in_force.url)?.url;
+    let (variable, value) = if url != args.bucket.destination(&args.url)?.url {
         ("ROVE_BACKUP_URL", url)
     } else if in_force.node != written.node {
         ("ROVE_BACKUP_NODE", in_force.node.to_string())
@@ -179,7 +181,7 @@ fn take(section: &BackupSection, data_dir: &Path, force: bool) -> Result<Reposit
     let (key_file, memory) = (&section.key_file, Remembered::read(data_dir));
     let has_key = key_file.exists();
     let key = if has_key { Key::read(key_file)? } else { Key::generate() };
-    let repository = Repository::prepare(&section.place(), key.clone(), little_patience())?;
+    let repository = Repository::prepare(&section.destination(), key.clone(), little_patience())?;
     let had_backups = memory.get().writers.values().any(|writer| writer.url == section.url && writer.newest_ms > 0);
     if had_backups && !force && repository.backups()?.is_empty() {
         return Err(BackupError::Gone(section.url.clone()));
@@ -191,7 +193,10 @@ fn take(section: &BackupSection, data_dir: &Path, force: bool) -> Result<Reposit
     }
     let taken = Claimant::new(section, data_dir, &memory).take(&repository, force, now_ms());
     // The write may have arrived although it has failed. The key must stay then.
-    if taken.is_err() && !has_key && Repository::prepare(&section.place(), Key::generate(), little_patience()).is_ok() {
+    if taken.is_err()
+        && !has_key
+        && Repository::prepare(&section.destination(), Key::generate(), little_patience()).is_ok()
+    {
         _ = fs::remove_file(key_file);
     }
     taken.map(|()| repository)

@@ -1,7 +1,7 @@
 //! `rove-server backup`: sets up, writes, lists and checks backups.
 
+mod destination;
 mod init;
-mod place;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use http::Method;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-pub(super) use self::place::BucketArgs;
+pub(super) use self::destination::BucketArgs;
 use super::{ConfigArgs, print, say};
 use crate::admin::client::{AdminError, ask};
 use crate::backup::{
@@ -235,7 +235,7 @@ async fn wait(data_dir: &Path, number: u64) -> Result<Summary, BackupCliError> {
 
 fn open(args: &ReadArgs, patience: Patience) -> Result<Repository, BackupCliError> {
     if let (Some(url), Some(key)) = (&args.url, &args.key) {
-        return Ok(Repository::open(&args.bucket.place(url)?, Key::read(key)?, patience)?);
+        return Ok(Repository::open(&args.bucket.destination(url)?, Key::read(key)?, patience)?);
     }
     let advice = "the configuration has no [backup]: give --config of the node that writes backups, or URL and --key";
     let section = args.config.source().read()?.backup.ok_or_else(|| BackupCliError::Usage(advice.to_owned()))?;

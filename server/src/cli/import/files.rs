@@ -55,8 +55,8 @@ impl<'a> Files<'a> {
             let fits = self.export.size(&file.path).is_none_or(|size| segments::sealed_size(size) <= self.most_bytes);
             if !fits {
                 message.text.name_file(&file.name);
-                let place = format_args!("{} in {title}", file.name);
-                skipped.add("attached files larger than media.max_file_mib; their names are kept", 1, place);
+                let location = format_args!("{} in {title}", file.name);
+                skipped.add("attached files larger than media.max_file_mib; their names are kept", 1, location);
             }
             fits
         });
@@ -79,8 +79,12 @@ impl<'a> Files<'a> {
             let Ok((file, info)) = self.describe(attached) else {
                 let gap = if post.text.is_empty() { "" } else { "\n" };
                 post.text.extend([gap, "[file: ", &attached.short_name(), "]"]);
-                let place = self.export.place(&attached.path);
-                skipped.add("attached files that are damaged or unreadable; their names are kept", 1, place.display());
+                let location = self.export.location(&attached.path);
+                skipped.add(
+                    "attached files that are damaged or unreadable; their names are kept",
+                    1,
+                    location.display(),
+                );
                 continue;
             };
             let unreadable = |error| self.export.error(&attached.path, error);

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use rove_core::cluster::formation::StoreId;
 
-use super::place::{CONFIG, Place};
+use super::site::{CONFIG, Site};
 use super::{installed, say};
 use crate::address::reachable;
 use crate::config::prepared::AUTHORITY;
@@ -42,7 +42,7 @@ pub(super) struct JoinArgs {
     #[arg(value_name = "TOKEN", default_value = "-")]
     token: String,
     #[command(flatten)]
-    pub(super) place: Place,
+    pub(super) site: Site,
     /// Cluster port of a node to ask, in place of the addresses in the token
     #[arg(long, value_name = "HOST:PORT")]
     address: Option<String>,
@@ -93,33 +93,32 @@ fn step() {
 }
 
 pub(super) fn run(args: &JoinArgs) -> Result<(), JoinError> {
-    let (place, mut token) = (&args.place, read_token(&args.token)?);
+    let (site, mut token) = (&args.site, read_token(&args.token)?);
     if let Some(address) = &args.address {
         token.addresses = vec![address.trim().to_owned()];
     }
-    let cluster_listen = place.cluster_listen();
-    if cluster_listen == place.listen {
+    let cluster_listen = site.cluster_listen();
+    if cluster_listen == site.listen {
         return Err(JoinError::SamePort(cluster_listen));
     }
     let is_new = |dir: &&Path| !dir.as_os_str().is_empty() && !dir.exists();
-    let mut created: Vec<_> = place.dir.ancestors().take_while(is_new).map(Path::to_owned).collect();
-    let _lock = lock(&place.dir)?;
-    let (path, mark) =
-        (place.dir.join(CONFIG), format!("# Written by `rove-server join` with token {}.\n", token.id()));
-    let head = format!("{mark}# {}\n", place.flags());
+    let mut created: Vec<_> = site.dir.ancestors().take_while(is_new).map(Path::to_owned).collect();
+    let _lock = lock(&site.dir)?;
+    let (path, mark) = (site.dir.join(CONFIG), format!("# Written by `rove-server join` with token {}.\n", token.id()));
+    let head = format!("{mark}# {}\n", site.flags());
     if path.exists() {
         let text = fs::read_to_string(&path).unwrap_or_default();
         if text.starts_with(&head) {
-            return report(place);
+            return report(site);
         }
         // With the same token, other flags correct the first run.
         if !text.starts_with(&mark) {
             return Err(JoinError::Exists(path));
         }
     }
-    let data_dir = installed::data_dir(&place.dir);
-    let store = store(&place.dir.join(data_dir), &mut created)?;
-    let address = place.cluster_address(cluster_listen);
+    let data_dir = installed::data_dir(&site.dir);
+    let store = store(&site.dir.join(data_dir), &mut created)?;
+    let address = site.cluster_address(cluster_listen);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(JoinError::Runtime)?;
     step();
     let welcome = runtime.block_on(invitations::ask(&token, store, &address)).inspect_err(|error| {
@@ -132,9 +131,9 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), JoinError> {
             }
         }
     })?;
-    let own = settings::Own { place, data_dir, cluster_listen, address };
+    let own = settings::Own { site, data_dir, cluster_listen, address };
     let (config, notes) = settings::joined(&welcome, own).map_err(|error| JoinError::Settings(error.to_string()))?;
-    write_files(place, &welcome, &config)?;
+    write_files(site, &welcome, &config)?;
     let text = portable::text(&config).map_err(JoinError::Settings)?;
     let unfinished = path.with_extension("toml.joining");
     step();
@@ -144,12 +143,12 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), JoinError> {
     if path.exists() {
         set_aside(&path)?;
     }
-    fs::rename(&unfinished, &path).and_then(|()| File::open(&place.dir)?.sync_all()).map_err(failed(&path))?;
+    fs::rename(&unfinished, &path).and_then(|()| File::open(&site.dir)?.sync_all()).map_err(failed(&path))?;
     step();
     for note in notes {
         say(&format!("note: {note}"));
     }
-    report(place)
+    report(site)
 }
 
 fn read_token(argument: &str) -> Result<Token, JoinError> {
@@ -199,8 +198,8 @@ fn store(data_dir: &Path, created: &mut Vec<PathBuf>) -> Result<StoreId, JoinErr
     }
 }
 
-fn write_files(place: &Place, welcome: &Welcome, config: &Config) -> Result<(), JoinError> {
-    let (dir, authority) = (&place.dir, place.dir.join(AUTHORITY));
+fn write_files(site: &Site, welcome: &Welcome, config: &Config) -> Result<(), JoinError> {
+    let (dir, authority) = (&site.dir, site.dir.join(AUTHORITY));
     fs::create_dir_all(&authority).map_err(failed(&authority))?;
     let name = config.cluster.as_ref().map(|cluster| format!("{}\n", cluster.name)).unwrap_or_default();
     for (file, text) in [(pki::CA_KEY, &welcome.ca_key), (pki::CA_CLUSTER, &name), (pki::CA_CERTIFICATE, &welcome.ca)] {
@@ -218,7 +217,7 @@ fn write_files(place: &Place, welcome: &Welcome, config: &Config) -> Result<(), 
         }
     }
     step();
-    let hosts = if place.hosts.is_empty() { vec![reachable(place.listen)] } else { place.hosts.clone() };
+    let hosts = if site.hosts.is_empty() { vec![reachable(site.listen)] } else { site.hosts.clone() };
     tls::with_names(&cert, &key, &hosts)?;
     Ok(())
 }
@@ -240,8 +239,8 @@ fn set_aside(path: &Path) -> Result<(), JoinError> {
     Ok(())
 }
 
-fn report(place: &Place) -> Result<(), JoinError> {
-    let path = place.dir.join(CONFIG);
+fn report(site: &Site) -> Result<(), JoinError> {
+    let path = site.dir.join(CONFIG);
     let config = Source { file: Some(path.clone()), ..Source::default() }.read()?;
     let peers = config.cluster.iter().flat_map(|cluster| &cluster.peers);
     let address =
@@ -251,8 +250,8 @@ fn report(place: &Place) -> Result<(), JoinError> {
          the cluster adds the node when you start it with: {}",
         path.display(),
         config.node_id,
-        installed::start_command(&place.dir)
+        installed::start_command(&site.dir)
     ));
-    place.announce(&Identity::load(&config.tls_cert, &config.tls_key)?);
+    site.announce(&Identity::load(&config.tls_cert, &config.tls_key)?);
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use toml::{Table, Value};
 
-use super::super::place::Place;
+use super::super::site::Site;
 use crate::config::prepared::AUTHORITY;
 use crate::config::{ClusterSection, Config, PeerEntry};
 use crate::interconnect::pki;
@@ -28,7 +28,7 @@ const OWN: [&str; 11] = [
 
 /// The values that only the new node knows.
 pub(super) struct Own<'a> {
-    pub(super) place: &'a Place,
+    pub(super) site: &'a Site,
     pub(super) data_dir: &'a str,
     pub(super) cluster_listen: SocketAddr,
     pub(super) address: String,
@@ -54,12 +54,12 @@ pub(super) fn joined(welcome: &Welcome, own: Own<'_>) -> Result<(Config, Vec<Str
         && let Some(theirs) = listen.as_str().and_then(|text| text.parse::<SocketAddr>().ok())
         && !theirs.ip().is_unspecified()
     {
-        *listen = SocketAddr::new(own.place.listen.ip(), theirs.port()).to_string().into();
+        *listen = SocketAddr::new(own.site.listen.ip(), theirs.port()).to_string().into();
     }
     let mut config: Config = table.try_into()?;
     (config.node_id, config.data_dir) = (welcome.node.0, own.data_dir.into());
-    (config.listen_quic, config.listen_https) = (own.place.listen, own.place.listen);
-    config.advertise = own.place.advertise().unwrap_or_default();
+    (config.listen_quic, config.listen_https) = (own.site.listen, own.site.listen);
+    config.advertise = own.site.advertise().unwrap_or_default();
     // The table stays even if its address cannot, because it may hide /metrics from clients.
     if let Some(admin) = config.admin.as_mut().filter(|admin| bind_tcp(admin.listen).is_err()) {
         let local = SocketAddr::from((Ipv4Addr::LOCALHOST, admin.listen.port()));

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rove_core::fanout::Held;
-use rove_core::inbox::{Change, Dirty, Inbox, Place, Published, Step, Taken};
+use rove_core::inbox::{Change, Dirty, Inbox, Located, Published, Step, Taken};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, SessionId};
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::Notify;
@@ -66,9 +66,9 @@ impl Subscriber {
     }
 
     /// Marks a conversation as changed, if there is an inbox stream. Returns whether to wake it.
-    pub(crate) fn mark(&self, place: Place, change: Change, now_ms: u64) -> bool {
-        let held = self.held(place.1);
-        self.dirty.lock().as_mut().is_some_and(|dirty| dirty.mark(place, change, held, now_ms))
+    pub(crate) fn mark(&self, located: Located, change: Change, now_ms: u64) -> bool {
+        let held = self.held(located.1);
+        self.dirty.lock().as_mut().is_some_and(|dirty| dirty.mark(located, change, held, now_ms))
     }
 
     /// Marks a whole partition as changed, if there is an inbox stream.

@@ -23,7 +23,7 @@ use bytes::Bytes;
 use rove_core::apply_version::WITH_MESSAGE_COUNTS;
 use rove_core::command::Actor;
 use rove_core::conversation::read;
-use rove_core::inbox::{Change, ENTRIES, Place, Search, retry_ms};
+use rove_core::inbox::{Change, ENTRIES, Located, Search, retry_ms};
 use rove_core::push::look::People as _;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId};
 use rove_protocol::registry::ErrorCode;
@@ -69,7 +69,7 @@ enum Due {
     Changed(Search),
     /// The groups with unread messages, because a block has begun or ended.
     UnreadGroups(Search),
-    Some(Vec<Place>),
+    Some(Vec<Located>),
 }
 
 /// The changes up to one moment that were not sent yet.
@@ -77,7 +77,7 @@ struct Batch {
     published: Vec<MessageId>,
     due: VecDeque<Due>,
     /// Conversations that are newer than `published`.
-    newer: Vec<Place>,
+    newer: Vec<Located>,
 }
 
 #[derive(Debug)]
@@ -207,8 +207,8 @@ impl Feed {
                         self.whole = self.node.apply_version() < WITH_MESSAGE_COUNTS;
                         return Ok(Some(FeedItem::Synced(self.cursors.clone())));
                     }
-                    for place in batch.newer {
-                        self.subscriber.mark(place, Change::Own, self.hub.now_ms());
+                    for located in batch.newer {
+                        self.subscriber.mark(located, Change::Own, self.hub.now_ms());
                     }
                     // Waits until the hub has published the newer changes.
                     let _ = tokio::time::timeout(PUBLISHING, self.subscriber.inbox_wake.notified()).await;
@@ -274,7 +274,7 @@ impl Feed {
         Ok(self.cursors.after(partition) > MessageId::last(row.map_or(0, |row| row.last_hi)))
     }
 
-    async fn notices(&mut self, conversations: &[Place]) -> Result<Option<FeedItem>, ErrorCode> {
+    async fn notices(&mut self, conversations: &[Located]) -> Result<Option<FeedItem>, ErrorCode> {
         let Some(batch) = &mut self.batch else { return Ok(None) };
         let node = &self.node;
         let (account, wants) = (self.subscriber.account, Wants { previews: self.previews, now_ms: node.now_ms() });
@@ -329,7 +329,7 @@ where
     }
 }
 
-fn chunks(conversations: &[Place]) -> impl DoubleEndedIterator<Item = Due> {
+fn chunks(conversations: &[Located]) -> impl DoubleEndedIterator<Item = Due> {
     conversations.chunks(ENTRIES).map(|chunk| Due::Some(chunk.to_vec()))
 }
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use rove_core::conversation::{ReadError, read};
 use rove_core::fanout::Held;
-use rove_core::inbox::{Entry, Place, entries};
+use rove_core::inbox::{Entry, Located, entries};
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{Body as _, Event, InboxLine, LineDetails, Preferences};
@@ -59,7 +59,7 @@ pub(super) struct Wants {
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub(super) notices: Vec<Notice>,
-    pub(super) newer: Vec<Place>,
+    pub(super) newer: Vec<Located>,
     /// The last change of each block among the conversations.
     pub(super) blocks: Vec<(PartitionId, MessageId)>,
 }
@@ -68,12 +68,12 @@ pub(super) struct Batch {
 pub(super) fn notices(
     store: &impl StateRead,
     account: AccountId,
-    wanted: &[Place],
+    wanted: &[Located],
     published: &[MessageId],
     wants: Wants,
     blocked: &[AccountId],
 ) -> Result<Batch, ReadError> {
-    let wanted: Vec<_> = wanted.iter().map(|place| (*place, Held::Closed)).collect();
+    let wanted: Vec<_> = wanted.iter().map(|located| (*located, Held::Closed)).collect();
     let (mut lines, mut newer, mut blocks) = (Vec::new(), Vec::new(), Vec::new());
     for Entry { line, id, block } in entries(store, account, &wanted, blocked)? {
         if published.get(usize::from(line.partition.0).wrapping_sub(1)).is_none_or(|published| id > *published) {

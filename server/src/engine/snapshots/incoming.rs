@@ -16,14 +16,14 @@ const REQUESTS: usize = 64;
 /// Identifies one transfer of a snapshot. The stager may have begun another one for the partition
 /// since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct TransferId {
     pub(super) partition: PartitionId,
     pub(super) ticket: u64,
 }
 
 /// The stager's answer to an offer.
 pub(super) struct Begun {
-    pub(super) place: Place,
+    pub(super) transfer: TransferId,
     /// The chunks that an earlier attempt has received.
     pub(super) have: SnapshotProgress,
 }
@@ -36,11 +36,11 @@ pub(super) enum Step {
     /// A peer offers a snapshot. `alive` is dropped together with the receiver.
     Offer { from: NodeId, header: SnapshotHeader, alive: Arc<()>, reply: Reply<Begun> },
     /// Delete the received chunks, and begin again.
-    Restart { place: Place, reply: Reply<()> },
+    Restart { transfer: TransferId, reply: Reply<()> },
     /// Stage a chunk. `progress` includes it.
-    Chunk { place: Place, bytes: Bytes, progress: SnapshotProgress, reply: Reply<()> },
+    Chunk { transfer: TransferId, bytes: Bytes, progress: SnapshotProgress, reply: Reply<()> },
     /// All chunks are received.
-    Finish { place: Place, reply: Reply<()> },
+    Finish { transfer: TransferId, reply: Reply<()> },
 }
 
 pub(in crate::engine) fn requests() -> (SnapshotInbox, mpsc::Receiver<Request>) {
@@ -60,8 +60,8 @@ impl SnapshotInbox {
     ) -> Result<Box<dyn SnapshotReceiver>, String> {
         let alive = Arc::new(());
         let of = Arc::clone(&alive);
-        let Begun { place, have } = self.ask(|reply| Step::Offer { from, header, alive: of, reply }).await?;
-        Ok(Box::new(Receiver { stager: self, place, have, _alive: alive }))
+        let Begun { transfer, have } = self.ask(|reply| Step::Offer { from, header, alive: of, reply }).await?;
+        Ok(Box::new(Receiver { stager: self, transfer, have, _alive: alive }))
     }
 
     async fn ask<T>(&self, step: impl FnOnce(Reply<T>) -> Step) -> Result<T, String> {
@@ -74,7 +74,7 @@ impl SnapshotInbox {
 
 struct Receiver {
     stager: SnapshotInbox,
-    place: Place,
+    transfer: TransferId,
     have: SnapshotProgress,
     _alive: Arc<()>,
 }
@@ -85,17 +85,17 @@ impl SnapshotReceiver for Receiver {
     }
 
     fn restart(&mut self) -> BoxFuture<'_, Result<(), String>> {
-        let place = self.place;
-        Box::pin(self.stager.ask(move |reply| Step::Restart { place, reply }))
+        let transfer = self.transfer;
+        Box::pin(self.stager.ask(move |reply| Step::Restart { transfer, reply }))
     }
 
     fn chunk(&mut self, bytes: Bytes, progress: SnapshotProgress) -> BoxFuture<'_, Result<(), String>> {
-        let place = self.place;
-        Box::pin(self.stager.ask(move |reply| Step::Chunk { place, bytes, progress, reply }))
+        let transfer = self.transfer;
+        Box::pin(self.stager.ask(move |reply| Step::Chunk { transfer, bytes, progress, reply }))
     }
 
     fn finish(&mut self) -> BoxFuture<'_, Result<(), String>> {
-        let place = self.place;
-        Box::pin(self.stager.ask(move |reply| Step::Finish { place, reply }))
+        let transfer = self.transfer;
+        Box::pin(self.stager.ask(move |reply| Step::Finish { transfer, reply }))
     }
 }

@@ -11,7 +11,7 @@ use rove_protocol::ids::{NodeId, PartitionId};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-use super::incoming::{Begun, Place, Request, Step};
+use super::incoming::{Begun, Request, Step, TransferId};
 use super::{SnapshotEvent, Snapshots, Staged, VERSION};
 use crate::interconnect::{SnapshotHeader, SnapshotProgress};
 
@@ -73,14 +73,14 @@ impl Stager {
                 let begun = self.offer(from, &header, &alive);
                 let _ = reply.send(begun);
             }
-            Step::Restart { place, reply } => {
-                let _ = reply.send(self.restart(place));
+            Step::Restart { transfer, reply } => {
+                let _ = reply.send(self.restart(transfer));
             }
-            Step::Chunk { place, bytes, progress, reply } => {
-                let _ = reply.send(self.chunk(place, &bytes, progress));
+            Step::Chunk { transfer, bytes, progress, reply } => {
+                let _ = reply.send(self.chunk(transfer, &bytes, progress));
             }
-            Step::Finish { place, reply } => {
-                let finished = self.finish(place).await;
+            Step::Finish { transfer, reply } => {
+                let finished = self.finish(transfer).await;
                 let _ = reply.send(finished);
             }
         }
@@ -128,7 +128,7 @@ impl Stager {
         let (receiver, touched) = (Arc::downgrade(alive), Instant::now());
         let incoming = Incoming { id: header.id, ticket, from, message, index, staged, progress, receiver, touched };
         self.incoming.insert(partition, incoming);
-        Ok(Begun { place: Place { partition, ticket }, have: progress })
+        Ok(Begun { transfer: TransferId { partition, ticket }, have: progress })
     }
 
     /// Returns the Raft message of a snapshot, and the last index in it.
@@ -148,29 +148,29 @@ impl Stager {
         Ok((Box::new(message), index))
     }
 
-    fn at(&mut self, place: Place) -> Result<&mut Incoming, String> {
-        let incoming = self.incoming.get_mut(&place.partition).filter(|incoming| incoming.ticket == place.ticket);
+    fn at(&mut self, transfer: TransferId) -> Result<&mut Incoming, String> {
+        let incoming = self.incoming.get_mut(&transfer.partition).filter(|incoming| incoming.ticket == transfer.ticket);
         incoming.ok_or_else(|| "another snapshot of the partition has replaced this one".to_owned())
     }
 
-    fn restart(&mut self, place: Place) -> Result<(), String> {
-        self.at(place)?;
-        let fresh = self.of.stage(place.partition)?;
-        let incoming = self.at(place)?;
+    fn restart(&mut self, transfer: TransferId) -> Result<(), String> {
+        self.at(transfer)?;
+        let fresh = self.of.stage(transfer.partition)?;
+        let incoming = self.at(transfer)?;
         incoming.progress = SnapshotProgress::default();
         let old = std::mem::replace(&mut incoming.staged, fresh);
         self.of.discard(old);
         Ok(())
     }
 
-    fn chunk(&mut self, place: Place, bytes: &Bytes, progress: SnapshotProgress) -> Result<(), String> {
+    fn chunk(&mut self, transfer: TransferId, bytes: &Bytes, progress: SnapshotProgress) -> Result<(), String> {
         let of = self.of.clone();
-        self.at(place)?;
-        self.check_disk(place.partition)?;
-        let incoming = self.at(place)?;
+        self.at(transfer)?;
+        self.check_disk(transfer.partition)?;
+        let incoming = self.at(transfer)?;
         if let Err(why) = of.write(&mut incoming.staged, bytes) {
             // It is unknown how much was written, so the next attempt begins again.
-            self.incoming.remove(&place.partition).into_iter().for_each(|incoming| of.discard(incoming.staged));
+            self.incoming.remove(&transfer.partition).into_iter().for_each(|incoming| of.discard(incoming.staged));
             return Err(why);
         }
         incoming.progress = progress;
@@ -180,9 +180,9 @@ impl Stager {
     }
 
     /// Checks a complete snapshot, and lets the core decide about it.
-    async fn finish(&mut self, place: Place) -> Result<(), String> {
-        self.at(place)?;
-        let Some(incoming) = self.incoming.remove(&place.partition) else { return Ok(()) };
+    async fn finish(&mut self, transfer: TransferId) -> Result<(), String> {
+        self.at(transfer)?;
+        let Some(incoming) = self.incoming.remove(&transfer.partition) else { return Ok(()) };
         let Incoming { from, message, index, staged, .. } = incoming;
         if let Err(why) = self.of.check(&staged, index) {
             self.of.discard(staged);
@@ -203,7 +203,7 @@ impl Stager {
         match verdict {
             Verdict::Taken => Ok(()),
             Verdict::Useless => {
-                tracing::info!(partition = %place.partition, node = %from, "a received snapshot is no longer needed");
+                tracing::info!(partition = %transfer.partition, node = %from, "a received snapshot is no longer needed");
                 Ok(())
             }
             Verdict::Refused(why) => Err(why),

@@ -157,26 +157,28 @@ fn parse(text: &str) -> Result<Language, String> {
 }
 
 fn check(key: &str, translation: &Value) -> Result<(), String> {
-    let Value::Object(forms) = translation else { return check_places(key, translation, None) };
+    let Value::Object(forms) = translation else { return check_placeholders(key, translation, None) };
     if let Some(form) = forms.keys().find(|form| !FORMS.contains(&form.as_str())) {
         return Err(format!("{form:?} is not a plural form; use {}", FORMS.join(", ")));
     }
     if !forms.is_empty() && !forms.contains_key("other") {
         return Err("the plural form \"other\" is missing".to_owned());
     }
-    forms.values().try_for_each(|form| check_places(key, form, Some("count")))
+    forms.values().try_for_each(|form| check_placeholders(key, form, Some("count")))
 }
 
-/// A text may leave a place out, as "one reply" does, but the page cannot fill an unknown one.
-fn check_places(key: &str, text: &Value, extra: Option<&str>) -> Result<(), String> {
+/// A text may leave a placeholder out, as "one reply" does, but the page cannot fill an unknown one.
+fn check_placeholders(key: &str, text: &Value, extra: Option<&str>) -> Result<(), String> {
     let text = text.as_str().ok_or("it must be a string, or an object with a string for each plural form")?;
-    match places(text).find(|place| extra != Some(*place) && !places(key).any(|known| known == *place)) {
-        Some(place) => Err(format!("it has no place {{{place}}}; keep the names in braces as they are")),
+    match placeholders(text)
+        .find(|placeholder| extra != Some(*placeholder) && !placeholders(key).any(|known| known == *placeholder))
+    {
+        Some(placeholder) => Err(format!("it has no place {{{placeholder}}}; keep the names in braces as they are")),
         None => Ok(()),
     }
 }
 
-fn places(text: &str) -> impl Iterator<Item = &str> {
+fn placeholders(text: &str) -> impl Iterator<Item = &str> {
     text.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0))
 }
 

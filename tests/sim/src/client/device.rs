@@ -284,8 +284,8 @@ impl Device {
             Err(error) => self.wrong(&format!("sent an invalid frame: {error}"), context),
         }
         match action {
-            Action::Connect { connection, place, .. } => {
-                let node = context.nodes.iter().find(|node| address(**node) == place).copied();
+            Action::Connect { connection, node: target, .. } => {
+                let node = context.nodes.iter().find(|node| address(**node) == target).copied();
                 match node {
                     Some(node) => {
                         let session = context.name();

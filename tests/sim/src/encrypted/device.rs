@@ -224,9 +224,9 @@ impl World {
         let Device { actor, disk, program: Some(program), run, .. } = &mut self.devices[at] else { return Ok(()) };
         let message = program.links.carry_out(*actor, &action)?;
         match action {
-            Action::Connect { connection, place, .. } => {
+            Action::Connect { connection, node: target, .. } => {
                 if let (Some(session), Some(program)) =
-                    (self.connect(at, connection, &place), &mut self.devices[at].program)
+                    (self.connect(at, connection, &target), &mut self.devices[at].program)
                 {
                     program.links.connect(connection, session);
                 } else {

@@ -38,13 +38,13 @@ mod tests {
     use rove_protocol::ids::Seq;
 
     use super::*;
-    use crate::invariants::example::{AUTHOR, MEMBER, PLACE, verdict, with_log};
+    use crate::invariants::example::{AUTHOR, MEMBER, TARGET, verdict, with_log};
     use crate::journal::ClientId;
 
     #[test]
     fn every_unread_mention_is_back_after_an_unblock() {
         let holds = |read, shown| {
-            let groups = vec![Mentions { conversation: PLACE, read: Seq(read), head: Seq(5), shown }];
+            let groups = vec![Mentions { conversation: TARGET, read: Seq(read), head: Seq(5), shown }];
             let end = CallEnd::Unblocked { account: MEMBER, other: AUTHOR, groups };
             verdict(Blocks::default(), &with_log(Record::CallEnded { client: ClientId(1), call: 1, end })).is_ok()
         };

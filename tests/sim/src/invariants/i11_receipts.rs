@@ -55,14 +55,14 @@ impl Invariant for Receipts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::example::{PLACE, verdict};
+    use crate::invariants::example::{TARGET, verdict};
 
     #[test]
     fn a_receipt_neither_moves_back_nor_passes_the_head() {
         let receipt = |read, head| Record::Receipt {
             client: None,
             node: Some(NodeId(1)),
-            conversation: PLACE,
+            conversation: TARGET,
             account: AccountId(1),
             read: Seq(read),
             head: Seq(head),

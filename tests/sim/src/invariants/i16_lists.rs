@@ -29,13 +29,13 @@ mod tests {
     use rove_protocol::ids::Seq;
 
     use super::*;
-    use crate::invariants::example::{PLACE, verdict};
+    use crate::invariants::example::{TARGET, verdict};
     use crate::journal::ClientId;
 
     #[test]
     fn a_list_has_nothing_more_nothing_less_and_nothing_else() {
         let line =
-            Listed { conversation: PLACE, role: 1, head: Seq(3), last: Seq(3), text: 7, read: Seq(1), unread: 2 };
+            Listed { conversation: TARGET, role: 1, head: Seq(3), last: Seq(3), text: 7, read: Seq(1), unread: 2 };
         let run = |shown, in_logs| verdict(Lists, &[Record::List { client: ClientId(1), shown, in_logs }]);
         assert_eq!(run(vec![line], vec![line]), Ok(()));
         assert!(run(vec![], vec![line]).is_err() && run(vec![line], vec![]).is_err());

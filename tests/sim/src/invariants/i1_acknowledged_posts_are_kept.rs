@@ -63,7 +63,7 @@ impl Invariant for Kept {
             }
         }
         for client in &self.full_reads {
-            let Some(acknowledged) = self.conversations.get(client).and_then(|place| self.acknowledged.get(place))
+            let Some(acknowledged) = self.conversations.get(client).and_then(|target| self.acknowledged.get(target))
             else {
                 continue;
             };
@@ -89,11 +89,11 @@ mod tests {
     use rove_protocol::ids::NodeId;
 
     use super::*;
-    use crate::invariants::example::{PLACE, arrived, client, message, posted, sent, verdict};
+    use crate::invariants::example::{TARGET, arrived, client, message, posted, sent, verdict};
 
     fn log(messages: &[u64]) -> Record {
         let messages = messages.iter().map(|no| (Seq(*no), message(*no))).collect();
-        Record::FinalLog { node: NodeId(1), conversation: PLACE, messages }
+        Record::FinalLog { node: NodeId(1), conversation: TARGET, messages }
     }
 
     #[test]

@@ -95,7 +95,7 @@ impl Invariant for Once {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::example::{PLACE, WRITER, arrived, client, message, posted, sent, verdict};
+    use crate::invariants::example::{TARGET, WRITER, arrived, client, message, posted, sent, verdict};
 
     #[test]
     fn a_post_has_only_one_seq() {
@@ -119,7 +119,7 @@ mod tests {
         let restored = Record::Restarted { client: ClientId(1), after: Seq(0), restored: true };
         let writer = WriterId([3; 16]);
         let again =
-            Record::PostSent { client: ClientId(1), conversation: PLACE, writer, post_no: PostNo(1), digest: 100 };
+            Record::PostSent { client: ClientId(1), conversation: TARGET, writer, post_no: PostNo(1), digest: 100 };
         let repeated = arrived(9, Message { writer, ..message(1) });
         let begin = [client(1), sent(1), restored, again];
         let with = |records: &[Record]| verdict(Once::default(), &[&begin[..], records].concat());
@@ -131,7 +131,7 @@ mod tests {
     fn only_a_restored_store_uses_a_number_for_another_post() {
         let other = Record::PostSent {
             client: ClientId(1),
-            conversation: PLACE,
+            conversation: TARGET,
             writer: WRITER,
             post_no: PostNo(1),
             digest: 7,

@@ -59,11 +59,11 @@ mod tests {
     use rove_protocol::ids::NodeId;
 
     use super::*;
-    use crate::invariants::example::{PLACE, arrived, client, message, verdict};
+    use crate::invariants::example::{TARGET, arrived, client, message, verdict};
 
     fn log(messages: &[(u64, u64)]) -> Record {
         let messages = messages.iter().map(|(seq, no)| (Seq(*seq), message(*no))).collect();
-        Record::FinalLog { node: NodeId(1), conversation: PLACE, messages }
+        Record::FinalLog { node: NodeId(1), conversation: TARGET, messages }
     }
 
     #[test]

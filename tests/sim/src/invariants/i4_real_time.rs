@@ -41,10 +41,10 @@ impl Invariant for RealTime {
                 let posts = self.writers.entry((*conversation, *writer)).or_default();
                 let before = posts.range(..*post_no).next_back().filter(|(_, before)| *before >= seq);
                 let after = posts.range(post_no.next()..).next().filter(|(_, after)| *after <= seq);
-                if let Some((other, place)) = before.or(after) {
+                if let Some((other, target)) = before.or(after) {
                     return Err(format!(
                         "writer {writer}: post {post_no} is seq {seq}, but post {other} is seq \
-                         {place}"
+                         {target}"
                     ));
                 }
                 posts.insert(*post_no, *seq);

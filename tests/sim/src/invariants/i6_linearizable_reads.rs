@@ -61,13 +61,13 @@ impl Invariant for Linearizable {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::example::{PLACE, posted, verdict};
+    use crate::invariants::example::{TARGET, posted, verdict};
 
     #[test]
     fn a_confirmation_ends_early_only_at_the_departure_of_its_account() {
         let run = |account| {
-            let left = Record::Member { conversation: PLACE, seq: Seq(2), account: AccountId(1), inside: false };
-            let request = Record::ReadSent { call: 1, conversation: PLACE };
+            let left = Record::Member { conversation: TARGET, seq: Seq(2), account: AccountId(1), inside: false };
+            let request = Record::ReadSent { call: 1, conversation: TARGET };
             let confirmed = Record::Confirmed { call: 1, account: AccountId(account), head: Seq(2) };
             verdict(Linearizable::default(), &[left, posted(1, 3), request, confirmed])
         };
@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn a_read_returns_at_least_the_head_that_was_known_before() {
-        let request = |call| Record::ReadSent { call, conversation: PLACE };
+        let request = |call| Record::ReadSent { call, conversation: TARGET };
         let reads = |call, head| Record::ReadEnded { call, head: Some(Seq(head)) };
         let run = |records: &[Record]| verdict(Linearizable::default(), records);
         assert_eq!(run(&[request(1), posted(1, 1), reads(1, 0)]), Ok(()), "requested before the acknowledgement");

@@ -111,10 +111,10 @@ impl Invariant for Refused {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::example::{PLACE, arrived, client, ended, message, sent, verdict};
+    use crate::invariants::example::{TARGET, arrived, client, ended, message, sent, verdict};
 
     fn member(seq: u64, inside: bool) -> Record {
-        Record::Member { conversation: PLACE, seq: Seq(seq), account: AccountId(1), inside }
+        Record::Member { conversation: TARGET, seq: Seq(seq), account: AccountId(1), inside }
     }
 
     #[test]
@@ -143,7 +143,7 @@ mod tests {
         assert!(with(arrived(6, system)).is_err());
         let log = Record::FinalLog {
             node: rove_protocol::ids::NodeId(1),
-            conversation: PLACE,
+            conversation: TARGET,
             messages: vec![(Seq(6), message(1))],
         };
         assert!(with(log).is_err());

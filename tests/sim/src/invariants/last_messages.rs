@@ -32,12 +32,12 @@ impl Invariant for LastMessages {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::example::{MEMBER, PLACE, verdict, with_log};
+    use crate::invariants::example::{MEMBER, TARGET, verdict, with_log};
 
     #[test]
     fn a_synced_list_shows_no_older_message_than_its_entry_names() {
         let holds = |head, last| {
-            let record = Record::UpToDate { account: MEMBER, conversation: PLACE, head: Seq(head), last: Seq(last) };
+            let record = Record::UpToDate { account: MEMBER, conversation: TARGET, head: Seq(head), last: Seq(last) };
             verdict(LastMessages::default(), &with_log(record)).is_ok()
         };
         assert!(holds(5, 4) && holds(3, 3) && holds(3, 4));

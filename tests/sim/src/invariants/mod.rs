@@ -79,7 +79,7 @@ mod example {
     use super::Invariant;
     use crate::journal::{ClientId, Logged, LoggedKind, Message, PostEnd, Record};
 
-    pub(super) const PLACE: ConversationId = ConversationId([1; 16]);
+    pub(super) const TARGET: ConversationId = ConversationId([1; 16]);
     pub(super) const WRITER: WriterId = WriterId([2; 16]);
     pub(super) const MEMBER: AccountId = AccountId(1);
     pub(super) const AUTHOR: AccountId = AccountId(2);
@@ -89,9 +89,9 @@ mod example {
     pub(super) fn with_log(record: Record) -> Vec<Record> {
         let logged = |seq, kind| {
             let event = Logged { kind, author: AUTHOR, mention: Some(MEMBER), digest: seq };
-            Record::Logged { conversation: PLACE, seq: Seq(seq), event }
+            Record::Logged { conversation: TARGET, seq: Seq(seq), event }
         };
-        let joined = Record::Member { conversation: PLACE, seq: Seq(2), account: MEMBER, inside: true };
+        let joined = Record::Member { conversation: TARGET, seq: Seq(2), account: MEMBER, inside: true };
         let [first, third, fourth] = [1, 3, 4].map(|seq| logged(seq, LoggedKind::Message));
         vec![first, joined, third, fourth, logged(5, LoggedKind::Edit(Seq(3))), record]
     }
@@ -101,16 +101,16 @@ mod example {
     }
 
     pub(super) fn client(number: u64) -> Record {
-        Record::Client { client: ClientId(number), account: AccountId(number), conversation: PLACE }
+        Record::Client { client: ClientId(number), account: AccountId(number), conversation: TARGET }
     }
 
     pub(super) fn sent(no: u64) -> Record {
-        let (client, conversation) = (ClientId(1), PLACE);
+        let (client, conversation) = (ClientId(1), TARGET);
         Record::PostSent { client, conversation, writer: WRITER, post_no: PostNo(no), digest: no * 100 }
     }
 
     pub(super) fn ended(no: u64, end: PostEnd) -> Record {
-        Record::PostEnded { client: ClientId(1), conversation: PLACE, writer: WRITER, post_no: PostNo(no), end }
+        Record::PostEnded { client: ClientId(1), conversation: TARGET, writer: WRITER, post_no: PostNo(no), end }
     }
 
     pub(super) fn posted(no: u64, seq: u64) -> Record {

@@ -53,13 +53,13 @@ impl Invariant for Pages {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::example::{MEMBER, PLACE, verdict, with_log};
+    use crate::invariants::example::{MEMBER, TARGET, verdict, with_log};
     use crate::journal::{ClientId, Way};
 
     fn holds(known: u64, messages: &[(u64, u64)]) -> bool {
         let shown = Shown {
             account: MEMBER,
-            conversation: PLACE,
+            conversation: TARGET,
             way: Way::Older,
             is_fetched: true,
             first: Seq(1),

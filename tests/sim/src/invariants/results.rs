@@ -125,7 +125,7 @@ impl Invariant for Results {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::invariants::example::{PLACE, arrived, client, message, verdict};
+    use crate::invariants::example::{TARGET, arrived, client, message, verdict};
 
     const CLIENT: ClientId = ClientId(1);
     const BOB: AccountId = AccountId(2);
@@ -154,7 +154,7 @@ mod tests {
         let receipt = |account| Record::Receipt {
             client: Some(CLIENT),
             node: None,
-            conversation: PLACE,
+            conversation: TARGET,
             account,
             read: Seq(1),
             head: Seq(2),
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_change_has_happened_when_it_succeeds_and_every_call_ends() {
-        let member = |seq, inside| Record::Member { conversation: PLACE, seq: Seq(seq), account: BOB, inside };
+        let member = |seq, inside| Record::Member { conversation: TARGET, seq: Seq(seq), account: BOB, inside };
         let removed = || CallEnd::MemberChanged { account: BOB, inside: false };
         assert!(holds(&[member(1, true)], &[member(2, false), member(3, true)], removed()));
         assert!(holds(&[member(1, true), member(2, false)], &[], removed()));

@@ -143,8 +143,9 @@ impl Running {
                 let found = search.page(&self.store, &self.inboxes.published)?;
                 inbox.searched(search, found);
             }
-            Some((Step::Read(places), _)) => {
-                let wanted: Vec<_> = places.iter().map(|place| (*place, self.edge.held(session, place.1))).collect();
+            Some((Step::Read(targets), _)) => {
+                let wanted: Vec<_> =
+                    targets.iter().map(|target| (*target, self.edge.held(session, target.1))).collect();
                 let blocked = blocked_by(&self.store, &self.inboxes.published, actor.account)?;
                 let mut frames = Vec::new();
                 for line in inbox.read(entries(&self.store, actor.account, &wanted, &blocked)?) {

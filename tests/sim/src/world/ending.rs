@@ -20,11 +20,11 @@ impl World {
         }
         let mut indexes: BTreeMap<PartitionId, [u64; 3]> = BTreeMap::new();
         for node in self.all_present().filter(|node| !node.quarantined) {
-            let Some(places) = node.status() else { return false };
-            for (partition, place) in places {
-                let known = *indexes.entry(partition).or_insert(place.indexes);
-                let [last, committed, applied] = place.indexes;
-                if known != place.indexes || last != applied || committed != applied || !place.idle {
+            let Some(targets) = node.status() else { return false };
+            for (partition, target) in targets {
+                let known = *indexes.entry(partition).or_insert(target.indexes);
+                let [last, committed, applied] = target.indexes;
+                if known != target.indexes || last != applied || committed != applied || !target.idle {
                     return false;
                 }
             }
@@ -90,8 +90,8 @@ impl World {
         for node in &self.nodes {
             let (id, is_running, quarantined) = (node.id, node.is_running(), node.quarantined);
             lines.push(format!("node {id}: running {is_running}, quarantined {quarantined}, waits {:?}", node.waits()));
-            for (partition, place) in node.status().unwrap_or_default() {
-                lines.push(format!("  partition {partition}: {place:?}"));
+            for (partition, target) in node.status().unwrap_or_default() {
+                lines.push(format!("  partition {partition}: {target:?}"));
             }
         }
         lines.extend(self.clients.iter().map(Client::describe_state));

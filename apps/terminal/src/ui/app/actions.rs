@@ -5,7 +5,7 @@ use rove_client::ids::{ConversationId, Seq};
 use rove_client::registry::Role;
 use rove_client::{AccountInfo, Cancel, Conversation, Error, LinkOptions, LocalId, Outcome, PostHandle, SettingChange};
 
-use super::places::Loaded;
+use super::jumps::Loaded;
 use super::{App, Done};
 use crate::consent::Decision;
 use crate::explain;

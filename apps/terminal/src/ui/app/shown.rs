@@ -5,7 +5,7 @@ use rove_client::registry::{ConversationKind, ErrorCode};
 use rove_client::{Client, Content, Conversation, DELETED_ACCOUNT, Feed, Person, PostOptions, Right, Standing};
 use unicode_width::UnicodeWidthStr as _;
 
-use super::places::Timeline;
+use super::jumps::Timeline;
 use super::{App, Done, PAGE, UiError, apply};
 use crate::ui::state::{MoreItems, Pane};
 use crate::ui::{layout, view};

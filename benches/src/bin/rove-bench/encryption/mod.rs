@@ -13,7 +13,7 @@ use rove_client::{Client, Conversation, Options, Outcome, ServerAddress, StoreLo
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::Role;
 
-use crate::run::{self, Place};
+use crate::run::{self, Setup};
 
 mod tree;
 
@@ -218,8 +218,8 @@ async fn measure(service: &Service, args: &Args) -> Result<Report, LoadError> {
     Ok(report)
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    let report = place.with("", 0, async |service, _| Box::pin(measure(service, args)).await).await?;
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    let report = setup.with("", 0, async |service, _| Box::pin(measure(service, args)).await).await?;
     Ok(tree::measure(report, args.leaves)
         .map_err(app)?
         .note("Aims: a post takes at most 1 ms more, a catch-up has 5,000 messages/s, a change takes at most 300 ms.")

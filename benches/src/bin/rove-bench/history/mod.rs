@@ -16,7 +16,7 @@ use rove_benches::{Histogram, Report, Span, Usage, rounded, say};
 use rove_protocol::ids::ConversationId;
 use tokio::task::JoinSet;
 
-use crate::run::{self, Place, Times};
+use crate::run::{self, Setup, Times};
 use store::{Shape, Store};
 
 #[derive(Debug, Clone, clap::Args)]
@@ -51,12 +51,12 @@ struct Measured {
     per_second: f64,
 }
 
-pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError> {
-    let place = &Place { nodes: 1, ..place.clone() };
-    let scratch = tempfile::tempdir_in(&place.dir).map_err(io("creating a directory"))?;
+pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
+    let setup = &Setup { nodes: 1, ..setup.clone() };
+    let scratch = tempfile::tempdir_in(&setup.dir).map_err(io("creating a directory"))?;
     let shape = Shape::with_messages(args.messages);
-    let large = Store::open(place, &args.keep.clone().unwrap_or_else(|| scratch.path().join("large")), shape).await?;
-    let empty = Store::open(place, &scratch.path().join("empty"), shape.empty()).await?;
+    let large = Store::open(setup, &args.keep.clone().unwrap_or_else(|| scratch.path().join("large")), shape).await?;
+    let empty = Store::open(setup, &scratch.path().join("empty"), shape.empty()).await?;
     let what = format!(
         "one node, {} messages in {} conversations ({:.0} MB) against none",
         shape.messages(),
@@ -66,7 +66,7 @@ pub(crate) async fn run(place: &Place, args: &Args) -> Result<Report, LoadError>
     let (mut report, mut all) = (Report::new("history", what), Vec::new());
     for (key, store) in [("empty", empty), ("large", large)] {
         say(format_args!("the {key} store"));
-        let measured = place.with_many(0, async |service, _| measure(service, &store, args).await).await?;
+        let measured = setup.with_many(0, async |service, _| measure(service, &store, args).await).await?;
         let (rate, cpu) = (measured.per_second, measured.usage.cpu_per_100k(measured.times.count()));
         report = report
             .figure(format!("{key}: posts/s"), format!("{rate:.0}"), &format!("{key}_per_second"), rounded(rate))

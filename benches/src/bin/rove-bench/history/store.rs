@@ -12,7 +12,7 @@ use rove_benches::load::{Credentials, Dialer, LoadError, Service};
 use rove_protocol::ids::{AccountId, ConversationId};
 use serde_json::{Value, json};
 
-use crate::run::{self, Place};
+use crate::run::{self, Setup};
 
 /// Messages of a conversation. They are posted in two passes, so they are not all in one file.
 const HISTORY: u64 = 2 * VISIT;
@@ -71,11 +71,11 @@ pub(super) struct Store {
 
 impl Store {
     /// Opens the store in `dir`. Fills it first if the directory is empty or missing.
-    pub(super) async fn open(place: &Place, dir: &Path, shape: Shape) -> Result<Self, LoadError> {
+    pub(super) async fn open(setup: &Setup, dir: &Path, shape: Shape) -> Result<Self, LoadError> {
         std::fs::create_dir_all(dir).map_err(io("creating the directory of the store"))?;
         if std::fs::read_dir(dir).map_err(io("reading the store"))?.next().is_none() {
             let accounts = usize::try_from(shape.accounts).unwrap_or(usize::MAX);
-            place.with_many(accounts, async |service, accounts| fill(service, &accounts, shape, dir).await).await?;
+            setup.with_many(accounts, async |service, accounts| fill(service, &accounts, shape, dir).await).await?;
         }
         let contents: Value = std::fs::read(dir.join(CONTENTS))
             .ok()

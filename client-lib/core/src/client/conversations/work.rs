@@ -8,12 +8,12 @@ use super::features::expiry;
 use super::table::Conversation;
 use crate::client::io::{Io, Session};
 use crate::client::{Answer, CallId};
-use crate::places::Places;
+use crate::nodes::Nodes;
 
 impl Conversations {
-    /// Does the work that is due, except for the control stream. Uploads go to `places` with the
-    /// access token. They stop without `places`.
-    pub(crate) fn advance(&mut self, io: &mut Io, places: Option<&Places>, token: &str) {
+    /// Does the work that is due, except for the control stream. Uploads go to `nodes` with the
+    /// access token. They stop without `nodes`.
+    pub(crate) fn advance(&mut self, io: &mut Io, nodes: Option<&Nodes>, token: &str) {
         self.base.exchange.advance_inbox(io);
         expiry::advance(io, &mut self.base, &mut self.feeds);
         self.react(io);
@@ -30,7 +30,7 @@ impl Conversations {
             self.base.exchange.send_posts(io, &mut self.base.table, id);
         }
         self.react(io);
-        self.files.advance(io, &mut self.base, places, token);
+        self.files.advance(io, &mut self.base, nodes, token);
         self.react(io);
         // The rest queues no changes.
         self.preferences.advance(io, &mut self.base);

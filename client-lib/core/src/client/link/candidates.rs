@@ -76,12 +76,12 @@ impl Link {
         let now_ms = io.now_ms();
         self.connections.left.retain(|_, left_ms| now_ms < *left_ms + AVOIDED_MS);
         if let Some(current) = &self.connections.current {
-            self.connections.left.insert(current.place.clone(), now_ms);
+            self.connections.left.insert(current.node.clone(), now_ms);
         }
         let others = going.alternatives.iter().take(CANDIDATES).map(|alternative| alternative.address.clone());
         let mut others: Vec<String> = others.collect();
         // A node that was left a moment ago is the last choice.
-        small::sort_short(&mut others, |place| self.connections.left.contains_key(place));
+        small::sort_short(&mut others, |node| self.connections.left.contains_key(node));
         io.trace(TraceEvent::Leaving { code: going.code, others: others.clone() });
         let random = io.random();
         let Some(current) = &mut self.connections.current else { return };
@@ -110,7 +110,7 @@ impl Link {
 
     /// Connects to another node too, because the session's node is silent.
     pub(super) fn try_others(&mut self, io: &mut Io) {
-        let mut others = self.connections.places.elsewhere();
+        let mut others = self.connections.nodes.elsewhere();
         if !others.is_empty() && self.is_waiting_for_quic() {
             self.drop_candidate(io);
         }
@@ -121,7 +121,7 @@ impl Link {
         self.liveness.timed_ms.get_or_insert(io.now_ms());
         let may_fall_back = self.carriers == Carriers::Both;
         let on_quic = self.session().filter(|session| may_fall_back && session.carrier == Carrier::Quic);
-        others.extend(on_quic.map(|session| session.place.clone()));
+        others.extend(on_quic.map(|session| session.node.clone()));
         self.next_candidate(io, others.into(), Reason::Silent(io.now_ms()));
     }
 
@@ -136,22 +136,22 @@ impl Link {
             .is_some_and(|candidate| candidate.reason == Reason::Leaving && !candidate.connection.can_migrate());
         if current.welcome.is_some() {
             if is_leaving || !current.can_migrate() {
-                self.replace_connection(io, current.place.clone());
+                self.replace_connection(io, current.node.clone());
             }
         } else if !current.can_migrate() {
-            self.connect_again(io, current.place.clone());
+            self.connect_again(io, current.node.clone());
         }
     }
 
-    /// Moves the session to a new connection: to `place`, unless it is on its way to a node.
-    pub(super) fn replace_connection(&mut self, io: &mut Io, place: String) {
+    /// Moves the session to a new connection: to `node`, unless it is on its way to a node.
+    pub(super) fn replace_connection(&mut self, io: &mut Io, node: String) {
         let leaving = self.connections.candidate.as_ref().filter(|candidate| candidate.reason == Reason::Leaving);
-        let place = leaving.map_or(place, |candidate| candidate.connection.place.clone());
+        let node = leaving.map_or(node, |candidate| candidate.connection.node.clone());
         // The node may have died meanwhile.
-        let others = self.connections.places.elsewhere().into_iter().filter(|other| *other != place);
-        let places = std::iter::once(place.clone()).chain(others).take(CANDIDATES).collect();
+        let others = self.connections.nodes.elsewhere().into_iter().filter(|other| *other != node);
+        let nodes = std::iter::once(node.clone()).chain(others).take(CANDIDATES).collect();
         self.drop_candidate(io);
-        self.next_candidate(io, places, Reason::Leaving);
+        self.next_candidate(io, nodes, Reason::Leaving);
     }
 
     /// Repeats an unanswered heartbeat while a candidate connects. If only the network was gone,
@@ -184,32 +184,32 @@ impl Link {
         if self.connections.candidate.is_some() || self.is_stopping() {
             return;
         }
-        let (place, at_ms) = (session.place.clone(), self.connections.udp.next_try_ms());
+        let (node, at_ms) = (session.node.clone(), self.connections.udp.next_try_ms());
         if at_ms <= io.now_ms() {
-            self.next_candidate(io, [place].into(), Reason::Quic);
+            self.next_candidate(io, [node].into(), Reason::Quic);
         } else {
             io.wake_at(at_ms);
         }
     }
 
     fn next_candidate(&mut self, io: &mut Io, mut rest: VecDeque<String>, reason: Reason) {
-        let Some(place) = rest.pop_front() else {
+        let Some(node) = rest.pop_front() else {
             if matches!(reason, Reason::Silent(_)) {
                 self.tried_unnecessarily(io);
             }
             return;
         };
-        let is_home = self.session().is_some_and(|session| session.place == place);
+        let is_home = self.session().is_some_and(|session| session.node == node);
         let connection = match reason {
             // Without early data, `Hello` is sent only on a path that still works after the
             // handshake.
-            Reason::Quic => Connection::open(io, place, Carrier::Quic, false, CONNECT_MS),
+            Reason::Quic => Connection::open(io, node, Carrier::Quic, false, CONNECT_MS),
             Reason::Silent(_) if is_home => {
                 // If the node is only slow, its answer arrives before the WebSocket is connected.
                 self.send_heartbeat_soon(io);
-                Connection::open(io, place, Carrier::WebSocket, false, CONNECT_NEXT_MS)
+                Connection::open(io, node, Carrier::WebSocket, false, CONNECT_NEXT_MS)
             }
-            Reason::Silent(_) | Reason::Leaving => self.new_attempt(io, place, true, CONNECT_NEXT_MS),
+            Reason::Silent(_) | Reason::Leaving => self.new_attempt(io, node, true, CONNECT_NEXT_MS),
         };
         self.connections.candidate = Some(Candidate { connection, rest, reason });
     }
@@ -280,7 +280,7 @@ impl Link {
     /// Returns whether the candidate is on the session's own node.
     fn is_candidate_at_home(&self) -> bool {
         let both = self.connections.candidate.as_ref().zip(self.connections.current.as_ref());
-        both.is_some_and(|(candidate, current)| candidate.connection.place == current.place)
+        both.is_some_and(|(candidate, current)| candidate.connection.node == current.node)
     }
 
     fn has_candidate_begun(&self) -> bool {

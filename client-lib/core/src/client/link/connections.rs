@@ -15,7 +15,7 @@ use super::liveness::Liveness;
 use crate::carriers::Udp;
 use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{Action, CallId, ConnectionId, Early, StreamId, TraceEvent};
-use crate::places::Places;
+use crate::nodes::Nodes;
 use crate::types::Carrier;
 
 /// Time-out of a connection attempt: several retransmissions on a bad mobile network.
@@ -33,7 +33,7 @@ const PATIENT_EVERY: u32 = 10;
 #[derive(Debug)]
 pub(super) struct Connection {
     pub(super) id: ConnectionId,
-    pub(super) place: String,
+    pub(super) node: String,
     pub(super) carrier: Carrier,
     /// The WebSocket that races this connection until its `Welcome`.
     pub(super) fallback: Fallback,
@@ -52,13 +52,13 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    pub(super) fn open(io: &mut Io, place: String, carrier: Carrier, resume: bool, wait_ms: u64) -> Self {
+    pub(super) fn open(io: &mut Io, node: String, carrier: Carrier, resume: bool, wait_ms: u64) -> Self {
         let id = ConnectionId(io.next_id());
-        io.trace(TraceEvent::Connecting { node: place.clone(), carrier });
-        io.act(Action::Connect { connection: id, place: place.clone(), carrier, resume });
+        io.trace(TraceEvent::Connecting { node: node.clone(), carrier });
+        io.act(Action::Connect { connection: id, node: node.clone(), carrier, resume });
         Self {
             id,
-            place,
+            node,
             carrier,
             fallback: Fallback::None,
             phase: Phase::Connecting,
@@ -98,7 +98,7 @@ pub(super) enum Phase {
 
 #[derive(Debug)]
 pub(super) struct Connections {
-    pub(super) places: Places,
+    pub(super) nodes: Nodes,
     pub(super) current: Option<Connection>,
     pub(super) candidate: Option<Candidate>,
     pub(super) udp: Udp,
@@ -117,9 +117,9 @@ pub(super) struct Connections {
 }
 
 impl Connections {
-    pub(super) fn new(places: Places, udp: Udp) -> Self {
+    pub(super) fn new(nodes: Nodes, udp: Udp) -> Self {
         Self {
-            places,
+            nodes,
             current: None,
             candidate: None,
             udp,
@@ -169,18 +169,18 @@ impl Link {
     }
 
     /// Connects to the node of the last session, which may accept early data, or else to the first
-    /// place.
+    /// node.
     pub(crate) fn start(&mut self, io: &Io) {
-        let places = &self.connections.places;
-        let place = places.home().map_or_else(|| places.first(), str::to_owned);
-        self.connections.retry = Some((io.now_ms(), place));
+        let nodes = &self.connections.nodes;
+        let node = nodes.home().map_or_else(|| nodes.first(), str::to_owned);
+        self.connections.retry = Some((io.now_ms(), node));
     }
 
     /// Makes a pending attempt now, and allows all nodes again.
     pub(super) fn hurry(&mut self, io: &Io) {
         if let Some((at_ms, _)) = &mut self.connections.retry {
             *at_ms = io.now_ms();
-            self.connections.places.hurry();
+            self.connections.nodes.hurry();
         }
     }
 
@@ -189,7 +189,7 @@ impl Link {
         let is_hurried = self.sessions > 0
             && self.roaming.knocks.is_in_tunnel(io.now_ms())
             && self.connections.tunnel_attempts % PATIENT_EVERY < PATIENT_EVERY - 1;
-        if is_candidate || is_hurried || self.connections.places.count() > 1 { CONNECT_NEXT_MS } else { CONNECT_MS }
+        if is_candidate || is_hurried || self.connections.nodes.count() > 1 { CONNECT_NEXT_MS } else { CONNECT_MS }
     }
 
     pub(super) fn connection(&mut self, id: ConnectionId) -> Option<&mut Connection> {

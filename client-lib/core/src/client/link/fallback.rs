@@ -92,9 +92,9 @@ impl Link {
     }
 
     fn begin_fallback(&mut self, io: &mut Io, id: ConnectionId) {
-        let Some(Connection { fallback: Fallback::Due(_), place, .. }) = self.connection(id) else { return };
-        let (place, wait_ms) = (place.clone(), self.connect_ms(io, !self.is_current(id)));
-        let fallback = Connection::open(io, place, Carrier::WebSocket, false, wait_ms);
+        let Some(Connection { fallback: Fallback::Due(_), node, .. }) = self.connection(id) else { return };
+        let (node, wait_ms) = (node.clone(), self.connect_ms(io, !self.is_current(id)));
+        let fallback = Connection::open(io, node, Carrier::WebSocket, false, wait_ms);
         if let Some(connection) = self.connection(id) {
             connection.fallback = Fallback::Connecting(Box::new(fallback));
         }
@@ -118,7 +118,7 @@ impl Link {
     /// Continues without the fallback if `id` is one.
     pub(super) fn fallback_lost(&mut self, io: &mut Io, id: ConnectionId, code: ErrorCode) {
         let is_blocked = self.likely_carrier() == Carrier::WebSocket;
-        let wait_ms = if self.connections.places.count() > 1 { HEAD_START_MS } else { CONNECT_NEXT_MS };
+        let wait_ms = if self.connections.nodes.count() > 1 { HEAD_START_MS } else { CONNECT_NEXT_MS };
         let Some(quic) = self.raced_by(id).and_then(|quic| self.connection(quic)) else { return };
         if is_blocked && !quic.has_handshake() {
             // The node may be dead or restarting. The next WebSocket must not wait long for QUIC.
@@ -150,19 +150,19 @@ impl Link {
     }
 
     /// Begins an attempt with all carriers that the shell has.
-    pub(super) fn new_attempt(&mut self, io: &mut Io, place: String, resume: bool, wait_ms: u64) -> Connection {
+    pub(super) fn new_attempt(&mut self, io: &mut Io, node: String, resume: bool, wait_ms: u64) -> Connection {
         let fallback = self.new_fallback(io);
-        Connection { fallback, ..Connection::open(io, place, self.carriers.first(), resume, wait_ms) }
+        Connection { fallback, ..Connection::open(io, node, self.carriers.first(), resume, wait_ms) }
     }
 
-    pub(super) fn connect(&mut self, io: &mut Io, place: String, resume: bool) {
-        self.connections.current = Some(self.new_attempt(io, place, resume, self.connect_ms(io, false)));
+    pub(super) fn connect(&mut self, io: &mut Io, node: String, resume: bool) {
+        self.connections.current = Some(self.new_attempt(io, node, resume, self.connect_ms(io, false)));
         io.act(Action::Connection(ConnectionState::Connecting));
     }
 
     /// Ends the attempt or the wait, and connects at once.
-    pub(super) fn connect_again(&mut self, io: &mut Io, place: String) {
+    pub(super) fn connect_again(&mut self, io: &mut Io, node: String) {
         self.disconnect_all(io);
-        self.connect(io, place, true);
+        self.connect(io, node, true);
     }
 }

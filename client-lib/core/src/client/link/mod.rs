@@ -25,7 +25,7 @@ use rove_protocol::session::client as machines;
 use super::io::{Io, Kind, LinkEvent, Output};
 use super::{ConnectionId, Options, TraceEvent};
 use crate::carriers::{Carriers, Udp};
-use crate::places::Places;
+use crate::nodes::Nodes;
 use connections::{Connection, Connections, client_state};
 use liveness::Liveness;
 use roaming::Roaming;
@@ -50,14 +50,14 @@ pub(super) struct Link {
 
 impl Link {
     pub(super) fn new(options: Options, nodes: Vec<String>, networks_without_udp: Vec<String>) -> Self {
-        let places = Places::new(options.nodes, nodes, options.max_backoff_ms);
+        let nodes = Nodes::new(options.nodes, nodes, options.max_backoff_ms);
         Self {
             name: options.name,
             carriers: options.carriers,
             foreground: options.foreground,
             is_leaving: false,
             sessions: 0,
-            connections: Connections::new(places, Udp::new(networks_without_udp, options.quic_retry_ms)),
+            connections: Connections::new(nodes, Udp::new(networks_without_udp, options.quic_retry_ms)),
             liveness: Liveness::default(),
             roaming: Roaming::default(),
             sleep: Sleep::default(),
@@ -72,8 +72,8 @@ impl Link {
         self.sessions.saturating_sub(1)
     }
 
-    pub(super) fn places(&self) -> &Places {
-        &self.connections.places
+    pub(super) fn nodes(&self) -> &Nodes {
+        &self.connections.nodes
     }
 
     pub(super) fn closed(&self) -> Option<ErrorCode> {
@@ -125,7 +125,7 @@ fn begin_session(io: &mut Io, connection: ConnectionId) {
 }
 
 fn trace_lost(io: &mut Io, lost: &Connection, code: ErrorCode) {
-    let (node, carrier, now_ms) = (lost.place.clone(), lost.carrier, io.now_ms());
+    let (node, carrier, now_ms) = (lost.node.clone(), lost.carrier, io.now_ms());
     io.trace(match lost.welcome {
         Some(_) => TraceEvent::Lost { node, carrier, code, lived_ms: now_ms.saturating_sub(lost.welcomed_at_ms) },
         None => TraceEvent::Failed { node, carrier, code, took_ms: now_ms.saturating_sub(lost.began_ms) },

@@ -128,39 +128,39 @@ impl Link {
             self.roaming.reviving = None;
             return self.roaming.knocks.stop();
         };
-        if let Some((back_ms, deadline_ms, place)) = self.roaming.reviving.take()
+        if let Some((back_ms, deadline_ms, node)) = self.roaming.reviving.take()
             && self.session().is_some()
             && self.liveness.heard_ms < back_ms
         {
             if deadline_ms <= now_ms {
-                self.replace_connection(io, place);
+                self.replace_connection(io, node);
                 // The new connection has time-outs of its own.
                 io.wake_at(now_ms);
             } else {
-                self.roaming.reviving = Some((back_ms, deadline_ms, place));
+                self.roaming.reviving = Some((back_ms, deadline_ms, node));
                 io.wake_at(deadline_ms);
             }
         }
         let random = io.random();
         if let Some(id) = self.roaming.knocks.poll(since_ms, now_ms, random) {
             let carrier = self.likely_carrier();
-            for place in self.connections.places.home_first().into_iter().take(KNOCKED_NODES) {
-                io.act(Action::Knock { id, place, carrier });
+            for node in self.connections.nodes.home_first().into_iter().take(KNOCKED_NODES) {
+                io.act(Action::Knock { id, node, carrier });
             }
         }
         io.wake_at(self.roaming.knocks.due_ms().unwrap_or(u64::MAX));
     }
 
-    pub(crate) fn knock_answered(&mut self, io: &mut Io, id: KnockId, place: String) {
+    pub(crate) fn knock_answered(&mut self, io: &mut Io, id: KnockId, node: String) {
         let (now_ms, random) = (io.now_ms(), io.random());
         let Some(sent_ms) = self.roaming.knocks.answered(id, now_ms, random) else { return };
-        io.trace(TraceEvent::Reachable { node: place.clone() });
+        io.trace(TraceEvent::Reachable { node: node.clone() });
         if self.session().is_some() {
             self.send_heartbeat_now(io);
-            self.roaming.reviving = Some((now_ms, now_ms + REVIVE_MS + 3 * now_ms.saturating_sub(sent_ms), place));
+            self.roaming.reviving = Some((now_ms, now_ms + REVIVE_MS + 3 * now_ms.saturating_sub(sent_ms), node));
         } else if self.connections.current.as_ref().is_none_or(|attempt| attempt.began_ms < sent_ms) {
-            self.connections.places.hurry();
-            self.connect_again(io, place);
+            self.connections.nodes.hurry();
+            self.connect_again(io, node);
         }
     }
 }

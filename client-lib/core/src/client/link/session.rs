@@ -15,7 +15,7 @@ use super::liveness::Silence;
 use super::{Link, begin_session, trace_lost};
 use crate::client::io::{Io, Kind, LinkEvent, Output, Session};
 use crate::client::{Action, Answer, CallId, ConnectionId, Early, TraceEvent};
-use crate::places::Attempt;
+use crate::nodes::Attempt;
 use crate::store::{AccountRow, Change};
 use crate::types::{Carrier, ConnectionState};
 
@@ -48,11 +48,11 @@ impl Link {
         while let Some((_, id)) = self.connections.next_deadline().filter(|(deadline_ms, _)| *deadline_ms <= now_ms) {
             self.give_up(io, id, ErrorCode::Timeout);
         }
-        if let Some((at_ms, place)) = self.connections.retry.take() {
+        if let Some((at_ms, node)) = self.connections.retry.take() {
             if at_ms <= now_ms {
-                self.connect(io, place, true);
+                self.connect(io, node, true);
             } else {
-                self.connections.retry = Some((at_ms, place));
+                self.connections.retry = Some((at_ms, node));
                 io.wake_at(at_ms);
             }
         }
@@ -144,7 +144,7 @@ impl Link {
         connection.welcomed_at_ms = now_ms;
         let (carrier, fallback) = (connection.carrier, std::mem::take(&mut connection.fallback));
         fallback.cancel(io);
-        let from = self.connections.current.as_ref().filter(|current| current.id != id).map(|old| old.place.clone());
+        let from = self.connections.current.as_ref().filter(|current| current.id != id).map(|old| old.node.clone());
         if !self.is_current(id) && !self.take_over(io) {
             return;
         }
@@ -154,9 +154,9 @@ impl Link {
         let (minor, limits, server_time_ms) = (welcome.minor, welcome.limits.clone(), welcome.server_time_ms);
         let session = Session { id, control, minor, limits, server_time_ms, welcomed_at_ms: now_ms };
         let (took_ms, early) = (now_ms.saturating_sub(current.began_ms), current.is_early);
-        let connected = TraceEvent::Connected { node: current.place.clone(), carrier, took_ms, early, from };
+        let connected = TraceEvent::Connected { node: current.node.clone(), carrier, took_ms, early, from };
         let others = welcome.alternatives.iter().map(|alternative| alternative.address.clone());
-        if let Some(nodes) = self.connections.places.welcomed(&current.place, others) {
+        if let Some(nodes) = self.connections.nodes.welcomed(&current.node, others) {
             io.write(Change::Nodes(nodes));
         }
         match carrier {
@@ -177,10 +177,10 @@ impl Link {
     /// Ends all connections, because their streams began with a wrong state, and connects to the
     /// node of `id` again.
     pub(crate) fn start_again(&mut self, io: &mut Io, id: ConnectionId) {
-        let Some(place) = self.connection(id).map(|found| found.place.clone()) else { return };
+        let Some(node) = self.connection(id).map(|found| found.node.clone()) else { return };
         self.disconnect_all(io);
         if !self.is_stopping() {
-            self.connect(io, place, true);
+            self.connect(io, node, true);
         }
     }
 
@@ -233,7 +233,7 @@ impl Link {
         self.session_over(io);
         trace_lost(io, &lost, code);
         if tries_addresses && self.connections.closing.is_none() && self.sleep.is_awake() {
-            self.connect(io, lost.place, false);
+            self.connect(io, lost.node, false);
             // The race goes on.
             if let (Some(current), Fallback::Connecting(_)) = (&mut self.connections.current, &lost.fallback) {
                 current.fallback = lost.fallback;
@@ -256,10 +256,10 @@ impl Link {
         }
         let next = self.next_after(io, &lost, code);
         if next.wait_ms == 0 {
-            return self.connect(io, next.place, true);
+            return self.connect(io, next.node, true);
         }
         io.trace(TraceEvent::Waiting { wait_ms: next.wait_ms });
-        self.connections.retry = Some((io.now_ms() + next.wait_ms, next.place));
+        self.connections.retry = Some((io.now_ms() + next.wait_ms, next.node));
         let state = ConnectionState::Disconnected { code, retry_in_ms: next.wait_ms };
         io.act(Action::Connection(state));
     }
@@ -267,17 +267,17 @@ impl Link {
     fn next_after(&mut self, io: &mut Io, lost: &Connection, code: ErrorCode) -> Attempt {
         let random = io.random();
         let lived_ms = lost.welcome.as_ref().map(|_| io.now_ms().saturating_sub(lost.welcomed_at_ms));
-        let places = &mut self.connections.places;
+        let nodes = &mut self.connections.nodes;
         if code == ErrorCode::Replaced {
             let stray_ms = self.connections.stray_hello_ms.take();
             let was_own = stray_ms.is_some_and(|stray_ms| io.now_ms() < stray_ms + WELCOME_MS);
-            return places.stay(lived_ms.unwrap_or(0), if was_own { 0 } else { REPLACED_MS }, random);
+            return nodes.stay(lived_ms.unwrap_or(0), if was_own { 0 } else { REPLACED_MS }, random);
         }
         match lived_ms {
-            Some(lived_ms) => places.lost(lived_ms),
-            None => places.failed(&lost.place),
+            Some(lived_ms) => nodes.lost(lived_ms),
+            None => nodes.failed(&lost.node),
         }
-        let next = places.next(random);
+        let next = nodes.next(random);
         if code == ErrorCode::Timeout && self.roaming.knocks.is_in_tunnel(io.now_ms()) {
             self.connections.tunnel_attempts += 1;
             return Attempt { wait_ms: next.wait_ms % TUNNEL_WAIT_MS, ..next };

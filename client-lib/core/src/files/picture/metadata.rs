@@ -81,8 +81,8 @@ fn segments(bytes: &[u8]) -> impl Iterator<Item = (u8, Range<usize>)> {
         }
         Some((marker, start..end.min(bytes.len())))
     };
-    std::iter::successors(segment(0), move |(marker, place)| {
-        segment(place.end).filter(|(_, next)| *marker != END_OF_IMAGE || part(bytes, next.start, 3) == b"\xff\xd8\xff")
+    std::iter::successors(segment(0), move |(marker, extent)| {
+        segment(extent.end).filter(|(_, next)| *marker != END_OF_IMAGE || part(bytes, next.start, 3) == b"\xff\xd8\xff")
     })
 }
 
@@ -90,17 +90,17 @@ fn segments(bytes: &[u8]) -> impl Iterator<Item = (u8, Range<usize>)> {
 /// gain maps are stored in the same way, but are smaller than the first picture.
 fn has_views(bytes: &[u8]) -> bool {
     let mut header = segments(bytes).take_while(|(marker, _)| *marker != START_OF_SCAN);
-    let has_index = header.any(|(marker, place)| marker == 0xe2 && part(bytes, place.start + 4, 4) == b"MPF\0");
+    let has_index = header.any(|(marker, extent)| marker == 0xe2 && part(bytes, extent.start + 4, 4) == b"MPF\0");
     let starts = segments(bytes).filter(|(marker, _)| *marker == START_OF_IMAGE);
-    let mut sizes = starts.map(|(_, place)| dimensions(&bytes[place.start..]));
+    let mut sizes = starts.map(|(_, extent)| dimensions(&bytes[extent.start..]));
     has_index && sizes.next().flatten().is_some_and(|first| sizes.any(|size| size == Some(first)))
 }
 
 fn jpeg(bytes: &[u8]) -> Stripped {
     let has_views = has_views(bytes);
     let mut out = Stripped { is_photo: !has_views, ..Stripped::default() };
-    for (marker, place) in segments(bytes) {
-        let (start, segment) = (place.start, &bytes[place]);
+    for (marker, extent) in segments(bytes) {
+        let (start, segment) = (extent.start, &bytes[extent]);
         let content = part(segment, 4, usize::MAX);
         let replacement;
         let kept = match marker {

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-const PLACE: &[u8] = b"52.5163N 13.3777E";
+const LOCATION: &[u8] = b"52.5163N 13.3777E";
 /// EXIF data with the orientation 6, as cameras write it: little-endian, and after another tag.
 const TURNED: &[u8] = b"II*\0\x08\0\0\0\x02\0\x0f\x01\x02\0\x04\0\0\0Cam\0\x12\x01\x03\0\x01\0\0\0\x06\0\0\0\0\0\0\0";
 const ONLY_TURNED: &[u8] = b"MM\0*\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0\x06\0\0\0\0\0\0";
@@ -123,9 +123,11 @@ fn only_an_ordinary_photo_is_encoded_anew() {
 
 #[test]
 fn a_picture_that_readers_do_not_decode_is_a_file_without_its_location() {
-    for huge in [jpeg(12_000, 9_000, &segment(0xfe, &[PLACE])), png(u32::MAX, u32::MAX, &png_chunk(b"tEXt", PLACE))] {
+    for huge in
+        [jpeg(12_000, 9_000, &segment(0xfe, &[LOCATION])), png(u32::MAX, u32::MAX, &png_chunk(b"tEXt", LOCATION))]
+    {
         let outgoing = examined(&huge);
-        assert!(outgoing.treatment == Treatment::File && !contains(&outgoing.stripped, PLACE));
+        assert!(outgoing.treatment == Treatment::File && !contains(&outgoing.stripped, LOCATION));
     }
 }
 
@@ -137,24 +139,24 @@ fn the_preview_of_a_long_picture_is_longer() {
 
 #[test]
 fn the_orientation_is_all_that_stays_of_exif() {
-    let exif = [TURNED, PLACE].concat();
+    let exif = [TURNED, LOCATION].concat();
     let in_jpeg = |exif| jpeg(9, 90, &segment(0xe1, &[b"Exif\0\0", exif]));
     assert_eq!(examined(&in_jpeg(&exif)).stripped, in_jpeg(ONLY_TURNED));
     let chunk = [&b"\0\0\0\x1aeXIf"[..], ONLY_TURNED, b"\xd6\x67\x4b\x69"].concat();
     assert_eq!(examined(&png(9, 9, &png_chunk(b"eXIf", &exif))).stripped, png(9, 9, &chunk));
-    let turned = webp(0x0c, &[&lossy(), &riff(b"EXIF", &[b"Exif\0\0", &exif]), &riff(b"XMP ", &[PLACE])]);
+    let turned = webp(0x0c, &[&lossy(), &riff(b"EXIF", &[b"Exif\0\0", &exif]), &riff(b"XMP ", &[LOCATION])]);
     assert_eq!(examined(&turned).stripped, webp(0x08, &[&lossy(), &riff(b"EXIF", &[ONLY_TURNED])]));
 }
 
 #[test]
 fn the_views_of_a_stereo_photo_stay_at_their_offsets() {
-    let view = jpeg(9, 9, &[segment(0xe1, &[b"Exif\0\0", TURNED, PLACE]), segment(0xe2, &[b"MPF\0index"])].concat());
+    let view = jpeg(9, 9, &[segment(0xe1, &[b"Exif\0\0", TURNED, LOCATION]), segment(0xe2, &[b"MPF\0index"])].concat());
     let stereo = view.repeat(2);
     let OutgoingPicture { treatment, stripped, .. } = examined(&stereo);
-    assert!(treatment == Treatment::Original && !contains(&stripped, PLACE));
+    assert!(treatment == Treatment::Original && !contains(&stripped, LOCATION));
     for part in [&b"\xff\xd8"[..], b"MPF\0index", b"scan", b"\xff\xd9"] {
-        let places = |bytes: &[u8]| bytes.windows(part.len()).map(|window| window == part).collect::<Vec<_>>();
-        assert_eq!(places(&stripped), places(&stereo));
+        let locations = |bytes: &[u8]| bytes.windows(part.len()).map(|window| window == part).collect::<Vec<_>>();
+        assert_eq!(locations(&stripped), locations(&stereo));
     }
 }
 
@@ -176,16 +178,16 @@ proptest! {
 
     #[test]
     fn a_file_that_ends_early_has_no_location(format in 0..4_usize, end: prop::sample::Index) {
-        let (whole, _) = &with_and_without(PLACE)[format];
+        let (whole, _) = &with_and_without(LOCATION)[format];
         let outgoing = OutgoingPicture::examine(&whole[..end.index(whole.len())]);
-        prop_assert!(outgoing.is_none_or(|outgoing| !contains(&outgoing.stripped, PLACE)));
+        prop_assert!(outgoing.is_none_or(|outgoing| !contains(&outgoing.stripped, LOCATION)));
     }
 
     #[test]
     fn a_damaged_picture_causes_no_panic_and_hardly_grows(
         format in 0..4_usize, changes in prop::collection::vec(any::<(prop::sample::Index, u8)>(), 1..8),
     ) {
-        let mut bytes = with_and_without(PLACE)[format].0.clone();
+        let mut bytes = with_and_without(LOCATION)[format].0.clone();
         for (at, byte) in changes {
             *at.get_mut(&mut bytes) = byte;
         }

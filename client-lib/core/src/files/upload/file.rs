@@ -79,7 +79,7 @@ pub(super) fn final_error(answer: &TransferAnswer) -> Error {
 }
 
 impl Upload {
-    pub(super) fn request(&self, place: &str, bearer: &str, stride: Stride) -> TransferRequest {
+    pub(super) fn request(&self, node: &str, bearer: &str, stride: Stride) -> TransferRequest {
         let FileRef { sha256, size } = self.file;
         let (mut headers, mut body) = (Vec::new(), None);
         let method = match self.step {
@@ -104,7 +104,7 @@ impl Upload {
             }
         };
         let path = format!("/v1/uploads/{}/{sha256}", self.conversation);
-        TransferRequest { place: place.to_owned(), method, path, bearer: bearer.to_owned(), headers, body }
+        TransferRequest { node: node.to_owned(), method, path, bearer: bearer.to_owned(), headers, body }
     }
 
     pub(super) fn take(&mut self, answer: &TransferAnswer) -> Verdict {
@@ -137,10 +137,10 @@ impl Upload {
         }
     }
 
-    /// Handles the answer of a node that cannot take the file now. The others of `places` may.
-    pub(super) fn take_refusal(&mut self, answer: &TransferAnswer, places: usize) -> Verdict {
+    /// Handles the answer of a node that cannot take the file now. The others of `nodes` may.
+    pub(super) fn take_refusal(&mut self, answer: &TransferAnswer, nodes: usize) -> Verdict {
         self.doubt();
-        self.refusals = (self.refusals + 1) % places.max(1);
+        self.refusals = (self.refusals + 1) % nodes.max(1);
         Verdict::Wait(if self.refusals == 0 { refused(answer.status, &answer.body).retry_after_ms() } else { 0 })
     }
 

@@ -132,11 +132,11 @@ fn a_silent_request_is_aborted_but_a_slow_one_is_not() {
 #[test]
 fn a_node_that_fails_twice_is_skipped() {
     let mut world = World::with(MIB, Step::Send);
-    let places = [(); 4].map(|()| {
+    let nodes = [(); 4].map(|()| {
         world.end(Err(TransferFailure::Network)).next();
-        world.requests[0].1.place.clone()
+        world.requests[0].1.node.clone()
     });
-    assert_eq!(places, ["a", "b", "b", "a"]);
+    assert_eq!(nodes, ["a", "b", "b", "a"]);
 }
 
 fn disk_full() -> TransferAnswer {
@@ -149,9 +149,9 @@ fn a_node_without_room_is_skipped_and_only_the_last_one_causes_a_wait() {
     let mut world = World::with(MIB, Step::Send);
     for round in 0..2 {
         assert_eq!(world.end(Ok(disk_full())).next(), ("HEAD", None));
-        assert_eq!((world.requests[0].1.place.as_str(), world.now_ms / 60_000), ("b", round));
+        assert_eq!((world.requests[0].1.node.as_str(), world.now_ms / 60_000), ("b", round));
         world.answer(404, None).end(Ok(disk_full())).next();
-        assert_eq!((world.requests[0].1.place.as_str(), world.now_ms / 60_000), ("a", round + 1));
+        assert_eq!((world.requests[0].1.node.as_str(), world.now_ms / 60_000), ("a", round + 1));
         world.answer(404, None);
     }
 }
@@ -161,7 +161,7 @@ fn a_node_that_refuses_several_requests_at_once_is_skipped_once() {
     let mut world = World::with(100, Step::Send);
     world.uploads.add(POST, ROOM, file(2, MIB), Step::Send);
     world.end(Ok(disk_full())).end(Ok(disk_full())).next();
-    assert!(world.requests.iter().all(|(_, request)| request.place == "b"));
+    assert!(world.requests.iter().all(|(_, request)| request.node == "b"));
 }
 
 #[test]

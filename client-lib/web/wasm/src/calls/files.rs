@@ -30,14 +30,14 @@ impl Call<'_> {
             }
             FileId::Attachment(conversation, item, index) => {
                 let item = self.known(conversation, item).await?;
-                let (one, place) = self.api.attachment(conversation, item, index).await?;
+                let (one, location) = self.api.attachment(conversation, item, index).await?;
                 let offset = one.original_range().start;
                 let range = match range {
                     Some(range) => offset + range.start..offset + range.end,
                     None if one.preview_range().is_empty() => return Err(missing("a preview of this file").into()),
                     None => one.preview_range(),
                 };
-                let path = place.map(|(conversation, seq)| file_path(conversation, seq, &one.file.sha256));
+                let path = location.map(|(conversation, seq)| file_path(conversation, seq, &one.file.sha256));
                 Ok(located(path, one.file, one.info.key, range))
             }
         }
@@ -49,7 +49,7 @@ impl Call<'_> {
             self.api.renew(rejected.to_owned()).await?;
         }
         let core = self.client.core();
-        Ok(self.client.target(core.download_places(), path.to_owned(), core.account().access_token.clone()))
+        Ok(self.client.target(core.download_nodes(), path.to_owned(), core.account().access_token.clone()))
     }
 }
 

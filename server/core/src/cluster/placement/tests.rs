@@ -96,8 +96,8 @@ proptest! {
                     nodes.insert(NodeId(next_node));
                     next_node += 1;
                 }
-                Change::Leave(place) if nodes.len() > 1 => {
-                    let gone = *nodes.iter().nth(place % nodes.len()).unwrap();
+                Change::Leave(position) if nodes.len() > 1 => {
+                    let gone = *nodes.iter().nth(position % nodes.len()).unwrap();
                     nodes.remove(&gone);
                 }
                 _ => continue,

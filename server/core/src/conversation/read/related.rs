@@ -49,11 +49,11 @@ pub fn last_edit(
 /// Returns a message with the content of its last edit, if `may_see` allows the seq of that edit.
 pub fn edited(
     store: &impl StateRead,
-    place: (PartitionId, ConversationId),
+    located: (PartitionId, ConversationId),
     message: Event,
     may_see: impl FnOnce(Seq) -> bool,
 ) -> Result<Event, ReadError> {
-    let edit = last_edit(store, place, message.seq)?.filter(|edit| may_see(edit.seq));
+    let edit = last_edit(store, located, message.seq)?.filter(|edit| may_see(edit.seq));
     Ok(match edit.map(|edit| edit.decode()).transpose()? {
         Some(Event { content_type, crypto_epoch, body, .. }) if content_type != ContentType::Erased => {
             Event { content_type, crypto_epoch, body, ..message }

@@ -27,18 +27,19 @@ const LOOKED_UP_ACCOUNTS: usize = 32;
 /// accounts that the member blocks, ascending.
 pub fn unread(
     store: &impl StateRead,
-    place: (PartitionId, ConversationId),
+    located: (PartitionId, ConversationId),
     conversation: &ConversationRow,
     (account, member): (AccountId, &MemberRow),
     blocked: &[AccountId],
 ) -> Result<u64, ReadError> {
     let mut unread = conversation.unread(account, member);
     if unread > 0 && conversation.last_erased() > member.read {
-        unread = unread.saturating_sub(erased(store, place, member, conversation.last_erased())?);
+        unread = unread.saturating_sub(erased(store, located, member, conversation.last_erased())?);
     }
     // In a direct conversation, the row of the member has the hidden ranges.
-    if unread > 0 && conversation.kind != ConversationKind::Direct && any_present(store, place, blocked, member.read)? {
-        unread = unread.saturating_sub(written_by(store, place, blocked, (member.read, conversation.last_message))?);
+    if unread > 0 && conversation.kind != ConversationKind::Direct && any_present(store, located, blocked, member.read)?
+    {
+        unread = unread.saturating_sub(written_by(store, located, blocked, (member.read, conversation.last_message))?);
     }
     Ok(unread)
 }

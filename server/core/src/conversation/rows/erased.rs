@@ -22,17 +22,17 @@ impl ErasedRow {
         Seq(seq.0 - seq.0 % Self::SEQS)
     }
 
-    fn place(seq: Seq) -> (usize, u64) {
+    fn position(seq: Seq) -> (usize, u64) {
         (usize::try_from(seq.0 % Self::SEQS / WORD).unwrap_or_default(), 1 << (seq.0 % WORD))
     }
 
     pub(crate) fn has(&self, seq: Seq) -> bool {
-        let (index, bit) = Self::place(seq);
+        let (index, bit) = Self::position(seq);
         self.words.get(index).is_some_and(|word| word & bit != 0)
     }
 
     pub(crate) fn insert(&mut self, seq: Seq) {
-        let (index, bit) = Self::place(seq);
+        let (index, bit) = Self::position(seq);
         self.words.resize(self.words.len().max(index + 1), 0);
         self.words[index] |= bit;
     }

@@ -103,7 +103,7 @@ impl Log {
 
     /// Reads the next chunk, and gives its messages to the sieve.
     pub(super) fn read_chunk(&mut self, store: &impl StateRead, sieve: &mut Sieve<'_>) -> Result<Work, ReadError> {
-        let mut work = Work { setup: self.place(store)?, scan: 2 * SEEK };
+        let mut work = Work { setup: self.locate(store)?, scan: 2 * SEEK };
         let Some((oldest, last)) = self.unread.pop() else { return Ok(work) };
         let first = Seq(last.0.saturating_sub(self.chunk - 1)).max(oldest);
         self.unread.extend((first > oldest).then(|| (oldest, Seq(first.0 - 1))));
@@ -146,7 +146,7 @@ impl Log {
     }
 
     /// Skips the events after the bound with a binary search, up to one chunk. Returns the cost.
-    fn place(&mut self, store: &impl StateRead) -> Result<u64, ReadError> {
+    fn locate(&mut self, store: &impl StateRead) -> Result<u64, ReadError> {
         let (Some(&(first, _)), Some(&(_, last)), false) = (self.unread.first(), self.unread.last(), self.is_placed)
         else {
             return Ok(0);

@@ -78,11 +78,11 @@ impl Group {
 
     /// Returns the number of unread messages and the seqs of the unread mentions.
     fn counts(&self, who: Actor, blocked: &[AccountId]) -> (u64, Vec<u64>) {
-        let (store, place) = (&self.world.store, (PARTITION, self.id));
+        let (store, position) = (&self.world.store, (PARTITION, self.id));
         let (row, member) = (self.world.conversation(self.id), self.world.member(self.id, who).unwrap());
-        let unread = read::unread(store, place, &row, (who.account, &member), blocked).unwrap();
+        let unread = read::unread(store, position, &row, (who.account, &member), blocked).unwrap();
         let has_blocked = |other: AccountId| blocked.contains(&other);
-        let mentions = read::wanted_mentions(store, place, &row, (who.account, &member), &has_blocked).unwrap();
+        let mentions = read::wanted_mentions(store, position, &row, (who.account, &member), &has_blocked).unwrap();
         (unread, mentions.iter().map(|one| one.seq.0).collect())
     }
 

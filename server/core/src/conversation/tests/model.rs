@@ -385,8 +385,8 @@ impl Play {
             let row = self.world.conversation(*id);
             assert_eq!(row.head.0, talk.log.len() as u64);
             let mut numbers = BTreeSet::new();
-            for (place, (event, entry)) in events.iter().zip(&talk.log).enumerate() {
-                assert_eq!(event.seq.0, place as u64 + 1, "I3: dense");
+            for (position, (event, entry)) in events.iter().zip(&talk.log).enumerate() {
+                assert_eq!(event.seq.0, position as u64 + 1, "I3: dense");
                 assert_eq!((event.kind, event.author), (entry.kind, entry.author));
                 if event.post_no.0 > 0 {
                     assert!(numbers.insert((event.writer, event.post_no)), "I2: at most once");

@@ -17,8 +17,8 @@ use crate::client::{Action, Answer, CallId, ConnectionId, TraceEvent};
 use crate::error::Error;
 use crate::files::upload::{self, ALMOST_DONE, Owner, Step, Uploads};
 use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId};
+use crate::nodes::Nodes;
 use crate::outbox::{self, Item, LocalId, Outcome, Pending};
-use crate::places::Places;
 use crate::small;
 use crate::store::{Change, Loaded};
 use crate::timeline::ItemId;
@@ -149,8 +149,8 @@ impl Files {
         }
     }
 
-    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, places: Option<&Places>, token: &str) {
-        let is_running = places.is_some();
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, nodes: Option<&Nodes>, token: &str) {
+        let is_running = nodes.is_some();
         let session = base.exchange.session_id().filter(|_| is_running);
         // Requests outlive their session: TCP may still work when QUIC does not.
         if session != self.session && (session.is_some() || !is_running) {
@@ -163,9 +163,9 @@ impl Files {
             self.follow_outbox(io, base, id);
         }
         if !self.uploads.is_empty() {
-            let places = session.and(places).map(Places::home_first).unwrap_or_default();
+            let nodes = session.and(nodes).map(Nodes::home_first).unwrap_or_default();
             let (now_ms, random) = (io.now_ms(), io.random());
-            let next_ms = self.uploads.advance(&places, token, now_ms, random);
+            let next_ms = self.uploads.advance(&nodes, token, now_ms, random);
             io.wake_at(next_ms.unwrap_or(u64::MAX));
             self.report_progress(io, base);
         }

@@ -1,4 +1,4 @@
-//! Loads other places of the open conversation: threads, old messages and pins.
+//! Loads other parts of the open conversation: threads, old messages and pins.
 
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
 use rove_client::ids::{ConversationId, Seq};

@@ -22,7 +22,7 @@ const FREE_PORTS: Range<u16> = 10_000..20_000;
 const PORT_ATTEMPTS: usize = 32;
 
 #[derive(Debug, Args)]
-pub(super) struct Place {
+pub(super) struct Site {
     /// Directory to write to; created if it does not exist
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(super) dir: PathBuf,
@@ -60,7 +60,7 @@ pub(super) fn free_port(ip: IpAddr, taken: u16) -> SocketAddr {
     std::iter::repeat_with(any).take(PORT_ATTEMPTS).find(is_free).unwrap_or_else(any)
 }
 
-impl Place {
+impl Site {
     /// Returns the name of this machine among `--host`.
     pub(super) fn host(&self) -> Option<&str> {
         self.hosts.iter().map(String::as_str).find(|host| !host.starts_with('*'))

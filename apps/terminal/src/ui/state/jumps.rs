@@ -1,4 +1,4 @@
-//! Moves between the places of a conversation: threads, mentions, old messages and the newest ones.
+//! Moves between the parts of a conversation: threads, mentions, old messages and the newest ones.
 
 use rove_client::UnreadMention;
 use rove_client::ids::Seq;

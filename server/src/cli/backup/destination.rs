@@ -27,18 +27,18 @@ fn option(text: &str) -> Result<(String, String), &'static str> {
 impl BucketArgs {
     /// Returns `url` and these arguments, for a command that the operator may paste into a shell.
     pub(in crate::cli) fn words(&self, url: &str) -> Result<String, BackupCliError> {
-        let place = self.place(url)?;
+        let destination = self.destination(url)?;
         let is_secret = |key: &str| ["secret", "key", "token"].iter().any(|part| key.contains(part));
         let option = |(key, value): (&String, &String)| {
             format!(" --option {}", word(format!("{key}={}", if is_secret(key) { "…" } else { value })))
         };
         let secrets =
-            self.secrets_file.as_ref().map(|_| format!(" --secrets-file {}", word(place.secrets_file.display())));
-        Ok([word(&place.url)].into_iter().chain(place.options.iter().map(option)).chain(secrets).collect())
+            self.secrets_file.as_ref().map(|_| format!(" --secrets-file {}", word(destination.secrets_file.display())));
+        Ok([word(&destination.url)].into_iter().chain(destination.options.iter().map(option)).chain(secrets).collect())
     }
 
     /// Returns the place of `url`, with absolute paths: the node has another working directory.
-    pub(in crate::cli) fn place(&self, url: &str) -> Result<BucketSection, BackupCliError> {
+    pub(in crate::cli) fn destination(&self, url: &str) -> Result<BucketSection, BackupCliError> {
         let absolute = |path: &PathBuf| {
             let wrong = |error| BackupCliError::Usage(format!("\"{}\" is not a path: {error}", path.display()));
             std::path::absolute(path).map(|path| path.components().collect::<PathBuf>()).map_err(wrong)
