@@ -76,8 +76,8 @@ impl Nodes {
         self.add_reported(others)
     }
 
-    /// Adds the nodes that another one has named, best first. Returns the nodes to store, if they have
-    /// changed.
+    /// Adds the nodes that another one has named, best first. Returns the nodes to store, if they
+    /// have changed.
     ///
     /// Known nodes that are missing in the new list stay at the end: they may recover.
     pub fn add_reported(&mut self, others: impl IntoIterator<Item = String>) -> Option<Vec<String>> {

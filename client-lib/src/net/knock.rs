@@ -23,7 +23,7 @@ const PACKET: usize = 1_200;
 const ID: u8 = 8;
 
 impl Network {
-    /// Returns whether the node at `node` (`host:port`) answers within [`KNOCK_MS`].
+    /// Returns whether `node` (`host:port`) answers within [`KNOCK_MS`].
     pub(crate) async fn knock(&self, node: &str, carrier: Carrier) -> bool {
         let knock = async {
             // A resolver blocks a thread for seconds in an outage, so it is the last resort.

@@ -77,7 +77,7 @@ impl Lines {
 }
 
 impl Network {
-    /// Returns a connection to the node at `node` (`host:port`).
+    /// Returns a connection to `node` (`host:port`).
     pub(crate) async fn line(&self, server: &ServerAddress, node: &str) -> Result<Line, Error> {
         if let Some(line) = self.lines.take(node) {
             return Ok(line);

@@ -243,8 +243,8 @@ pub enum ConversationCommand {
     /// reached this time.
     Purge { before_ms: u64, events: Vec<(ConversationId, Seq)> },
     /// Like `CreateGroup`, `Import` or `ChangeSettings`, also within `Ask` or `WithFiles`, but only
-    /// from apply version [`WITH_SHARED_HISTORY`] on. If the command creates a group, this group shares
-    /// its history with new members from its first event on.
+    /// from apply version [`WITH_SHARED_HISTORY`] on. If the command creates a group, this group
+    /// shares its history with new members from its first event on.
     WithHistory { command: Box<Self> },
     /// Like `CreateGroup` or `ChangeSettings`, also within `Ask` or `WithFiles`, but only from
     /// apply version [`WITH_ENCRYPTION`] on. If the command creates a group, this group is

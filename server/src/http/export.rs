@@ -164,8 +164,8 @@ impl Page {
         self.lines.push(line);
     }
 
-    /// Adds what `account` may see of the partition after `position`. Returns where it stopped, if the
-    /// partition has more.
+    /// Adds what `account` may see of the partition after `position`. Returns where it stopped, if
+    /// the partition has more.
     fn fill(
         &mut self,
         state: &impl StateRead,

@@ -23,7 +23,7 @@
 //! | `conversations` | the part for messages, files, names, and the lists of the app |
 //! | `io` | the time, random numbers, streams and writes, and the events between the parts |
 //! | `event` | the events, commands and actions of the shell |
-//! | `commands`, `frames`, `relay` | which part gets a command, a frame, or an event of another part |
+//! | `commands`, `frames`, `relay` | which part gets a command, a frame, or the event of a part |
 //! | `queries` | the state that the shell may read |
 //! | `trace` | the record of the connection, for app developers |
 

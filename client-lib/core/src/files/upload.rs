@@ -201,7 +201,7 @@ impl Uploads {
         self.pace.moved();
     }
 
-    /// Sends the requests that are due, and ends those that hang. `nodes` are the nodes, best
+    /// Sends the requests that are due, and ends those that hang. `nodes` has the best one
     /// first, and empty while the client is offline. Returns when to call this again.
     pub fn advance(&mut self, nodes: &[String], bearer: &str, now_ms: u64, random: u64) -> Option<u64> {
         let late: Vec<_> = self.flights().filter(|flight| flight.deadline_ms <= now_ms).map(|late| late.id).collect();

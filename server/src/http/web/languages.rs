@@ -167,7 +167,8 @@ fn check(key: &str, translation: &Value) -> Result<(), String> {
     forms.values().try_for_each(|form| check_placeholders(key, form, Some("count")))
 }
 
-/// A text may leave a placeholder out, as "one reply" does, but the page cannot fill an unknown one.
+/// A text may leave a placeholder out, as "one reply" does, but the page cannot fill an unknown
+/// one.
 fn check_placeholders(key: &str, text: &Value, extra: Option<&str>) -> Result<(), String> {
     let text = text.as_str().ok_or("it must be a string, or an object with a string for each plural form")?;
     match placeholders(text)

@@ -1,4 +1,4 @@
-//! The means by which every part acts: the time, random numbers, actions, streams, writes and reads.
+//! The means by which every part acts: the time, random numbers, actions, streams and the store.
 
 mod output;
 mod reads;

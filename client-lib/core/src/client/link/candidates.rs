@@ -143,7 +143,7 @@ impl Link {
         }
     }
 
-    /// Moves the session to a new connection: to `node`, unless it is on its way to a node.
+    /// Moves the session to a new connection: to `node`, unless it is already on its way.
     pub(super) fn replace_connection(&mut self, io: &mut Io, node: String) {
         let leaving = self.connections.candidate.as_ref().filter(|candidate| candidate.reason == Reason::Leaving);
         let node = leaving.map_or(node, |candidate| candidate.connection.node.clone());
