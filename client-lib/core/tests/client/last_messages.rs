@@ -168,3 +168,11 @@ fn a_new_device_fetches_only_the_newest_last_messages() {
     }
     assert_eq!((fetched(&mut shell), stored_cursor(&mut shell)), (Vec::new(), Some(200)));
 }
+
+#[test]
+fn the_event_that_removed_the_account_is_fetched_too() {
+    let mut shell = listing();
+    // The node has left the event out, because a stream was still open there.
+    tell(&mut shell, &InboxLine { role: Role::None, ..line(5, None) });
+    assert_eq!(fetched(&mut shell), [(ROOM, 5)]);
+}

@@ -55,9 +55,8 @@ impl LastMessages {
         let Self { wanted, not_before_ms, .. } = self;
         let earlier = wanted.iter().position(|one| one.conversation == id).map(|at| wanted.remove(at));
         // An encrypted conversation gets a stream whenever it is behind.
-        let Some(conv) = base.table.get(id).filter(|conv| conv.has_counts() && !conv.is_encrypted()) else {
-            return;
-        };
+        let conv = base.table.get(id).filter(|conv| !conv.row.standing.is_unwanted() && !conv.is_encrypted());
+        let Some(conv) = conv else { return };
         // An edit in the entry had no effect if its message was missing, so it is fetched too.
         let from_first_missing = named.iter().skip_while(|(seq, is_contained)| *is_contained || !lacks(conv, *seq));
         let seqs: Vec<Seq> = from_first_missing.map(|(seq, _)| *seq).collect();
