@@ -20,12 +20,13 @@ use rove_protocol::registry::Role;
 use crate::actions::ActionLog;
 use crate::bugs::Bug;
 use crate::journal::{ClientId, Message, Record};
+pub use crate::options::READER;
 use crate::rng::Rng;
 use crate::wire::{SessionId, ToNode};
 use app::App;
 pub(crate) use device::Device;
 pub(crate) use reader::Reader;
-pub use reader::{READER, SIDE_OWNER, SIDE_TITLE};
+pub use reader::{SIDE_OWNER, SIDE_TITLE};
 
 /// How long a client waits for an answer before its connection is cut: the shortest and the longest
 /// time.

@@ -3,14 +3,18 @@
 use rove_protocol::ids::{AccountId, NodeId, PartitionId};
 
 use crate::bugs::Bug;
-use crate::client::READER;
 use crate::faults::{Fault, Faults};
 use crate::kinds::{Kind, Set};
-use crate::node::FOUNDERS;
 use crate::rng::Rng;
 
 /// About ten seconds of virtual time, a few hundred posts and dozens of faults.
 pub const DEFAULT_STEPS: u64 = 12_000;
+
+/// The nodes that form the cluster.
+pub const FOUNDERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+
+/// The account of the user who browses.
+pub const READER: AccountId = AccountId(98);
 
 /// Faults that need snapshots. Most runs with one of them keep short logs, so that snapshots are
 /// sent.

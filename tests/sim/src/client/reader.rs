@@ -11,10 +11,9 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq};
 use rove_protocol::registry::ConversationKind;
 
 use super::app::App;
-use super::{ClientContext, Device, User};
+use super::{ClientContext, Device, READER, User};
 use crate::journal::ClientId;
 
-pub const READER: AccountId = AccountId(98);
 /// The owner of all side groups. It has no device, and the reader sometimes blocks it.
 pub const SIDE_OWNER: Actor = Actor { account: AccountId(99), device: DeviceId(99) };
 pub const SIDE_TITLE: &str = "side";

@@ -1,4 +1,4 @@
-//! Looks at the frames that enter and leave a node: for the ledger, for faults, and for planted bugs.
+//! Looks at the frames that enter and leave a node: for the ledger, faults and planted bugs.
 
 use rove_core::command::Actor;
 use rove_core::conversation::{View, read};

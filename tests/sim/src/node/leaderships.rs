@@ -40,7 +40,7 @@ impl Leaderships {
 }
 
 impl Running {
-    /// Counts a tick, and records the leaders that have been silent. A single node has no followers.
+    /// Counts a tick, and records silent leaders. A single node has no followers.
     pub(super) fn count_tick(&mut self, context: &mut Context<'_>) {
         if self.map.all_present().count() == 1 {
             return;

@@ -40,6 +40,7 @@ use crate::bugs::Bug;
 use crate::disk::{Crash, Done, Loss};
 use crate::faults::Fault;
 use crate::journal::Record;
+pub use crate::options::FOUNDERS;
 use crate::rng::Rng;
 pub use clock::{Clocks, EPOCH_MS};
 pub use data_dir::{DataDir, Pulse};
@@ -55,9 +56,6 @@ pub use joining::Waits;
 use leaderships::Leaderships;
 use snapshots::Snapshots;
 use writers::Writer;
-
-/// The nodes that form the cluster.
-pub const FOUNDERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
 /// All nodes, including one that may join later. With four nodes, some replicas do not vote.
 pub const NODES: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
