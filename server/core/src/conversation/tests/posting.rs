@@ -276,6 +276,18 @@ fn only_the_server_creates_system_events() {
 }
 
 #[test]
+fn released_apply_versions_refuse_every_later_kind() {
+    for version in 1..=9 {
+        let mut world = if version == 1 { World::new() } else { World::raised_to(version) };
+        let id = world.direct(alice(), bob());
+        for (no, kind) in (1..).zip((10..64).map(EventKind)) {
+            let refused = refused_permanently(no, ErrorCode::Unsupported);
+            assert_eq!(world.post(id, alice(), &about(no, kind, 0)), refused, "{kind:?} in version {version}");
+        }
+    }
+}
+
+#[test]
 fn edits_deletions_and_reactions_need_an_earlier_message() {
     let mut world = World::new();
     let id = world.direct(alice(), bob());
