@@ -14,8 +14,8 @@ pub const ALPN: &[u8] = b"rove/1";
 
 /// The highest minor version of `rove/1` that this library supports. Since 1, servers answer
 /// [`FrameType::Confirm`]; since 2, [`FrameType::FetchRelated`]; since 3, [`Method::Search`] and
-/// [`Method::Commit`].
-pub const MINOR: u16 = 3;
+/// [`Method::Commit`]; since 4, [`Method::GetVerifications`].
+pub const MINOR: u16 = 4;
 
 /// Returns whether `value` is grease: reserved, and without a meaning.
 pub const fn is_grease(value: u64) -> bool {
@@ -232,6 +232,12 @@ registry! {
         GetArchive = 0x2b,
         /// Like `Report`, with the reporter's copies of encrypted events.
         ReportWith = 0x2c,
+        /// Returns the record in which the account's devices share their verifications.
+        GetVerifications = 0x2d,
+        /// Replaces that record, if it still has the given version.
+        PutVerifications = 0x2e,
+        /// Like `FetchCommit`, but returns the Welcome also if it is for another device.
+        FetchWelcome = 0x2f,
     }
 }
 
@@ -325,7 +331,7 @@ registry! {
         WrongEpoch = 0x31,
         /// An account or a device has no keys for encrypted conversations.
         NoKeys = 0x32,
-        /// The account has another identity key, or the device has a newer leaf.
+        /// The account has another identity key or other verifications, or the device a newer leaf.
         KeysChanged = 0x33,
         /// The client's outbox is full; nothing was sent.
         OutboxFull = 0x40,

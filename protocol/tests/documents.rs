@@ -74,7 +74,10 @@ fn field_tables_match_the_code() {
         .into_iter()
         .map(|(heading, table)| (heading.split(' ').next().unwrap().to_owned(), table))
         .collect();
-    assert_eq!(of_document, tables_of_code());
+    let mut of_code = tables_of_code();
+    // This method has the body of `FetchCommit`.
+    of_code.insert("FetchWelcome".to_owned(), Table::new());
+    assert_eq!(of_document, of_code);
 }
 
 #[test]

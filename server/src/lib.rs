@@ -42,6 +42,7 @@ pub mod media;
 pub mod metrics;
 pub mod oidc;
 mod output;
+mod ownership;
 mod panics;
 pub mod push;
 mod readable;

@@ -2,6 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use rove_core::conversation::content::is_ciphertext;
+pub(crate) use rove_core::conversation::content::text;
 use rove_protocol::file::Attachments;
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ContentType, EventKind};
@@ -29,13 +31,7 @@ pub struct DescribedFile {
 
 /// Returns whether an event has a ciphertext or a commit of MLS. Neither is ever shown as content.
 pub(crate) fn is_sealed(event: &Event) -> bool {
-    event.content_type == ContentType::Mls || event.kind == EventKind::Commit
-}
-
-/// Returns the text of a message, or the caption of its files. `None` if it has another type or is
-/// end-to-end encrypted.
-pub(crate) fn text(event: &Event) -> Option<String> {
-    rove_protocol::file::text_of(event.content_type, &event.body).filter(|_| event.crypto_epoch == 0)
+    is_ciphertext(event) || event.kind == EventKind::Commit
 }
 
 /// Like [`text`], but also says which files a message has: "Photo: the lake".
@@ -60,9 +56,18 @@ pub(crate) fn files(event: &Event) -> Vec<DescribedFile> {
     described.collect()
 }
 
+/// Returns the words that a recipient can read of an event, and that [`text`] and [`files`] lack:
+/// the previews of web pages, and the names of files that the event does not hold.
+pub(crate) fn other_texts(event: &Event) -> Vec<String> {
+    let held = event.extensions.files().map_or(0, |files| files.len());
+    let infos = attachments(event).unwrap_or_default().files.into_vec().into_iter().enumerate();
+    let texts =
+        infos.flat_map(|(at, info)| [info.name, info.url, info.description].into_iter().skip((at < held).into()));
+    texts.filter(|text| !text.is_empty()).collect()
+}
+
 fn attachments(event: &Event) -> Option<Attachments> {
-    let is_plain = event.content_type == ContentType::Files && event.crypto_epoch == 0;
-    is_plain.then(|| Attachments::decode_body(event.body.clone()).ok())?
+    (event.content_type == ContentType::Files).then(|| Attachments::decode_body(event.body.clone()).ok())?
 }
 
 #[cfg(test)]
@@ -114,10 +119,32 @@ mod tests {
     }
 
     #[test]
+    fn rove_6_11_9_no_epoch_and_no_type_hides_a_text_that_clients_show() {
+        let posing = Event { crypto_epoch: 1, ..photo("the lake") };
+        assert_eq!((summary(&posing).as_deref(), files(&posing).len()), (Some("Photo: the lake"), 1));
+        for kind in [EventKind::Edit, EventKind::Reaction] {
+            for content_type in [ContentType::None, ContentType::Mls, ContentType::Notice, ContentType(99)] {
+                let event = Event { kind, content_type, body: "insult".into(), ..posing.clone() };
+                assert_eq!((text(&event).as_deref(), is_sealed(&event)), (Some("insult"), false));
+            }
+            assert!(is_sealed(&Event { kind, content_type: ContentType::Mls, body: vec![0xff].into(), ..photo("") }));
+        }
+    }
+
+    #[test]
+    fn previews_and_files_without_a_hash_are_other_texts() {
+        let page =
+            FileInfo { name: "title".into(), url: "url".into(), description: "insult".into(), ..FileInfo::default() };
+        let files = vec![page, FileInfo { name: "threat".into(), ..FileInfo::default() }].into();
+        let body = Attachments { caption: String::new(), files }.encode_body().into();
+        assert_eq!(other_texts(&Event { body, ..photo("") }), ["url", "insult", "threat"]);
+    }
+
+    #[test]
     fn nothing_is_read_of_an_encrypted_damaged_or_erased_message() {
         let event = photo("the lake");
         let damaged = Event { body: event.body.slice(..30), ..event.clone() };
-        for event in [event.erased().unwrap(), damaged, Event { crypto_epoch: 1, ..event }] {
+        for event in [event.erased().unwrap(), damaged, Event { content_type: ContentType::Mls, ..event }] {
             assert_eq!((text(&event), summary(&event), files(&event)), (None, None, Vec::new()));
         }
     }

@@ -147,6 +147,8 @@ pub(crate) fn configure(dir: &Path, node: u16, (clients, peers): (SocketAddr, So
     let config = dir.join("rove.toml");
     let mut text = std::fs::read_to_string(&config).expect("init wrote the configuration");
     text = text.replace("\nnode_id = 1\n", &format!("\nnode_id = {node}\n"));
+    // Released programs reset keys without a password, and released servers lack the key.
+    text = text.replace("\nkey_reset_needs_proof = true\n", "\n");
     text.push_str(keys);
     // Tests sign up many accounts from one address, and most need no requests between strangers.
     text.push_str("\n[accounts]\nrate_limits = false\nconsent = \"open\"\n");

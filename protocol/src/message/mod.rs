@@ -23,6 +23,7 @@ mod search;
 mod settings;
 mod thread;
 mod vault;
+mod verifications;
 
 use bytes::Bytes;
 
@@ -63,6 +64,7 @@ pub use search::{Search, SearchHit, SearchPage};
 pub use settings::{Asking, ChangeSettings, Join, JoinLink, Joined, LinkPreview, PreviewLink, Right, Settings};
 pub use thread::{GetThreads, MarkThread, ThreadInfo, ThreadState, Threads};
 pub use vault::{ArchivePart, GetArchive, GetVault, MarkVault, PutArchive, PutVault, Vault, VaultId};
+pub use verifications::{GetVerifications, PutVerifications, Verifications};
 
 /// Calls a macro with the names of all messages and their parts, for tests, fuzzing and benchmarks.
 /// Add new messages here; a test compares the list with the specification.
@@ -92,6 +94,7 @@ macro_rules! for_each_message {
                 PutKeys GetKeys AccountKeys ClaimKeys ClaimedKeys GetRoster Roster Commit CommitInfo
                 CommitRecord CommitPart FetchCommit FoundCommit FindWelcome FoundWelcome Plaintext
                 PutVault GetVault Vault MarkVault PutArchive GetArchive ArchivePart
+                GetVerifications Verifications PutVerifications
             }
             // Items of lists.
             items {

@@ -183,6 +183,7 @@ macro_rules! make_with_new {
     ($($type:ident { $($field:ident $(= |$entropy:ident| $value:expr)?),* $(,)? })*) => {
         $(impl Make for $type {
             fn make(entropy: &mut Entropy<'_>) -> Self {
+                let _ = &entropy;
                 $( let $field = make_struct!(@ entropy $(, $entropy, $value)?); )*
                 $type::new($($field),*)
             }
@@ -262,6 +263,9 @@ make_with_new! {
     }
     GetArchive { archive, index }
     ArchivePart { bytes = |e| e.bytes(0, 300) }
+    GetVerifications {}
+    Verifications { version, sealed = |e| e.bytes(0, 300) }
+    PutVerifications { replaces, sealed = |e| e.bytes(0, 300) }
 }
 
 make_struct! {

@@ -109,6 +109,9 @@ fn vaults() -> Vec<Sample> {
         ("PutArchive", "The first part.", PutArchive::new(true, 77, 0, ciphertext()).encode_body()),
         ("GetArchive", "The second part.", GetArchive::new(77, 1).encode_body()),
         ("ArchivePart", "Real parts are longer.", ArchivePart::new(ciphertext()).encode_body()),
+        ("GetVerifications", "It has no fields.", GetVerifications::new().encode_body()),
+        ("Verifications", "The second version.", Verifications::new(2, ciphertext()).encode_body()),
+        ("PutVerifications", "It becomes the third version.", PutVerifications::new(2, ciphertext()).encode_body()),
     ]
 }
 

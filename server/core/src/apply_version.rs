@@ -89,6 +89,13 @@ pub const WITH_SHARED_HISTORY: u16 = 9;
 /// The first apply version with end-to-end encryption.
 pub const WITH_ENCRYPTION: u16 = 9;
 
+/// The first apply version in which the devices of an account share their verifications.
+pub const WITH_VERIFICATIONS: u16 = 10;
+
+/// The first apply version in which a plain post cannot pose as encrypted, an edit of a text must
+/// be a text, and a report has the last edits of its messages.
+pub const WITH_READABLE_POSTS: u16 = 10;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.
@@ -107,7 +114,7 @@ impl ApplyVersions {
     /// A version also fixes the limits that are checked and the extensions that are known. To
     /// change any of this, raise `highest`, and let the new behaviour depend on the version in the
     /// state. Versions 1 to 9 are released and closed: they gain no command and no other effect.
-    pub const THIS: Self = Self { lowest: 1, highest: WITH_RETENTION };
+    pub const THIS: Self = Self { lowest: 1, highest: WITH_VERIFICATIONS };
 
     pub const fn check(self, version: u16) -> Result<(), CannotApply> {
         if self.lowest <= version && version <= self.highest {

@@ -24,6 +24,7 @@ pub use self::vault::VaultChange;
 use crate::apply_version::WITH_MESSAGE_COUNTS;
 use crate::apply_version::{
     FIRST, WITH_CONSENT, WITH_ENCRYPTION, WITH_FILES, WITH_RETENTION, WITH_SETTINGS, WITH_SHARED_HISTORY, WITH_THREADS,
+    WITH_VERIFICATIONS,
 };
 use crate::versioned::RowField;
 use crate::versioned::{self, VersionedError};
@@ -364,6 +365,7 @@ impl ConversationCommand {
             Self::WithFiles { command, .. } => command.first_version().max(WITH_FILES),
             Self::Limited { .. } | Self::Purge { .. } => WITH_RETENTION,
             Self::WithHistory { .. } => WITH_SHARED_HISTORY,
+            Self::Vault { change: VaultChange::Verifications { .. }, .. } => WITH_VERIFICATIONS,
             Self::Encrypted { .. } | Self::Commit { .. } | Self::Vault { .. } | Self::ReportWith { .. } => {
                 WITH_ENCRYPTION
             }

@@ -15,7 +15,7 @@ use rove_core::conversation::{ReadError, ReportRow, read};
 use rove_protocol::file::segments::{SEGMENT, TAG};
 use rove_protocol::ids::{AccountId, MessageId, PartitionId};
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::registry::{ErrorCode, EventKind};
 use serde::{Deserialize, Serialize};
 
 use super::accounts::time;
@@ -52,6 +52,12 @@ pub struct Message {
     pub text: String,
     /// The voters keep these files while the report is open.
     pub files: Vec<DescribedFile>,
+    /// More that the recipients can read, such as the previews of web pages.
+    #[serde(default)]
+    pub other_texts: Vec<String>,
+    /// This is the new text of an earlier message.
+    #[serde(default)]
+    pub edit: bool,
     /// The message is end-to-end encrypted. Without `unproven`, the report has no text of it.
     #[serde(default)]
     pub encrypted: bool,
@@ -95,7 +101,9 @@ impl fmt::Display for Reports {
                     Message { encrypted: true, .. } => " (encrypted, and the reporter has sent no copy)",
                     _ => "",
                 };
-                write!(f, "\n  {}  {}{mark}: {:?}", time(message.time_ms), message.from, message.text)?;
+                let edit = if message.edit { " (an edit)" } else { "" };
+                write!(f, "\n  {}  {}{edit}{mark}: {:?}", time(message.time_ms), message.from, message.text)?;
+                message.other_texts.iter().try_for_each(|text| write!(f, "\n    also {text:?}"))?;
                 for DescribedFile { name, size, sha256, .. } in &message.files {
                     write!(f, "\n    file {sha256}  {size} bytes  {name:?}")?;
                 }
@@ -139,9 +147,11 @@ async fn list(
         time_ms: event.time_ms,
         // The reporter has seen the body, whatever its type claims.
         text: readable::text(event)
-            .or_else(|| String::from_utf8(event.body.to_vec()).ok().filter(|_| !readable::is_sealed(event)))
+            .or_else(|| (!readable::is_sealed(event)).then(|| String::from_utf8_lossy(&event.body).into_owned()))
             .unwrap_or_default(),
         files: readable::files(event),
+        other_texts: readable::other_texts(event),
+        edit: event.kind == EventKind::Edit,
         encrypted: readable::is_sealed(event) || ReportRow::is_unproven(event),
         unproven: ReportRow::is_unproven(event),
     };

@@ -13,7 +13,7 @@ use crate::engine::Node;
 
 /// The keys whose effect must not depend on the node that a client reaches, or that leads. For a
 /// table, only its presence is compared.
-const SHARED: [&str; 15] = [
+const SHARED: [&str; 16] = [
     "accounts.sign_up",
     "accounts.consent",
     "accounts.rate_limits",
@@ -23,6 +23,7 @@ const SHARED: [&str; 15] = [
     "acme.directory",
     "erase_within_s",
     "keep_days",
+    "key_reset_needs_proof",
     "notification_previews",
     "media.max_file_mib",
     "media.account_mib",

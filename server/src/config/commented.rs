@@ -194,6 +194,11 @@ tls_key = "key.pem"
 # notification_streams = {notification_streams}
 # notification_previews = {notification_previews}
 
+# A reset of an account's encryption keys needs its password or a new ID token, so that a stolen
+# session cannot take them over. Apps of Rove 0.1.0 then cannot reset. `rove-server init` turns this
+# on; without the key it is off.
+key_reset_needs_proof = true
+
 # The web chat at /. web_dir names a directory with another page, which is read at the start.
 # web_chat = true
 # web_dir = ""
@@ -323,11 +328,12 @@ mod tests {
     fn the_written_file_shows_the_defaults() {
         let any = Config::default().listen_quic;
         let text = commented(any, any, None);
-        assert_eq!(load(&text).unwrap(), Config::default());
+        let of_new_servers = Config { key_reset_needs_proof: true, ..Config::default() };
+        assert_eq!(load(&text).unwrap(), of_new_servers);
         let all = uncommented(&text).replace("advertise = \"chat.example:7683\"", "advertise = \"\"");
-        assert_eq!(load(&all).unwrap(), Config::default());
+        assert_eq!(load(&all).unwrap(), of_new_servers);
         let written: toml::Table = toml::from_str(&all).unwrap();
-        assert_eq!(written.len(), 33, "every key is written");
+        assert_eq!(written.len(), 34, "every key is written");
         assert_eq!(written["accounts"].as_table().unwrap().len(), 9);
         assert_eq!(written["media"].as_table().unwrap().len(), 13);
     }

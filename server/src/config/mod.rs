@@ -170,6 +170,7 @@ pub struct Config {
     pub pull_active: u32,
     pub notification_streams: usize,
     pub notification_previews: bool,
+    pub key_reset_needs_proof: bool,
     pub web_chat: bool,
     /// A directory with another web chat. If empty, the node serves the one in the program.
     pub web_dir: PathBuf,
@@ -240,6 +241,7 @@ impl Default for Config {
             pull_active: pull.active,
             notification_streams: notifications.streams,
             notification_previews: notifications.previews,
+            key_reset_needs_proof: false,
             web_chat: true,
             web_dir: PathBuf::new(),
             web_languages_dir: PathBuf::new(),

@@ -43,6 +43,7 @@ pub(crate) fn pack(config: &Config) -> Result<(String, BTreeMap<String, String>)
         // An earlier release refuses a key that it does not know.
         keys.retain(|key, value| key != "web_languages_dir" || value.as_str() != Some(""));
         keys.retain(|key, _| key != "rehearsal" || config.rehearsal);
+        keys.retain(|key, _| key != "key_reset_needs_proof" || config.key_reset_needs_proof);
         drop_new_defaults(keys);
     }
     let mut files = BTreeMap::new();

@@ -32,6 +32,7 @@ use super::people;
 use super::profiles;
 use super::session::Session;
 use super::tokens;
+use super::vaults;
 use crate::engine::{CallError, ProposeError};
 use crate::limits::TooOften;
 use crate::limits::table::CALL_BYTES;
@@ -78,8 +79,9 @@ fn response(id: RequestId, reply: Reply) -> Response {
 
 async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
     let body = request.body;
-    // Key packages, vaults and archives name no accounts, and have limits of their own.
-    let is_bulk = [Method::PutKeys, Method::PutVault, Method::PutArchive].contains(&request.method);
+    // These opaque bodies name no accounts, and have limits of their own.
+    let is_bulk =
+        [Method::PutKeys, Method::PutVault, Method::PutArchive, Method::PutVerifications].contains(&request.method);
     let calls = if is_bulk { 1 } else { 1 + (body.len() / CALL_BYTES) as u64 };
     session.edge.hub.limits().call(session.account(), calls, session.node.now_ms())?;
     let code = |error: DecodeError| error.code();
@@ -121,10 +123,13 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
         Method::ClaimKeys => keys::claim_keys(session, Body::decode_body(body).map_err(code)?).await,
         Method::GetRoster => keys::get_roster(session, Body::decode_body(body).map_err(code)?).await,
         Method::FetchCommit => keys::fetch_commit(session, Body::decode_body(body).map_err(code)?).await,
+        Method::FetchWelcome => keys::fetch_welcome(session, Body::decode_body(body).map_err(code)?).await,
         Method::FindWelcome => keys::find_welcome(session, Body::decode_body(body).map_err(code)?).await,
         Method::PutVault | Method::GetVault | Method::MarkVault | Method::PutArchive | Method::GetArchive => {
-            super::vaults::answer(session, request.method, body).await
+            vaults::answer(session, request.method, body).await
         }
+        Method::GetVerifications => vaults::get_verifications(session, Body::decode_body(body).map_err(code)?).await,
+        Method::PutVerifications => vaults::put_verifications(session, Body::decode_body(body).map_err(code)?).await,
         Method::NewTokens => {
             NewTokens::decode_body(body).map_err(code)?;
             tokens::issue(session).await

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use rove_core::apply_version::WITH_ENCRYPTION;
 use rove_core::command::{CommitParts, ConversationCommand};
 use rove_core::conversation::{ReadError, read};
-use rove_core::directory::{self, DirectoryCommand, DirectoryOutcome};
+use rove_core::directory::{self, DirectoryCommand, DirectoryError, DirectoryOutcome};
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
 use rove_protocol::message::{
     Body as _, ClaimKeys, CommitPart, FetchCommit, FindWelcome, GetKeys, GetRoster, PutKeys, Roster,
@@ -14,26 +14,62 @@ use rove_protocol::registry::ErrorCode;
 use super::control::{self, ANSWER_WITHIN, Refusal, Reply};
 use super::session::Session;
 use crate::engine::CallError;
+use crate::ownership;
 use crate::storage::state::StateSnapshot;
 
 /// Refuses a request while older nodes would not understand it. `Unavailable` would make the client
 /// retry until its time-out.
-pub(super) async fn must_encrypt(session: &Session) -> Result<(), ErrorCode> {
-    if session.node.apply_version() < WITH_ENCRYPTION {
+pub(super) async fn must_apply(session: &Session, version: u16) -> Result<(), ErrorCode> {
+    if session.node.apply_version() < version {
         // Another node may have answered such a request already.
         session.node.catch_up_directory().await.map_err(CallError::code)?;
     }
-    if session.node.apply_version() >= WITH_ENCRYPTION { Ok(()) } else { Err(ErrorCode::Unsupported) }
+    if session.node.apply_version() >= version { Ok(()) } else { Err(ErrorCode::Unsupported) }
 }
 
-pub(super) async fn put_keys(session: &Session, put: PutKeys) -> Reply {
+pub(super) async fn must_encrypt(session: &Session) -> Result<(), ErrorCode> {
+    must_apply(session, WITH_ENCRYPTION).await
+}
+
+pub(super) async fn put_keys(session: &Session, mut put: PutKeys) -> Reply {
     must_encrypt(session).await?;
     session.edge.hub.limits().put_keys(session.account(), session.node.now_ms())?;
+    if session.edge.key_reset_needs_proof() {
+        check_proof(session, &mut put).await?;
+    }
     // The node returns the outcome only after every partition has applied the gate.
     match propose(session, &DirectoryCommand::put_keys(session.actor(), &put)).await? {
         DirectoryOutcome::Failed(code) => Err(code.into()),
         _ => Ok(Vec::new()),
     }
+}
+
+/// Refuses a reset without a permit. It also refuses a leaf that only names the identity key,
+/// because its packages could bring another identity to the account's contacts.
+async fn check_proof(session: &Session, put: &mut PutKeys) -> Result<(), ErrorCode> {
+    let (node, actor, now_ms) = (&session.node, session.actor(), session.node.now_ms());
+    node.catch_up_directory().await.map_err(CallError::code)?;
+    let read = node.read_directory(move |rows| -> Result<_, DirectoryError> {
+        let Some(identity) = rows.identity_key(actor.account)? else { return Ok((None, false)) };
+        Ok((Some(identity.key), ownership::may_reset(rows, actor, &identity.key, now_ms)?))
+    });
+    let (identity, may_reset) = control::directory(read.await)?;
+    // The log must not replace another identity than the one that is checked here.
+    put.replaces = put.replaces.filter(|replaced| identity == Some(*replaced));
+    let is_proven = if identity == Some(put.identity) {
+        ownership::is_signed(&put.last_resort, actor, &put.identity, &put.leaf)
+    } else {
+        put.replaces.is_none() || may_reset
+    };
+    if is_proven { Ok(()) } else { Err(ErrorCode::NoKeys) }
+}
+
+/// Refuses a device that has not shown the identity key of its account.
+pub(super) async fn must_have_keys(session: &Session) -> Result<(), ErrorCode> {
+    let (node, actor) = (&session.node, session.actor());
+    node.catch_up_directory().await.map_err(CallError::code)?;
+    let has_keys = node.read_directory(move |rows| ownership::has_keys(rows, actor));
+    if control::directory(has_keys.await)? { Ok(()) } else { Err(ErrorCode::NoKeys) }
 }
 
 pub(super) async fn get_keys(session: &Session, GetKeys { account, .. }: GetKeys) -> Reply {
@@ -64,6 +100,12 @@ pub(super) async fn get_roster(session: &Session, GetRoster { conversation, afte
 pub(super) async fn fetch_commit(session: &Session, fetch: FetchCommit) -> Reply {
     let (id, actor) = (fetch.conversation, session.actor());
     let found = newest(session, id, move |state, partition| read::fetch_commit(state, partition, actor, &fetch));
+    Ok(found.await?.encode_body())
+}
+
+pub(super) async fn fetch_welcome(session: &Session, fetch: FetchCommit) -> Reply {
+    let (id, actor) = (fetch.conversation, session.actor());
+    let found = newest(session, id, move |state, partition| read::fetch_welcome(state, partition, actor, &fetch));
     Ok(found.await?.encode_body())
 }
 

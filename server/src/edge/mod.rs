@@ -121,6 +121,7 @@ pub struct EdgeConfig {
     /// Limit of the scans of searches that run at once. Each uses one core.
     pub search_concurrency: usize,
     pub consents: Consents,
+    pub key_reset_needs_proof: bool,
     /// The lifetimes of the HTTP tokens that sessions request.
     pub lifetimes: Lifetimes,
     /// Number of unfinished handshakes at which clients must first prove their address (QUIC
@@ -153,6 +154,7 @@ impl Default for EdgeConfig {
             max_websockets: 100_000,
             search_concurrency: 1,
             consents: Consents::default(),
+            key_reset_needs_proof: false,
             lifetimes: Lifetimes::default(),
             retry_above: 256,
             report_every: Duration::from_secs(60),
@@ -176,10 +178,12 @@ pub struct EdgeLimits(Arc<Shared>);
 
 impl EdgeLimits {
     /// Sets [`EdgeConfig::max_connections`], [`EdgeConfig::max_per_address`],
-    /// [`EdgeConfig::drain`], [`EdgeConfig::consents`], [`EdgeConfig::lifetimes`] and
-    /// [`EdgeConfig::search_concurrency`]. Existing connections stay open.
+    /// [`EdgeConfig::drain`], [`EdgeConfig::consents`], [`EdgeConfig::lifetimes`],
+    /// [`EdgeConfig::key_reset_needs_proof`] and [`EdgeConfig::search_concurrency`]. Existing
+    /// connections stay open.
     pub fn set(&self, config: &EdgeConfig) {
         *self.0.consents.lock() = config.consents;
+        *self.0.key_reset_needs_proof.lock() = config.key_reset_needs_proof;
         *self.0.lifetimes.lock() = config.lifetimes;
         self.0.places.set_share(share(config.max_connections, config.max_per_address));
         *self.0.drain.lock() = config.drain;
@@ -198,6 +202,8 @@ pub(crate) struct Shared {
     drain: Mutex<Duration>,
     /// The current value of [`EdgeConfig::consents`].
     consents: Mutex<Consents>,
+    /// The current value of [`EdgeConfig::key_reset_needs_proof`].
+    key_reset_needs_proof: Mutex<bool>,
     /// The current value of [`EdgeConfig::lifetimes`].
     lifetimes: Mutex<Lifetimes>,
     scans: search::Scans,
@@ -217,6 +223,10 @@ impl Shared {
     /// Takes a place for a connection that began as HTTP and has no session yet.
     fn enter_anonymous(&self, address: IpAddr) -> Option<Place> {
         self.anonymous.enter(address).inspect_err(|_| self.stats().refusals.count(Limit::AnonymousOfNetwork)).ok()
+    }
+
+    fn key_reset_needs_proof(&self) -> bool {
+        *self.key_reset_needs_proof.lock()
     }
 
     fn consents(&self) -> Consents {
@@ -277,6 +287,7 @@ impl Edge {
         let (drain, consents) = (Mutex::new(config.drain), Mutex::new(config.consents));
         let shared = Arc::new(Shared {
             lifetimes: Mutex::new(config.lifetimes),
+            key_reset_needs_proof: Mutex::new(config.key_reset_needs_proof),
             scans: search::Scans::new(config.search_concurrency),
             stalls: stall::Stalls::default(),
             config,

@@ -1,14 +1,17 @@
-//! Answers the requests for the vaults and archives of an account (`spec/linking.md`).
+//! Answers the requests for the vaults, archives and verifications of an account.
 
 use bytes::Bytes;
-use rove_core::apply_version::WITH_ENCRYPTION;
+use rove_core::apply_version::{WITH_ENCRYPTION, WITH_VERIFICATIONS};
 use rove_core::command::{ConversationCommand, VaultChange, privacy_home};
-use rove_core::conversation::{ReadError, archive_part, vault};
+use rove_core::conversation::{ReadError, archive_part, vault, verifications};
 use rove_protocol::error::DecodeError;
-use rove_protocol::message::{ArchivePart, Body as _, GetArchive, GetVault, MarkVault, PutArchive, PutVault};
+use rove_protocol::message::{
+    ArchivePart, Body as _, GetArchive, GetVault, GetVerifications, MarkVault, PutArchive, PutVault, PutVerifications,
+};
 use rove_protocol::registry::{ErrorCode, Method};
 
 use super::control::{self, Reply};
+use super::keys;
 use super::session::Session;
 
 pub(super) async fn answer(session: &Session, method: Method, body: Bytes) -> Reply {
@@ -26,15 +29,44 @@ pub(super) async fn answer(session: &Session, method: Method, body: Bytes) -> Re
         Method::PutVault => {
             let PutVault { id, is_lasting, renews, archive, parts, sealed, .. } =
                 PutVault::decode_body(body).map_err(code)?;
-            session.edge.hub.limits().archive_part(session.account(), session.node.now_ms())?;
             VaultChange::Put { id, is_lasting, renews, archive, parts, sealed }
         }
         _ => {
             let PutArchive { is_lasting, archive, index, bytes, .. } = PutArchive::decode_body(body).map_err(code)?;
-            session.edge.hub.limits().archive_part(session.account(), session.node.now_ms())?;
             VaultChange::Part { is_lasting, archive, index, bytes }
         }
     };
+    propose(session, change).await
+}
+
+pub(super) async fn put_verifications(session: &Session, put: PutVerifications) -> Reply {
+    keys::must_apply(session, WITH_VERIFICATIONS).await?;
+    propose(session, VaultChange::Verifications { replaces: put.replaces, sealed: put.sealed }).await
+}
+
+pub(super) async fn get_verifications(session: &Session, _: GetVerifications) -> Reply {
+    keys::must_apply(session, WITH_VERIFICATIONS).await?;
+    let (account, node) = (session.account(), &session.node);
+    let partition = node.partition_of(privacy_home(account));
+    let stale = |_: &Result<_, ReadError>| true;
+    let read = node.read_linearizable(partition, stale, move |state| verifications(state, partition, account));
+    Ok(control::state(read.await)?.encode_body())
+}
+
+async fn propose(session: &Session, change: VaultChange) -> Reply {
+    let needs_keys = match change {
+        // The id of a vault proves its code, because no response has it.
+        VaultChange::Mark { id, .. } => id.is_none(),
+        // The new device of a link writes to its vault.
+        VaultChange::Put { is_lasting, .. } | VaultChange::Part { is_lasting, .. } => is_lasting,
+        _ => true,
+    };
+    if needs_keys {
+        keys::must_have_keys(session).await?;
+    }
+    if !matches!(change, VaultChange::Mark { .. }) {
+        session.edge.hub.limits().archive_part(session.account(), session.node.now_ms())?;
+    }
     let command = ConversationCommand::Vault { actor: session.actor(), change };
     control::propose(session, privacy_home(session.account()), &command).await
 }

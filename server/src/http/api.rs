@@ -31,6 +31,7 @@ pub struct ApiConfig {
     pub sign_ups: SignUps,
     /// The time between the deletion of an account and its erasure.
     pub erase_after_days: u64,
+    pub key_reset_needs_proof: bool,
     pub public_metrics: bool,
     /// Whether sign-ups, log-ins, refreshes, and the posts and requests of accounts are
     /// rate-limited.
@@ -45,6 +46,7 @@ impl Default for ApiConfig {
         Self {
             sign_ups: SignUps::default(),
             erase_after_days: Accounts::default().erase_after_days,
+            key_reset_needs_proof: false,
             public_metrics: true,
             rate_limits: true,
             hashes: HashLimits::default(),
@@ -131,6 +133,10 @@ impl Api {
     /// Returns when an account that is deleted now is to be erased.
     pub(crate) fn erase_at_ms(&self) -> u64 {
         self.node().now_ms() + self.node().clock().margin_ms() + self.0.config.read().erase_after_days * DAY_MS
+    }
+
+    pub(super) fn key_reset_needs_proof(&self) -> bool {
+        self.0.config.read().key_reset_needs_proof
     }
 
     pub(super) fn sign_ups(&self) -> SignUps {

@@ -4,7 +4,6 @@ use axum::Json;
 use axum::extract::State;
 use rove_core::apply_version::WITH_DELETION;
 use rove_core::directory::DirectoryCommand;
-use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -43,15 +42,7 @@ pub(super) async fn delete_account(
     Body(request): Body<DeleteAccount>,
 ) -> Result<Json<AccountDeleted>, ApiError> {
     api.needs(WITH_DELETION)?;
-    let verified = match (request.password, request.id_token) {
-        (Some(password), None) => passwords::verified(&api, actor, from, password).await?,
-        (None, Some(token)) => {
-            let (_, account) = identities::verified(&api, from.0, &token, ErrorCode::Forbidden).await?;
-            let other = || ApiError::new(ErrorCode::Forbidden, "the ID token does not belong to this account");
-            account.filter(|account| account.id == actor.account).ok_or_else(other)?.password_hash
-        }
-        _ => return Err(ApiError::invalid("give either password or id_token")),
-    };
+    let verified = identities::proven(&api, actor, from, request.password, request.id_token).await?;
     let (owner, erase_at_ms) = (Some((actor.device, verified)), api.erase_at_ms());
     let command = DirectoryCommand::DeleteAccount { account: actor.account, owner, erase_at_ms };
     passwords::done(api.node().propose_directory(&command).await?)?;

@@ -33,6 +33,8 @@ pub(super) struct ListedDevice {
     created_ms: u64,
     /// Whether this device has sent the request.
     current: bool,
+    /// Whether the device has keys for encrypted conversations.
+    has_keys: bool,
 }
 
 /// Lists the devices of the account.
@@ -40,11 +42,13 @@ pub(super) struct ListedDevice {
     responses((status = 200, body = Devices), (status = 401, body = ErrorBody)))]
 pub(super) async fn list(State(api): State<Api>, Bearer(actor): Bearer) -> Result<Json<Devices>, ApiError> {
     let rows = read(&api, move |directory| directory.devices_of(actor.account)).await?;
+    let leaves = read(&api, move |directory| directory.leaves_of(actor.account)).await?;
     let devices = rows.into_iter().map(|row| ListedDevice {
         device: row.id,
         name: row.name,
         created_ms: row.created_ms,
         current: row.id == actor.device,
+        has_keys: leaves.iter().any(|leaf| leaf.device == row.id),
     });
     Ok(Json(Devices { devices: devices.collect() }))
 }

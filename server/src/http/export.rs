@@ -11,12 +11,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header;
 use rove_core::command::{Actor, privacy_home};
-use rove_core::conversation::{ReadError, read};
+use rove_core::conversation::{ReadError, content, read};
 use rove_core::directory::DirectoryError;
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
 use rove_protocol::message::{AvatarId, Body as _, Event};
-use rove_protocol::registry::{ContentType, ErrorCode};
+use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -251,7 +251,7 @@ impl Page {
             author: event.author.0,
             from: String::new(),
             refers_to: event.refers_to.0,
-            encrypted: event.content_type == ContentType::Mls,
+            encrypted: content::is_ciphertext(event),
             text,
             body: body.then(|| URL_SAFE_NO_PAD.encode(&event.body)),
             files,

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use axum::Json;
 use axum::extract::State;
 use rove_core::apply_version::WITH_LINKS;
+use rove_core::command::Actor;
 use rove_core::directory::{AccountRow, DirectoryCommand, Handle, NewDevice};
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -14,6 +15,7 @@ use super::accounts::{SignedIn, idempotency, name_taken, owner, read, short, sig
 use super::api::{Api, Peer};
 use super::error::{ApiError, ErrorBody};
 use super::extract::{Body, IdempotencyKey};
+use super::passwords;
 use crate::oidc::{Identity, Issuer, TokenError};
 use crate::secrets::DeviceSecrets;
 
@@ -82,8 +84,27 @@ fn issuer(api: &Api) -> Result<&Issuer, ApiError> {
     api.0.issuer.as_ref().ok_or_else(missing)
 }
 
+/// Checks that the owner of the account makes a request. Returns the hash of its password.
+pub(super) async fn proven(
+    api: &Api,
+    actor: Actor,
+    from: Peer,
+    password: Option<String>,
+    id_token: Option<String>,
+) -> Result<String, ApiError> {
+    match (password, id_token) {
+        (Some(password), None) => passwords::verified(api, actor, from, password).await,
+        (None, Some(token)) => {
+            let (_, account) = verified(api, from.0, &token, ErrorCode::Forbidden).await?;
+            let other = || ApiError::new(ErrorCode::Forbidden, "the ID token does not belong to this account");
+            Ok(account.filter(|account| account.id == actor.account).ok_or_else(other)?.password_hash)
+        }
+        _ => Err(ApiError::invalid("give either password or id_token")),
+    }
+}
+
 /// Checks an ID token. Returns its identity with its account, or `refusal` if it is not valid.
-pub(super) async fn verified(
+async fn verified(
     api: &Api,
     from: IpAddr,
     token: &str,

@@ -28,6 +28,7 @@ mod extract;
 mod files;
 mod h3;
 mod identities;
+mod key_reset;
 mod messages;
 mod metrics;
 mod networks;
@@ -108,6 +109,7 @@ pub fn router(api: Api) -> Router {
         .route("/v1/recovery-codes", post(passwords::recovery_codes))
         .route("/v1/export", get(export::export))
         .route("/v1/delete-account", post(deletion::delete_account))
+        .route("/v1/permit-key-reset", post(key_reset::permit_key_reset))
         .route("/v1/devices", get(devices::list))
         .route("/v1/devices/{id}", delete(devices::revoke))
         .route("/v1/push", get(push::info).put(push::register).delete(push::unregister))

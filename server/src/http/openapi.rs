@@ -9,7 +9,8 @@ use utoipa::{Modify, OpenApi};
 
 use super::error::{ApiError, ErrorBody, ErrorDetail};
 use super::{
-    accounts, deletion, devices, export, files, identities, messages, notifications, operation, passwords, push, web,
+    accounts, deletion, devices, export, files, identities, key_reset, messages, notifications, operation, passwords,
+    push, web,
 };
 
 #[derive(OpenApi)]
@@ -27,6 +28,7 @@ use super::{
         passwords::recovery_codes,
         export::export,
         deletion::delete_account,
+        key_reset::permit_key_reset,
         devices::list,
         devices::revoke,
         notifications::notifications,
@@ -61,6 +63,7 @@ use super::{
         identities::SignedInAs,
         deletion::DeleteAccount,
         deletion::AccountDeleted,
+        key_reset::PermitKeyReset,
         passwords::ChangePassword,
         passwords::ResetPassword,
         passwords::PasswordReset,

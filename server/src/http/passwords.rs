@@ -18,7 +18,7 @@ use super::error::{ApiError, ErrorBody};
 use super::extract::{Bearer, Body};
 use super::{codes, networks, password};
 
-/// The number of recovery codes of an account.
+/// The number of password reset codes of an account.
 const RECOVERY_CODES: usize = 10;
 
 /// A new password.
@@ -36,7 +36,7 @@ pub(super) struct ChangePassword {
 /// A new password for an owner who has forgotten the old one.
 #[derive(Deserialize, ToSchema)]
 pub(super) struct ResetPassword {
-    /// A recovery code, or a code from the operator. Case, dashes and spaces do not matter.
+    /// A password reset code, or a code from the operator. Case, dashes and spaces do not matter.
     #[schema(example = "7KQ2-X9MD-4RTP-0HWV")]
     code: String,
     /// The new password, 8 to 256 bytes.
@@ -57,7 +57,7 @@ pub(super) struct Proof {
     password: String,
 }
 
-/// New recovery codes. The server never returns them again.
+/// New password reset codes. The server never returns them again.
 #[derive(Serialize, ToSchema)]
 pub(super) struct RecoveryCodes {
     /// Each code resets the password once.
@@ -106,7 +106,7 @@ pub(super) async fn reset(
     api.needs(WITH_CODES)?;
     let password = password::to_hash(&request.new_password, api.node().apply_version())?;
     api.0.limits.code(from, api.node().now_ms())?;
-    let code = codes::digest_of(&request.code).ok_or_else(wrong_code)?;
+    let code = codes::digest_of(&request.code).ok_or_else(other_code)?;
     let account = account_to_reset(&api, code).await?;
     let password_hash = api.0.passwords.hash(password, from).await?;
     match api.node().propose_directory(&DirectoryCommand::ResetPassword { code, password_hash }).await? {
@@ -139,7 +139,7 @@ async fn account_to_reset(api: &Api, code: Digest) -> Result<AccountRow, ApiErro
     }
 }
 
-/// Replaces the recovery codes of the account. Each of them resets the password once.
+/// Replaces the password reset codes of the account. Each of them resets the password once.
 #[utoipa::path(post, path = "/v1/recovery-codes", tag = "accounts", request_body = Proof, security(("bearer" = [])),
     responses((status = 200, body = RecoveryCodes),
         (status = 401, body = ErrorBody), (status = 403, description = "The password is wrong", body = ErrorBody),
@@ -180,6 +180,12 @@ pub(super) async fn verified(api: &Api, actor: Actor, Peer(from): Peer, password
 /// Not `Unauthenticated`, because the token is valid.
 fn wrong_password() -> ApiError {
     ApiError::new(ErrorCode::Forbidden, "the password is wrong")
+}
+
+fn other_code() -> ApiError {
+    let why = "the code is wrong: a password reset code has 4 groups of 4 characters; one with 7 groups is a history \
+               code or a link code, which an app takes after the log-in";
+    ApiError::new(ErrorCode::Unauthenticated, why)
 }
 
 fn wrong_code() -> ApiError {

@@ -206,7 +206,7 @@ mod tests {
             Limit::Profiles => ("changes of the name, the status or the avatar", "account", rate(PROFILES), LIMITED),
             Limit::KeyUploads => ("new sets of key packages", "account", rate(KEY_UPLOADS), "`RateLimited`"),
             Limit::KeyClaims => ("claimed key packages", "account", rate(KEY_CLAIMS), "`RateLimited`"),
-            Limit::ArchiveParts => ("vaults, and parts of archives of encrypted messages", "account", rate(ARCHIVE_PARTS), "`RateLimited`"),
+            Limit::ArchiveParts => ("vaults, verifications, and parts of archives", "account", rate(ARCHIVE_PARTS), "`RateLimited`"),
             Limit::TransfersOfAccount => ("uploads and downloads in progress", "account", transfers, BUSY),
             Limit::TransfersOfNetwork => ("uploads in progress, and as many downloads", "network", places(&format!("1/{TRANSFER_NETWORKS} of those of the node")), BUSY),
             Limit::Transfers => ("uploads in progress, and as many downloads", "node", "`transfers`".to_owned(), BUSY),

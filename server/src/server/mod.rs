@@ -346,6 +346,7 @@ fn api_config(config: &Config) -> ApiConfig {
     ApiConfig {
         sign_ups: config.accounts.sign_up,
         erase_after_days: config.accounts.erase_after_days,
+        key_reset_needs_proof: config.key_reset_needs_proof,
         public_metrics: config.admin.as_ref().is_none_or(|admin| admin.public_metrics),
         rate_limits: config.accounts.rate_limits,
         hashes: config.accounts.hashes(),
@@ -364,6 +365,7 @@ fn edge_limits(config: &Config) -> EdgeConfig {
         max_per_address: config.max_connections_per_address,
         search_concurrency: config.accounts.searches(),
         consents: config.accounts.consent,
+        key_reset_needs_proof: config.key_reset_needs_proof,
         lifetimes: config.accounts.lifetimes(),
         drain: Duration::from_secs(config.drain_s),
         ..EdgeConfig::default()

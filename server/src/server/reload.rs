@@ -28,7 +28,7 @@ use crate::interconnect::{Interconnect, TrustError};
 use crate::tls::{self, Identity, Served, TlsError};
 
 /// The keys that take effect without a restart. `Reloader::apply` applies them.
-const AT_ONCE: [&str; 32] = [
+const AT_ONCE: [&str; 33] = [
     "advertise",
     "region",
     "tls_cert",
@@ -42,6 +42,7 @@ const AT_ONCE: [&str; 32] = [
     "pull_active",
     "notification_streams",
     "notification_previews",
+    "key_reset_needs_proof",
     "drain_s",
     "log_level",
     "accounts.sign_up",

@@ -8,10 +8,10 @@ use rove_protocol::message::{
     AccountRef, AnswerRequest, Block, Body as _, ChangeMembers, ChangeSettings, ClaimKeys, Commit, CommitInfo,
     CommitPart, CommitRecord, Confirm, ConversationDown, CreateDirect, CreateGroup, CreateGroupWith, Delivered, Fence,
     Fetch, FetchCommit, FetchDown, FetchRelated, FindAccounts, FindPeople, FindWelcome, GetAccounts, GetArchive,
-    GetConversation, GetKeys, GetPrivacy, GetProfiles, GetRoster, GetThreads, GetVault, HandleRef, Join, Mark,
-    MarkDelivered, MarkThread, MarkVault, MemberChange, Message as _, NewTokens, Open, PreviewLink, PutArchive,
-    PutKeys, PutVault, RegisterPush, Report, ReportWith, Request, Search, SetPreferences, SetPrivacy, SetProfile,
-    Watch,
+    GetConversation, GetKeys, GetPrivacy, GetProfiles, GetRoster, GetThreads, GetVault, GetVerifications, HandleRef,
+    Join, Mark, MarkDelivered, MarkThread, MarkVault, MemberChange, Message as _, NewTokens, Open, PreviewLink,
+    PutArchive, PutKeys, PutVault, PutVerifications, RegisterPush, Report, ReportWith, Request, Search, SetPreferences,
+    SetPrivacy, SetProfile, Watch,
 };
 use rove_protocol::registry::{
     Anchor, ErrorCode, FrameType, Method, PushService, ReportReason, RequestAnswer, Role, Setting, StreamType,
@@ -35,6 +35,8 @@ pub(super) enum Call {
 pub(super) enum Needs {
     /// A session.
     Session,
+    /// The identity key of the account. The leaves of the cast only name it.
+    Keys,
     /// An account that exists.
     Peer,
     /// To be a member of the conversation, or to have been one.
@@ -69,6 +71,7 @@ impl Call {
             Self::Method(
                 Method::GetConversation
                 | Method::FetchCommit
+                | Method::FetchWelcome
                 | Method::FindWelcome
                 | Method::Report
                 | Method::ReportWith
@@ -81,6 +84,7 @@ impl Call {
                 Method::Join | Method::PreviewLink | Method::MarkThread | Method::AnswerRequest | Method::FindPeople,
             )
             | Self::Frame(_) => Needs::Membership,
+            Self::Method(Method::PutVerifications) => Needs::Keys,
             Self::Method(_) => Needs::Session,
         }
     }
@@ -234,17 +238,21 @@ impl Cast {
                 MarkDelivered::new(conversations).encode_body()
             }
             // The calls come in this order, so each finds what the one before has stored.
-            Method::PutVault => PutVault::new([1; 16], true, false, 0, 0, "vault".into()).encode_body(),
+            Method::PutVault => PutVault::new([1; 16], false, false, 0, 0, "vault".into()).encode_body(),
             Method::GetVault => GetVault::new(Some([1; 16])).encode_body(),
             Method::MarkVault => MarkVault::new(Some([2; 16]), VaultStage::Ended).encode_body(),
-            Method::PutArchive => PutArchive::new(true, 1, 0, "part".into()).encode_body(),
+            Method::PutArchive => PutArchive::new(false, 1, 0, "part".into()).encode_body(),
             Method::GetArchive => GetArchive::new(1, 0).encode_body(),
+            Method::GetVerifications => GetVerifications::new().encode_body(),
+            Method::PutVerifications => PutVerifications::new(0, "record".into()).encode_body(),
             Method::PutKeys => PutKeys::new([1; 32], None, [2; 32], 1, Vec::new().into(), "key".into()).encode_body(),
             Method::GetKeys => GetKeys::new(account).encode_body(),
             Method::ClaimKeys => ClaimKeys::new(conversation, Vec::new().into()).encode_body(),
             Method::GetRoster => GetRoster::new(conversation, caller).encode_body(),
             Method::Commit => whole_commit(conversation).encode_body(),
-            Method::FetchCommit => FetchCommit::new(conversation, Seq(0), Seq(9), 0).encode_body(),
+            Method::FetchCommit | Method::FetchWelcome => {
+                FetchCommit::new(conversation, Seq(0), Seq(9), 0).encode_body()
+            }
             Method::FindWelcome => FindWelcome::new(conversation).encode_body(),
             Method::SetPrivacy => SetPrivacy::default().encode_body(),
             Method::GetPrivacy => GetPrivacy {}.encode_body(),

@@ -1,4 +1,4 @@
-//! The changes of an account's vaults and archives (`spec/linking.md`).
+//! The changes of an account's vaults and archives (`spec/linking.md`), and of its verifications.
 
 use bytes::Bytes;
 use rove_protocol::message::VaultId;
@@ -18,11 +18,13 @@ pub enum VaultChange {
     Expire,
     /// Frees everything, because the account is erased.
     Erase,
+    /// See [`PutVerifications`](rove_protocol::message::PutVerifications).
+    Verifications { replaces: u64, sealed: Bytes },
 }
 
 impl VaultChange {
     /// Returns whether the change can need more disk space.
     pub(super) fn adds(&self) -> bool {
-        matches!(self, Self::Put { .. } | Self::Part { .. })
+        matches!(self, Self::Put { .. } | Self::Part { .. } | Self::Verifications { .. })
     }
 }

@@ -40,6 +40,7 @@ mod table {
     pub(super) const VAULT: u8 = 28;
     pub(super) const VAULT_END: u8 = 29;
     pub(super) const ARCHIVE: u8 = 30;
+    pub(super) const VERIFICATIONS: u8 = 31;
 }
 
 fn key(partition: PartitionId, table: u8, parts: &[&[u8]]) -> Vec<u8> {
@@ -299,6 +300,10 @@ pub(crate) fn sealed_vault(partition: PartitionId, account: AccountId, is_lastin
 /// Returns the key which records when a vault or an upload of the account expires.
 pub(crate) fn vault_end(partition: PartitionId, time_ms: u64, account: AccountId) -> Vec<u8> {
     key(partition, table::VAULT_END, &[&time_ms.to_be_bytes(), &account.0.to_be_bytes()])
+}
+
+pub(crate) fn verifications(partition: PartitionId, account: AccountId) -> Vec<u8> {
+    key(partition, table::VERIFICATIONS, &[&account.0.to_be_bytes()])
 }
 
 pub(crate) fn archive_part(partition: PartitionId, account: AccountId, archive: u64, index: u32) -> Vec<u8> {

@@ -13,6 +13,7 @@
 mod cache;
 mod commits;
 mod consent;
+pub mod content;
 mod edits;
 mod encryption;
 mod erase;
@@ -40,6 +41,7 @@ pub(crate) mod tests;
 mod threads;
 mod unread;
 mod vaults;
+mod verifications;
 mod view;
 
 use crate::apply_version::CannotApply;
@@ -58,6 +60,7 @@ pub use rows::{
 };
 pub use services::{SERVICES, Services};
 pub use vaults::{archive_part, expired_vaults, vault};
+pub use verifications::verifications;
 pub use view::View;
 
 /// The state cannot be read.

@@ -13,6 +13,7 @@
 //! - posts whose files must be checked again
 
 use bytes::Bytes;
+use rove_protocol::file::text_of;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{Body, Event, Post};
@@ -23,8 +24,8 @@ use super::erase::decoded;
 use super::machine::{Applier, End, advance};
 use super::messages::Extras;
 use super::rows::{Digest, Encryption, PAGE, Recorded, RecordedPost, ReferenceRow, Row, WriterPageRow, WriterRow};
-use super::{MemberRow, ReadError, keys, read};
-use crate::apply_version::{WITH_CHECKED_CONTENT, WITH_ENCRYPTION, WITH_FILES, WITH_THREADS};
+use super::{MemberRow, ReadError, content, keys, read};
+use crate::apply_version::{WITH_CHECKED_CONTENT, WITH_ENCRYPTION, WITH_FILES, WITH_READABLE_POSTS, WITH_THREADS};
 use crate::command::{Actor, ConversationOutcome, FileCheck, PostedOutcome, RefusedOutcome};
 use crate::store::StateRead;
 
@@ -219,6 +220,10 @@ impl<S: StateRead> Applier<'_, S> {
         if post.content_type == ContentType::Notice && self.row.apply_version >= WITH_ENCRYPTION {
             return Ok(Some(ErrorCode::InvalidArgument));
         }
+        let must_be_readable = encryption.is_none() && self.row.apply_version >= WITH_READABLE_POSTS;
+        if must_be_readable && let Some(code) = claim_of_encryption(post) {
+            return Ok(Some(code));
+        }
         if post.body.len() > if encryption.is_some() { limits::SEALED_BODY } else { limits::BODY } {
             return Ok(Some(ErrorCode::BodyTooLarge));
         }
@@ -240,8 +245,12 @@ impl<S: StateRead> Applier<'_, S> {
             Refers::ToNothing => Ok(None),
             Refers::Wrongly(code) => Ok(Some(code)),
             Refers::To(seq) => {
-                let target = read::EventPrefix::of(&self.event(conversation, seq)?.body())?;
-                Ok(may_refer(post.kind, target.kind, target.author == actor.account, role).err())
+                let row = self.event(conversation, seq)?;
+                let target = read::EventPrefix::of(&row.body())?;
+                // Clients would ignore it, and still show the edit that it erases.
+                let hides = must_be_readable && is_edit_without_text(post) && content::text(&decoded(&row)?).is_some();
+                let refusal = may_refer(post.kind, target.kind, target.author == actor.account, role).err();
+                Ok(refusal.or(hides.then_some(ErrorCode::InvalidArgument)))
             }
         }
     }
@@ -330,6 +339,21 @@ fn change_of_writer(last: PostNo, device: DeviceId, post: RecordedPost) -> [u8; 
         part.copy_from_slice(&number.to_le_bytes());
     }
     bytes
+}
+
+/// Returns the reason to reject a post that must be plain, if it claims to be encrypted.
+fn claim_of_encryption(post: &Post) -> Option<ErrorCode> {
+    match (post.content_type == ContentType::Mls, post.crypto_epoch != 0) {
+        (false, false) => None,
+        // A restore may have undone the switch of the conversation.
+        (true, true) if post.kind.is_encrypted() => Some(ErrorCode::WrongEpoch),
+        _ => Some(ErrorCode::InvalidArgument),
+    }
+}
+
+fn is_edit_without_text(post: &Post) -> bool {
+    post.kind == EventKind::Edit
+        && text_of(content::shown_type(post.kind, post.content_type, &post.body), &post.body).is_none()
 }
 
 /// The reference of a post, as far as it can be checked without reading the target.

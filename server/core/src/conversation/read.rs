@@ -24,7 +24,7 @@ use crate::store::StateRead;
 
 pub(crate) use backup::{Age, age, events_first, gates};
 pub(crate) use encryption::leaf_gates;
-pub use encryption::{fetch_commit, find_welcome, roster};
+pub use encryption::{fetch_commit, fetch_welcome, find_welcome, roster};
 pub use files::{HeldFile, file, files, may_upload, used, visible_file};
 pub use links::link_preview;
 pub use related::{edited, expired, follows, last_edit, related, thread_of, wanted_mentions};

@@ -10,12 +10,13 @@ use rove_protocol::registry::{Audience, ContentType, ErrorCode, ReportReason};
 use super::erase::decoded;
 use super::files::{files_of, total_size};
 use super::machine::{Applier, failed};
-use super::rows::{PrivacyRow, ReportRow, Row};
-use super::{ReadError, keys};
+use super::rows::{EditedRow, PrivacyRow, ReportRow, Row};
+use super::{MemberRow, ReadError, content, keys};
+use crate::apply_version::WITH_READABLE_POSTS;
 use crate::command::{Actor, ConversationOutcome, Effect};
 use crate::store::StateRead;
 
-/// Limit of the events in a report, in bytes.
+/// Limit of the named events in a report, in bytes. Their edits may have as many again.
 const REPORTED_BYTES: usize = 64 * 1024;
 
 /// The seq, the type and the body of an encrypted event, as its reporter claims them.
@@ -60,7 +61,7 @@ impl<S: StateRead> Applier<'_, S> {
         }
         let partition = self.rows.partition;
         let head = self.rows.conversations.get(self.store, partition, id)?.map_or(Seq(0), |row| row.head);
-        let Some(member) = self.rows.members.get(self.store, partition, (id, actor.account))? else {
+        let Some(member) = self.rows.members.get(self.store, partition, (id, actor.account))?.cloned() else {
             return Ok(failed(ErrorCode::NotFound));
         };
         // Also the messages of a blocked account can be reported: another device may have them.
@@ -69,9 +70,12 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(failed(ErrorCode::InvalidArgument));
         }
         let events = seqs.iter().map(|seq| self.evidence(id, *seq, copies));
-        let events = events.collect::<Result<Vec<_>, ReadError>>()?;
+        let mut events = events.collect::<Result<Vec<_>, ReadError>>()?;
         if events.iter().map(Vec::len).sum::<usize>() > REPORTED_BYTES {
             return Ok(failed(ErrorCode::LimitExceeded));
+        }
+        if self.row.apply_version >= WITH_READABLE_POSTS {
+            events.extend(self.last_edits(id, &member, seqs)?);
         }
         let report = ReportRow {
             reporter: actor.account,
@@ -101,6 +105,24 @@ impl<S: StateRead> Applier<'_, S> {
             }
         }
         Ok(row.body().to_vec())
+    }
+
+    /// Returns the last edits of these messages, because the reporter sees their texts.
+    fn last_edits(&self, id: ConversationId, reporter: &MemberRow, seqs: &[Seq]) -> Result<Vec<Vec<u8>>, ReadError> {
+        let (mut edits, mut room) = (Vec::new(), REPORTED_BYTES);
+        for seq in seqs {
+            let Some(row) = self.appended_row(&keys::edited(self.rows.partition, id, *seq))? else { continue };
+            let EditedRow { last } = EditedRow::decode(&row)?;
+            if seqs.contains(&last) || !(reporter.was_present(last) || reporter.may_see(last)) {
+                continue;
+            }
+            let edit = self.event(id, last)?;
+            if edit.body().len() <= room && content::text(&decoded(&edit)?).is_some() {
+                room -= edit.body().len();
+                edits.push(edit.body().to_vec());
+            }
+        }
+        Ok(edits)
     }
 
     /// Removes the evidence of a report.

@@ -11,6 +11,7 @@
 mod closed;
 mod commits;
 mod consent;
+mod content;
 mod counts;
 mod encryption;
 mod erasing;

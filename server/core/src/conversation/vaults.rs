@@ -177,8 +177,12 @@ impl<S: StateRead> Applier<'_, S> {
             VaultChange::Mark { id, stage } => slots.mark(actor.device, id, stage, now_ms).map(|()| None),
             VaultChange::Expire => Ok(None),
             VaultChange::Erase => {
+                self.erase_verifications(account)?;
                 slots = Slots::default();
                 Ok(None)
+            }
+            VaultChange::Verifications { replaces, sealed } => {
+                return self.put_verifications(account, replaces, &sealed);
             }
         };
         match new_row {

@@ -42,6 +42,26 @@ pub fn fetch_commit(
     actor: Actor,
     fetch: &FetchCommit,
 ) -> Answer<FoundCommit> {
+    fetch_record(store, partition, actor, fetch, |welcomed| welcomed.contains(&actor.device))
+}
+
+/// Answers `FetchWelcome`. Only the secrets of a welcomed key package open the answer.
+pub fn fetch_welcome(
+    store: &impl StateRead,
+    partition: PartitionId,
+    actor: Actor,
+    fetch: &FetchCommit,
+) -> Answer<FoundCommit> {
+    fetch_record(store, partition, actor, fetch, |welcomed| !welcomed.is_empty())
+}
+
+fn fetch_record(
+    store: &impl StateRead,
+    partition: PartitionId,
+    actor: Actor,
+    fetch: &FetchCommit,
+    wants_welcome: impl FnOnce(&[DeviceId]) -> bool,
+) -> Answer<FoundCommit> {
     let (id, offset) = (fetch.conversation, fetch.offset as usize);
     let Some(view) = View::read(store, partition, id, actor.account)? else { return Ok(Err(ErrorCode::NotFound)) };
     let range = (Seq(fetch.after.0.saturating_add(1)), fetch.until.min(view.row.head));
@@ -50,7 +70,7 @@ pub fn fetch_commit(
     };
     let commit: Option<CommitRow> = row(store, &keys::commit(partition, id, seq))?;
     let commit = commit.ok_or(ReadError::Inconsistent("a commit's row is missing"))?;
-    let is_welcome = commit.welcomed.contains(&actor.device);
+    let is_welcome = wants_welcome(&commit.welcomed);
     let size = commit.sizes[usize::from(is_welcome)];
     if fetch.offset >= size {
         return Ok(Err(ErrorCode::InvalidArgument));

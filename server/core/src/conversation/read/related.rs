@@ -8,6 +8,7 @@ use rove_protocol::registry::ContentType;
 
 use super::{EventPrefix, StoredEvent, event, row};
 use crate::command::Expiry;
+use crate::conversation::content::shown_type;
 use crate::conversation::rows::{EditedRow, ThreadRow};
 use crate::conversation::{ConversationRow, MemberRow, Mention, ReadError, keys};
 use crate::store::StateRead;
@@ -55,8 +56,8 @@ pub fn edited(
 ) -> Result<Event, ReadError> {
     let edit = last_edit(store, located, message.seq)?.filter(|edit| may_see(edit.seq));
     Ok(match edit.map(|edit| edit.decode()).transpose()? {
-        Some(Event { content_type, crypto_epoch, body, .. }) if content_type != ContentType::Erased => {
-            Event { content_type, crypto_epoch, body, ..message }
+        Some(Event { kind, content_type, crypto_epoch, body, .. }) if content_type != ContentType::Erased => {
+            Event { content_type: shown_type(kind, content_type, &body), crypto_epoch, body, ..message }
         }
         _ => message,
     })

@@ -12,6 +12,7 @@ use rove_text::{Matcher, Query};
 
 use super::raw::RawEvent;
 use super::{HIT_BYTES, PAGE_BYTES, Position, Searcher};
+use crate::conversation::content;
 use crate::conversation::rows::BlockRow;
 use crate::conversation::{ReadError, keys, read};
 use crate::store::StateRead;
@@ -142,7 +143,7 @@ impl Version {
             (file::text_of(message.content_type, &message.body)?, Vec::new())
         };
         // A direct conversation was encrypted since. The old text would be a wrong match.
-        if edit.as_ref().is_some_and(|edit| edit.content_type == ContentType::Mls) {
+        if edit.as_ref().is_some_and(content::is_ciphertext) {
             return None;
         }
         let mut version = Self { message, text, files, edited: false };
@@ -153,8 +154,7 @@ impl Version {
     }
 
     fn edit(&mut self, edit: Event) {
-        let content_type = if edit.content_type == ContentType::Files { ContentType::Files } else { ContentType::Text };
-        let Some(text) = file::text_of(content_type, &edit.body) else { return };
+        let Some(text) = content::text(&edit) else { return };
         let before = std::mem::replace(&mut self.text, text);
         self.edited = true;
         let mut extensions = std::mem::take(&mut self.message.extensions);

@@ -181,7 +181,7 @@ fn different_logs_have_different_hashes() {
 /// apply version, and the values of the old versions must stay here.
 #[test]
 fn the_behaviour_of_each_apply_version_is_pinned() {
-    assert_eq!((FIRST, ApplyVersions::THIS.highest), (1, 9), "pin the new version beside the old ones");
+    assert_eq!((FIRST, ApplyVersions::THIS.highest), (1, 10), "pin the new version beside the old ones");
     let first = eventful(World::new()).machine.state_hash();
     assert_eq!(first, 0xbebd_138a_2d5f_b3df, "the state hash is {first:#x}");
     let second = eventful(World::raised_to(2)).machine.state_hash();
@@ -201,6 +201,8 @@ fn the_behaviour_of_each_apply_version_is_pinned() {
     assert_eq!(eighth, 0xbbf6_f44d_b286_21b5, "the state hash is {eighth:#x}");
     let ninth = eventful(World::raised_to(9)).machine.state_hash();
     assert_eq!(ninth, 0x216b_4ee8_3033_1761, "the state hash is {ninth:#x}");
+    let tenth = eventful(World::raised_to(10)).machine.state_hash();
+    assert_eq!(tenth, 0x38b5_c648_e5c7_f0d9, "the state hash is {tenth:#x}");
 }
 
 #[test]

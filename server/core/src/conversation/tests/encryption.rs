@@ -118,9 +118,9 @@ fn only_a_sealed_post_may_be_larger_and_no_post_is_a_notice() {
     let [largest, larger, odd] = [sized(1, limits::SEALED_BODY), sized(2, limits::SEALED_BODY + 1), sized(2, 9)];
     posted(world.post(id, alice(), &largest));
     assert_eq!(world.post(id, alice(), &larger), refused_permanently(2, ErrorCode::BodyTooLarge));
-    assert_eq!(world.post(plain, alice(), &largest), refused_permanently(1, ErrorCode::BodyTooLarge));
-    // A plain conversation stores any epoch, as earlier apply versions do.
-    posted(world.post(plain, alice(), &odd));
+    let unsealed = Post { content_type: ContentType::Text, crypto_epoch: 0, ..largest };
+    assert_eq!(world.post(plain, alice(), &unsealed), refused_permanently(1, ErrorCode::BodyTooLarge));
+    assert_eq!(world.post(plain, alice(), &odd), refused_permanently(2, ErrorCode::WrongEpoch));
     let notice = |no| Post { content_type: ContentType::Notice, ..message(no, "forged") };
     for id in [id, plain] {
         assert_eq!(world.post(id, alice(), &notice(3)), refused_permanently(3, ErrorCode::InvalidArgument));

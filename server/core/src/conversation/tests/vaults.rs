@@ -3,12 +3,13 @@
 use bytes::Bytes;
 use rove_protocol::ids::DeviceId;
 use rove_protocol::limits;
-use rove_protocol::message::{GetArchive, Vault};
+use rove_protocol::message::{GetArchive, Vault, Verifications};
 use rove_protocol::registry::{ErrorCode, VaultStage};
 
 use super::support::*;
+use crate::apply_version::WITH_VERIFICATIONS;
 use crate::command::{Actor, ConversationCommand, ConversationOutcome, Gate, VaultChange};
-use crate::conversation::{archive_part, expired_vaults, partition_range, vault};
+use crate::conversation::{archive_part, expired_vaults, partition_range, vault, verifications};
 use crate::store::StateRead as _;
 
 const DONE: ConversationOutcome = ConversationOutcome::Done;
@@ -123,6 +124,24 @@ fn vaults_belong_to_their_account_and_go_with_it() {
     assert_eq!(change(&mut world, device(2), mark(1, VaultStage::Ended)), failed(ErrorCode::Revoked));
     assert!(get(&world, bob(), 1).is_none() && !has_part(&world, bob(), 7, 0));
     assert_eq!(get(&world, alice(), 1).unwrap().sealed.len(), 40);
+    all(&mut world, [VaultChange::Erase]);
+    assert_eq!(rows(&world), empty);
+}
+
+#[test]
+fn rove_4_13_1_verifications_replace_only_the_version_that_they_name() {
+    let put = |replaces, text: &'static str| VaultChange::Verifications { replaces, sealed: text.into() };
+    let of = |world: &World, actor: Actor| verifications(&world.store, PARTITION, actor.account).unwrap();
+    let mut world = World::raised_to(WITH_VERIFICATIONS - 1);
+    assert_eq!(change(&mut world, alice(), put(0, "early")), failed(ErrorCode::Unavailable));
+    world.raise();
+    let empty = rows(&world);
+    all(&mut world, [put(0, "one"), put(1, "two")]);
+    for replaces in [0, 1, 3, u64::MAX] {
+        assert_eq!(change(&mut world, device(2), put(replaces, "late")), failed(ErrorCode::KeysChanged));
+    }
+    assert_eq!(of(&world, alice()), Verifications::new(2, "two".into()));
+    assert_eq!(of(&world, bob()), Verifications::new(0, Bytes::new()));
     all(&mut world, [VaultChange::Erase]);
     assert_eq!(rows(&world), empty);
 }

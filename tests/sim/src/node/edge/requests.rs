@@ -3,8 +3,8 @@
 
 use bytes::Bytes;
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::command::{Actor, ConversationCommand as Command, ConversationOutcome};
-use rove_core::conversation::read;
+use rove_core::command::{Actor, ConversationCommand as Command, ConversationOutcome, VaultChange, privacy_home};
+use rove_core::conversation::{read, verifications};
 use rove_core::directory::{
     DirectoryCommand, DirectoryOutcome, DirectoryRead as _, account_keys, claimed_keys, roster_page,
 };
@@ -139,6 +139,17 @@ impl Running {
                 self.newest(call, self.shards.of_conversation(id), move |node, partition, context| {
                     call.answer(read::find_welcome(&node.store, (partition, id), actor)?, context)
                 });
+            }
+            Method::GetVerifications => {
+                let home = self.shards.of_conversation(privacy_home(actor.account));
+                self.newest(call, home, move |node, partition, context| {
+                    call.answer(Ok(verifications(&node.store, partition, actor.account)?), context)
+                });
+            }
+            Method::PutVerifications => {
+                let wire::PutVerifications { replaces, sealed, .. } = Body::decode_body(body)?;
+                let change = VaultChange::Verifications { replaces, sealed };
+                self.change(call, &Command::Vault { actor, change }, context)?;
             }
             _ => call.respond(Err(ErrorCode::Unsupported), context)?,
         }
