@@ -45,7 +45,7 @@ impl Provider {
         std::fs::write(dir.join("id.pem"), server.certificate()).unwrap();
         let section =
             format!("[oidc]\nissuer = '{}'\nclient_ids = ['app']\nsign_up = {sign_up}\nca = 'id.pem'\n", server.url());
-        (Self { server, published }, Server::start_with(dir, &section))
+        (Self { server, published }, Server::start_with(dir, &format!("key_reset_needs_proof = true\n{section}")))
     }
 
     fn token(&self, key_number: u8, subject: &str, username: &str) -> String {
@@ -82,6 +82,11 @@ async fn rove_7_13_2_an_identity_has_one_account_whatever_its_name_is() {
     assert_ne!(log_in(&server, &impostor, Some("mallory")).await.unwrap().account(), bob.account());
     let (status, _) = http3::post(&server, "/v1/log-in", &json!({ "handle": "alice", "password": "" })).await;
     assert_eq!(status, 401, "the account has no password");
+
+    alice.enable_encryption().await.unwrap();
+    let refused = renamed.reset_encryption_with(Proof::IdToken(impostor.clone())).await;
+    assert_eq!(refused.unwrap_err().code(), ErrorCode::Forbidden);
+    renamed.reset_encryption_with(Proof::IdToken(provider.token(1, "a", ""))).await.unwrap();
 
     let refused = alice.delete_account(Proof::IdToken(impostor)).await;
     assert!(matches!(refused, Err(Error::Server { code: ErrorCode::Forbidden, .. })), "{refused:?}");

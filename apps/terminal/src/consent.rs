@@ -109,11 +109,17 @@ async fn other(client: &Client, open: Option<&Conversation>, handle: Option<Stri
     other.ok_or_else(|| Error::InvalidArgument("name the account: add @HANDLE after the command".to_owned()))
 }
 
-/// Returns the last texts of an account, ascending.
+/// Any type counts, so that an author cannot hide a text behind an unusual one.
+fn has_content(stored: &rove_client::StoredEvent) -> bool {
+    let event = &stored.event;
+    event.kind.is_posted() && !event.body.is_empty() && event.content_type != ContentType::Notice
+}
+
+/// Returns the last texts and files of an account, ascending.
 async fn evidence(conversation: &Conversation, account: AccountId) -> Result<Vec<Seq>, Error> {
     let after = Seq(conversation.cursor().0.saturating_sub(RECENT.into()));
     let mut events = conversation.events_after(after, RECENT.into()).await?;
-    events.retain(|stored| stored.event.author == account && stored.event.content_type == ContentType::Text);
+    events.retain(|stored| stored.event.author == account && has_content(stored));
     let (mut seqs, mut bytes) = (Vec::new(), 0);
     for stored in events.iter().rev().take(EVIDENCE) {
         bytes += stored.encoded.len();

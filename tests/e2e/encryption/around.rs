@@ -86,6 +86,20 @@ async fn rove_6_11_8_a_report_has_the_reporters_copy_as_unproven() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_report_of_an_encrypted_message_has_its_last_edit() {
+    let world = World::start();
+    let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));
+    let (at_alice, at_bob) = encrypted_direct(&alice, &bob).await;
+    let (named, other) = (say(&at_alice, "hello").await, say(&at_alice, "private").await);
+    for (seq, text) in [(named, "an insult"), (other, "still private")] {
+        wait_for_events(&at_bob, posted(at_alice.edit(seq, text).await).await).await;
+    }
+    bob.report(report(&at_bob, alice.account(), vec![named])).await.unwrap();
+    let messages: Vec<_> = reported(&world.server).iter().map(|it| json!([it["text"], it["edit"]])).collect();
+    assert_eq!(messages, [json!(["hello", false]), json!(["an insult", true])]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn copies_beyond_one_frame_reach_the_operators_in_several_reports() {
     let world = World::start();
     let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));

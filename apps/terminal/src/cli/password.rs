@@ -1,15 +1,38 @@
 //! Reads a password or an ID token. On a terminal, a password is not shown.
 
 use std::io::{self, IsTerminal as _, Write as _, stderr, stdin};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use clap::Args;
 use crossterm::event::{Event, KeyCode, KeyEventKind, KeyModifiers, read};
 use crossterm::terminal::{disable_raw_mode, enable_raw_mode};
+use rove_client::Proof;
 use rove_input::{Decoder, Encoding, SETTINGS_LIMIT, read_all, read_text};
 
 use super::error::Failure;
 
 const VARIABLE: &str = "ROVE_PASSWORD";
+
+#[derive(Debug, Args)]
+pub struct ProofArgs {
+    /// Read the password from the first line of standard input [default: $ROVE_PASSWORD, or ask]
+    #[arg(long)]
+    pub password_stdin: bool,
+
+    /// Use an OIDC ID token instead of a password; - reads it from standard input
+    #[arg(long, value_name = "PATH", conflicts_with = "password_stdin")]
+    pub id_token_file: Option<PathBuf>,
+}
+
+impl ProofArgs {
+    /// Returns the proof that the user owns the account.
+    pub fn get(&self) -> Result<Proof, Failure> {
+        match &self.id_token_file {
+            Some(path) => id_token(path).map(Proof::IdToken),
+            None => get(self.password_stdin, false).map(Proof::Password),
+        }
+    }
+}
 
 /// Returns the password from standard input, from `ROVE_PASSWORD`, or from the user, who types a
 /// new password twice.

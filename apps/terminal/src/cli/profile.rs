@@ -6,7 +6,8 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use rove_client::{Client, Options, StoreLocation};
+use rove_client::registry::ErrorCode;
+use rove_client::{Client, ConnectionState, Options, StoreLocation};
 
 use super::error::Failure;
 
@@ -79,14 +80,26 @@ pub fn options(dir: &Path) -> Options {
 }
 
 pub async fn open(given: Option<&Path>) -> Result<Client, Failure> {
-    open_with(given, |_| {}).await
+    open_with(given, |_| {}).await.inspect(super::key_warning::print)
 }
 
 /// Like [`open`], with changed options.
 pub async fn open_with(given: Option<&Path>, change: impl FnOnce(&mut Options)) -> Result<Client, Failure> {
     let mut options = existing(given)?;
     change(&mut options);
-    Ok(Client::open(options).await?)
+    let client = Client::open(options).await?;
+    if client.is_logged_in().await {
+        return Ok(client);
+    }
+    let failure = logged_out(&client);
+    client.close().await;
+    Err(failure)
+}
+
+/// Returns the failure of a device that was logged out. It shows nothing of its store.
+pub fn logged_out(client: &Client) -> Failure {
+    let code = if let ConnectionState::Closed { code } = *client.state().borrow() { code } else { ErrorCode::Revoked };
+    rove_client::Error::Closed(code).into()
 }
 
 /// Returns the options for a profile that exists.

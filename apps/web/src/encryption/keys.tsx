@@ -1,25 +1,28 @@
 // The state of this device's keys, and the ways to get some.
 
-import type { EncryptionStatus } from "rove-client";
+import type { EncryptionStatus, RoveError } from "rove-client";
+import { deviceName } from "../entry/entry.tsx";
 import { encryption } from "../state/encryption.ts";
 import { describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
-import { client, connection } from "../state/session.ts";
+import { client, connection, logInAgain } from "../state/session.ts";
 import { FormDialog, show } from "../ui/dialog.tsx";
-import { Switch } from "../ui/form.tsx";
+import { PasswordField, Switch } from "../ui/form.tsx";
 import { t } from "../ui/language.ts";
 import { toast } from "../ui/notices.tsx";
 import { askForCode } from "./linking.tsx";
-import { offerNewRecovery } from "./recovery.tsx";
+import { offerFirstRecovery, offerNewRecovery } from "./recovery.tsx";
 import { Progress, withProgress } from "./transfer.tsx";
 
 const EXPLANATIONS: Partial<Record<EncryptionStatus, string>> = {
   off: t("Encryption is off. Turn it on to read and write in encrypted conversations."),
-  needsLink: t("Your account uses encryption, and this device lacks the keys. Link it with a code."),
+  needsLink: t(
+    "Your account uses encryption, and this device lacks the keys. Enter your history code, or a link code from another device.",
+  ),
   registering: t("This device has keys. The server has not confirmed them yet."),
   on: t("Encryption is on. This device can read and write in encrypted conversations."),
   replaced: t(
-    "A copy of this browser's data has taken over its keys. If you do not use that copy, turn encryption on again. Otherwise log out, and log in again.",
+    "A copy of this browser's data has taken over its keys. If you do not use that copy, turn encryption on again. Otherwise choose “Log in again” in the settings.",
   ),
 };
 
@@ -49,16 +52,42 @@ export function KeysButton({ status }: { status?: EncryptionStatus }) {
 const creatingKeys = (call: Promise<void>) => withProgress(t("Creating your keys…"), call);
 
 function askToEnable(): void {
-  const enable = () => creatingKeys(client.enableEncryption()).then(() => toast(t("Encryption is on")));
+  const enable = () =>
+    creatingKeys(client.enableEncryption())
+      .then(() => toast(t("Encryption is on")))
+      .then(offerFirstRecovery);
   const errors = { noKeys: t("Another device has turned it on already. Load the page again, and enter a code.") };
   show(
     <FormDialog title={t("Turn on encryption?")} submit={t("Turn on")} action={enable} errors={errors}>
       <p>{t("Then you can encrypt direct chats and new groups. Your other conversations stay as they are.")}</p>
       <p>
         {t(
-          "Only your devices can read those messages. If you log out here or clear the browser's data, you need another linked device or a recovery code to get them back.",
+          "Only your devices can read those messages. If you log out here or clear the browser's data, you need another linked device or a history code to get them back.",
         )}
       </p>
+      <Progress />
+    </FormDialog>,
+  );
+}
+
+async function finishReset(call: Promise<void>): Promise<void> {
+  await creatingKeys(call);
+  toast(t("Your account has new keys"));
+  await offerNewRecovery("reset");
+}
+
+function askForPassword(): void {
+  const reset = ({ password = "" }) => finishReset(client.resetEncryptionWithPassword(password));
+  const errors = { forbidden: t("The password is wrong.") };
+  show(
+    <FormDialog
+      title={t("Confirm with your password")}
+      submit={t("Reset keys")}
+      action={reset}
+      errors={errors}
+      isDangerous
+    >
+      <PasswordField label={t("Password")} name="password" />
       <Progress />
     </FormDialog>,
   );
@@ -67,13 +96,16 @@ function askToEnable(): void {
 export function askToReset(): void {
   async function reset({ isSure = "" }) {
     if (!isSure) throw new Error(t("Confirm that you understand this."));
-    await creatingKeys(client.resetEncryption());
-    toast(t("Your account has new keys"));
-    await offerNewRecovery("reset");
+    try {
+      await finishReset(client.resetEncryption());
+    } catch (error) {
+      if ((error as RoveError).code !== "forbidden") throw error;
+      askForPassword();
+    }
   }
   show(
     <FormDialog title={t("Reset your keys?")} submit={t("Reset keys")} action={reset} isDangerous>
-      <p>{t("Do this only if you have lost all linked devices and the recovery code, or if a device was stolen.")}</p>
+      <p>{t("Do this only if you have lost all linked devices and the history code, or if a device was stolen.")}</p>
       <ul class="consequences">
         <li>{t("This device does not get the encrypted messages that it lacks.")}</li>
         <li>{t("Your other devices get no new encrypted messages until you link them again.")}</li>
@@ -81,6 +113,21 @@ export function askToReset(): void {
       </ul>
       <Switch label={t("I understand that this cannot be undone")} name="isSure" />
       <Progress />
+    </FormDialog>,
+  );
+}
+
+export function askToLogInAgain(): void {
+  const action = ({ password = "" }) => logInAgain(password, deviceName());
+  show(
+    <FormDialog
+      title={t("Log in again")}
+      submit={t("Log in")}
+      action={action}
+      errors={{ unauthenticated: t("The password is wrong.") }}
+    >
+      <p>{t("This browser becomes a device of its own, and keeps its messages.")}</p>
+      <PasswordField label={t("Password")} name="password" />
     </FormDialog>,
   );
 }

@@ -1,9 +1,11 @@
 //! Reports to the operators. For an encrypted message they get the reporter's copy.
 
+use std::collections::BTreeMap;
+
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{self, EventCopy, EventRef, ReportWith};
-use rove_protocol::registry::Method;
+use rove_protocol::registry::{EventKind, Method};
 use rove_protocol::wire::List;
 
 use super::opened::{if_built, is_opened};
@@ -13,6 +15,8 @@ use crate::error::Error;
 
 /// Limit of all copies of one call, as for the events of a plain report.
 const COPIED_BYTES: usize = 64 * 1024;
+/// The events of one read in the search for edits: a few hundred kB.
+const PAGE: usize = 500;
 
 /// Returns the requests for a report. It needs several if its copies do not fit into one frame.
 fn requests(report: &message::Report, copies: Vec<EventCopy>) -> Vec<ReportWith> {
@@ -60,7 +64,7 @@ impl<S: Shell> Api<S> {
         Ok(!requests.is_empty())
     }
 
-    /// Returns the copies of those events that this device has opened.
+    /// Returns the copies of those events that this device has opened, and of their last edits.
     async fn copies(&self, id: ConversationId, events: &List<EventRef>) -> Result<Vec<EventCopy>, Error> {
         let head = self.0.look(|core| core.conversation(id).map_or(Seq(0), |conv| conv.row.held.head));
         self.read_up_to(id, events.iter().map(|event| event.seq).max().unwrap_or_default().min(head)).await;
@@ -70,9 +74,38 @@ impl<S: Shell> Api<S> {
             let event = stored.map(|stored| stored.event).filter(|event| event.seq == seq && is_opened(event));
             copies.extend(event.map(|event| EventCopy::new(seq, event.content_type, event.body)));
         }
-        if copies.iter().map(|copy| copy.body.len()).sum::<usize>() > COPIED_BYTES {
+        let mut bytes = copies.iter().map(|copy| copy.body.len()).sum::<usize>();
+        if bytes > COPIED_BYTES {
             return Err(Error::TooLong { what: "the text of the reported messages", limit: COPIED_BYTES });
+        }
+        let edits = last_edits(self, id, events).await?;
+        for edit in edits.into_iter().take(limits::REPORTED_EVENTS.saturating_sub(events.len())) {
+            if bytes + edit.body.len() <= COPIED_BYTES {
+                bytes += edit.body.len();
+                copies.push(edit);
+            }
         }
         Ok(copies)
     }
+}
+
+/// Returns the last encrypted edits of these messages, unless the report names them too. The
+/// reporter sees their texts, and the server cannot add them.
+async fn last_edits<S: Shell>(
+    api: &Api<S>,
+    id: ConversationId,
+    events: &List<EventRef>,
+) -> Result<Vec<EventCopy>, Error> {
+    let is_named = |seq| events.iter().any(|event| event.seq == seq);
+    let (mut edits, mut after) = (BTreeMap::new(), events.iter().map(|event| event.seq).min());
+    while let Some(seq) = after {
+        let page = api.events_after(id, seq, PAGE).await?;
+        after = page.last().map(|stored| stored.seq);
+        for event in page.into_iter().map(|stored| stored.event) {
+            if event.kind == EventKind::Edit && is_named(event.refers_to) && is_opened(&event) {
+                edits.insert(event.refers_to, EventCopy::new(event.seq, event.content_type, event.body));
+            }
+        }
+    }
+    Ok(edits.into_values().filter(|edit| !is_named(edit.seq)).collect())
 }

@@ -51,6 +51,9 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (Method::CreateGroup | Method::ChangeSettings, ErrorCode::Unsupported) => {
             "this server cannot encrypt, or show the history to new members, until all its nodes are upgraded"
         }
+        (Method::PutVault | Method::PutArchive | Method::MarkVault | Method::PutVerifications, ErrorCode::NoKeys) => {
+            "this device lacks the keys of the account; first give it a link code or the history code"
+        }
         (_, ErrorCode::NoKeys) => "every member of an encrypted conversation must turn on encryption first",
         (Method::GetKeys | Method::GetVault | Method::PutVault | Method::MarkVault, ErrorCode::Unsupported) => {
             "this server has no end-to-end encryption"

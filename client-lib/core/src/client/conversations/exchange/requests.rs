@@ -26,6 +26,8 @@ pub(crate) const WITH_PROFILES: u16 = 2;
 /// The first minor version with `Setting::History` and `Setting::Encrypted`. Older servers store
 /// them without an effect.
 const WITH_NEW_SETTINGS: u16 = 3;
+/// The first minor version in which the devices of an account share their verifications.
+const WITH_VERIFICATIONS: u16 = 4;
 
 /// Returns whether the server is overloaded or lags. Both are temporary.
 pub(crate) fn is_overload(code: ErrorCode) -> bool {
@@ -49,6 +51,13 @@ pub(crate) struct Asked {
 }
 
 impl Asked {
+    fn is_too_new_for(&self, minor: u16) -> bool {
+        match self.method {
+            Method::GetVerifications | Method::PutVerifications => minor < WITH_VERIFICATIONS,
+            _ => minor < WITH_NEW_SETTINGS && self.has_new_setting(),
+        }
+    }
+
     fn has_new_setting(&self) -> bool {
         let is_new = |field: &Field| [Setting::History, Setting::Encrypted].contains(&Setting(field.id));
         self.method == Method::ChangeSettings
@@ -95,7 +104,7 @@ impl Requests {
 
     /// Returns a refusal for a change of settings that an old server would store without an effect.
     pub(crate) fn unsupported(&self, minor: u16) -> Option<Response> {
-        let (id, _) = self.all.iter().find(|(_, asked)| minor < WITH_NEW_SETTINGS && asked.has_new_setting())?;
+        let (id, _) = self.all.iter().find(|(_, asked)| asked.is_too_new_for(minor))?;
         Some(Response { id: RequestId(*id), code: ErrorCode::Unsupported, retry_after_ms: 0, body: Bytes::new() })
     }
 
