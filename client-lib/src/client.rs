@@ -10,6 +10,7 @@ mod encryption;
 mod feed;
 mod group;
 mod linking;
+mod lost;
 mod preferences;
 mod profile;
 mod push;
@@ -37,7 +38,9 @@ use crate::system::{random_bytes, wall_ms};
 use crate::{Error, Options, ServerAddress, SharedEndpoint, net};
 use rove_client_core::client::{Command, Filter, Shows, TraceEntry};
 use rove_client_core::store::Loaded;
-use rove_client_core::types::{ClientStats, ConnectionState, ConversationSummary, DeviceInfo, PresenceMap, Version};
+use rove_client_core::types::{
+    ClientStats, ConnectionState, ConversationSummary, DeviceDetails, DeviceInfo, PresenceMap, Version,
+};
 
 /// Time-out for the network when the client closes. The goodbye needs one round trip; if it is
 /// lost, the session's lease expires.
@@ -132,6 +135,20 @@ impl Client {
     /// Opens an existing store without connecting.
     pub(crate) async fn open_without_session(options: Options) -> Result<Self, Error> {
         let (store, loaded) = open_store(&options).await?;
+        if loaded.account.as_ref().is_some_and(|account| account.secret.is_empty()) {
+            return Err(Error::NotLoggedIn);
+        }
+        Self::of_store(store, loaded, options)
+    }
+
+    /// Opens a store without connecting, also if the secrets of its device are lost. Returns `None`
+    /// if it has no account.
+    pub(crate) async fn open_logged_out(options: Options) -> Result<Option<Self>, Error> {
+        let (store, loaded) = open_store(&options).await?;
+        loaded.account.is_some().then(|| Self::of_store(store, loaded, options)).transpose()
+    }
+
+    fn of_store(store: Store, loaded: Loaded, options: Options) -> Result<Self, Error> {
         let account = loaded.account.as_ref().ok_or(Error::NotLoggedIn)?;
         let server: ServerAddress = account.server.parse()?;
         let handle = account.handle.clone();
@@ -334,6 +351,11 @@ impl Client {
         self.api().devices().await
     }
 
+    /// Returns the devices of the account, with the times of their log-ins and which have keys.
+    pub async fn device_details(&self) -> Result<Vec<DeviceDetails>, Error> {
+        self.api().device_details().await
+    }
+
     /// Logs a device of the account out: its sessions end, and its secret becomes invalid.
     ///
     /// # Errors
@@ -382,12 +404,13 @@ impl Client {
         self.inner.stats()
     }
 
-    /// Logs this device out: revokes it, empties the store and closes the client. Encrypted
-    /// messages are then lost, unless another device or an archive has them.
+    /// Logs this device out: revokes it, empties the store and closes the client. It first saves
+    /// the encrypted messages for the history code, and goes on if that fails. So call
+    /// [`Client::prepare_log_out`] before, which tells what would be lost.
     ///
     /// Returns whether the server has revoked the device. Without a connection, the call returns
-    /// `false` after 5 s. The device then stays in the account's list of devices, but its secret no
-    /// longer exists.
+    /// `false` after 5 s, or after 10 s with a history code. The device then stays in the account's
+    /// list of devices, but its secret no longer exists.
     ///
     /// # Errors
     /// [`Error::Store`] if the store cannot be emptied.
@@ -399,8 +422,8 @@ impl Client {
             self.inner.store.wipe().await?;
             Ok(revoked)
         };
-        // A separate task completes even if the caller drops the future: a revoked device must not
-        // keep its store.
+        // A separate task completes even if the caller drops the future: the user wants the store
+        // to be empty.
         runtime.spawn(log_out).await.map_err(|error| Error::Store(error.to_string()))?
     }
 

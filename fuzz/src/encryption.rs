@@ -12,7 +12,7 @@ mod device;
 mod forged;
 
 use bytes::Bytes;
-use rove_client_core::archive::{ArchiveKey, Chunk, Code, Contents, HistorySummary};
+use rove_client_core::archive::{ArchiveKey, Chunk, Code, Contents, Envelope, HistorySummary, Inventory};
 use rove_client_core::encryption::{EncryptionNotice, Pin, Shared, open_ahead};
 use rove_client_core::timeline::{Content, UnavailableRange};
 use rove_mls::OpenMls;
@@ -235,8 +235,13 @@ fn vault(change: Change<'_>) -> bool {
     let real = Contents {
         shared: Shared { identity: signer(10).identity, pins },
         recovery: Code([0x5e; 16]).key(&OpenMls::new()).ok(),
+        renewal: Code([0x5e; 16]).key(&OpenMls::new()).and_then(|key| key.renewal(&OpenMls::new(), true)).ok(),
         archive: Some(ArchiveKey { id: 7, key: [4; 32], length: 900, summary: HistorySummary::default() }),
     };
+    let envelope = Envelope::Lasting(real.encode().into(), Inventory::default());
+    if let Ok(envelope) = Envelope::decode(change.of(&envelope.encode()).into()) {
+        assert_eq!(Envelope::decode(envelope.encode().into()).unwrap(), envelope);
+    }
     // Encoding sorts the pins.
     let encoded = Contents::decode(change.of(&real.encode()).into()).map(|contents| contents.encode());
     encoded.inspect(|encoded| assert_eq!(&Contents::decode(encoded.clone().into()).unwrap().encode(), encoded)).is_ok()
@@ -245,7 +250,14 @@ fn vault(change: Change<'_>) -> bool {
 fn archive(change: Change<'_>) -> bool {
     let events = vec![event(EventKind::Message, ContentType::Text, "hello".into())];
     let unavailable = vec![UnavailableRange { from: Seq(4), to: Seq(8), reason: UnavailableReason::Hidden }];
-    let real = Chunk { conversation: CHAT, from: Seq(1), to: Seq(9), events, unavailable };
+    let real = Chunk {
+        conversation: CHAT,
+        from: Seq(1),
+        to: Seq(9),
+        events,
+        unavailable,
+        kept: rove_client_core::lost::Kept::default(),
+    };
     let chunk = Chunk::decode(change.of(&real.encode()).into());
     chunk.inspect(|chunk| assert_eq!(&Chunk::decode(chunk.encode().into()).unwrap(), chunk)).is_ok()
 }

@@ -1,17 +1,25 @@
 //! End-to-end encryption, for the commands and for the chat.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rove_client::ids::{AccountId, ConversationId};
 use rove_client::registry::{ConversationKind, ErrorCode};
-use rove_client::{AccountInfo, Client, Conversation, EncryptionStatus, Error, SafetyNumber};
+use rove_client::{AccountInfo, Client, Conversation, EncryptionNotice, EncryptionStatus, Error, SafetyNumber};
 
 use crate::consent;
 
 /// What the user must know before a reset.
 pub const RESET_WARNING: &str = "A reset gives your account new keys. Your other devices read no new encrypted \
     messages until you link them again. This device cannot read the messages that only they have. \
-    Your contacts see that your safety number has changed.";
+    Your contacts see that your safety number has changed. Your history code saves no more messages: create a \
+    new one.";
+
+/// What the user must know before a text leaves an encrypted conversation.
+pub const FORWARD_WARNING: &str =
+    "This message is encrypted, and the copy is not. The server can read the copy, with its files.";
+pub const REPORT_WARNING: &str =
+    "This conversation is encrypted. The operators get the reported messages in readable form, with their files.";
 
 /// The time between two looks at the changed identities. The client has no event for them.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -34,16 +42,37 @@ pub fn describe(status: EncryptionStatus) -> &'static str {
         EncryptionStatus::Off => "this device has no keys: `rove encryption on` or /encryption creates them",
         EncryptionStatus::NeedsLink => {
             "this device lacks the keys of your account: get a code from a device that has them, with \
-             `rove encryption link`, and give it or your recovery code to `rove encryption use-code`; if you \
+             `rove encryption link`, and give it or your history code to `rove encryption use-code`; if you \
              have neither, use `rove encryption reset`"
         }
         EncryptionStatus::Registering => "this device has keys, and the server has not confirmed them yet",
         EncryptionStatus::On => "encryption is on: this device can read and write encrypted conversations",
         EncryptionStatus::Replaced => {
-            "a copy of this profile has taken over its keys: stop using the copy, and run `rove encryption on`"
+            "a copy of this profile has taken over its keys: stop using the copy, and run `rove encryption on`; or \
+             use both, after `rove log-in` here"
         }
         _ => "this rove was built without end-to-end encryption",
     }
+}
+
+/// Returns the commands for the next step that an error about a code names.
+pub fn code_advice(error: &Error) -> Option<&'static str> {
+    let advice = [
+        ("looks like a password reset code", "give this one to `rove reset-password`"),
+        ("looks like a history code", "give this one to `rove encryption use-code`"),
+        ("for an old app", "use `rove encryption link --old-app`"),
+        ("enter the code here once", "use `rove encryption use-code` or `rove encryption recovery new`"),
+        ("has no history code", "`rove encryption recovery new` creates one"),
+        ("were reset after this code", "see `rove encryption status`"),
+    ];
+    let text = error.to_string();
+    advice.into_iter().find_map(|(words, advice)| text.contains(words).then_some(advice))
+}
+
+/// Describes a notice, with the names of its accounts. A warning begins with that word.
+pub fn notice_text(notice: &EncryptionNotice, names: &BTreeMap<AccountId, String>) -> String {
+    let text = notice.describe(&|account| names.get(&account).cloned().unwrap_or_default());
+    if notice.is_warning() { format!("Warning: {text}") } else { text }
 }
 
 /// Explains an error with the code `NoKeys`. `message` is the text of the client library.
@@ -51,6 +80,7 @@ pub fn explain_no_keys(message: &str) -> String {
     let own = [EncryptionStatus::Off, EncryptionStatus::NeedsLink, EncryptionStatus::Replaced];
     match own.into_iter().find(|status| status.obstacle() == Some(message)) {
         Some(status) => describe(status).to_owned(),
+        None if message.contains("this device") => message.to_owned(),
         None => format!("{message}; each member must first run `rove encryption on`"),
     }
 }

@@ -8,6 +8,7 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command-line program writes to the standard streams")]
 
 pub mod about;
+pub mod caution;
 pub mod cli;
 pub mod consent;
 pub mod date;
@@ -16,6 +17,7 @@ pub mod encryption;
 pub mod explain;
 pub mod files;
 pub mod group;
+pub mod lost;
 pub mod mute;
 pub mod search;
 pub mod ui;

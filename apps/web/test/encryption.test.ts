@@ -50,7 +50,9 @@ const textOf = async (tab: Tab, selector: string) => (await tab.element(selector
 
 async function turnOn(tab: Tab): Promise<void> {
   await tab.click("Settings", "Turn on encryption");
-  await tab.submit("Turn on");
+  await tab.press("dialog button", "Turn on");
+  await tab.sees("Create a history code", "h2");
+  await tab.click("Cancel");
   await tab.element("[data-status=on]");
 }
 
@@ -130,6 +132,25 @@ async function chat({ step, alice, bob, saved }: World): Promise<void> {
     await alice.click("Settings", "Export my data");
     await saved("rove-alice.jsonl", DIRECT[2]!);
   });
+
+  await step("the server gets the words of a search and a plain copy only on request", async () => {
+    await alice.fill({ Search: "carol" });
+    await alice.sees("The server has not seen these words", "p");
+    await alice.click("Search the server for people and messages");
+    await alice.sees("@carol", ".line");
+    await alice.fill({ Search: "cake" });
+    await alice.sees("The server has not seen these words", "p");
+    await alice.fill({ Search: "" });
+    await alice.enter(GROUP);
+    assert.deepEqual(await (await alice.element("textarea")).evaluate((it) => [it.spellcheck, it.translate]), [
+      false,
+      false,
+    ]);
+    await alice.act("the guests", "Forward");
+    await alice.click("Save in Notes");
+    await alice.sees("Notes is not encrypted", "p");
+    await alice.click("Cancel", "Settings");
+  });
 }
 
 async function link({ step, alice, bob, phone }: World): Promise<void> {
@@ -143,6 +164,9 @@ async function link({ step, alice, bob, phone }: World): Promise<void> {
     await phone.fill({ Code: "1234" });
     await phone.click("Link this device");
     await phone.sees("The code is mistyped", ".error");
+    await phone.fill({ Code: "7KQ2-X9MD-4RTP-0HWV" });
+    await phone.click("Link this device");
+    await phone.sees("This looks like a password reset code", ".error");
 
     await alice.click("Link a new device");
     await phone.submit("Link this device", { Code: ` ${(await textOf(alice, ".secret")).toLowerCase()} ` });
@@ -154,19 +178,32 @@ async function link({ step, alice, bob, phone }: World): Promise<void> {
     await bob.shows([...DIRECT, "from the phone"]);
   });
 
-  await step("removing a device offers a new recovery code, which restores the history", async () => {
+  await step("removing a device offers a new history code, which restores the history", async () => {
     await alice.click("Log out");
     await alice.sees("Your keys and your encrypted messages are lost for good", ".error");
-    await alice.click("Cancel", "Create a recovery code", "Create code");
+    await alice.click("Cancel", "Create a history code", "Create code");
     const old = await textOf(alice, ".secret");
     // The list of devices is from before the log-in of the phone.
     await alice.click("Close", "Close settings", "Settings");
     await alice.sees("The code restores your encrypted messages", ".hint");
+    await alice.sees("Has encryption keys", ".device small");
     await alice.click("Remove Chrome", "Log out device", "Create code");
     const code = await textOf(alice, ".secret");
     await alice.click("Close");
 
     await phone.sees("This device was logged out");
+    await phone.logIn("bob");
+    await phone.sees("To keep them, log in to that account", ".error");
+    await phone.click("Cancel");
+    await phone.logIn("alice");
+    await phone.enter("bob");
+    await phone.shows([...DIRECT, "from the phone"]);
+
+    await alice.click("Close settings", "Settings", "Remove Chrome", "Log out device");
+    await alice.sees("Create code", "button");
+    await alice.click("Cancel");
+    await phone.click("Delete them from this browser");
+    await phone.submit("Delete");
     await phone.logIn("alice");
     await phone.enter("bob");
     await phone.click("Enter a code");
@@ -175,9 +212,9 @@ async function link({ step, alice, bob, phone }: World): Promise<void> {
     await phone.sees("The code is wrong", ".error");
     await phone.submit("Link this device", { Code: code });
     await phone.shows([...DIRECT, "from the phone"]);
-    await alice.click("Remove the recovery code");
+    await alice.click("Remove the history code");
     await alice.submit("Remove");
-    await alice.sees("Create a recovery code", "button");
+    await alice.sees("Create a history code", "button");
   });
 }
 
@@ -195,7 +232,7 @@ async function verify({ step, alice, bob }: World): Promise<void> {
   });
 
   await step("after his reset, her message waits until she accepts the new number", async () => {
-    await bob.click("Settings", "Create a recovery code", "Create code");
+    await bob.click("Settings", "Create a history code", "Create code");
     await bob.element(".secret");
     await bob.click("Close", "Reset keys");
     await bob.element("form");
@@ -203,10 +240,15 @@ async function verify({ step, alice, bob }: World): Promise<void> {
     await bob.sees("Confirm that you understand", ".error");
     await bob.click("I understand");
     await bob.click("Reset keys");
-    await bob.sees("Your recovery code was made for your old keys", "p");
+    await bob.fill({ Password: "a guess" });
+    await bob.click("Reset keys");
+    await bob.sees("The password is wrong", ".error");
+    await bob.fill({ Password: PASSWORD });
+    await bob.click("Reset keys");
+    await bob.sees("Your history code was made for your old keys", "p");
     await bob.click("Cancel");
     await alice.send("is it still you?");
-    await alice.sees("Your safety number with bob has changed", ".banner");
+    await alice.sees("Your safety number with @bob has changed", ".banner");
     await alice.sees("is it still you?", "[data-delivery]:not([data-delivery=posted])");
     await inspect(alice, "encryption-changed");
     await alice.press(".banner button", "Verify");
@@ -237,6 +279,15 @@ test("chromium: two users chat with end-to-end encryption", { skip: !BROWSERS.in
   await chat(world);
   await link(world);
   await verify(world);
+
+  await step("a device says that another one has reset the keys", async () => {
+    const other = await Client.logIn(server.address, "bob", PASSWORD);
+    t.after(() => other.close());
+    await other.resetEncryptionWithPassword(PASSWORD);
+    await bob.page.reload();
+    await bob.sees("were reset on another device", "[role=alert]");
+    await inspect(bob, "encryption-warning");
+  });
 
   await step("a new version keeps the wasm at once if an older one has needed it", async () => {
     const { page } = await open("/healthz");

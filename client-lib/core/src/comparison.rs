@@ -7,12 +7,16 @@
 //!
 //! The comparison goes backwards from the newest known event until it finds such an event. It uses
 //! no times: a backup of a replica that lagged lacks events from before the time of the backup.
+//!
+//! In an encrypted conversation, it then reads all stored events after the common beginning. They
+//! will leave the log, whatever the server has said about each of them.
 
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq};
 use rove_protocol::message::{Event, Fetch, KnownEvent, Unavailable};
 use rove_protocol::registry::{Anchor, ContentType, ErrorCode, EventKind, UnavailableReason};
 
-use crate::timeline;
+use crate::encryption::IS_BUILT;
+use crate::{lost, timeline};
 
 /// Events that are compared at once, after the first one. Most conversations have lost fewer.
 const CHUNK: u32 = 128;
@@ -23,6 +27,8 @@ pub(crate) enum Step {
     /// The stored events before this seq, up to this number.
     Read(Seq, usize),
     Fetch(Fetch),
+    /// The stored events after this seq, up to this number.
+    Rescue(Seq, usize),
     Done,
 }
 
@@ -37,6 +43,8 @@ pub(crate) struct Difference {
     pub(crate) unstored: Vec<KnownEvent>,
     /// The lost messages of this device and the lost edits of its account, newest first.
     own: Vec<Event>,
+    /// The opened messages and edits after `common`, oldest first.
+    pub(crate) opened: Vec<Event>,
     /// Whether the server has no such conversation for this account.
     pub(crate) is_absent: bool,
 }
@@ -82,6 +90,8 @@ pub(crate) struct Comparison {
     /// The next read from the store. `None` when it has no more events, or when none are needed.
     read: Option<(Seq, usize)>,
     server: Server,
+    /// The last seq that [`Step::Rescue`] has read. `None` if no such step is needed.
+    rescued: Option<Seq>,
     pub(crate) difference: Difference,
 }
 
@@ -97,6 +107,7 @@ impl Comparison {
         limit: usize,
         proves_up_to: Seq,
         mut unstored: Vec<KnownEvent>,
+        is_encrypted: bool,
     ) -> Self {
         unstored.sort_unstable_by_key(|known| known.seq);
         Self {
@@ -107,6 +118,7 @@ impl Comparison {
             next: unstored.into_iter().map(|known| (known, None)).collect(),
             read: Some((Seq(u64::MAX), 1)),
             server: Server::Unasked,
+            rescued: is_encrypted.then_some(Seq(0)),
             difference: Difference::default(),
         }
     }
@@ -117,7 +129,10 @@ impl Comparison {
             (None, Some((before, limit))) => return Step::Read(before, limit),
             // The device knows no event. The conversation itself may be lost.
             (None, None) if self.server == Server::Unasked => (Seq(1), Seq(1)),
-            (None, None) => return Step::Done,
+            (None, None) => {
+                let common = self.difference.common.map_or(Seq(0), |common| common.seq);
+                return self.rescued.map_or(Step::Done, |last| Step::Rescue(last.max(common), CHUNK as usize));
+            }
         };
         Step::Fetch(Fetch {
             conversation: self.conversation,
@@ -136,10 +151,14 @@ impl Comparison {
         Some((first.max(Seq(last.next().0.saturating_sub(CHUNK.into()))), last))
     }
 
-    /// Handles the answer to [`Step::Read`]. `oldest` is the seq of its first row, which may be
-    /// damaged and missing in `events`.
-    pub(crate) fn read(&mut self, oldest: Option<Seq>, events: Vec<Event>) {
-        self.read = oldest.map(|oldest| (oldest, CHUNK as usize));
+    /// Handles the answer to [`Step::Read`] or [`Step::Rescue`]. `seqs` are those of its first and
+    /// its last row, which may be damaged and missing in `events`.
+    pub(crate) fn read(&mut self, seqs: Option<(Seq, Seq)>, events: Vec<Event>) {
+        if IS_BUILT && matches!(self.step(), Step::Rescue(..)) {
+            self.rescued = seqs.map(|(_, newest)| newest);
+            return self.difference.opened.extend(events.into_iter().filter(lost::is_only_copy));
+        }
+        self.read = seqs.map(|(oldest, _)| (oldest, CHUNK as usize));
         self.next = events.into_iter().map(|event| (id_of(&event), Some(event))).collect();
         if self.server == Server::HasNothing {
             self.compare(Seq(0), |_| false);

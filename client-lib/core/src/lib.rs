@@ -24,6 +24,7 @@
 //! | [`compose`], [`push`] | the arguments of calls, as posts and requests |
 //! | [`encryption`] | the keys of a device, and what it commits, seals and opens |
 //! | [`archive`] | the codes, vaults and archives that bring the history to a new device |
+//! | [`lost`] | the encrypted messages that a device keeps after the server has lost them |
 //! | [`consent`] | requests, invitations, blocks and reports |
 //! | [`settings`], [`join`] | changes of settings, and join links |
 //! | [`feed`] | lists that an app receives as changes |
@@ -34,6 +35,7 @@
 //! | [`receipts`], [`presence`], [`preference`] | small states of which the newest value wins |
 //! | [`http`], [`event_stream`] | the HTTP API, and server-sent events for notifications |
 //! | [`store`] | the rows on disk |
+//! | [`handover`], [`loss`] | when a log-in keeps a store, and what is lost if it is emptied |
 //! | [`types`], [`error`] | types that an app receives |
 
 pub mod address;
@@ -52,6 +54,7 @@ pub mod failover;
 pub mod feed;
 pub mod files;
 pub mod format;
+pub mod handover;
 pub mod heartbeat;
 pub mod http;
 mod ids;
@@ -60,6 +63,8 @@ pub mod join;
 pub mod knock;
 pub mod lifecycle;
 mod look_alike;
+pub mod loss;
+pub mod lost;
 pub mod mention;
 pub mod nodes;
 pub mod outbox;

@@ -144,11 +144,31 @@ fn picture(summary: &ConversationSummary) -> Option<String> {
     summary.picture().map(|picture| picture.file.sha256.to_string())
 }
 
+/// Knows what the items and summaries of `rove-client` lack.
+pub(crate) type Source = Client;
+
+impl HasSource for Client {
+    fn source(&self) -> &Source {
+        self
+    }
+}
+
+fn protection(client: &Source, conversation: ConversationId, item: &TimelineItem) -> Protection {
+    client.protection(conversation, item)
+}
+
+fn readers(client: &Source, conversation: ConversationId) -> Readers {
+    client.readers(conversation)
+}
+
 /// Completes the values of [`app::ConversationSummary`].
-pub(crate) fn entry(client: &Client, summary: ConversationSummary) -> (ConversationSummary, usize, String) {
+pub(crate) fn entry(
+    client: &Client,
+    summary: ConversationSummary,
+) -> (ConversationSummary, usize, String, usize, &Source) {
     let server = client.server().ok().and_then(|server| server.nodes().into_iter().next());
-    let refused = client.refused_messages(summary.id);
-    (summary, refused, server.unwrap_or_default())
+    let (refused, lost) = (client.refused_messages(summary.id), client.lost_count(summary.id));
+    (summary, refused, server.unwrap_or_default(), lost, client)
 }
 
 #[cfg(test)]

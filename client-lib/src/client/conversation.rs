@@ -126,9 +126,15 @@ impl Conversation {
         self.post_with(text, PostOptions { reply_to: Some(to.into()), ..PostOptions::default() }).await
     }
 
+    /// Returns whether the conversation `from` is encrypted, and this one is not. A forwarded
+    /// message then gives the server its text and its files, so ask the user first.
+    pub fn forward_discloses(&self, from: ConversationId) -> bool {
+        self.api().forward_discloses(self.id, from)
+    }
+
     /// Queues the text of another message in this conversation, marked as forwarded. The copy does
     /// not name the original author, and `@handle` in it mentions nobody. `formatted` is
-    /// [`TimelineItem::formatted`] of the original.
+    /// [`TimelineItem::formatted`] of the original. See also [`Conversation::forward_discloses`].
     ///
     /// # Errors
     /// The errors of [`Conversation::post`].

@@ -36,6 +36,7 @@ impl Client {
     ///
     /// Messages of blocked accounts in groups are left out. Declined and blocked conversations are
     /// searched only if [`Wanted::conversation`] names them.
+    /// [Lost messages](crate::TimelineItem::is_lost) are found too, and have no seq.
     ///
     /// # Errors
     /// [`Error::InvalidArgument`] for a store in memory.
@@ -69,18 +70,24 @@ impl Client {
     /// [`Error::TooLong`] for a text of more than 1,024 bytes, and `RateLimited` if the account has
     /// searched too much. The step can then be repeated.
     pub async fn search_history(&self, query: &SearchQuery) -> Result<SearchResults, Error> {
-        let stored = |wanted, filters| async move {
-            match self.search_filtered(wanted, filters).await {
+        let stored = |wanted: Wanted, filters: Filters| async move {
+            match self.search_filtered(wanted.clone(), filters.clone()).await {
                 // A store in memory has no index.
-                Err(Error::InvalidArgument(_)) => Ok(Vec::new()),
+                Err(Error::InvalidArgument(_)) => Ok(self.inner.client().with_lost(&wanted, &filters, Vec::new())),
                 found => found,
             }
         };
         self.api().search_history(query, stored).await
     }
 
+    /// Returns whether [`Client::search_history`] gives the server words that may be those of
+    /// encrypted messages. If so, set [`SearchQuery::local`] until the user asks for the server.
+    pub fn search_discloses(&self, conversation: Option<ConversationId>) -> bool {
+        self.api().search_discloses(conversation)
+    }
+
     async fn search_filtered(&self, mut wanted: Wanted, filters: Filters) -> Result<Vec<Found>, Error> {
-        let mut all = Vec::new();
+        let (mut all, before) = (Vec::new(), wanted.before);
         // An app takes a short page for the last one, so older matches replace hidden ones.
         loop {
             let page = self.search_store(&wanted).await?;
@@ -93,7 +100,7 @@ impl Client {
             }
         }
         all.truncate(wanted.limit);
-        Ok(all)
+        Ok(self.inner.client().with_lost(&Wanted { before, ..wanted }, &filters, all))
     }
 
     async fn search_store(&self, wanted: &Wanted) -> Result<Vec<Found>, Error> {

@@ -9,13 +9,19 @@
 )]
 
 mod around;
+mod cautions;
+pub(crate) mod codes;
 mod devices;
 mod direct;
 mod groups;
+mod keeping;
 mod leaks;
 mod linking;
+mod lost;
 mod nodes;
 mod pushes;
+mod readers;
+mod stolen_session;
 mod terminal;
 mod vaults;
 

@@ -35,7 +35,8 @@ async fn scripts_send_read_and_search_encrypted_messages() {
 
     for (rove, other) in [(&alice, "bob"), (&bob, "alice")] {
         let history = rove.prints(&format!("history {other}"));
-        let expected = [&format!("* {other} can read new messages"), "alice: zebra crossing", "alice: second"];
+        let expected =
+            [&format!("* Messages are encrypted for you and {other}"), "alice: zebra crossing", "alice: second"];
         assert!(expected.iter().all(|line| history.contains(line)) && !history.contains("newer version"), "{history}");
         let events = json(rove, &format!("tail {other} --after 0 --count {last}"));
         let texts = events.iter().filter(|event| event["encrypted"] == true).filter_map(|event| event["text"].as_str());
@@ -68,9 +69,13 @@ async fn errors_name_the_missing_keys_and_the_next_step() {
     alice.posts("send #Secret note");
     let second = Rove::log_in(&world.server, &world.dir.path().join("second"), "alice");
     assert_eq!(json(&second, "encryption status")[0]["status"], "needs_link");
+    assert!(second.prints("devices").ends_with(", no encryption keys)\n"));
+    second.fails("encryption use-code 7KQ2-X9MD-4RTP-0HWV", 2, "give this one to `rove reset-password`");
+    let reset = format!("reset-password 000G-40R4-0M30-E209-185G-R38E-1X6W --server {}", world.server.address());
+    second.fails(&reset, 3, "give this one to `rove encryption use-code`");
     second.fails("encryption on", 5, "rove encryption reset");
     second.fails("send #Secret hello", 5, "rove encryption link");
-    assert!(second.prints("history #Secret").contains("before this device had keys"));
+    assert!(second.prints("history #Secret").contains("was not linked yet, or was away too long"));
     second.fails("encryption reset", 2, "--yes");
     second.prints("encryption reset --yes");
     assert_eq!(json(&alice, "encryption status")[0]["status"], "needs_link");
@@ -106,8 +111,14 @@ async fn the_terminal_removes_a_lost_device() {
     let phone = Client::log_in(&world.server.address(), "alice", PASSWORD, options).await.unwrap();
     phone.use_code(json(&alice, "encryption recovery new")[0]["code"].as_str().unwrap()).await.unwrap();
     let (lost, devices) = (phone.device(), json(&alice, "devices"));
-    assert_eq!(devices[1], serde_json::json!({ "device": lost.0, "name": "lost phone", "this": false }));
-    assert!(alice.prints("devices").ends_with(&format!("\n  {lost}  lost phone\n")));
+    let created_ms = phone.device_details().await.unwrap()[1].created_ms;
+    let expected = serde_json::json!({
+        "device": lost.0, "name": "lost phone", "this": false, "created_ms": created_ms, "has_keys": true,
+    });
+    assert_eq!(devices[1], expected);
+    let listed = alice.prints("devices");
+    assert!(listed.contains(&format!("\n  {lost}  lost phone  (logged in 2")), "{listed}");
+    assert!(listed.ends_with(", has encryption keys)\n"), "{listed}");
 
     alice.fails(&format!("devices --remove {}", devices[0]["device"]), 2, "rove log-out");
     bob.fails(&format!("devices --remove {lost}"), 5, "your account has no device");
@@ -118,15 +129,41 @@ async fn the_terminal_removes_a_lost_device() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_in_asks_before_it_empties_a_revoked_profile() {
+async fn rove_14_10_3_a_revoked_profile_shows_nothing_and_stays() {
     let world = World::start();
     let [alice, _] = alice_and_bob(&world);
     alice.posts("send bob one");
     let other = world.log_in("alice", "other").await;
     let first = other.devices().await.unwrap().into_iter().find(|info| info.device != other.device()).unwrap();
     other.revoke_device(first.device).await.unwrap();
-    alice.fails("list", 3, "logged out");
-    let log_in = format!("log-in alice --server {}", world.server.address());
-    alice.fails(&log_in, 2, "1 encrypted conversation");
-    alice.prints(&format!("{log_in} --yes"));
+    for line in ["history bob", "list", "search one --local", "tail bob --after 0", "export"] {
+        assert_eq!(alice.run(line, 3).stdout, b"", "{line}");
+    }
+    let at_server = |line: &str| format!("{line} --server {}", world.server.address());
+    for line in [&at_server("log-in bob"), &at_server("sign-up carol"), "log-out"] {
+        alice.fails(line, 2, "1 encrypted conversation");
+    }
+    alice.prints(&at_server("log-in alice"));
+    assert!(alice.prints("history bob").contains("alice: one"));
+
+    // The profile does not know yet that the reset has logged it out.
+    let codes = other.recovery_codes(PASSWORD).await.unwrap();
+    alice.prints(&at_server(&format!("reset-password {}", codes[0])));
+    alice.fails(&at_server("log-in bob --yes"), 0, "1 encrypted conversation");
+    assert!(!alice.prints("history alice").contains("alice: one"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_is_warned_when_the_server_gets_encrypted_words() {
+    let world = World::start();
+    let [alice, bob] = alice_and_bob(&world);
+    let seq = alice.posts("send bob zebra");
+    let warns = |line: &str| String::from_utf8(bob.run(line, 0).stderr).unwrap().contains("warning");
+    for line in ["search zebra", &format!("forward alice {seq} bob"), "report alice spam"] {
+        assert!(warns(line), "{line}");
+    }
+    let forward = format!("forward alice {seq} alice");
+    for line in ["search zebra --local", "search zebra --remote", "search zebra --in alice", &forward] {
+        assert!(!warns(line), "{line}");
+    }
 }

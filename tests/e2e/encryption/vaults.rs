@@ -4,8 +4,11 @@ use std::fmt::Write as _;
 
 use bytes::Bytes;
 use rove_client::ids::AccountId;
-use rove_client_core::archive::{ArchiveKey, Chunk, Code, Contents, HistorySummary, Opener, Sealer};
+use rove_client_core::archive::{
+    ArchiveKey, Chunk, Code, Contents, Envelope, HistorySummary, Inventory, Opener, Sealer,
+};
 use rove_client_core::encryption::{Pin, Secret, Shared};
+use rove_client_core::lost::Kept;
 use rove_client_core::timeline::UnavailableRange;
 use rove_mls::OpenMls;
 use rove_protocol::limits;
@@ -24,7 +27,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 fn contents(pins: Vec<(AccountId, Pin)>) -> Contents {
-    Contents { shared: Shared { identity: Secret([0x11; 32]), pins }, recovery: None, archive: None }
+    Contents { shared: Shared { identity: Secret([0x11; 32]), pins }, recovery: None, archive: None, renewal: None }
 }
 
 #[test]
@@ -71,6 +74,44 @@ fn rove_13_2_1_a_vault_opens_only_with_its_code_and_account() {
     assert!((0..sealed.len()).all(|end| Contents::open(&mls, &key, account, &sealed[..end]).is_err()));
 }
 
+/// Returns the bytes after a name in the vectors of the envelopes.
+fn vector(name: &str) -> Vec<u8> {
+    let words = SPECIFICATION.split_once(&format!("\n{name}:")).unwrap().1.split_whitespace();
+    let digits: String = words.take_while(|word| word.bytes().all(|digit| digit.is_ascii_hexdigit())).collect();
+    (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect()
+}
+
+#[test]
+fn rove_13_2_2_only_the_code_opens_a_vault_and_no_server_forges_one() {
+    let (mls, account) = (OpenMls::new(), AccountId(7));
+    let key = CODE.key(&mls).unwrap();
+    let (stored, seed) = (key.renewal(&mls, false).unwrap(), key.seed(&mls).unwrap());
+    assert_eq!((seed.0.to_vec(), stored.public.to_vec()), (vector("seed"), vector("public")));
+    let open = |sealed: &[u8]| Envelope::open(&mls, &stored.envelope, account, sealed);
+    assert_eq!(open(&vector("invitation")), Some(Envelope::Invitation));
+    assert_eq!(open(&vector("offer")), Some(Envelope::Offer(stored.public)));
+    let sealed = vector("lasting");
+    let Some(Envelope::Lasting(inner, _)) = open(&sealed) else { panic!("the vector does not open") };
+    assert_eq!(Contents::open_with(&mls, &seed, account, &inner).unwrap(), contents(Vec::new()));
+    for stolen in [vector("envelope"), vector("public")] {
+        assert!(Contents::open_with(&mls, &Secret(stolen.try_into().unwrap()), account, &inner).is_err());
+    }
+    assert!((0..inner.len()).all(|end| Contents::open_with(&mls, &seed, account, &inner[..end]).is_err()));
+
+    // The public key is not enough to write a vault.
+    let other = Code([0; 16]).key(&mls).unwrap().envelope(&mls).unwrap();
+    let forged = Envelope::Lasting(inner, Inventory::default()).seal(&mls, &other, account, [0; 12]).unwrap();
+    assert!(open(&forged).is_none() && Contents::open(&mls, &key, account, &forged).is_err());
+    assert_eq!(Envelope::open(&mls, &stored.envelope, AccountId(8), &sealed), None);
+}
+
+#[test]
+fn rove_13_1_2_only_the_code_of_a_bound_link_has_its_prefix() {
+    let bound = Code::new(CODE.0, true);
+    assert!(bound.is_bound() && bound.to_string().starts_with("RVE"));
+    assert!(!Code::new(bound.0, false).is_bound());
+}
+
 #[test]
 fn a_full_vault_keeps_the_verified_identities() {
     let pin = |at: u64| (AccountId(at << 32), Pin { identity: [1; 32], verified: (at > 1_900).then_some([1; 32]) });
@@ -84,7 +125,14 @@ fn a_full_vault_keeps_the_verified_identities() {
 fn chunk() -> Chunk {
     let range = |at: u64| UnavailableRange { from: Seq(at), to: Seq(at), reason: UnavailableReason::Retention };
     let unavailable = (20_000..21_000).map(range).collect();
-    Chunk { conversation: ConversationId([1; 16]), from: Seq(1), to: Seq(30_000), events: Vec::new(), unavailable }
+    Chunk {
+        conversation: ConversationId([1; 16]),
+        from: Seq(1),
+        to: Seq(30_000),
+        events: Vec::new(),
+        unavailable,
+        kept: Kept::default(),
+    }
 }
 
 fn chunks_of(archive: &ArchiveKey, parts: &[Bytes]) -> Result<Vec<Chunk>, rove_client::Error> {

@@ -43,12 +43,13 @@ pub enum Command {
   rove password --log-out-others         also logs out all your other devices")]
     Password(PasswordArgs),
 
-    /// Create codes with which you can set a new password if you forget it
+    /// Create password reset codes, for the day when you forget your password
     #[command(after_help = "Write the codes down, and keep them in a safe place. Each works once.
-New codes replace the old ones.")]
+New codes replace the old ones. They do not bring back encrypted messages: that needs your
+history code, from `rove encryption recovery new`.")]
     RecoveryCodes(RecoveryCodesArgs),
 
-    /// Set a new password with a recovery code, or with a code from the operator
+    /// Set a new password with a password reset code of yours or from the operator
     #[command(after_help = "Example:
   rove reset-password 7KQ2-X9MD-4RTP-0HWV --server rove://chat.example
 
@@ -80,7 +81,7 @@ them. Encrypted messages have their text if this device can read them.")]
 
 All your devices are logged out at once. The server erases the account and its
 messages later, usually after 14 days. Log in before that to keep the account.")]
-    DeleteAccount(DeleteAccountArgs),
+    DeleteAccount(super::password::ProofArgs),
 
     /// List your conversations
     List(ListArgs),
@@ -99,7 +100,8 @@ The signs after your messages:
   ✓✓ in colour           read by everybody (+r)
 
 /attach PATH adds a picture or file to your next message. Previews need 256 colours.
-For a link that you type, rove loads the page to preview it; /previews off ends this."
+For a link that you type, rove loads the page to preview it; /previews off ends this.
+In an encrypted chat, it does so only after /previews on."
     )]
     Open(OpenArgs),
 
@@ -285,17 +287,6 @@ pub struct ResetPasswordArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct DeleteAccountArgs {
-    /// Read the password from the first line of standard input [default: $ROVE_PASSWORD, or ask]
-    #[arg(long)]
-    pub password_stdin: bool,
-
-    /// Use an OIDC ID token instead of a password; - reads it from standard input
-    #[arg(long, value_name = "PATH", conflicts_with = "password_stdin")]
-    pub id_token_file: Option<PathBuf>,
-}
-
-#[derive(Debug, Args)]
 pub struct LogInArgs {
     /// The handle of the account; with an ID token, it is used only for a new account
     #[arg(required_unless_present = "id_token_file")]
@@ -323,7 +314,7 @@ pub struct DeviceArgs {
     #[arg(long, value_name = "NAME")]
     pub device_name: Option<String>,
 
-    /// Do not ask before the encrypted messages of a device that was logged out are deleted
+    /// Do not ask before the encrypted messages of another account are deleted from the profile
     #[arg(long)]
     pub yes: bool,
 }
@@ -467,6 +458,14 @@ pub struct HistoryArgs {
     #[arg(long, value_name = "DATE")]
     pub since: Option<String>,
 
+    /// Print all encrypted messages that the server has lost and this device keeps, and no others
+    #[arg(long, conflicts_with_all = ["before", "since", "thread", "limit"])]
+    pub lost: bool,
+
+    /// Delete a lost message from this device: its id from --lost --json, or "all"
+    #[arg(long, value_name = "ID", conflicts_with_all = ["before", "since", "thread", "limit", "lost", "json"])]
+    pub remove_lost: Option<String>,
+
     /// Print at most this number of events
     #[arg(long, value_name = "N", default_value_t = 50)]
     pub limit: usize,
@@ -477,6 +476,7 @@ pub struct HistoryArgs {
 }
 
 #[derive(Debug, Args)]
+#[allow(clippy::struct_excessive_bools, reason = "these are flags")]
 pub struct SearchArgs {
     /// Words to search for; a message must contain all of them, or words that begin with them
     #[arg(required_unless_present_any = ["target", "from", "since", "before", "files"], value_name = "WORD")]
@@ -505,6 +505,10 @@ pub struct SearchArgs {
     /// Search only the messages on this device
     #[arg(long, requires = "words")]
     pub local: bool,
+
+    /// Give the words to the server without a warning, although you have encrypted conversations
+    #[arg(long, conflicts_with = "local")]
+    pub remote: bool,
 
     /// Print at most this number of messages
     #[arg(long, value_name = "N", default_value_t = 50)]

@@ -10,7 +10,7 @@ use rove_client::{Client, Conversation, Delivery, StoredEvent, TimelineItem};
 use super::args::HistoryArgs;
 use super::error::Failure;
 use super::output::print_event;
-use super::{profile, target};
+use super::{lost, profile, target};
 use crate::wrap::clean_line;
 
 pub const NO_MESSAGE: &str = "no message has this seq; see `rove history --json`";
@@ -23,18 +23,60 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let id = target::find_existing(&client, &args.target).await?;
     let conversation = client.open_conversation(id).await?;
-    synchronize(&client, &conversation).await;
+    if let Err(failure) = synchronize(&client, &conversation).await {
+        // The store must learn that the device was logged out.
+        client.close().await;
+        return Err(failure);
+    }
+    if args.lost || args.remove_lost.is_some() {
+        let print = |item| lost::print(&conversation, &item, args.json, &zone);
+        let result = match &args.remove_lost {
+            Some(which) => lost::remove(&conversation, which).await,
+            None => crate::lost::all(&conversation).into_iter().try_for_each(print),
+        };
+        client.close().await;
+        return result;
+    }
     let events = match (args.thread, since) {
         (Some(root), _) => thread(&conversation, Seq(root), args.limit).await?,
         (None, Some(since)) => first_since(&conversation, since, args.limit).await?,
         (None, None) => last_before(&conversation, args.before.map(Seq), args.limit).await?,
     };
+    let mut lost = lost_among(&conversation, &events, &args, since).into_iter().peekable();
     for event in &events {
+        while let Some(item) = lost.next_if(|item| item.message_id < event.event.message_id) {
+            lost::print(&conversation, &item, false, &zone)?;
+        }
         print_event(&conversation, event, args.json, &zone).await?;
     }
+    lost.try_for_each(|item| lost::print(&conversation, &item, false, &zone))?;
     let explained = explain_missing(&client, &conversation).await;
     client.close().await;
     explained
+}
+
+/// Returns the lost messages from the time of these events, and says if there are others. JSON has
+/// none, because scripts expect only events.
+fn lost_among(
+    conversation: &Conversation,
+    events: &[StoredEvent],
+    args: &HistoryArgs,
+    since_ms: Option<u64>,
+) -> Vec<TimelineItem> {
+    let mut lost = crate::lost::all(conversation);
+    let (count, time) = (lost.len(), |stored: &StoredEvent| stored.event.time_ms);
+    let from_ms = since_ms.or(events.first().filter(|first| first.seq > Seq(1)).map(time)).unwrap_or(0);
+    let until_ms = events.last().filter(|last| last.seq < conversation.cursor()).map_or(u64::MAX, time);
+    let is_wanted = !args.json && args.thread.is_none() && (args.before.is_none() || !events.is_empty());
+    lost.retain(|item| is_wanted && (from_ms..=until_ms).contains(&item.time_ms));
+    if since_ms.is_some() {
+        lost.truncate(args.limit);
+    }
+    lost.drain(..lost.len().saturating_sub(args.limit));
+    if lost.len() < count {
+        eprintln!("rove: {} --lost prints all.", crate::lost::explain(count));
+    }
+    lost
 }
 
 /// Prints the own messages that are not in the log. Fails if the conversation does not exist.
@@ -53,12 +95,16 @@ async fn explain_missing(client: &Client, conversation: &Conversation) -> Result
         }
         eprintln!("rove: retry or delete the messages that were not sent in `rove open`");
     }
-    if target::is_absent(client, id) { Err(Failure::refused(ErrorCode::NotFound)) } else { Ok(()) }
+    if target::is_absent(client, id) && client.lost_count(id) == 0 {
+        Err(Failure::refused(ErrorCode::NotFound))
+    } else {
+        Ok(())
+    }
 }
 
 /// Waits until the conversation is synchronized up to its head. Prints a note if nothing arrives
 /// for [`target::PATIENCE`]. An encrypted conversation may take longer: it is read without a gap.
-pub async fn synchronize(client: &Client, conversation: &Conversation) {
+pub async fn synchronize(client: &Client, conversation: &Conversation) -> Result<(), Failure> {
     let mut updates = conversation.updates();
     let mut arrived = std::pin::pin!(async {
         client.synced().await?;
@@ -72,18 +118,22 @@ pub async fn synchronize(client: &Client, conversation: &Conversation) {
     loop {
         let before = conversation.cursor();
         match tokio::time::timeout(target::PATIENCE, &mut arrived).await {
-            Ok(Ok(())) => return,
+            Ok(Ok(())) => return Ok(()),
+            _ if target::is_closed(client) => return Err(profile::logged_out(client)),
             Err(_) if conversation.cursor() > before => {
                 eprintln!("rove: read {} of {} events", conversation.cursor(), conversation.head());
             }
-            _ => return eprintln!("rove: {}; using the data on this device", target::connection_problem(client)),
+            _ => {
+                eprintln!("rove: {}; using the data on this device", target::connection_problem(client));
+                return Ok(());
+            }
         }
     }
 }
 
 /// Returns the newest version of a message.
 pub async fn message(conversation: &Conversation, seq: Seq) -> Result<TimelineItem, Failure> {
-    synchronize(conversation.client(), conversation).await;
+    synchronize(conversation.client(), conversation).await?;
     let item = conversation.message(seq).await?;
     item.filter(|item| item.text().is_some()).ok_or_else(|| Failure::usage(NO_MESSAGE))
 }

@@ -10,9 +10,12 @@ pub mod encryption;
 pub mod error;
 pub mod files;
 pub mod history;
+pub mod key_warning;
 pub mod leave;
 pub mod link;
 pub mod list;
+pub mod loss;
+pub mod lost;
 pub mod members;
 pub mod meter;
 pub mod mute;
@@ -22,6 +25,7 @@ pub mod output;
 pub mod password;
 pub mod people;
 pub mod profile;
+pub mod question;
 pub mod replay;
 pub mod search;
 pub mod send;
@@ -31,6 +35,7 @@ pub mod tail;
 pub mod target;
 pub mod threads;
 pub mod trace;
+pub mod warnings;
 
 use std::process::ExitCode;
 

@@ -79,7 +79,7 @@ fn joined_groups(title: &str, list: &[ConversationSummary]) -> Vec<ConversationI
 /// Opens an existing conversation, and waits for its newest state.
 pub async fn open_synced(client: &Client, target: &str) -> Result<Conversation, Failure> {
     let conversation = client.open_conversation(find_existing(client, target).await?).await?;
-    super::history::synchronize(client, &conversation).await;
+    super::history::synchronize(client, &conversation).await?;
     Ok(conversation)
 }
 
@@ -93,7 +93,7 @@ pub async fn find_existing(client: &Client, target: &str) -> Result<Conversation
     {
         synced(client, PATIENCE).await?;
         let id = ConversationId::direct(client.account(), peer.account);
-        if client.summary(id).is_none() || is_absent(client, id) {
+        if client.summary(id).is_none() || (is_absent(client, id) && client.lost_count(id) == 0) {
             return Err(Failure::usage(format!("you have no conversation with {handle}: `rove send` starts one")));
         }
     }

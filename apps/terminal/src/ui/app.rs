@@ -6,6 +6,7 @@ mod files;
 mod groups;
 mod jumps;
 mod list;
+mod lost;
 mod mentions;
 mod search;
 mod shown;
@@ -248,6 +249,7 @@ impl App {
                     self.tick_files();
                     // An archived conversation is in no list that reports its changes.
                     self.refresh_details();
+                    self.follow_lost().await?;
                     self.save_draft().await?;
                     true
                 }
@@ -326,6 +328,9 @@ impl App {
             Action::Mention(id, mention) => self.go_to_mention(id, mention).await?,
             Action::Search(typed) => self.start_search(*typed),
             Action::SearchMore => self.more_results(),
+            Action::SearchServer => self.search_server(),
+            Action::Disclose(action) => return Box::pin(self.act(*action)).await,
+            Action::Lost(action) => self.act_on_lost(action).await?,
             Action::ShowFound(id, seq) => self.show_found(id, seq).await?,
             Action::Jump(seq) => self.jump(seq),
             Action::JumpToTime(time_ms) => self.jump_to_time(time_ms),
@@ -477,7 +482,13 @@ impl App {
         let has_news = names.iter().any(|(_, name)| name.is_ok());
         for (account, name) in names {
             match name {
-                Ok(name) => self.names.learn(account, name),
+                Ok(name) => {
+                    self.names.learn(account, name);
+                    // The client has just named this account, so it answers at once.
+                    if let Some(Ok(info)) = futures::FutureExt::now_or_never(self.client.account_info(account)) {
+                        self.names.learn_handle(&info);
+                    }
+                }
                 // The server does not name this account, so another request is useless.
                 Err(rove_client::Error::NotFound(_)) => self.names.learn(account, format!("#{account}")),
                 Err(_) => self.names.forget(account),

@@ -5,7 +5,7 @@ use jiff::tz::TimeZone;
 use rove_client::{Flag, SettingChange};
 
 use super::paths;
-use super::state::{Action, Completion, EncryptionAction, FileAction, GroupAction, Page, Use};
+use super::state::{Action, Completion, EncryptionAction, FileAction, GroupAction, LostAction, Page, Use};
 use crate::about::About;
 use crate::consent::{Decision, Reason};
 use crate::files::Chosen;
@@ -88,6 +88,7 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
             ("encrypt", "", "encrypt this chat end to end", "e2e secret private"),
             ("encryption", "[on|reset]", "the keys of your account", "e2e"),
             ("verify", "[@HANDLE]", "compare a safety number", "identity fingerprint"),
+            ("lost", "", "messages that the server has lost", "restore"),
         ],
     ),
     (
@@ -222,6 +223,7 @@ pub fn parse(line: &str, zone: &TimeZone, now_ms: u64) -> Result<Command, String
         ("block", _) => Action::Decide(Decision::Block(accounts().next())),
         ("unblock", _) => Action::Decide(Decision::Unblock(accounts().next())),
         ("report", _) => Action::Decide(report(rest.iter().copied())?),
+        ("lost", []) => Action::Lost(LostAction::List),
         ("encrypt", []) => Action::Encryption(EncryptionAction::AskToEncrypt),
         ("encryption", [] | ["status"]) => Action::Encryption(EncryptionAction::ShowStatus),
         ("encryption", ["on"]) => Action::Encryption(EncryptionAction::Enable),

@@ -1,6 +1,7 @@
 //! The contents of the screen, and the effect of each key. This module uses no terminal, client or
 //! clock: the caller passes in all data.
 
+mod disclosure;
 mod encryption;
 mod files;
 mod jumps;
@@ -16,7 +17,7 @@ use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ConversationKind, Role};
 use rove_client::{AttachedFile, Flag, LocalId, Replies, Right, SettingChange, Settings, Span, UnreadMention};
 
-pub use self::encryption::EncryptionAction;
+pub use self::encryption::{EncryptionAction, LostAction};
 pub use self::files::{FileAction, Files, Outgoing, Use};
 pub use self::jumps::Thread;
 pub use self::menu::Completion;
@@ -27,6 +28,7 @@ use super::input::Input;
 use super::layout;
 use super::picture::{Palette, Picture};
 use crate::about::About;
+use crate::caution::Caution;
 use crate::consent::Decision;
 use crate::group::MemberAction;
 use crate::mute::Mute;
@@ -83,6 +85,8 @@ pub struct Row {
     pub name: Option<String>,
     /// The last message, after its author. Empty if none is shown.
     pub last: String,
+    /// The mark of the last message.
+    pub caution: Option<Caution>,
     pub group: bool,
     /// `None` for a group, or if unknown.
     pub presence: Option<Presence>,
@@ -145,6 +149,9 @@ pub struct Item {
     /// Whether the user is the author.
     pub mine: bool,
     pub body: Body,
+    pub caution: Option<Caution>,
+    /// True for a notice that the user must not overlook.
+    pub is_warning: bool,
     /// The text of a message as it is shown. [`Body::Text`] has its source.
     pub spans: Vec<Span>,
     pub files: Vec<AttachedFile>,
@@ -273,6 +280,11 @@ pub enum Action {
     Open(ConversationId),
     Search(Box<crate::search::TypedSearch>),
     SearchMore,
+    /// Repeat the last search, and give its words to the server.
+    SearchServer,
+    /// The user has agreed that this action gives an encrypted text to the server.
+    Disclose(Box<Action>),
+    Lost(LostAction),
     /// Open a result of the search at its place.
     ShowFound(ConversationId, Seq),
     /// Open the direct conversation with this handle. Create it if it does not exist.

@@ -66,6 +66,7 @@ function Conversation() {
       <Header />
       <ConnectionBanner />
       {summary.isEncrypted && <Later isOptional show={({ ChangedIdentities }) => <ChangedIdentities />} />}
+      {!!summary.lost && <Later isOptional show={({ LostBanner }) => <LostBanner />} />}
       {asking.length > 0 && route.value.panel !== "details" && (
         <p class="banner">
           <span class="grow">
@@ -78,6 +79,7 @@ function Conversation() {
       )}
       {hasMessages ? <Timeline pane={pane} /> : <Empty icon="group" title={titleOf(summary)} />}
       <Standing />
+      {summary.isEncrypted && <Later isOptional show={({ Readers }) => <Readers />} />}
       {chat.canPost.value && <Composer pane={pane} />}
     </main>
   );

@@ -29,6 +29,13 @@ export function Panel() {
       </Frame>
     );
   }
+  if (panel === "lost") {
+    return (
+      <Frame key={panel} title={t("Lost by the server")}>
+        <Later show={({ LostMessages }) => <LostMessages />} />
+      </Frame>
+    );
+  }
   if (panel !== "details") return null;
   return (
     <Frame title={t("Details")}>
@@ -58,7 +65,7 @@ function Frame({ title, extra, children }: Parent & { title: string; extra?: Com
 }
 
 function Thread({ root }: { root: number }) {
-  const { conversation, canPost } = useChat();
+  const { conversation, canPost, isEncrypted } = useChat();
   const pane = useMemo(() => new Pane(root), []);
   // A reply makes its author a follower, so the state is loaded again after the server has it.
   const isSent = useChat().summary.value.queued === 0;
@@ -72,6 +79,7 @@ function Thread({ root }: { root: number }) {
   return (
     <Frame title={t("Thread")} extra={button}>
       <Timeline pane={pane} />
+      {isEncrypted.value && <Later isOptional show={({ Readers }) => <Readers />} />}
       {canPost.value && <Composer pane={pane} />}
     </Frame>
   );

@@ -8,14 +8,33 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::ContentType;
 use serde::{Deserialize, Serialize};
 
-use super::opened::{if_built, is_opened};
+use super::opened::{STALLED_MS, if_built, is_opened, is_reading};
 use super::reply::only;
 use super::{Api, Shell};
-use crate::client::{Answer, Command};
-use crate::encryption::IS_BUILT;
+use crate::client::{Answer, Client, Command};
+use crate::encryption::{IS_BUILT, Protection};
 use crate::error::Error;
 use crate::files::{Attachment, attachments};
 use crate::types::ExportPage;
+
+/// The cursors of the pages with lost messages begin with this. These follow the server's pages.
+const LOST: &str = "lost.";
+/// The lost messages of a page: usually about 100 kB, like a page of the server.
+const LOST_LINES: usize = 256;
+
+/// The line of a lost message, without its content.
+#[derive(Serialize)]
+struct LostLine<'a> {
+    r#type: &'static str,
+    conversation: String,
+    title: &'a str,
+    message_id: String,
+    time_ms: u64,
+    author: u64,
+    handle: &'a str,
+    encrypted: bool,
+    unverified: bool,
+}
 
 /// The members by which a line names an encrypted event.
 #[derive(Deserialize)]
@@ -78,14 +97,47 @@ fn opened(line: &str, event: &Event) -> Option<String> {
     Some([line.trim_end().strip_suffix('}')?, ",", more.strip_prefix('{')?].concat())
 }
 
+/// Returns the page of lost messages after `skip` of them.
+fn lost_page(core: &Client, skip: usize) -> ExportPage {
+    let all = core.conversations().flat_map(|conv| core.lost(conv.row.id).map(move |one| (&conv.row, one)));
+    let (mut all, mut lines) = (all.skip(skip), Vec::new());
+    for (row, one) in all.by_ref().take(LOST_LINES) {
+        let line = LostLine {
+            r#type: "lost",
+            conversation: row.id.to_string(),
+            title: &row.title,
+            message_id: one.event.message_id.to_string(),
+            time_ms: one.event.time_ms,
+            author: one.event.author.0,
+            handle: &one.handle,
+            encrypted: Protection::of(&one.event).is_encrypted(),
+            unverified: Protection::of(&one.event) == Protection::Unverified,
+        };
+        lines.extend(serde_json::to_string(&line).ok().and_then(|line| opened(&line, &one.event)));
+    }
+    ExportPage { lines: lines.join("\n"), next: all.next().map(|_| format!("{LOST}{}", skip + LOST_LINES)) }
+}
+
 impl<S: Shell> Api<S> {
     /// Returns a page of everything that the server has about the account. An encrypted event gets
-    /// its content from this device, if the device has opened it.
+    /// its content from this device, if the device has opened it. The lost messages come last.
     pub async fn export(&self, after: Option<&str>) -> Result<ExportPage, Error> {
+        if IS_BUILT && let Some(skip) = after.and_then(|after| after.strip_prefix(LOST)?.parse().ok()) {
+            return Ok(self.0.look(|core| lost_page(core, skip)));
+        }
         let export = Command::Export(after.map(str::to_owned));
         let mut page = self.ask(Ok(export), only!(Answer::Exported(page) => page)).await?;
         if IS_BUILT {
+            if after.is_none() {
+                // After a restore, the store and the server's lines agree only after the healing.
+                self.until(STALLED_MS, |core| {
+                    !is_reading(core) || (core.session_id().is_some() && core.is_up_to_date())
+                })
+                .await;
+            }
             page.lines = if_built(|| self.with_texts(&page.lines)).await?;
+            let has_lost = |core: &Client| core.conversations().any(|conv| core.lost_count(conv.row.id) > 0);
+            page.next = page.next.or_else(|| self.0.look(has_lost).then(|| format!("{LOST}0")));
         }
         Ok(page)
     }

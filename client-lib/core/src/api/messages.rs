@@ -10,6 +10,7 @@ use crate::client::{Answer, Command, FeedId, Shows};
 use crate::error::Error;
 use crate::feed::timeline::{End, LINES};
 use crate::files::{Attachment, attachments};
+use crate::lost::LostCommand;
 use crate::receipts;
 use crate::timeline::{ItemId, TimelineItem};
 use crate::types::StoredEvent;
@@ -33,6 +34,16 @@ impl<S: Shell> Api<S> {
     /// Returns up to `limit` items before `before` from the store, oldest first.
     pub fn items_before(&self, id: ConversationId, before: Seq, limit: usize) -> Reply<S::Pending, Vec<TimelineItem>> {
         self.ask(Ok(Command::Timeline(id, before, limit)), only!(Answer::Timeline(items) => items))
+    }
+
+    /// Returns a page of the encrypted messages that the server has lost, newest first.
+    pub fn lost_messages(&self, id: ConversationId, skip: usize, limit: usize) -> Vec<TimelineItem> {
+        self.0.look(|core| core.lost_messages(id, skip, limit))
+    }
+
+    /// Deletes a lost message from this device, or all those of the conversation.
+    pub fn remove_lost(&self, id: ConversationId, item: Option<ItemId>) -> Reply<S::Pending, ()> {
+        self.run(Command::Lost(id, LostCommand::Remove(item)))
     }
 
     /// Returns up to `limit` events after `seq` from the store, in the order of the log.

@@ -9,9 +9,13 @@ use rove_protocol::registry::{ContentType, EventKind};
 use rove_protocol::wire::{List, Reader, Wire};
 
 use crate::encryption::{Many, stored};
+use crate::lost::Kept;
 use crate::timeline::UnavailableRange;
 
 stored!(UnavailableRange { from, to, reason });
+
+/// The seq of a chunk that has only lost messages. No log reaches it, so older clients skip it.
+pub(super) const NO_SEQ: Seq = Seq(1 << 62);
 
 /// The seqs `from..=to` of a conversation, as the store has them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,9 +27,16 @@ pub struct Chunk {
     pub events: Vec<Event>,
     /// Ascending by seq.
     pub unavailable: Vec<UnavailableRange>,
+    /// Empty in the archives of older clients.
+    pub kept: Kept,
 }
 
 impl Chunk {
+    /// Returns a chunk that has only lost messages.
+    pub(crate) fn of_lost(conversation: ConversationId, kept: Kept) -> Self {
+        Self { conversation, from: NO_SEQ, to: NO_SEQ, events: Vec::new(), unavailable: Vec::new(), kept }
+    }
+
     /// Replaces disappearing messages and their edits with events that only fill their seqs.
     pub(crate) fn drop_disappearing(&mut self) {
         for event in self.events.iter_mut().filter(|event| event.expires_ms().is_some()) {
@@ -56,6 +67,11 @@ impl Chunk {
         self.to.put(&mut out);
         Many(self.events.iter().map(|event| Bytes::from(event.encode_body())).collect()).put(&mut out);
         Many(self.unavailable.clone()).put(&mut out);
+        if self.kept != Kept::default() {
+            self.kept.title.put(&mut out);
+            self.kept.peer.put(&mut out);
+            Many(self.kept.messages.clone()).put(&mut out);
+        }
         out
     }
 
@@ -65,7 +81,11 @@ impl Chunk {
         let (conversation, from, to) = (Wire::take(reader)?, Seq::take(reader)?, Seq::take(reader)?);
         let (Many(events), Many(unavailable)) = (Wire::take(reader)?, Wire::take(reader)?);
         let events: Vec<Event> = events.into_iter().map(Event::decode_body).collect::<Result<_, _>>()?;
-        let chunk = Self { conversation, from, to, events, unavailable };
+        let mut kept = Kept::default();
+        if reader.remaining() > 0 {
+            kept = Kept { title: Wire::take(reader)?, peer: Wire::take(reader)?, messages: Many::take(reader)?.0 };
+        }
+        let chunk = Self { conversation, from, to, events, unavailable, kept };
         let is_valid = Seq(0) < from
             && from <= to
             && to < Seq(u64::MAX)

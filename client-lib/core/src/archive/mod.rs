@@ -8,12 +8,18 @@
 //! |---|---|
 //! | `code` | codes as people type them, and the keys that follow from them |
 //! | `vault` | the contents of a vault |
+//! | `envelope` | the outer layer of a vault |
+//! | `inventory` | which messages an archive has |
+//! | `known` | what a device stores about vaults |
 //! | `chunk` | the unit of an archive: a range of one conversation's log |
 //! | `stream` | the encryption of an archive, and its parts at the server |
 //! | `merge` | what an import writes to the store |
 
 mod chunk;
 mod code;
+mod envelope;
+mod inventory;
+mod known;
 mod merge;
 mod stream;
 mod vault;
@@ -23,12 +29,18 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ErrorCode, EventKind};
 
 pub use self::chunk::Chunk;
-pub use self::code::{Code, VaultKey};
+pub(crate) use self::code::check_reset_code;
+pub use self::code::{Code, EnvelopeKey, RenewalKey, VaultKey};
+pub use self::envelope::Envelope;
+pub use self::inventory::Inventory;
+pub(crate) use self::inventory::{Span, Tally};
+pub use self::known::KnownVaults;
+pub(crate) use self::known::{Giving, Importing, Taking};
 pub use self::merge::Merged;
 pub(crate) use self::merge::{Later, merge};
 pub use self::stream::{Opener, Sealer};
 pub use self::vault::{ArchiveKey, Contents};
-use crate::encryption::stored;
+use crate::encryption::{RecoveryNews, stored};
 use crate::error::Error;
 use crate::ids::FeedId;
 
@@ -44,15 +56,18 @@ pub struct HistorySummary {
 }
 stored!(HistorySummary { conversations, messages, is_complete });
 
-/// The state of the account's recovery code.
+/// The state of the account's history code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RecoveryStatus {
     /// When the archive was written, in milliseconds of the Unix epoch.
     pub renewed_ms: u64,
     /// Whether this device renews the archive. It does if it has created or used the code, or was
-    /// linked by a device that renews it.
+    /// linked by a device that renews it. It stops if the archive has messages that it lacks.
     pub is_renewed_here: bool,
+    /// True if an app of version 0.1.0 has used the code. A copy of that app's store opens all
+    /// later archives, so offer a new code.
+    pub should_be_replaced: bool,
 }
 
 /// A step in the transfer of the history.
@@ -80,18 +95,6 @@ pub struct HistoryProgress {
     pub total: u64,
 }
 
-/// The keys of vaults that a device stores.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct KnownVaults {
-    /// That of the recovery code, with which the device renews the archive.
-    pub(crate) recovery: Option<VaultKey>,
-    /// That of an import that has not ended.
-    pub(crate) importing: Option<VaultKey>,
-    /// The sum of the cursors at this device's last renewal. Another sum means new events.
-    pub(crate) renewed_at: u64,
-}
-stored!(KnownVaults { recovery, importing, renewed_at });
-
 /// A step of linking or recovery.
 #[derive(Debug)]
 pub enum LinkingCommand {
@@ -101,6 +104,8 @@ pub enum LinkingCommand {
     Progress(Option<HistoryProgress>),
     /// Store these keys durably.
     Keep(Box<KnownVaults>),
+    /// Store news about the history code, for a warning.
+    Note(RecoveryNews),
     /// Read this conversation to its end, because an archive says that it is encrypted.
     Follow(ConversationId),
     /// Read the stored unavailable ranges that begin in this range.
@@ -114,8 +119,9 @@ pub enum LinkingCommand {
 }
 
 /// Returns the error for a vault or an archive that does not open or decode.
-fn damaged(what: &str) -> Error {
-    let message = format!("the {what} at the server is damaged, or needs a newer app; make a new code");
+pub(crate) fn damaged(what: &str) -> Error {
+    let message =
+        format!("the {what} at the server is damaged, or needs a newer app: update this app, or make a new code");
     Error::Server { code: ErrorCode::Malformed, message, retry_after_ms: 0 }
 }
 

@@ -2,9 +2,9 @@
 
 use rove_protocol::ids::PostTag;
 
-use super::conversations::Conversations;
 use super::conversations::features::posts::{self, Origin};
 use super::conversations::features::{flags, preferences, typing};
+use super::conversations::{Conversations, lost};
 use super::io::ReadTicket;
 use super::{Answer, CallId, Client, Command, Query};
 use crate::error::Error;
@@ -37,6 +37,7 @@ impl Client {
             Command::LogIn(credentials) => return account.enter(io, call, false, credentials),
             Command::LogInWithIdToken(log_in) => return account.log_in_with_id_token(io, call, log_in),
             Command::DeleteAccount(proof) => return account.delete_account(io, call, &proof),
+            Command::PermitKeyReset(proof) => return account.permit_key_reset(io, call, proof.as_ref()),
             Command::ChangePassword(change) => return account.change_password(io, call, &change),
             Command::ResetPassword { code, new_password } => {
                 return account.reset_password(io, call, &code, &new_password);
@@ -53,6 +54,10 @@ impl Client {
             Command::Keys(command) => return encryption.command(io, base, call, command),
             Command::Linking(command) => {
                 return linking.command(io, base, feeds, pages, call, command);
+            }
+            Command::Lost(id, command) => {
+                lost::command(&mut base.table, io, id, command);
+                return io.done_when_stored(call, Answer::Done);
             }
             Command::Settle => return conversations.settle(call),
             Command::Open(id) => base.exchange.subscriptions.open(base.table.get_or_add(id)),

@@ -19,11 +19,12 @@ use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId, Tran
 use crate::http::{HttpFailure, HttpRequest};
 use crate::ids::{CallId, ConnectionId, StreamId};
 use crate::knock::KnockId;
+use crate::lost::LostCommand;
 use crate::outbox::{Cancel, Draft, Outcome};
 use crate::preference::Flag;
 use crate::store::Change;
 use crate::timeline::{ItemId, LocalId, TimelineItem, UnavailableRange};
-use crate::types::{Carrier, ConnectionState, DeviceInfo, ExportPage, StoredEvent};
+use crate::types::{Carrier, ConnectionState, DeviceDetails, ExportPage, StoredEvent};
 
 /// The time of an event, and random bytes for it.
 #[derive(Debug, Clone, Copy)]
@@ -192,13 +193,15 @@ pub enum Command {
     LogInWithIdToken(IdTokenLogIn),
     /// Revoke all devices, and let the server erase the account later.
     DeleteAccount(Proof),
+    /// Get the permit for a reset of the keys. Without a proof, it fails if the server needs one.
+    PermitKeyReset(Option<Proof>),
     ChangePassword(PasswordChange),
     /// Set a new password with a code. It needs no account in the store.
     ResetPassword {
         code: String,
         new_password: String,
     },
-    /// Replace the recovery codes. Needs the password.
+    /// Replace the password reset codes. Needs the password.
     RecoveryCodes(String),
     /// Get a page of everything that the server has about the account.
     Export(Option<String>),
@@ -220,6 +223,8 @@ pub enum Command {
     Keys(KeysCommand),
     /// A step of linking or recovery.
     Linking(LinkingCommand),
+    /// Change the messages that the server has lost.
+    Lost(ConversationId, LostCommand),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -232,7 +237,7 @@ pub enum Answer {
     /// The first seq in the store.
     First(Seq),
     Seq(Seq),
-    Devices(Vec<DeviceInfo>),
+    Devices(Vec<DeviceDetails>),
     Exported(ExportPage),
     Token(String),
     TransferToken {

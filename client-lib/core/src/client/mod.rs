@@ -34,6 +34,7 @@ mod event;
 mod frames;
 mod io;
 mod link;
+mod lost;
 mod queries;
 mod relay;
 mod trace;
@@ -115,8 +116,10 @@ impl Client {
         mls: Box<dyn Mls>,
         rules: Rules,
     ) -> Result<Self, Error> {
-        let keyring = Keyring::load(mls, rules, take(&mut loaded.keys))?;
+        let rows = take(&mut loaded.keys);
         let mut client = Self::new(options, loaded);
+        conversations::lost::load(&mut client.conversations.base.table, &rows);
+        let keyring = Keyring::load(mls, rules, rows)?;
         client.conversations.encryption.set_keyring(&mut client.conversations.base, keyring);
         Ok(client)
     }

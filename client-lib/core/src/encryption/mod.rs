@@ -9,23 +9,34 @@
 //! |---|---|
 //! | `keyring` | all keys of a device, and their rows in the store |
 //! | `own` | the identity, the leaf and the key packages of this device |
+//! | `former` | the devices that the store was before a new log-in |
 //! | `group` | the state of one conversation |
 //! | `reading` | how a commit or a message of the log changes it |
 //! | `sending` | when a device may seal a post, and what it commits before |
 //! | `plaintext` | the content of an MLS message, and the event that the store gets |
 //! | `pins` | the identities of other accounts, and safety numbers |
+//! | `verifications` | how the devices of an account share them |
+//! | `readers`, `news` | who can read a conversation, and what the user must learn about that |
+//! | `protection` | whether a message was encrypted |
 //! | `notice` | the notes about encryption in a timeline |
+//! | `warning` | changes of the keys and the history code by other devices |
 
+mod former;
 mod group;
 mod keyring;
+mod news;
 mod notice;
 mod own;
 mod pins;
 mod plaintext;
+mod protection;
+mod readers;
 mod reading;
 mod sending;
 #[cfg(test)]
 mod tests;
+mod verifications;
+mod warning;
 
 use bytes::Bytes;
 pub use rove_mls_api::{Mls, MlsError, PublicKey, RowChange, Secret};
@@ -34,14 +45,19 @@ use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::ErrorCode;
 
+pub(crate) use self::former::with_former_device;
 pub(crate) use self::keyring::{Keyring, Many, stored};
 pub use self::notice::EncryptionNotice;
 pub(crate) use self::own::{Check, Wish};
 pub(crate) use self::pins::safety_number;
 pub use self::pins::{Pin, SafetyNumber};
-pub(crate) use self::plaintext::{TARGET, closed, is_meant_for, needs_target, unopened};
+pub(crate) use self::plaintext::{TARGET, closed, is_meant_for, needs_target, unopened, unreadable, unverified};
+pub use self::protection::Protection;
+pub(crate) use self::protection::{is_plain_text, received};
+pub use self::readers::Readers;
 pub(crate) use self::reading::{Committed, Reading};
 pub(crate) use self::sending::{Draw, Plan};
+pub use self::warning::{KeyWarning, RecoveryNews};
 use crate::error::Error;
 
 /// Whether this build has the feature `encryption`.
@@ -59,7 +75,7 @@ pub struct Rules {
     pub posts_per_epoch: u32,
     /// A sender renews the key of its leaf at this age.
     pub sender_key_ms: u64,
-    /// In groups, a device that only reads renews it at this age.
+    /// A device that only reads renews it at this age.
     pub reader_key_ms: u64,
     /// The one-time key packages of a batch.
     pub packages: usize,
@@ -121,8 +137,8 @@ impl EncryptionStatus {
             Self::Unsupported => Some(NOT_BUILT),
             Self::Off => Some("this device has no keys for encrypted conversations: turn encryption on first"),
             Self::NeedsLink => Some(
-                "this account has keys that this device lacks: link it with a code from another device, or reset \
-                 the keys",
+                "this account has keys that this device lacks: enter a link code from another device or the \
+                 history code; with neither, reset the keys",
             ),
             Self::Replaced => Some("a copy of this device has taken over its keys: log in again"),
             Self::Registering | Self::On => None,
@@ -156,6 +172,9 @@ pub enum KeysCommand {
     Seen(AccountId, PublicKey),
     /// Mark this identity of an account as verified, or with `None` end the verification.
     Verify(AccountId, Option<PublicKey>),
+    /// Whether posts wait for [`Readers::unaccepted`].
+    AskAboutReaders(bool),
+    AcceptReaders(ConversationId, Vec<AccountId>),
 }
 
 /// Returns the error of a call that needs the feature.
@@ -187,5 +206,5 @@ pub fn open_ahead(
         Reading::Unchanged => Some(event),
         Reading::Fetches => None,
     };
-    Ok(events.into_iter().map_while(open).collect())
+    Ok(events.into_iter().map(received).map_while(open).collect())
 }

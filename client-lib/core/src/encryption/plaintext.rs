@@ -6,26 +6,35 @@
 
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
-use rove_protocol::ids::{AccountId, PostTag, Seq};
+use rove_protocol::ids::{AccountId, MessageId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, Plaintext, Post};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 use rove_protocol::wire::List;
 
 use super::EncryptionNotice;
+use super::group::Origin;
+use super::protection::{Protection, UNVERIFIED};
 
 /// An extension of stored events that is never sent: the tag of the message that an edit or a
 /// reaction is meant for.
 pub(crate) const TARGET: PostExtension = PostExtension(u32::MAX - 3);
+
+/// How far an event may be ahead of all clocks. 10 min: far more than the clocks of nodes differ.
+const AHEAD_MS: u64 = 600_000;
 
 /// Returns whether the plaintext names the tag of the message that the post refers to.
 pub(crate) fn needs_target(kind: EventKind) -> bool {
     kind.is_encrypted() && kind.belongs_to_message()
 }
 
-/// Returns false if the server has shown another message at the seq that a change refers to.
+/// Returns false if the server has shown another message at the seq that a change refers to, or
+/// wants to change an encrypted message in plain.
 pub(crate) fn is_meant_for(change: &Event, message: &Event) -> bool {
-    change.extensions.get(TARGET.0).is_none_or(|tag| message.extensions.get(PostExtension::Tag.0) == Some(tag))
+    let is_plain = |event| Protection::of(event) == Protection::Plain;
+    let is_forged = change.kind.is_encrypted() && is_plain(change) && !is_plain(message);
+    !is_forged
+        && change.extensions.get(TARGET.0).is_none_or(|tag| message.extensions.get(PostExtension::Tag.0) == Some(tag))
 }
 
 pub(super) fn encode(post: &Post, target: Option<PostTag>) -> Vec<u8> {
@@ -46,9 +55,9 @@ pub(super) fn opened(event: &Event, post: Post, target: Option<PostTag>) -> Opti
         && inner.tag() == outer.tag()
         && !not_of_members.contains(&post.content_type)
         && post.body.len() <= limits::BODY
-        // The expiry and the target need room, and the highest ids are those of the store.
-        && inner.iter().count() + 2 <= limits::EXTENSIONS
-        && inner.iter().all(|extension| extension.id < TARGET.0);
+        // The expiry, the target and the mark need room. The highest ids are those of the store.
+        && inner.iter().count() + 3 <= limits::EXTENSIONS
+        && inner.iter().all(|extension| extension.id < UNVERIFIED.0);
     if !is_valid {
         return None;
     }
@@ -61,6 +70,37 @@ pub(super) fn opened(event: &Event, post: Post, target: Option<PostTag>) -> Opti
     }
     let Post { refers_to, content_type, mentions, body, .. } = post;
     Some(Event { refers_to, content_type, mentions, body, extensions, ..event.clone() })
+}
+
+/// Marks an opened event whose author has other keys than the verified ones.
+pub(crate) fn unverified(event: Event) -> Event {
+    Event { extensions: event.extensions.with_flag(UNVERIFIED, true), ..event }
+}
+
+/// Starts the timer of a disappearing message now, if the server has dated it in the future.
+pub(super) fn dated(event: Event, now_ms: u64) -> Event {
+    let is_ahead = event.time_ms > now_ms.saturating_add(AHEAD_MS) && event.expires_ms().is_some();
+    if is_ahead { Event { time_ms: now_ms, ..event } } else { event }
+}
+
+/// Returns the event that shows the notice of a commit whose own event is unavailable.
+pub(super) fn hidden_commit(origin: Origin, message_id: MessageId, time_ms: u64, notice: Bytes) -> Event {
+    Event {
+        seq: origin.seq,
+        message_id,
+        time_ms,
+        kind: EventKind::Commit,
+        author: origin.author,
+        device: origin.device,
+        writer: WriterId::default(),
+        post_no: PostNo(0),
+        refers_to: Seq(0),
+        content_type: ContentType::Notice,
+        crypto_epoch: 0,
+        mentions: List::default(),
+        body: notice,
+        extensions: Extensions::default(),
+    }
 }
 
 /// Returns an event without content. It keeps its tag, by which the outbox finds its post.
@@ -96,7 +136,7 @@ fn in_place(event: &Event, content_type: ContentType, body: Bytes) -> Event {
     message
 }
 
-pub(super) fn unreadable(event: &Event, committer: Option<AccountId>) -> Event {
+pub(crate) fn unreadable(event: &Event, committer: Option<AccountId>) -> Event {
     in_place(event, ContentType::Notice, EncryptionNotice::Unreadable { committer }.encode())
 }
 

@@ -16,7 +16,9 @@ private const val MAX_ITEMS = 1_000
 class TimelineModel(private val client: Client, conversation: String, scope: CoroutineScope) : ScreenModel(scope) {
     private val holder = ConversationHolder(client, conversation)
     private val mutableItems = MutableStateFlow(emptyList<TimelineItem>())
+    private val mutableLost = MutableStateFlow(emptyList<TimelineItem>())
     private val mutableTitle = MutableStateFlow("")
+    private val mutableReaders = MutableStateFlow<Readers?>(null)
     private val mutableTyping = MutableStateFlow(emptyList<String>())
     private val mutableHasOlder = MutableStateFlow(false)
     private val mutableHasNewer = MutableStateFlow(false)
@@ -33,7 +35,16 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
     /** The items, oldest first. Own messages that are not posted yet are at the end. */
     val items: StateFlow<List<TimelineItem>> = mutableItems.asStateFlow()
 
+    /** The newest 1,000 encrypted messages that the server has lost, oldest first. */
+    val lost: StateFlow<List<TimelineItem>> = mutableLost.asStateFlow()
+
     val title: StateFlow<String> = mutableTitle.asStateFlow()
+
+    /**
+     * Who reads new messages, if the conversation is encrypted. Then mark each message without
+     * `isEncrypted`, and show `unaccepted` and `withoutDevice` beside the composer.
+     */
+    val readers: StateFlow<Readers?> = mutableReaders.asStateFlow()
 
     /** The names of the members who are typing. */
     val typing: StateFlow<List<String>> = mutableTyping.asStateFlow()
@@ -48,6 +59,8 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
     init {
         follow { holder.use(::followItems) }.invokeOnCompletion { feed = null }
         follow { holder.use(::followTyping) }
+        follow { holder.use(::followSummary) }
+        follow { holder.use(::followLost) }
     }
 
     /** Adds older items. Call it whenever the top of the list is on the screen. */
@@ -90,10 +103,48 @@ class TimelineModel(private val client: Client, conversation: String, scope: Cor
     /** Removes a message that is refused or not sent yet. */
     fun cancel(item: TimelineItem) = act { holder.use { it.cancel(item.id) } }
 
+    /** Deletes an item of [lost], or all lost messages. Ask first: it may be the only copy. */
+    fun removeLost(item: TimelineItem?) = act {
+        holder.use {
+            it.removeLost(item?.id)
+            showLost(it)
+        }
+    }
+
+    private fun showLost(conversation: Conversation) {
+        mutableLost.value = conversation.lostMessages(0, MAX_ITEMS).asReversed()
+    }
+
+    private suspend fun followLost(conversation: Conversation) = client.conversations(Filter.ANY_STANDING).use { list ->
+        list.items.map { conversation.summary()?.lost }.distinctUntilChanged().collect { count ->
+            showLost(conversation)
+            // The list reports only the changes of the conversations that it has loaded.
+            if (count != null) list.older(Int.MAX_VALUE)
+        }
+    }
+
+    /** Agrees to the `unaccepted` of [readers] that the user has seen. Waiting posts are sent. */
+    fun acceptReaders(accounts: List<String>) = act {
+        holder.use {
+            it.acceptReaders(accounts)
+            showSummary(it)
+        }
+    }
+
+    private fun showSummary(conversation: Conversation) {
+        val summary = conversation.summary()
+        mutableTitle.value = summary?.title.orEmpty()
+        mutableReaders.value = summary?.readers
+    }
+
+    /** The readers can change without a new item, such as by a verification. */
+    private suspend fun followSummary(conversation: Conversation) =
+        client.conversations(Filter.ANY_STANDING).use { list -> list.items.collect { showSummary(conversation) } }
+
     private suspend fun followItems(conversation: Conversation) = conversation.timeline(PAGE).use { opened ->
         feed = opened
         opened.items { mutableHasNewer.value = !it.isNewest }.collect {
-            mutableTitle.value = conversation.summary()?.title.orEmpty()
+            showSummary(conversation)
             // `Client.useCode` replaces notices with the history, and the list begins anew.
             val first = items.value.firstOrNull()?.id
             if (items.value.any { old -> old.notice != null } && it.none { new -> new.id == first }) isAtStart = false

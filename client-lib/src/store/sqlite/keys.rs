@@ -76,13 +76,23 @@ pub(super) fn apply(transaction: &Transaction<'_>, rows: &[RowChange]) -> rusqli
 
 /// Returns all rows, as [`Loaded::keys`](rove_client_core::store::Loaded::keys).
 pub(super) fn load(connection: &Connection) -> rusqlite::Result<Vec<(Bytes, Bytes)>> {
+    select(connection, &[])
+}
+
+/// Returns the rows without the lost messages. The process of a notification has little memory.
+pub(super) fn load_without_lost(connection: &Connection) -> rusqlite::Result<Vec<(Bytes, Bytes)>> {
+    select(connection, &[rove_client_core::lost::ROW])
+}
+
+/// Returns the rows whose names have another first byte than `skipped`.
+fn select(connection: &Connection, skipped: &[u8]) -> rusqlite::Result<Vec<(Bytes, Bytes)>> {
     let read = |row: &Row<'_>| {
         let (name, secret): (Bytes, Secret) = (blob(row, 0)?, row.get(2)?);
         let value = unseal(&secret, &name, row.get(1)?).map_err(damaged)?;
         Ok((name, value))
     };
-    let all = "SELECT name, sealed, secret FROM keys JOIN key_secrets USING (slot) WHERE name IS NOT NULL";
-    connection.prepare(all)?.query_map([], read)?.collect()
+    let all = "SELECT name, sealed, secret FROM keys JOIN key_secrets USING (slot) WHERE substr(name, 1, 1) != ?1";
+    connection.prepare(all)?.query_map([skipped], read)?.collect()
 }
 
 #[cfg(test)]

@@ -40,6 +40,11 @@ impl Peek {
             return Ok(None);
         };
         let Some(account) = load::account(connection)? else { return Ok(None) };
+        // A device that was logged out shows no texts. Without a secret, the app has the tokens.
+        if account.is_revoked() && !account.secret.is_empty() {
+            let (me, cursor) = ((account.account, account.device), Seq(cursor));
+            return Ok(Some(Self { me, cursor, events: Vec::new(), keys: Vec::new() }));
+        }
         let mut newest =
             connection.prepare("SELECT event FROM events WHERE conversation = ?1 ORDER BY seq DESC LIMIT ?2")?;
         let rows = newest.query_map([key, EVENTS.into()], |row| blob(row, 0))?.collect::<Result<Vec<_>, _>>()?;
@@ -48,7 +53,7 @@ impl Peek {
             me: (account.account, account.device),
             cursor: Seq(cursor),
             events,
-            keys: keys::load(connection)?,
+            keys: keys::load_without_lost(connection)?,
         }))
     }
 }

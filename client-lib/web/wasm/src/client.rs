@@ -25,7 +25,7 @@ use crate::io::{Expected, Io, Lane, Slot, until};
 use crate::origin::Origin;
 use crate::store;
 use crate::transfers::{self, files};
-use crate::types::{Show, app};
+use crate::types::{Show, Source, app};
 use crate::value::{Value, record};
 
 /// How many other nodes an HTTP request tries, if the server's own address does not answer.
@@ -57,6 +57,8 @@ pub(crate) struct Client {
     base: u64,
     /// True if the store belongs to this client no longer.
     has_ended: Cell<bool>,
+    /// False for a client that only logs in. Its writes are dropped.
+    pub(crate) has_store: Cell<bool>,
 }
 
 impl Client {
@@ -75,6 +77,7 @@ impl Client {
             posts: RefCell::default(),
             base: number << 32,
             has_ended: Cell::new(false),
+            has_store: Cell::new(true),
         });
         io.spawn(client.clone().keep_time());
         client
@@ -118,9 +121,10 @@ impl Client {
     }
 
     /// Completes the values of [`app::ConversationSummary`].
-    pub(crate) fn entry(&self, summary: ConversationSummary) -> (ConversationSummary, usize, String) {
+    pub(crate) fn entry(&self, summary: ConversationSummary) -> (ConversationSummary, usize, String, usize, &Source) {
         let refused = self.refused_messages(summary.id);
-        (summary, refused, self.origin.of_links().to_owned())
+        let lost = self.core().lost_count(summary.id);
+        (summary, refused, self.origin.of_links().to_owned(), lost, &self.core)
     }
 
     /// Closes the client, and waits until it no longer uses the store.
@@ -268,6 +272,7 @@ impl Client {
     async fn operate(self: Rc<Self>, action: Action) {
         let io = &self.io;
         self.handle(match action {
+            Action::Write(_) if !self.has_store.get() => Event::Stored(Ok(())),
             Action::Write(changes) => {
                 let _turn = io.turn(Lane::Writes).await;
                 let ended = Err(Error::Closed(ErrorCode::None));

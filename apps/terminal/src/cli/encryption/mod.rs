@@ -6,18 +6,23 @@ mod linking;
 use std::io::{IsTerminal as _, stderr, stdin};
 use std::path::Path;
 
+use rove_client::ids::ConversationId;
+use rove_client::registry::ErrorCode;
 use rove_client::{Client, ConversationSummary, EncryptionStatus, Filter};
 use serde_json::json;
 
 pub use self::args::Command;
 use self::args::{EncryptionCommand, SafetyNumberArgs};
+pub use self::linking::with_meter;
 use super::error::Failure;
 use super::output::{print_json, print_line};
-use super::{list, profile, target};
+use super::password::ProofArgs;
+use super::warnings::Warnings;
+use super::{key_warning, list, profile, target};
 use crate::{consent, encryption};
 
 pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
-    let client = profile::open(at).await?;
+    let client = profile::open_with(at, |_| {}).await?;
     let result = match command {
         Command::Encryption { command } => {
             keys(&client, command.unwrap_or(EncryptionCommand::Status { json: false })).await
@@ -25,6 +30,8 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
         Command::Encrypt { target, json } => encrypt(&client, &target, json).await,
         Command::SafetyNumber(args) => safety_number(&client, &args).await,
     };
+    // Only now, because the command may have found a warning, or ended one.
+    key_warning::print(&client);
     client.close().await;
     result
 }
@@ -37,19 +44,38 @@ async fn keys(client: &Client, command: EncryptionCommand) -> Result<(), Failure
             if !json {
                 eprintln!("`rove encrypt HANDLE` and `rove new-group --encrypted` begin encrypted conversations");
             }
+            linking::suggest_code(client).await;
             Ok(())
         }
         EncryptionCommand::Status { json } => {
             confirm_keys(client).await?;
-            status(client, json).await
+            status(client, json).await?;
+            if !json && client.device_keys() == EncryptionStatus::On {
+                linking::suggest_code(client).await;
+            }
+            Ok(())
         }
         EncryptionCommand::Linking(command) => linking::run(client, command).await,
-        EncryptionCommand::Reset { yes, json } => {
+        EncryptionCommand::Reset { yes, proof, json } => {
             confirm(encryption::RESET_WARNING, "Reset the keys?", yes)?;
-            client.reset_encryption().await?;
+            reset(client, &proof).await?;
+            eprintln!("rove: the new keys need a new history code: `rove encryption recovery new`");
+            eprintln!("rove: if you still have the old code, first get its messages with `rove encryption use-code`");
             status(client, json).await
         }
+        EncryptionCommand::Dismiss => Ok(client.dismiss_key_warning().await?),
     }
+}
+
+/// Resets the keys. Without a flag, it reads the password only if the server needs it.
+async fn reset(client: &Client, proof: &ProofArgs) -> Result<(), Failure> {
+    if !proof.password_stdin && proof.id_token_file.is_none() {
+        match client.reset_encryption().await {
+            Err(error) if error.code() == ErrorCode::Forbidden => {}
+            result => return Ok(result?),
+        }
+    }
+    Ok(client.reset_encryption_with(proof.get()?).await?)
 }
 
 /// Waits until the device has compared its keys with those at the server: another device may have
@@ -61,6 +87,8 @@ async fn confirm_keys(client: &Client) -> Result<(), Failure> {
     if client.device_keys().obstacle().is_none() {
         // With keys, this call only checks them. The status shows its result.
         _ = client.enable_encryption().await;
+        // This call finds a change of the history code.
+        _ = client.recovery_status().await;
     }
     Ok(())
 }
@@ -72,7 +100,10 @@ async fn status(client: &Client, json: bool) -> Result<(), Failure> {
     }
     if json {
         let changed: Vec<_> = changed.iter().map(list::account_json).collect();
-        return print_json(&json!({ "status": encryption::status_name(status), "changed": changed }));
+        let warning = client.key_warning().map(key_warning::name);
+        return print_json(
+            &json!({ "status": encryption::status_name(status), "changed": changed, "warning": warning }),
+        );
     }
     print_line(encryption::describe(status))?;
     changed.iter().map(consent::name).try_for_each(|name| {
@@ -102,6 +133,7 @@ async fn encrypt(client: &Client, name: &str, json: bool) -> Result<(), Failure>
 }
 
 async fn safety_number(client: &Client, args: &SafetyNumberArgs) -> Result<(), Failure> {
+    let (warnings, waiting) = (Warnings::begin(client), with_queued_posts(client));
     let other = consent::account(client, &args.handle).await?;
     let mut number = encryption::safety_number(client, other.account).await?;
     let decides = args.accept || !args.verify.is_empty();
@@ -113,6 +145,10 @@ async fn safety_number(client: &Client, args: &SafetyNumberArgs) -> Result<(), F
     if decides {
         number = encryption::safety_number(client, other.account).await?;
         send_waiting(client).await;
+        for id in waiting {
+            let conversation = client.open_conversation(id).await?;
+            warnings.print(&conversation, (conversation.queued() == 0).then(|| conversation.head())).await;
+        }
     }
     if args.json {
         return print_json(&json!({
@@ -132,11 +168,16 @@ async fn safety_number(client: &Client, args: &SafetyNumberArgs) -> Result<(), F
     Ok(())
 }
 
+/// Returns the encrypted conversations that have queued posts.
+fn with_queued_posts(client: &Client) -> Vec<ConversationId> {
+    let waits = |summary: &ConversationSummary| summary.is_encrypted() && summary.queued > 0;
+    client.conversation_list_of(Filter::AnyStanding).into_iter().filter(waits).map(|summary| summary.id).collect()
+}
+
 /// Gives the posts that have waited for a changed identity the time to be sent.
 async fn send_waiting(client: &Client) {
     let mut list = client.conversations(Filter::AnyStanding);
-    let waits = |summary: &ConversationSummary| summary.is_encrypted() && summary.queued > 0;
-    let is_sending = || client.conversation_list_of(Filter::AnyStanding).iter().any(waits);
+    let is_sending = || !with_queued_posts(client).is_empty();
     let sent = async { while is_sending() && list.next().await.is_ok() {} };
     if client.changed_identities().is_empty() {
         _ = tokio::time::timeout(target::PATIENCE, sent).await;
@@ -146,23 +187,8 @@ async fn send_waiting(client: &Client) {
     }
 }
 
-/// Asks before the profile loses messages that the server cannot send again.
-pub fn confirm_deletion(client: &Client, question: &str, yes: bool) -> Result<(), Failure> {
-    let count = client.conversation_list_of(Filter::AnyStanding).iter().filter(|it| it.is_encrypted()).count();
-    if count == 0 || yes || client.device_keys() == EncryptionStatus::Off {
-        return Ok(());
-    }
-    let conversations =
-        if count == 1 { "1 encrypted conversation".to_owned() } else { format!("{count} encrypted conversations") };
-    let warning = format!(
-        "This deletes the messages of {conversations} from this device. The server cannot restore them: they are \
-         lost unless another device or a recovery code has them. `rove export` saves their texts."
-    );
-    confirm(&warning, question, false)
-}
-
 /// Shows a warning, and fails unless the user agrees.
-fn confirm(warning: &str, question: &str, yes: bool) -> Result<(), Failure> {
+pub fn confirm(warning: &str, question: &str, yes: bool) -> Result<(), Failure> {
     if yes {
         return Ok(());
     }

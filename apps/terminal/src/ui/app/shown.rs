@@ -7,6 +7,7 @@ use unicode_width::UnicodeWidthStr as _;
 
 use super::jumps::Timeline;
 use super::{App, Done, PAGE, UiError, apply};
+use crate::caution::Caution;
 use crate::ui::state::{MoreItems, Pane};
 use crate::ui::{layout, view};
 use crate::{consent, explain};
@@ -25,6 +26,8 @@ pub(super) struct Open {
     /// The number of other members. `None` until it is loaded.
     pub(super) others: Option<usize>,
     marked: Seq,
+    /// The number of lost messages when the timeline was drawn.
+    pub(super) lost: usize,
     /// Whether the handles of the members were requested since the members changed.
     pub(super) has_handles: bool,
     pub(super) searches: super::mentions::Searches,
@@ -88,6 +91,7 @@ impl App {
             conversation,
             others,
             marked: read,
+            lost: 0,
             has_handles: false,
             searches: super::mentions::Searches::default(),
             members_changed: None,
@@ -185,8 +189,17 @@ impl App {
             self.names.learn(item.author, &item.author_name);
         }
         let forbidden = open.conversation.explain_refusal(ErrorCode::Forbidden);
-        let items =
-            view::items(&open.shown.items, self.state.me, &mut self.names, &open.persons, open.others, &forbidden);
+        let summary = open.conversation.summary();
+        let caution = |item: &_| Caution::within(&self.client, summary.as_ref()?, item);
+        let items = view::items(
+            &open.shown.items,
+            self.state.me,
+            &mut self.names,
+            &open.persons,
+            open.others,
+            &forbidden,
+            &caution,
+        );
         let typing = open.persons.iter().filter(|person| person.is_typing);
         let typing: Vec<String> = typing.map(|person| self.names.get(person.account)).collect();
         let first = open.shown.items.iter().find_map(|item| item.seq);
@@ -200,6 +213,7 @@ impl App {
             };
         }
         let is_newest = open.shown.is_newest();
+        let items = self.with_lost(items);
         self.state.set_items(items);
         if let Some(pane) = &mut self.state.pane {
             pane.newer = match pane.newer {

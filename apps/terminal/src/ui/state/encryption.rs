@@ -1,7 +1,7 @@
 //! The pages about end-to-end encryption.
 
-use rove_client::ids::AccountId;
-use rove_client::{AccountInfo, EncryptionStatus, SafetyNumber};
+use rove_client::ids::{AccountId, ConversationId};
+use rove_client::{AccountInfo, EncryptionStatus, ItemId, KeyWarning, RecoveryStatus, SafetyNumber};
 
 use super::{Action, Pane, Picker};
 use crate::ui::command::Command;
@@ -11,8 +11,13 @@ use crate::{consent, encryption};
 pub enum EncryptionAction {
     ShowStatus,
     Enable,
+    /// Show whether the account has a history code.
+    ShowCode,
+    /// Create a history code, unless the account has one.
+    CreateCode,
     AskToReset,
     Reset,
+    DismissWarning,
     AskToEncrypt,
     /// Encrypt the open conversation.
     Encrypt,
@@ -21,6 +26,18 @@ pub enum EncryptionAction {
     /// Mark the account as verified, if these are still its digits.
     Verify(AccountId, String),
     Accept(AccountId),
+    /// Let these new readers of a group read the posts.
+    AcceptReaders(ConversationId, Vec<AccountId>),
+}
+
+/// An action on the messages of a conversation that the server has lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LostAction {
+    /// List those of the open conversation.
+    List,
+    /// Show one or describe all, and offer the removal.
+    Show(ConversationId, Option<ItemId>),
+    Remove(ConversationId, Option<ItemId>),
 }
 
 impl Picker {
@@ -29,7 +46,7 @@ impl Picker {
     }
 
     /// Adds a choice that only closes the page. As the first one, it makes a hasty Enter harmless.
-    fn offer_to_close(&mut self, label: &str) {
+    pub(in crate::ui) fn offer_to_close(&mut self, label: &str) {
         self.choices.push((label.to_owned(), Command::Write(String::new())));
     }
 
@@ -51,8 +68,61 @@ impl Picker {
             page.offer("Turn encryption on", EncryptionAction::Enable);
         } else {
             page.offer_to_close("Close");
+            if status == EncryptionStatus::On {
+                page.offer("History code: keep your messages", EncryptionAction::ShowCode);
+            }
             page.offer("Reset the keys", EncryptionAction::AskToReset);
         }
+        page
+    }
+
+    /// Shows what another device has changed.
+    pub fn key_warning(warning: KeyWarning) -> Self {
+        let is_reset = warning == KeyWarning::KeysReset;
+        let link = if is_reset { " If you did, link this device again: `rove encryption use-code`." } else { "" };
+        let mut page = Self::new("Warning", &format!("{warning}{link}"));
+        page.offer_to_close("Close");
+        if is_reset {
+            page.offer("Reset the keys", EncryptionAction::AskToReset);
+        } else {
+            page.offer("End this warning", EncryptionAction::DismissWarning);
+        }
+        page
+    }
+
+    /// Offers a history code, or describes the present one.
+    pub fn history_code(status: Option<RecoveryStatus>) -> Self {
+        let text = match status {
+            None => {
+                "Only your devices can read your encrypted messages. Without a history code, you lose them when \
+                 you log out of your last device, or lose it."
+            }
+            Some(status) if !status.is_renewed_here => {
+                "You have a history code, but this device saves no messages for it. Leave the chat, and give the \
+                 code to `rove encryption use-code`, or replace it with `rove encryption recovery new`."
+            }
+            Some(status) if status.should_be_replaced => {
+                "An older app has stored the key of your history code. Leave the chat, and make a safer one with \
+                 `rove encryption recovery new`."
+            }
+            Some(_) => "You have a history code, and this device saves your messages for it while the chat runs.",
+        };
+        let mut page = Self::new("Encryption is on", text);
+        if status.is_none() {
+            page.offer("Create a history code", EncryptionAction::CreateCode);
+        }
+        page.offer_to_close("Close");
+        page
+    }
+
+    /// Shows a new history code.
+    pub fn new_code(code: &str) -> Self {
+        let text = format!(
+            "{code}\n\nWrite it down, and keep it secret. It is not shown again. On a new device, log in and run \
+             `rove encryption use-code`."
+        );
+        let mut page = Self::new("Your history code", text);
+        page.offer_to_close("I have written it down");
         page
     }
 
@@ -74,11 +144,28 @@ impl Picker {
         }
         let mut page = Self::new(
             format!("Encrypt the chat with {}?", pane.title),
-            "Only devices with your keys or theirs can read new messages. This cannot be undone. \
+            "New messages are encrypted for your keys and theirs. /verify makes sure that the server has not \
+             replaced these keys. This cannot be undone. \
              Earlier messages stay readable for the server.",
         );
         page.offer("Encrypt this chat", EncryptionAction::Encrypt);
         page.offer_to_close("Not now");
+        page
+    }
+
+    /// Asks about the new readers for which the posts of a group wait.
+    pub fn new_readers(id: ConversationId, readers: &[AccountInfo]) -> Self {
+        let mut page = Self::new(
+            format!("Warning: new readers in this group: {}", readers.len()),
+            "You had verified all other readers, so your messages wait. A member may have added the new ones, \
+             but the server can also add readers and choose their names.",
+        );
+        page.offer_to_close("Keep my messages waiting");
+        for name in readers.iter().map(consent::name) {
+            page.offer(&format!("Compare the safety number of {name}"), EncryptionAction::ShowNumber(Some(name)));
+        }
+        let all = readers.iter().map(|reader| reader.account).collect();
+        page.offer("Let them read my messages, without comparing", EncryptionAction::AcceptReaders(id, all));
         page
     }
 

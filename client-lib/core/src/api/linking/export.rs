@@ -11,11 +11,12 @@ use super::Turn;
 use super::steps::LOOK_EVERY_MS;
 use crate::api::reply::{body, only, response};
 use crate::api::{Api, Shell};
-use crate::archive::{ArchiveKey, Chunk, HistoryStep, HistorySummary, LinkingCommand, Sealer, is_readable};
+use crate::archive::{ArchiveKey, Chunk, HistoryStep, HistorySummary, LinkingCommand, Sealer, Tally, is_readable};
 use crate::client::{Answer, Client, Command, Conversation};
 use crate::consent::Standing;
 use crate::encryption::Secret;
 use crate::error::Error;
+use crate::lost::{Kept, LostMessage};
 use crate::sync::Held;
 use crate::timeline::UnavailableRange;
 
@@ -26,6 +27,20 @@ const STALLED_MS: u64 = 60_000;
 
 fn encrypted(core: &Client) -> impl Iterator<Item = &Conversation> {
     core.conversations().filter(|conv| conv.is_encrypted())
+}
+
+fn kept(conv: &Conversation, messages: &[LostMessage]) -> Kept {
+    Kept { title: conv.row.title.clone(), peer: conv.row.peer, messages: messages.to_vec() }
+}
+
+/// Returns the chunks with the lost messages that do not disappear.
+fn lost_chunks(core: &Client) -> Vec<Chunk> {
+    let mut chunks = Vec::new();
+    for conv in encrypted(core) {
+        let lasting: Vec<_> = core.lost(conv.row.id).filter(|one| one.event.expires_ms().is_none()).cloned().collect();
+        chunks.extend(lasting.chunks(CHUNK_EVENTS as usize).map(|some| Chunk::of_lost(conv.row.id, kept(conv, some))));
+    }
+    chunks
 }
 
 impl<S: Shell> Api<S> {
@@ -79,11 +94,15 @@ impl<S: Shell> Api<S> {
     }
 
     /// Uploads an archive. The conversations take turns, each from its newest chunk to its oldest.
-    /// So a full archive lacks only the oldest messages of the longest conversations.
-    pub(super) async fn write_archive(&self, turn: &Turn<'_, S>, is_lasting: bool) -> Result<ArchiveKey, Error> {
-        let random = [self.0.random(), self.0.random(), self.0.random()];
-        let key = std::array::from_fn(|at| random[at / 16][at % 16]);
-        let id = u64::from_le_bytes(std::array::from_fn(|at| random[2][at])).max(1);
+    /// So a full archive lacks only the oldest messages of the longest conversations. The lost
+    /// messages come first.
+    pub(super) async fn write_archive(
+        &self,
+        turn: &Turn<'_, S>,
+        is_lasting: bool,
+    ) -> Result<(ArchiveKey, Tally), Error> {
+        let (key, id) = (self.random_bytes(), u64::from_le_bytes(self.random_bytes()).max(1));
+        let mut tally = Tally::default();
         let mut queue: VecDeque<(ConversationId, Held, Seq)> = self.0.look(|core| {
             let rows = encrypted(core).map(|conv| &conv.row).filter(|row| !row.held.is_empty());
             rows.map(|row| (row.id, row.held, row.held.cursor)).collect()
@@ -91,6 +110,18 @@ impl<S: Shell> Api<S> {
         let (mut done, total) = (0, queue.iter().map(|(_, held, _)| held.cursor.0 - held.floor.0).sum());
         let (mut sealer, mut index) = (Sealer::new(Secret(key), limits::ARCHIVE_PARTS), 0);
         let mut summary = HistorySummary { is_complete: true, ..HistorySummary::default() };
+        let mut counted = None;
+        for chunk in self.0.look(lost_chunks) {
+            if !self.with_mls(|mls| Ok(sealer.add(mls, &chunk)?))? {
+                summary.is_complete = false;
+                break;
+            }
+            tally.add_lost(&chunk);
+            let is_first = counted.replace(chunk.conversation) != Some(chunk.conversation);
+            summary.conversations += u32::from(is_first && queue.iter().all(|(id, ..)| *id != chunk.conversation));
+            summary.messages += chunk.kept.messages.len() as u64;
+            self.upload_parts(&mut sealer, (is_lasting, id), &mut index).await?;
+        }
         while let Some((conversation, held, to)) = queue.pop_front() {
             turn.report(HistoryStep::Sending, done, total);
             let mut chunk = self.chunk_before(conversation, held.floor, to).await?;
@@ -102,6 +133,7 @@ impl<S: Shell> Api<S> {
                 summary.is_complete = false;
                 break;
             }
+            tally.add(&chunk);
             summary.conversations += u32::from(to == held.cursor);
             summary.messages += chunk.events.iter().filter(|event| is_readable(event)).count() as u64;
             done += to.0 - chunk.from.0 + 1;
@@ -110,7 +142,7 @@ impl<S: Shell> Api<S> {
         }
         let length = self.with_mls(|mls| Ok(sealer.end(mls)?))?;
         self.upload_parts(&mut sealer, (is_lasting, id), &mut index).await?;
-        Ok(ArchiveKey { id, key, length, summary })
+        Ok((ArchiveKey { id, key, length, summary }, tally))
     }
 
     async fn upload_parts(
@@ -128,7 +160,7 @@ impl<S: Shell> Api<S> {
     }
 
     /// Reads the chunk of the store that ends at `to`. It does not cut an unavailable range.
-    async fn chunk_before(&self, conversation: ConversationId, floor: Seq, to: Seq) -> Result<Chunk, Error> {
+    pub(super) async fn chunk_before(&self, conversation: ConversationId, floor: Seq, to: Seq) -> Result<Chunk, Error> {
         let from = Seq(to.0.saturating_sub(CHUNK_EVENTS.into()).max(floor.0) + 1);
         let mut chunk = self.stored_chunk(conversation, from, to).await?;
         let first = chunk.unavailable.first().map_or(from, |range| range.from.min(from));
@@ -149,7 +181,8 @@ impl<S: Shell> Api<S> {
         }
         let mut unavailable = self.stored_ranges(conversation, to).await?;
         unavailable.retain(|range| range.to >= from);
-        Ok(Chunk { conversation, from, to, events, unavailable })
+        let kept = self.0.look(|core| core.conversation(conversation).map(|conv| kept(conv, &[])));
+        Ok(Chunk { conversation, from, to, events, unavailable, kept: kept.unwrap_or_default() })
     }
 
     /// Reads the unavailable ranges that begin at or before `to`.

@@ -7,17 +7,19 @@
 use std::collections::{BTreeMap, btree_map::Entry};
 
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::message::{ArchivePart, Event, GetArchive};
-use rove_protocol::registry::{ContentType, ErrorCode, Method, UnavailableReason};
+use rove_protocol::message::Event;
+use rove_protocol::registry::{ContentType, ErrorCode, UnavailableReason};
 
 use super::export::CHUNK_EVENTS;
+use super::rescue::Rescue;
 use super::{Turn, refused};
-use crate::api::reply::{only, response};
+use crate::api::reply::only;
 use crate::api::{Api, Shell};
 use crate::archive::{ArchiveKey, Chunk, HistoryStep, Later, LinkingCommand, Opener, merge};
 use crate::client::{Answer, Command};
 use crate::encryption::closed;
 use crate::error::Error;
+use crate::lost::Kept;
 
 /// How often the import of a chunk is tried while new deletions arrive.
 const WRITES: u32 = 100;
@@ -54,19 +56,25 @@ impl<S: Shell> Api<S> {
     ) -> Result<(), Error> {
         self.read_to_confirmed_ends(turn).await?;
         let (mut opener, mut index, mut done) = (Opener::new(archive), 0, 0);
+        let mut rescues = BTreeMap::<_, Rescue>::new();
         while opener.needs_parts() {
             turn.report(HistoryStep::Receiving, done, archive.length);
-            let get = GetArchive::new(archive.id, index);
-            let part = self.patiently(Method::GetArchive, &get, response::<ArchivePart>).await?.bytes;
+            let part = self.archive_part(archive.id, index).await?;
             self.with_mls(|mls| opener.add(mls, &part))?;
             (index, done) = (index + 1, done + part.len() as u64);
             while let Some(mut chunk) = opener.chunk()? {
                 self.follow_left(turn, chunk.conversation).await?;
-                // The server no longer has the conversation, or has lost these events.
-                let Some(held) = self.held(chunk.conversation).filter(|held| chunk.from <= held.cursor) else {
-                    continue;
-                };
-                chunk.end_at(held.cursor);
+                let held = self.held(chunk.conversation);
+                let mut end = held.map_or(Seq(0), |held| held.cursor);
+                if chunk.from <= end && !targets.contains_key(&chunk.conversation) {
+                    end = self.common_end(&chunk, end).await?;
+                }
+                // The server no longer has the conversation, or has lost the events after `end`.
+                let rescue = rescues.entry(chunk.conversation).or_default();
+                rescue.take_kept(std::mem::take(&mut chunk.kept));
+                self.0.look(|core| rescue.take_events(core, &chunk, &|event| event.seq > end));
+                let Some(held) = held.filter(|_| chunk.from <= end) else { continue };
+                chunk.end_at(end);
                 let target = match targets.entry(chunk.conversation) {
                     Entry::Occupied(known) => known.into_mut(),
                     Entry::Vacant(new) => {
@@ -75,7 +83,14 @@ impl<S: Shell> Api<S> {
                     }
                 };
                 self.write_chunk(&chunk, target).await?;
+                // A dishonest server can also replace events in the middle of the log.
+                let stored = self.stored_chunk(chunk.conversation, chunk.from, chunk.to).await?.events;
+                let is_replaced = |event: &Event| stored.iter().all(|own| own.message_id != event.message_id);
+                self.0.look(|core| rescue.take_events(core, &chunk, &is_replaced));
             }
+        }
+        for (id, rescue) in rescues {
+            self.keep_rescued(id, rescue).await?;
         }
         Ok(())
     }
@@ -107,8 +122,14 @@ impl<S: Shell> Api<S> {
             let from = firsts.min().filter(|first| *first <= to).ok_or_else(changed)?.max(end.next());
             let hide =
                 |event: Event| if event.content_type == ContentType::Mls { closed(&event, false) } else { event };
-            let mut chunk =
-                Chunk { conversation, from, to, events: events.into_iter().map(hide).collect(), unavailable };
+            let mut chunk = Chunk {
+                conversation,
+                from,
+                to,
+                events: events.into_iter().map(hide).collect(),
+                unavailable,
+                kept: Kept::default(),
+            };
             chunk.end_at(to);
             // The server has applied all deletions, and the page has no encrypted text.
             self.write_chunk(&chunk, &mut Target { epoch, later: Later::after(Seq(u64::MAX)) }).await?;

@@ -1,13 +1,17 @@
-//! The steps that the calls, the export and the import share.
+//! The steps that linking and recovery share.
 
-use rove_protocol::message::Body;
-use rove_protocol::registry::{ErrorCode, Method};
+use bytes::Bytes;
+use rove_protocol::ids::AccountId;
+use rove_protocol::limits;
+use rove_protocol::message::{ArchivePart, Body, GetArchive, GetVault, MarkVault, PutVault, Vault, VaultId};
+use rove_protocol::registry::{ErrorCode, Method, VaultStage};
 
-use super::refused;
-use crate::api::reply::Read;
+use super::{Turn, WRONG, check_stage, not_found, refused};
+use crate::api::reply::{Read, body, only, response};
 use crate::api::{Api, Shell, request};
-use crate::client::Client;
-use crate::encryption::Mls;
+use crate::archive::{ArchiveKey, Code, Envelope, EnvelopeKey, HistoryStep, KnownVaults, LinkingCommand, VaultKey};
+use crate::client::{Answer, Client, Command};
+use crate::encryption::{Mls, Shared};
 use crate::error::{Error, ErrorKind};
 
 /// The time between two looks at the state of the client.
@@ -36,5 +40,107 @@ impl<S: Shell> Api<S> {
     pub(super) fn with_mls<T>(&self, work: impl FnOnce(&dyn Mls) -> Result<T, Error>) -> Result<T, Error> {
         let unsupported = || refused(ErrorCode::Unsupported, "this app runs without end-to-end encryption");
         self.0.look(|core| work(core.mls().ok_or_else(unsupported)?))
+    }
+
+    pub(super) fn vault_owner(&self) -> AccountId {
+        self.0.look(|core| core.account().account)
+    }
+
+    /// Returns up to 32 bytes that nobody can guess.
+    pub(super) fn random_bytes<const N: usize>(&self) -> [u8; N] {
+        let random = [self.0.random(), self.0.random()];
+        std::array::from_fn(|at| random[at / 16][at % 16])
+    }
+
+    pub(super) fn seal_envelope(&self, key: &EnvelopeKey, envelope: &Envelope) -> Result<Bytes, Error> {
+        let (account, nonce) = (self.vault_owner(), self.random_bytes());
+        self.with_mls(|mls| Ok(envelope.seal(mls, key, account, nonce)?))
+    }
+
+    pub(super) fn open_envelope(&self, key: &EnvelopeKey, sealed: &[u8]) -> Option<Envelope> {
+        self.0.look(|core| Envelope::open(core.mls()?, key, core.account().account, sealed))
+    }
+
+    pub(super) fn envelope_key(&self, key: &VaultKey) -> Result<EnvelopeKey, Error> {
+        self.with_mls(|mls| Ok(key.envelope(mls)?))
+    }
+
+    pub(super) async fn put_vault(
+        &self,
+        id: VaultId,
+        is_lasting: bool,
+        renews: bool,
+        archive: Option<ArchiveKey>,
+        sealed: Bytes,
+    ) -> Result<(), Error> {
+        let (number, parts) = archive.map_or((0, 0), |one| (one.id, one.length.div_ceil(limits::ARCHIVE_PART as u64)));
+        let put = PutVault::new(id, is_lasting, renews, number, u32::try_from(parts).unwrap_or(u32::MAX), sealed);
+        self.patiently(Method::PutVault, &put, |answer| body(answer).map(drop)).await
+    }
+
+    pub(super) async fn archive_part(&self, archive: u64, index: u32) -> Result<Bytes, Error> {
+        Ok(self.patiently(Method::GetArchive, &GetArchive::new(archive, index), response::<ArchivePart>).await?.bytes)
+    }
+
+    /// Returns a vault, or the reason why its code no longer works.
+    pub(super) async fn valid_vault(&self, id: VaultId) -> Result<Vault, Error> {
+        let vault = self.vault(Some(id)).await?.ok_or_else(|| not_found(WRONG))?;
+        check_stage(&vault).map(|()| vault)
+    }
+
+    pub(super) async fn vault(&self, id: Option<VaultId>) -> Result<Option<Vault>, Error> {
+        let get = GetVault::new(id);
+        // Only a transfer is worth a long wait.
+        let found = match id {
+            Some(_) => self.patiently(Method::GetVault, &get, response).await,
+            None => self.ask(Ok(request(Method::GetVault, &get)), response).await,
+        };
+        found.map(Some).or_else(|error| if error.code() == ErrorCode::NotFound { Ok(None) } else { Err(error) })
+    }
+
+    pub(super) async fn mark(&self, id: Option<VaultId>, stage: VaultStage) -> Result<(), Error> {
+        self.change(Ok(request(Method::MarkVault, &MarkVault::new(id, stage)))).await
+    }
+
+    /// Waits for the end of another transfer.
+    pub(super) async fn turn(&self, step: HistoryStep) -> Result<Turn<'_, S>, Error> {
+        loop {
+            if self.0.look(Client::history_progress).is_none() {
+                let begin = Ok(Command::Linking(LinkingCommand::Begin(step)));
+                // The guard exists before the first wait, because the call may be dropped there.
+                let (begun, turn) = (self.ask(begin, only!(Answer::End(is) => is)), Turn(&self.0));
+                if begun.await? {
+                    return Ok(turn);
+                }
+                std::mem::forget(turn);
+            }
+            self.pause().await?;
+        }
+    }
+
+    pub(super) async fn keep(&self, change: impl FnOnce(&mut KnownVaults)) -> Result<(), Error> {
+        let mut vaults = Box::new(self.0.look(Client::known_vaults));
+        change(&mut vaults);
+        self.run(Command::Linking(LinkingCommand::Keep(vaults))).await
+    }
+
+    /// Returns the sum of the cursors of the encrypted conversations.
+    pub(super) fn cursors(&self) -> u64 {
+        self.0.look(|core| {
+            // A change of the lost messages is news too, and new events must not cancel it out.
+            let encrypted = core.conversations().filter(|conv| conv.is_encrypted());
+            encrypted.map(|conv| conv.row.held.cursor.0 + ((core.lost_count(conv.row.id) as u64) << 32)).sum()
+        })
+    }
+
+    pub(super) fn shared(&self) -> Result<Shared, Error> {
+        let (status, shared) = self.0.look(|core| (core.encryption_status(), core.shared_keys()));
+        status.check()?;
+        shared.ok_or_else(|| refused(ErrorCode::NoKeys, "this device has lost its keys"))
+    }
+
+    pub(super) fn key_of(&self, code: &str) -> Result<VaultKey, Error> {
+        let code = Code::parse(code)?;
+        self.with_mls(|mls| Ok(code.key(mls)?))
     }
 }

@@ -69,7 +69,9 @@ impl<S: Shell> Api<S> {
             return Ok(Part::default());
         }
         if search.text.is_empty() {
-            return self.scan(&ids, search, wanted, end).await;
+            let found = self.0.look(|core| core.search_lost(wanted, &Filters::of(search), Vec::new()));
+            let lost = Part { end: found.last().filter(|_| found.len() == wanted.limit).map(position), found };
+            return Ok(self.scan(&ids, search, wanted, end).await?.merge(lost, wanted.limit));
         }
         // The store orders by id. Encrypted messages are never imported, so that is their time.
         let found = stored(wanted.clone(), Filters::of(search).within(ids)).await?;

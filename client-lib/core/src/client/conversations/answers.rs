@@ -9,10 +9,11 @@ use super::Conversations;
 use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket};
 use super::features::healing;
 use super::features::pages::LoadedMessage;
-use super::table::{Changed, view};
+use super::table::{Changed, view, witness};
 use crate::client::io::{Io, Read, ReadTicket, Waiting};
 use crate::client::{Answer, CallId, Rows};
 use crate::error::Error;
+use crate::lost;
 use crate::store::Change;
 
 impl Conversations {
@@ -41,7 +42,7 @@ impl Conversations {
         match (ticket, &mut page) {
             (FetchTicket::Older(_) | FetchTicket::Jump(_), Ok(page)) => {
                 let events = std::mem::take(&mut page.events).into_iter();
-                page.events = events.map(|event| self.base.table.without_keys(id, event)).collect();
+                page.events = events.map(|event| witness::without_keys(&mut self.base.table, id, event)).collect();
             }
             (FetchTicket::Count | FetchTicket::Deliver | FetchTicket::LastMessage(_), Err(code)) => {
                 self.base.exchange.doubts.refused(&self.base.table, id, *code);
@@ -99,6 +100,9 @@ impl Conversations {
 
     /// Handles the end of a read from the store.
     pub(crate) fn read(&mut self, io: &mut Io, read: Read, rows: Result<Rows, Error>) {
+        if let Ok(Rows::Events(rows)) = &rows {
+            witness::read(&mut self.base.table, read.conversation, rows);
+        }
         match read.ticket {
             ReadTicket::Rows(call) => {
                 let answer = rows.and_then(|rows| match rows {
@@ -133,7 +137,7 @@ impl Conversations {
             if let Some(id) = self.base.table.stored(change) {
                 self.base.exchange.subscriptions.touch(id);
             }
-            if matches!(change, Change::Keys { .. }) {
+            if matches!(change, Change::Keys { .. }) && !lost::has_rows(change) {
                 self.encryption.keys_stored(&mut self.base);
             }
         }

@@ -38,7 +38,7 @@ use features::Feature;
 pub use features::feeds::{FeedId, Shows};
 pub use features::posts::ItemChange;
 pub use table::{Conversation, Filter};
-pub(super) use table::{Table, mentions, view};
+pub(super) use table::{Table, lost, mentions, view, witness};
 
 #[derive(Debug, Default)]
 pub(super) struct Conversations {

@@ -24,7 +24,7 @@ use crate::encryption::HAS_ENCRYPTION;
 use crate::failure::{Failure, Result};
 use crate::handles::Kind;
 use crate::store;
-use crate::types::{ConversationId, ConversationSummary, DeviceId, Error, Found, Seq, Show, Wanted};
+use crate::types::{ConversationId, ConversationSummary, DeviceId, Error, Found, HasSource, Seq, Show, Source, Wanted};
 use crate::value::Value;
 
 include!(concat!(env!("OUT_DIR"), "/client.rs"));
@@ -62,6 +62,12 @@ pub(crate) struct Call<'a> {
     pub(crate) api: Api<Shell>,
     pub(crate) tab: &'a Tab,
     pub(crate) args: &'a Value,
+}
+
+impl HasSource for Call<'_> {
+    fn source(&self) -> &Source {
+        &self.client.core
+    }
 }
 
 impl Call<'_> {
@@ -126,6 +132,7 @@ impl Call<'_> {
         let all = || client.core().conversations().map(|conv| conv.row.id).collect();
         let conversations = wanted.conversation.map_or_else(all, |id| vec![id]);
         let show = |found| client.core().found(&wanted, found).filter(|found| filters.pass(found));
-        store::search(&client.io, me, &conversations, &wanted, &show).await
+        let stored = store::search(&client.io, me, &conversations, &wanted, &show).await?;
+        Ok(client.core().with_lost(&wanted, &filters, stored))
     }
 }

@@ -8,31 +8,33 @@
 //! 3. An entry that names the newest event that the device knows ends the doubt. The other
 //!    conversations are [compared](crate::comparison) with the server, one at a time.
 //! 4. If events are lost, one transaction deletes the stored events and keeps the device's own lost
-//!    messages as refused posts. An encrypted conversation loses only the lost events. A
-//!    conversation that the server does not have leaves the list.
+//!    messages as refused posts. An encrypted conversation loses only the lost events, and keeps
+//!    their texts as [lost messages](crate::lost). Without any of these, a conversation that the
+//!    server does not have leaves the list.
 //! 5. The store gets the time of the restore last. So a client that is killed begins again, and
 //!    finds nothing to do where it has finished.
 //!
 //! A cluster that was restored from copies of its disks names no restore. There, `LogReplaced` or
 //! `NotFound` starts the comparison of one conversation.
 
-use rove_protocol::ids::{ConversationId, MessageId, PostTag, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, PostTag, Seq};
 use rove_protocol::message::{Body as _, ConversationInfo, Event, InboxLine, KnownEvent, Restore, Settings};
 use rove_protocol::registry::{ErrorCode, Role};
 
 use super::Feature;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Doubt, FetchTicket, FetchedPage, overload_ms};
-use crate::client::conversations::table::Changed;
+use crate::client::conversations::table::{Changed, lost, witness};
 use crate::client::io::{Io, LinkEvent, ReadTicket};
 use crate::client::{Action, Note, Query, Rows};
 use crate::comparison::{Comparison, Difference, Step, id_of};
 use crate::consent::Standing;
 use crate::error::Error;
+use crate::lost::LostMessage;
 use crate::outbox::Effects;
 use crate::preference::{Flags, Preference};
 use crate::store::{Change, RESTORE};
-use crate::timeline::has_expired;
+use crate::timeline::{Content, TimelineItem, has_expired};
 
 /// The shortest wait after a failed step. After a restore, all clients come to one node at once.
 const RETRY_MS: u32 = 1_000;
@@ -44,6 +46,8 @@ pub(crate) struct Healing {
     current: Option<Comparison>,
     /// True while the current comparison waits for a read of the store or a page of the server.
     is_waiting: bool,
+    /// The handles from before the restore, ascending by account, until it is finished.
+    handles: Vec<(AccountId, String)>,
 }
 
 impl Healing {
@@ -55,11 +59,13 @@ impl Healing {
         }
         let is_empty = !base.exchange.inbox.forget_cursors(io) && base.table.iter().next().is_none();
         base.exchange.doubts.doubt_all(&base.table);
-        *self = Healing { is_unfinished: true, ..Healing::default() };
+        let names = base.table.profiles().names().values();
+        let handles = names.map(|info| (info.account, info.handle.clone())).collect();
+        *self = Healing { is_unfinished: true, handles, ..Healing::default() };
         for id in base.table.ids() {
             base.table.record(id, Changed::Healing);
         }
-        base.table.profiles_mut().forget_names(io);
+        base.table.profiles_mut().forget_names();
         io.act(Action::Note(Note::Restored(restore)));
         Some(!is_empty)
     }
@@ -94,17 +100,47 @@ impl Healing {
             match comparison.step() {
                 Step::Read(before, limit) => io.read(ReadTicket::Comparison, id, Query::Before(before, limit)),
                 Step::Fetch(fetch) => base.exchange.fetches.fetch(FetchTicket::Compare, fetch),
-                Step::Done => match heal(io, base, id, &comparison.difference) {
-                    Some(line) => return Some(line),
-                    None => continue,
-                },
+                Step::Rescue(after, limit) => io.read(ReadTicket::Comparison, id, Query::After(after, limit)),
+                Step::Done => {
+                    self.keep_opened(io, base, id, &comparison.difference);
+                    match heal(io, base, id, &comparison.difference) {
+                        Some(line) => return Some(line),
+                        None => continue,
+                    }
+                }
             }
             (self.current, self.is_waiting) = (Some(comparison), true);
         }
         if base.exchange.doubts.is_empty() && std::mem::take(&mut self.is_unfinished) {
             io.write(Change::Inbox(RESTORE, MessageId(io.restored_ms)));
+            // Until now, a client that was killed has needed the old names for its lost messages.
+            base.table.profiles().store_names(io);
+            self.handles = Vec::new();
         }
         None
+    }
+
+    /// Keeps the opened messages that [`heal`] removes from the log, in the same transaction.
+    fn keep_opened(&self, io: &mut Io, base: &mut Base, id: ConversationId, difference: &Difference) {
+        if !base.table.opens(id) {
+            return;
+        }
+        let (common, now_ms) = (difference.common.map_or(Seq(0), |common| common.seq), base.exchange.time_ms(io));
+        let handle = |author| match self.handles.binary_search_by_key(&author, |(account, _)| *account) {
+            Ok(at) => self.handles[at].1.clone(),
+            Err(_) => base.table.profiles().info(author).handle,
+        };
+        let keep = |event: &Event| {
+            // Version 0.1.0 stored the epoch that a plain text claimed. Only its seq tells that.
+            let place =
+                TimelineItem::new(event.seq.into(), Some(event.seq), event.author, Content::Text(String::new()));
+            let is_encrypted = witness::protection(&base.table, id, &place).is_encrypted();
+            let crypto_epoch = if is_encrypted { event.crypto_epoch } else { 0 };
+            LostMessage::new(Event { crypto_epoch, ..event.clone() }, common, now_ms, handle(event.author))
+        };
+        let messages = difference.opened.iter().map(keep).collect();
+        lost::change(&mut base.table, io, id, |lost| lost.log_replaced(common));
+        lost::keep(&mut base.table, io, id, messages);
     }
 
     /// Returns the comparison that has waited for an answer.
@@ -115,11 +151,11 @@ impl Healing {
 
     pub(crate) fn read(&mut self, io: &mut Io, base: &mut Base, rows: Result<Rows, Error>) {
         let Ok(Rows::Events(rows)) = rows else { return self.compare_later(io, base) };
-        let oldest = rows.first().map(|(seq, _)| *seq);
+        let seqs = rows.first().zip(rows.last()).map(|(first, last)| (first.0, last.0));
         // A damaged event must not stop the healing.
         let events = rows.into_iter().filter_map(|(_, encoded)| Event::decode_body(encoded).ok()).collect();
         if let Some(comparison) = self.answered_comparison() {
-            comparison.read(oldest, events);
+            comparison.read(seqs, events);
         }
     }
 
@@ -161,7 +197,8 @@ fn next_comparison(io: &mut Io, base: &mut Base) -> Option<Comparison> {
     let last = conv.last.as_ref().filter(|last| last.seq > held.cursor || held.is_empty()).map(id_of);
     // If the server names no restore, inbox entries may have added new events to the old log.
     let proves_up_to = held.known.filter(|_| is_refused).map_or(Seq(u64::MAX), |known| known.seq);
-    Some(Comparison::new(id, me, limit, proves_up_to, conv.outbox.acknowledged().chain(last).collect()))
+    let unstored = conv.outbox.acknowledged().chain(last).collect();
+    Some(Comparison::new(id, me, limit, proves_up_to, unstored, base.table.opens(id)))
 }
 
 /// Removes what the server has lost from a conversation, and ends the doubt. Returns the inbox
@@ -224,7 +261,8 @@ pub(crate) fn created_again(io: &mut Io, base: &mut Base, id: ConversationId, in
 }
 
 impl Feature for Healing {
-    fn link_event(&mut self, _: &mut Io, _: &mut Base, event: &LinkEvent) {
+    fn link_event(&mut self, io: &mut Io, base: &mut Base, event: &LinkEvent) {
+        lost::request_authors(&mut base.table, io);
         if let LinkEvent::Ended = event {
             // The node of the next session may lag, so the comparison begins again.
             (self.current, self.is_waiting) = (None, false);

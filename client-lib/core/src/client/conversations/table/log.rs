@@ -5,8 +5,9 @@ use rove_protocol::ids::{ConversationId, MessageId, PostNo, Seq};
 use rove_protocol::message::{self, Body as _, Event, KnownEvent, Unavailable};
 use rove_protocol::registry::{ContentType, EventKind};
 
-use super::Table;
 use super::changed::Changed;
+use super::lost;
+use super::{Table, witness};
 use crate::archive::Merged;
 use crate::client::ConnectionId;
 use crate::client::io::Io;
@@ -89,6 +90,7 @@ impl Table {
             Arrival::Duplicate => Next::Continue,
             Arrival::Append => {
                 let range = UnavailableRange { from, to: range.to, reason: range.reason };
+                witness::set_timer(self, id, range.to, None);
                 self.record(id, Changed::Unavailable(range));
                 io.write(Change::Unavailable { conversation: id, range });
                 Next::Continue
@@ -118,8 +120,9 @@ impl Table {
         for event in events {
             self.store_event(io, id, event);
         }
-        for range in unavailable {
-            let range = UnavailableRange { from: range.from, to: range.to, reason: range.reason };
+        // A range must not cover an event that the device has, such as a warning.
+        for range in unavailable.iter().filter(|range| range.from <= floor) {
+            let range = UnavailableRange { from: range.from, to: range.to.min(floor), reason: range.reason };
             io.write(Change::Unavailable { conversation: id, range });
         }
         self.store_row(io, id);
@@ -129,7 +132,7 @@ impl Table {
     /// Takes an event for the list: the head of an inbox entry, or its last message. It does not
     /// follow the cursor.
     pub(crate) fn take_last(&mut self, io: &mut Io, id: ConversationId, event: Event) {
-        let (event, opens) = (self.without_keys(id, event), self.opens(id));
+        let (event, opens) = (witness::without_keys(self, id, event), self.opens(id));
         let Some(conv) = self.all.edit_known(id) else { return };
         let (held, is_erased) = (conv.row.held, event.content_type == ContentType::Erased);
         if (event.seq > held.cursor || event.seq <= held.floor || (opens && conv.last.is_none()))
@@ -215,6 +218,8 @@ impl Table {
         let (encoded, refers_to) = (Bytes::from(event.encode_body()), timeline::target(event));
         io.write(Change::Event { conversation, seq: event.seq, refers_to, encoded: encoded.clone() });
         self.schedule_expiry(io, conversation, event);
+        lost::change(self, io, conversation, |lost| lost.event(event));
+        witness::shown(self, conversation, event);
         encoded
     }
 
@@ -234,13 +239,18 @@ impl Table {
         }
     }
 
+    /// Returns the conversation of each stored event that will expire.
+    pub(crate) fn expiring(&self) -> impl Iterator<Item = ConversationId> {
+        self.expiring.iter().map(|(_, id, _)| *id)
+    }
+
     /// Erases the stored messages that have expired. Returns when the next one does, or `u64::MAX`.
     pub(crate) fn expire_until(&mut self, io: &mut Io, now_ms: u64) -> u64 {
         while let Some((_, id, seq)) = self.expiring.first().copied().filter(|(at_ms, ..)| *at_ms <= now_ms) {
             self.expiring.pop_first();
             self.expire(io, id, seq);
         }
-        self.expiring.first().map_or(u64::MAX, |(at_ms, ..)| *at_ms)
+        self.expiring.first().map_or(u64::MAX, |(at_ms, ..)| *at_ms).min(lost::expire_until(self, io, now_ms))
     }
 
     fn expire(&mut self, io: &mut Io, conversation: ConversationId, seq: Seq) {
@@ -254,6 +264,7 @@ impl Table {
         self.threads_changed(conversation, &threads);
         io.write(Change::Erase { conversation, seq });
         io.write(Change::Expired { conversation, seq });
+        lost::change(self, io, conversation, |lost| lost.erase(seq));
         self.store_row(io, conversation);
     }
 
@@ -271,6 +282,7 @@ impl Table {
         conv.receipts.clear();
         self.expiring.retain(|(_, of, _)| *of != id);
         self.own_messages.forget(id, Seq(0));
+        witness::truncated(self, id, Seq(0));
         self.record(id, Changed::Forgotten);
         io.write(Change::Forget(id));
         self.store_row(io, id);
@@ -293,6 +305,7 @@ impl Table {
         conv.receipts.clear();
         self.expiring.retain(|(_, of, seq)| *of != id || *seq <= last);
         self.own_messages.forget(id, last);
+        witness::truncated(self, id, last);
         self.record(id, Changed::Truncated(last));
         io.write(Change::Remove { conversation: id, from: last.next(), to: Seq(u64::MAX) });
     }

@@ -9,14 +9,17 @@
 //! | `conversation`, `tracked` | one conversation; all of them, and which have changed |
 //! | `rows` | how inbox entries and answers change a row |
 //! | `log` | how events enter and leave the device's range |
+//! | `lost` | the encrypted messages that the server has lost |
 //! | `outboxes` | queued posts, and the commands that wait for them |
 //! | `streams` | how a conversation's stream begins and ends |
 //! | `profiles`, `own` | the names and the presence of accounts; own messages by tag |
+//! | `witness` | what the device holds against the server in an encrypted conversation |
 //! | `view`, `mentions` | items and summaries, as the app sees them |
 
 mod changed;
 mod conversation;
 mod log;
+pub(crate) mod lost;
 pub(crate) mod mentions;
 mod outboxes;
 mod own;
@@ -25,17 +28,18 @@ mod rows;
 mod streams;
 mod tracked;
 pub(crate) mod view;
+pub(crate) mod witness;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
-use rove_protocol::message::Event;
 use rove_protocol::registry::{ConversationKind, Role};
 
 use crate::client::io::Io;
 use crate::client::{Action, Options};
 use crate::consent::Standing;
-use crate::encryption::{EncryptionStatus, IS_BUILT, Keyring, unopened};
+use crate::encryption::{EncryptionStatus, IS_BUILT, Keyring};
+use crate::lost::Lost;
 use crate::store::{AccountRow, Expiring, Loaded};
 use crate::timeline::LocalId;
 use crate::types::ClientStats;
@@ -72,6 +76,7 @@ pub(crate) struct Table {
     /// The accounts whose direct conversations have [`Standing::Blocked`].
     blocked: BTreeSet<AccountId>,
     expiring: Expiring,
+    lost: BTreeMap<ConversationId, Lost>,
     own_messages: OwnMessages,
     /// The sent bytes of the posts that wait for their files.
     uploaded: BTreeMap<LocalId, u64>,
@@ -259,14 +264,5 @@ impl Table {
     /// Returns whether the device opens the conversation's events, one after the other.
     pub(crate) fn opens(&self, id: ConversationId) -> bool {
         self.keyring().is_some() && self.all.get(id).is_some_and(Conversation::is_encrypted)
-    }
-
-    /// Returns an event from outside of the device's range, as it may be shown.
-    pub(crate) fn without_keys(&self, id: ConversationId, event: Event) -> Event {
-        if !self.all.get(id).is_some_and(Conversation::is_encrypted) {
-            return event;
-        }
-        let forbids_plain = self.keyring().is_some_and(|keyring| keyring.forbids_plain(id, event.seq));
-        unopened(event, forbids_plain)
     }
 }

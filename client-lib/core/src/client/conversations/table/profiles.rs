@@ -199,14 +199,21 @@ impl Profiles {
         };
     }
 
-    /// Deletes all names, and requests them again. After a restore, an erased account may be back,
+    /// Forgets all names, and requests them again. After a restore, an erased account may be back,
     /// and the handle of a lost account may belong to another one.
-    pub(crate) fn forget_names(&mut self, io: &mut Io) {
+    pub(crate) fn forget_names(&mut self) {
         self.nameless.extend(std::mem::take(&mut self.names).into_keys());
         self.left_out.clear();
         self.look_alikes.clear();
         self.fresh_until_ms.clear();
+    }
+
+    /// Replaces the stored names with the present ones.
+    pub(crate) fn store_names(&self, io: &mut Io) {
         io.write(Change::ForgetNames);
+        for info in self.names.values() {
+            io.write(Change::Name(info.clone()));
+        }
     }
 
     pub(crate) fn watch(&mut self, io: &mut Io, mut accounts: Vec<AccountId>) {

@@ -9,7 +9,7 @@ use rove_protocol::message::{Body as _, Event, Right};
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role};
 
 use super::conversation::Conversation;
-use super::{Table, mentions};
+use super::{Table, mentions, witness};
 use crate::consent::Standing;
 use crate::error::{Error, describe};
 use crate::files::Progress;
@@ -43,7 +43,7 @@ pub enum Filter {
 pub(crate) fn belongs(table: &Table, filter: Filter, conv: &Conversation) -> bool {
     let standing = standing(table, conv);
     match filter {
-        _ if conv.is_placeholder() => false,
+        _ if conv.is_placeholder() && !table.lost.contains_key(&conv.row.id) => false,
         Filter::AnyStanding => true,
         Filter::Requests => matches!(standing, Standing::Request(_)),
         Filter::Declined => matches!(standing, Standing::Declined(_)),
@@ -84,7 +84,7 @@ pub(crate) fn summary(table: &Table, conv: &Conversation, wall_ms: u64) -> Conve
         last,
         queued: conv.outbox.queued(),
         draft: row.draft.clone(),
-        settings: row.settings.clone(),
+        settings: witness::settings(conv),
         member_count: row.member_count,
         asking: row.asking.iter().map(|account| table.profiles.info(*account)).collect(),
         archived: row.flags.has(Flag::Archived),

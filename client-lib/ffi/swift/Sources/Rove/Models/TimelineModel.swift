@@ -6,7 +6,12 @@ import Observation
 public final class TimelineModel: ScreenModel {
     /// The items, oldest first.
     public private(set) var items: [TimelineItem] = []
+    /// The newest 1,000 encrypted messages that the server has lost, oldest first.
+    public private(set) var lost: [TimelineItem] = []
     public private(set) var title = ""
+    /// Who reads new messages, if the conversation is encrypted. Then mark each message without
+    /// `isEncrypted`, and show `unaccepted` and `withoutDevice` beside the composer.
+    public private(set) var readers: Readers?
     /// The names of the members who are typing.
     public private(set) var typing: [String] = []
     /// False once `loadOlder` has reached the start of the conversation.
@@ -32,8 +37,12 @@ public final class TimelineModel: ScreenModel {
         await attempt {
             let chat = try await client.conversation(id: id)
             async let people: Void = followPeople(of: chat)
+            async let summary: Void = followSummary(of: chat)
+            async let kept: Void = followLost(of: chat)
             try await followItems(of: chat)
+            try await kept
             try await people
+            try await summary
         }
     }
 
@@ -82,6 +91,40 @@ public final class TimelineModel: ScreenModel {
         change { try await $0.cancel(item: item.id) }
     }
 
+    /// Deletes an item of `lost`, or all lost messages. Ask first: it may be the only copy.
+    public func removeLost(_ item: TimelineItem?) {
+        act {
+            let chat = try await self.client.conversation(id: self.id)
+            try await chat.removeLost(item: item?.id)
+            try self.showLost(of: chat)
+        }
+    }
+
+    private func showLost(of chat: Conversation) throws {
+        lost = try chat.lostMessages(skip: 0, limit: 1_000).reversed()
+    }
+
+    private func followLost(of chat: Conversation) async throws {
+        var shown: Int64 = -1
+        let list = try client.conversations(filter: .anyStanding)
+        defer { list.close() }
+        for try await _ in list {
+            guard let summary = try? chat.summary(), summary.lost ?? 0 != shown else { continue }
+            shown = summary.lost ?? 0
+            try showLost(of: chat)
+            // The list reports only the changes of the conversations that it has loaded.
+            if shown > 0 { try await list.older(items: .max) }
+        }
+    }
+
+    /// Agrees to the `unaccepted` of `readers` that the user has seen. Waiting posts are sent.
+    public func acceptReaders(_ accounts: [String]) {
+        change {
+            try await $0.acceptReaders(accounts: accounts)
+            await self.showSummary(of: $0)
+        }
+    }
+
     private func change(_ work: @escaping @Sendable (Conversation) async throws -> Void) {
         act { try await work(self.client.conversation(id: self.id)) }
     }
@@ -103,7 +146,7 @@ public final class TimelineModel: ScreenModel {
             let first = items.first?.id
             if items.contains(where: { $0.notice != nil }), !list.contains(where: { $0.id == first }) { hasOlder = true }
             (items, hasNewer, received) = (list, !next.isNewest, next.number)
-            showTitle(of: chat)
+            showSummary(of: chat)
         }
     }
 
@@ -116,11 +159,16 @@ public final class TimelineModel: ScreenModel {
                 names.append(account.name)
             }
             typing = names
-            showTitle(of: chat)
+            showSummary(of: chat)
         }
     }
 
-    private func showTitle(of chat: Conversation) {
-        if let summary = try? chat.summary() { title = summary.title }
+    /// The readers can change without a new item, such as by a verification.
+    private func followSummary(of chat: Conversation) async throws {
+        for try await _ in try client.conversations(filter: .anyStanding) { showSummary(of: chat) }
+    }
+
+    private func showSummary(of chat: Conversation) {
+        if let summary = try? chat.summary() { (title, readers) = (summary.title, summary.readers) }
     }
 }

@@ -1,0 +1,158 @@
+//! Writes the lasting vault, and never replaces its archive with less.
+
+use rove_protocol::ids::Seq;
+use rove_protocol::limits;
+use rove_protocol::message::Vault;
+use rove_protocol::registry::ErrorCode;
+use rove_protocol::wire::Wire as _;
+
+use super::steps::TRIES;
+use super::{Turn, not_found, refused};
+use crate::api::key_changes::note;
+use crate::api::{Api, Shell};
+use crate::archive::{ArchiveKey, Contents, Envelope, HistoryStep, HistorySummary, Inventory, RenewalKey, Span, Tally};
+use crate::client::Client;
+use crate::encryption::RecoveryNews;
+use crate::error::Error;
+
+const UNKNOWN: &str = "this device does not know the history code: enter the code here once, or create a new one";
+const FULLER: &str = "the history code opens messages that this device lacks, so its copy stays as it is: enter the \
+    code here once, or give those messages up and create a new code";
+
+impl<S: Shell> Api<S> {
+    /// Returns the lasting vault, and the key for its renewal if this device has it.
+    pub(super) async fn recovery(&self) -> Result<Option<(Vault, Option<RenewalKey>)>, Error> {
+        let known = self.0.look(Client::known_vaults).recovery;
+        if let Some(key) = known
+            && let Some(vault) = self.vault(Some(key.envelope.id)).await?
+        {
+            return Ok(Some((vault, Some(key))));
+        }
+        let other = self.vault(None).await?;
+        // Otherwise this device has changed the code meanwhile.
+        if self.0.look(Client::known_vaults).recovery == known {
+            note(self, RecoveryNews::Seen { exists: other.is_some(), is_lost: known.is_some() }).await?;
+        }
+        if known.is_some() {
+            // A replaced code may have leaked. It gets no renewal if a restore brings it back.
+            self.keep(|vaults| vaults.recovery = vaults.recovery.filter(|key| Some(*key) != known)).await?;
+        }
+        Ok(other.map(|vault| (vault, None)))
+    }
+
+    pub(super) async fn renewable(&self) -> Result<(Vault, RenewalKey), Error> {
+        let (vault, key) = self.recovery().await?.ok_or_else(|| not_found("this account has no history code"))?;
+        Ok((vault, key.ok_or_else(|| refused(ErrorCode::NoKeys, UNKNOWN))?))
+    }
+
+    pub(super) async fn renew_if_due(&self) -> Result<(), Error> {
+        let known = self.0.look(Client::known_vaults);
+        let has_news = |core: &Client| core.conversations().any(|it| it.is_encrypted() && !it.row.held.is_up_to_date());
+        if known.recovery.is_none() || (known.renewed_at == self.cursors() && !self.0.look(has_news)) {
+            return Ok(());
+        }
+        let (vault, key) = self.renewable().await?;
+        let inventory = self.inventory(&vault, &key);
+        if self.0.look(|core| known.is_due(&vault, inventory.as_ref(), core.server_time_ms(), core.wall_ms())) {
+            self.write_recovery(None).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes the vault of a `new` code, or else renews the present one.
+    pub(super) async fn write_recovery(&self, new: Option<RenewalKey>) -> Result<HistorySummary, Error> {
+        self.shared()?;
+        let turn = self.turn(HistoryStep::Reading).await?;
+        let (key, (archive, tally), renewed_at) = if let Some(key) = new {
+            self.read_to_confirmed_ends(&turn).await?;
+            let renewed_at = self.cursors();
+            (key, self.write_archive(&turn, true).await?, renewed_at)
+        } else {
+            self.write_no_less(&turn).await?
+        };
+        let contents = Contents { shared: self.shared()?, recovery: None, archive: Some(archive), renewal: Some(key) };
+        // A reset meanwhile has removed the key, and its code must not get the new identity.
+        if new.or(self.0.look(Client::known_vaults).recovery) != Some(key) {
+            return Err(refused(ErrorCode::NoKeys, UNKNOWN));
+        }
+        let (account, wall_ms) = (self.vault_owner(), self.0.look(Client::wall_ms));
+        let inventory = tally.into_inventory(wall_ms);
+        let inner =
+            self.with_mls(|mls| Ok(contents.seal_to(mls, &key.public, account, inventory.to_bytes().len())?))?;
+        let sealed = self.seal_envelope(&key.envelope, &Envelope::Lasting(inner, inventory))?;
+        self.put_vault(key.envelope.id, true, new.is_none(), Some(archive), sealed).await?;
+        self.keep(|it| (it.recovery, it.renewed_at, it.tended_ms) = (new.or(it.recovery), renewed_at, wall_ms)).await?;
+        self.keep(|it| it.imported = archive.id).await?;
+        Ok(archive.summary)
+    }
+
+    /// Uploads an archive that may replace the present one. Also returns the sum of the cursors.
+    async fn write_no_less(&self, turn: &Turn<'_, S>) -> Result<(RenewalKey, (ArchiveKey, Tally), u64), Error> {
+        for _ in 0..TRIES {
+            // The logs are read after the vault, so they reach at least as far as its archive.
+            let (vault, key) = self.renewable().await?;
+            self.read_to_confirmed_ends(turn).await?;
+            let (inventory, renewed_at) = (self.inventory(&vault, &key), self.cursors());
+            // What a device lacks of an archive that it has written or imported, it has removed.
+            let is_known = self.0.look(Client::known_vaults).imported == vault.archive;
+            for span in inventory.as_ref().filter(|_| !is_known).map_or(&[][..], |inventory| &inventory.spans.0) {
+                if !self.has_span(span).await? {
+                    return self.leave_fuller(&vault).await;
+                }
+            }
+            let (archive, tally) = self.write_archive(turn, true).await?;
+            if self.renewable().await?.0.archive != vault.archive {
+                continue;
+            }
+            if inventory.is_none() && self.seems_less(&vault, &archive, &tally).await? {
+                return self.leave_fuller(&vault).await;
+            }
+            return Ok((key, (archive, tally), renewed_at));
+        }
+        Err(refused(ErrorCode::Busy, "another device is saving the history; try again"))
+    }
+
+    /// Returns `None` if version 0.1.0 has written the vault.
+    fn inventory(&self, vault: &Vault, key: &RenewalKey) -> Option<Inventory> {
+        let Envelope::Lasting(_, inventory) = self.open_envelope(&key.envelope, &vault.sealed)? else { return None };
+        Some(inventory)
+    }
+
+    async fn has_span(&self, span: &Span) -> Result<bool, Error> {
+        let Some(held) = self.held(span.conversation).filter(|held| held.floor < span.from) else { return Ok(false) };
+        let (mut tally, mut to, floor) = (Tally::default(), span.to.min(held.cursor), Seq(span.from.0 - 1));
+        tally.has_gaps = held.cursor < span.to;
+        self.0.look(|core| tally.count_lost(span, core.lost(span.conversation).map(|one| &one.event)));
+        while to > floor {
+            let chunk = self.chunk_before(span.conversation, floor, to).await?;
+            tally.add(&chunk);
+            to = Seq(chunk.from.0 - 1);
+        }
+        Ok(tally.covers(span))
+    }
+
+    /// Compares a new archive with one that has no inventory. Deletions shorten an archive too, so
+    /// the length counts only if the device may lack something.
+    async fn seems_less(&self, vault: &Vault, new: &ArchiveKey, tally: &Tally) -> Result<bool, Error> {
+        let known = self.0.look(Client::known_vaults);
+        // A closed post is as long as a short text, so the length does not show it. The exception
+        // is a device that has written archives itself with version 0.1.0, and nothing since.
+        let may_be_own = known.imported == 0 && known.renewed_at > 0;
+        if tally.has_closed && known.imported != vault.archive && !may_be_own {
+            return Ok(true);
+        }
+        let has_all = (!tally.has_gaps || known.imported == vault.archive) && self.cursors() >= known.renewed_at.max(1);
+        let Some(last) = vault.parts.checked_sub(1).filter(|_| !has_all && new.summary.is_complete) else {
+            return Ok(false);
+        };
+        let rest = self.archive_part(vault.archive, last).await?.len() as u64;
+        Ok(new.length < u64::from(last) * limits::ARCHIVE_PART as u64 + rest)
+    }
+
+    /// Notes that the archive has more than this device, and fails.
+    async fn leave_fuller<T>(&self, vault: &Vault) -> Result<T, Error> {
+        let wall_ms = self.0.look(Client::wall_ms);
+        self.keep(|vaults| (vaults.fuller, vaults.tended_ms) = (Some(vault.archive), wall_ms)).await?;
+        Err(refused(ErrorCode::NoKeys, FULLER))
+    }
+}
