@@ -142,8 +142,14 @@ async fn member_ids(client: &Client, id: ConversationId) -> Result<BTreeSet<Acco
     Ok(client.members(id).await?.iter().map(|(info, _)| info.account).collect())
 }
 
-/// Returns those of the handles whose accounts exist and are not members.
+/// Returns those of the handles whose accounts exist and are not members. In an encrypted
+/// conversation the server must not get these words, so unknown handles count too.
 pub async fn outsiders(client: &Client, id: ConversationId, handles: &[String]) -> Result<Vec<String>, Error> {
+    if client.summary(id).is_none_or(|summary| summary.is_encrypted()) {
+        let members = client.members(id).await?;
+        let keys: BTreeSet<_> = members.iter().map(|(info, _)| rove_text::handle_key(&info.handle)).collect();
+        return Ok(handles.iter().filter(|handle| !keys.contains(&rove_text::handle_key(handle))).cloned().collect());
+    }
     let mut found = client.find_accounts(&handles.iter().map(String::as_str).collect::<Vec<_>>()).await?;
     let mut members = BTreeSet::new();
     for info in &found {

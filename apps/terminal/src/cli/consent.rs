@@ -12,6 +12,7 @@ use serde_json::json;
 use super::error::Failure;
 use super::output::{print_json, print_line};
 use super::{history, list, profile, target};
+use crate::caution::Caution;
 use crate::consent::{self, Decision, Reason};
 use crate::wrap::{clean_line, cut, pad};
 
@@ -106,6 +107,10 @@ pub struct ReportArgs {
     /// An explanation for the operators
     #[arg(long, value_name = "TEXT")]
     comment: Option<String>,
+
+    /// Do not ask before the server gets the text of an encrypted message
+    #[arg(long)]
+    yes: bool,
 }
 
 #[derive(Debug, Args)]
@@ -170,9 +175,9 @@ async fn requests(client: &Client, filter: Filter, json: bool) -> Result<(), Fai
     for summary in &mut all {
         list::load_names(client, summary).await;
         if json {
-            print_json(&list::to_json(summary, client.refused_messages(summary.id)))?;
+            print_json(&list::to_json(client, summary))?;
         } else {
-            print_line(&request_text(summary))?;
+            print_line(&request_text(summary, Caution::of_last(client, summary)))?;
         }
     }
     match (json, all.is_empty()) {
@@ -184,12 +189,12 @@ async fn requests(client: &Client, filter: Filter, json: bool) -> Result<(), Fai
 }
 
 /// Formats a request. The name is never cut, because the user needs it for the answer.
-fn request_text(summary: &ConversationSummary) -> String {
+fn request_text(summary: &ConversationSummary, caution: Option<Caution>) -> String {
     let about = match &summary.asked_by {
         Some(by) if summary.peer.is_none() => format!("invited by {}", consent::name(by)),
         _ => summary.last.as_ref().and_then(TimelineItem::text).map(clean_line).unwrap_or_default(),
     };
-    format!("{}  {}", pad(&clean_line(&list::name(summary)), 24), cut(&about, 54, "…"))
+    format!("{}{}  {}", Caution::prefix(caution), pad(&clean_line(&list::name(summary)), 24), cut(&about, 54, "…"))
 }
 
 async fn answer(client: &Client, name: &str, decision: Decision) -> Result<(), Failure> {
@@ -226,7 +231,10 @@ async fn report(client: &Client, args: ReportArgs) -> Result<(), Failure> {
         return Err(Failure::usage("there is no such conversation: name a group with --in '#TITLE'"));
     }
     let conversation = client.open_conversation(id).await?;
-    history::synchronize(client, &conversation).await;
+    history::synchronize(client, &conversation).await?;
+    if conversation.summary().is_some_and(|summary| summary.is_encrypted()) {
+        super::question::warn_or_ask(crate::encryption::REPORT_WARNING, "Send the report?", args.yes)?;
+    }
     let report = Decision::Report {
         handle: Some(args.handle),
         reason: args.reason,

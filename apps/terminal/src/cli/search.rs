@@ -13,6 +13,7 @@ use super::error::Failure;
 use super::meter::Meter;
 use super::output::{author, file_json, local, print_json, print_line};
 use super::{list, profile, target};
+use crate::caution::{Caution, with_protection};
 use crate::wrap::clean_line;
 
 /// How long the command waits for a connection. A search without one must still be quick.
@@ -58,6 +59,21 @@ async fn is_online(client: &Client) -> bool {
 
 async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
     let mut query = query(client, args).await?;
+    if target::is_closed(client) {
+        return Err(profile::logged_out(client));
+    }
+    let discloses = !query.local && !query.text.trim().is_empty() && client.search_discloses(query.conversation);
+    let stays_local = discloses && !args.remote && !args.json && super::question::has_person();
+    if stays_local {
+        query.local = true;
+        eprintln!("rove: you have encrypted conversations, so only this device is searched; --remote asks the server");
+    } else if discloses && !args.remote {
+        eprintln!(
+            "rove: warning: the server gets these words, although you have encrypted conversations; \
+             --local keeps them on this device, and --remote ends this warning"
+        );
+    }
+    let is_local = args.local || stays_local;
     let mut meter = Meter::new("searching");
     let (mut printed, mut partial) = (0, None);
     while printed < args.limit {
@@ -65,11 +81,17 @@ async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
         let step = client.search_history(&query).await?;
         for found in &step.messages {
             let name = &name(client, found.conversation, step.partial.is_none()).await;
-            let author = author(client, found.item.author).await;
+            let author = if found.item.is_lost() && !args.json {
+                crate::lost::author(&found.item)
+            } else {
+                author(client, found.item.author).await
+            };
             meter.erase();
             if args.json {
-                print_json(&to_json(found, &author, name))?;
+                let protection = client.protection(found.conversation, &found.item);
+                print_json(&with_protection(to_json(found, &author, name), protection))?;
             } else {
+                let author = Caution::prefix(Caution::of(client, found.conversation, &found.item)) + &author;
                 print_line(&to_text(found, &author, name, &TimeZone::system()))?;
             }
         }
@@ -79,9 +101,9 @@ async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
         meter.show_percent(step.percent);
     }
     drop(meter);
-    match (printed, partial.filter(|_| !args.local).map(crate::search::why_partial)) {
+    match (printed, partial.filter(|_| !is_local).map(crate::search::why_partial)) {
         (0, Some(why)) => Err(Failure::failed(format!("no message found; {why}"))),
-        (0, None) if args.local => Err(Failure::failed("no message found on this device")),
+        (0, None) if is_local => Err(Failure::failed("no message found on this device")),
         (0, None) => Err(Failure::failed("no message found")),
         (_, Some(why)) => {
             eprintln!("rove: {why}");
@@ -110,7 +132,8 @@ fn to_json(found: &Found, author: &str, name: &str) -> Value {
     json!({
         "conversation": found.conversation.to_string(),
         "name": name,
-        "seq": found.item.seq.map(|seq| seq.0),
+        "seq": found.item.seq.unwrap_or_default().0,
+        "lost": found.item.is_lost(),
         "time_ms": found.item.time_ms,
         "author": found.item.author.0,
         "handle": author,
@@ -122,6 +145,7 @@ fn to_json(found: &Found, author: &str, name: &str) -> Value {
 
 fn to_text(found: &Found, author: &str, name: &str, zone: &TimeZone) -> String {
     let excerpt: String = found.excerpt.iter().map(|part| part.text.as_str()).collect();
-    let (time, seq) = (local(found.item.time_ms, zone), found.item.seq.unwrap_or_default());
+    let time = local(found.item.time_ms, zone);
+    let seq = found.item.seq.map_or_else(|| format!("({})", crate::lost::MARK), |seq| seq.to_string());
     format!("{time} {} {seq} {}: {}", clean_line(name), clean_line(author), clean_line(&excerpt))
 }

@@ -17,6 +17,7 @@ use serde_json::json;
 use super::error::Failure;
 use super::history::NO_MESSAGE;
 use super::output::{print_json, print_line};
+use super::warnings::Warnings;
 use super::{history, profile, target};
 use crate::files::{self, Chosen};
 
@@ -88,6 +89,9 @@ The copy is marked as forwarded. It does not name the author.")]
         message: MessageArgs,
         /// The conversation that gets the copy
         to: String,
+        /// Do not ask before the server gets the text of an encrypted message
+        #[arg(long)]
+        yes: bool,
     },
 }
 
@@ -185,11 +189,13 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
     };
     let client = profile::open(at).await?;
     let result = carry_out(&client, &profile::dir(at)?, command, &text).await;
+    super::key_warning::print(&client);
     client.close().await;
     result
 }
 
 async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str) -> Result<(), Failure> {
+    let warnings = Warnings::begin(client);
     let args = match &command {
         Command::Send { post, .. } => post,
         Command::Edit { message, .. }
@@ -218,7 +224,8 @@ async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str
             let files: Vec<_> = options.files.iter().map(chosen).collect();
             let (message, patience) = ((&*files, text, options.to_options()), Duration::from_secs(args.timeout));
             let outcome =
-                unless_held_back(&conversation, upload::send(profile, &conversation, message, patience)).await?;
+                unless_held_back(&conversation, &warnings, upload::send(profile, &conversation, message, patience))
+                    .await?;
             return report(&command, args, &conversation, "message", outcome);
         }
         Command::Send { options, .. } => (
@@ -226,9 +233,12 @@ async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str
             conversation.post_with(text, options.to_options()).await?,
         ),
         Command::Edit { message, .. } => ("edit", conversation.edit(Seq(message.seq), text).await?),
-        Command::Forward { message, to } => {
+        Command::Forward { message, to, yes } => {
             let (from, item) = (conversation.clone(), history::message(&conversation, Seq(message.seq)).await?);
             conversation = client.open_conversation(target::find(client, to).await?).await?;
+            if conversation.forward_discloses(from.id()) {
+                super::question::warn_or_ask(crate::encryption::FORWARD_WARNING, "Forward it?", *yes || args.json)?;
+            }
             if item.files.is_empty() {
                 ("message", conversation.forward(item.text().unwrap_or_default(), item.formatted).await?)
             } else {
@@ -243,17 +253,19 @@ async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str
     let answered = outcome(client, post, what, args.timeout);
     let outcome = match command {
         Command::Delete(_) => answered.await?,
-        _ => unless_held_back(&conversation, answered).await?,
+        _ => unless_held_back(&conversation, &warnings, answered).await?,
     };
     report(&command, args, &conversation, what, outcome)
 }
 
-/// Waits for the outcome of a post. Fails as soon as the post waits for a changed identity.
+/// Waits for the outcome of a post, and prints the warnings about its readers. Fails as soon as
+/// the post waits for a changed identity.
 async fn unless_held_back(
     conversation: &Conversation,
+    warnings: &Warnings,
     outcome: impl Future<Output = Result<Outcome, Failure>>,
 ) -> Result<Outcome, Failure> {
-    tokio::select! {
+    let outcome = tokio::select! {
         outcome = outcome => outcome,
         member = crate::encryption::held_back(conversation) => {
             let name = crate::consent::name(&member);
@@ -262,7 +274,10 @@ async fn unless_held_back(
                  `rove safety-number {name}` shows the new one, and its --verify or --accept sends the post"
             )))
         }
-    }
+    };
+    let posted = if let Ok(Outcome::Posted { seq, .. }) = outcome { Some(seq) } else { None };
+    warnings.print(conversation, posted).await;
+    outcome
 }
 
 /// Prints the seq of a post, or fails with the reason for its refusal.

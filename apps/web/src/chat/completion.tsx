@@ -71,9 +71,10 @@ function knownMembers(chat: Chat, pane: Pane): Account[] {
 /** Returns the members that match, best first. `letters` is `typed` before the folding. */
 function matchingMembers(chat: Chat, pane: Pane, letters: string, typed: string): Account[] {
   const isMatch = (account: Account) => matches(account, typed);
-  const { peer } = chat.summary.peek();
+  const { peer, isEncrypted } = chat.summary.peek();
   if (peer) return [peer].filter(isMatch);
-  if (chat.memberCount.value > SMALL_GROUP && connection.value.status === "connected") {
+  // The letters are a part of the message, and the number of members is the word of the server.
+  if (!isEncrypted && chat.memberCount.value > SMALL_GROUP && connection.value.status === "connected") {
     search(chat, letters);
     const answer = found.value;
     if (answer?.chat !== chat) return [];

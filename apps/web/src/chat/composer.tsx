@@ -12,6 +12,7 @@ import { IconButton } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
 import { showMenu } from "../ui/menu.tsx";
+import { Caution } from "./caution.tsx";
 import type { Choice } from "./completion.tsx";
 import { EMOJI_NAME, Editor } from "./editor.ts";
 import { replace } from "./field.ts";
@@ -149,6 +150,8 @@ function Input({ editor, field, onRecord }: InputProps) {
         dir={text ? "auto" : undefined}
         aria-label={label}
         placeholder={label}
+        // Some browsers send the text to their maker for the check.
+        spellcheck={!chat.summary.value.isEncrypted}
         aria-autocomplete="list"
         aria-controls={offer && listId}
         aria-activedescendant={offer && `${listId}-${list.selected}`}
@@ -210,7 +213,7 @@ function useField(field: RefObject<HTMLTextAreaElement>, editor: Editor): void {
 }
 
 /** The lines above the field: what it answers or edits, and whether marks count. */
-function Context({ editor: { pane, isVerbatim, isCaption } }: { editor: Editor }) {
+function Context({ editor: { chat, pane, isVerbatim, isCaption } }: { editor: Editor }) {
   const { item: chosen, isEdit } = pane.subject.value ?? {};
   // The message can be edited or deleted while the user writes.
   const item = chosen && (pane.items.value.find(({ id }) => id === chosen.id) ?? chosen);
@@ -232,6 +235,7 @@ function Context({ editor: { pane, isVerbatim, isCaption } }: { editor: Editor }
             </bdi>
             <small dir="auto">{summarize(item)}</small>
           </span>
+          <Caution item={item} inEncrypted={chat.isEncrypted.value} />
           <IconButton icon="close" label={t("Cancel")} onClick={() => (pane.subject.value = undefined)} />
         </div>
       )}

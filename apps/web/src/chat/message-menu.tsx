@@ -33,7 +33,7 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
   // On a phone, the menu is a sheet that can cover its message.
   const excerpt = (
     <div class="quote narrow">
-      <Excerpt item={item} />
+      <Excerpt item={item} inEncrypted={chat.isEncrypted.value} />
     </div>
   );
   if (!position) {
@@ -124,19 +124,30 @@ function ForwardDialog({ item, isEncrypted }: { item: TimelineItem; isEncrypted:
   const targets = conversations.value.filter(
     (summary) => summary.can.post && !summary.isNotes && containing(text)(titleOf(summary)),
   );
-  function forward(opening: Promise<Conversation>, title: string) {
+  function forward(open: () => Promise<Conversation>, title: string, staysEncrypted = false) {
+    const send = () => use(open(), (target) => target.forward(item));
+    const action = () => attempt(send(), t("Forwarded to {title}", { title }));
     dismiss();
-    const sending = use(opening, (target) => target.forward(item));
-    void attempt(sending, t("Forwarded to {title}", { title }));
+    if (!isEncrypted || staysEncrypted) return void action();
+    confirm({
+      title: t("Send a copy without encryption?"),
+      text: t("{title} is not encrypted. The server can read the copy, with its files.", { title }),
+      submit: t("Send without encryption"),
+      action,
+    });
   }
   return (
     <Dialog title={t("Forward to")}>
       {isEncrypted && <p>{t("In a chat without a lock, the server can read the copy.")}</p>}
       <Field label={t("Find a chat")} value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
       <div class="choices">
-        <LineButton icon="notes" label={t("Save in Notes")} onClick={() => forward(client.notes(), t("Notes"))} />
+        <LineButton icon="notes" label={t("Save in Notes")} onClick={() => forward(() => client.notes(), t("Notes"))} />
         {targets.map((summary) => (
-          <button key={summary.id} class="line" onClick={() => forward(client.conversation(summary.id), summary.title)}>
+          <button
+            key={summary.id}
+            class="line"
+            onClick={() => forward(() => client.conversation(summary.id), summary.title, summary.isEncrypted)}
+          >
             <ConversationAvatar summary={summary} />
             <bdi class="grow">{titleOf(summary)}</bdi>
             {summary.isEncrypted && <Icon name="lock" label={t("End-to-end encrypted")} />}

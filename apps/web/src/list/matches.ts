@@ -44,7 +44,8 @@ export function useMatches(text: string, options: HistorySearchOptions, isWanted
   }, [key, progress, isRunning]);
 
   const retry = () => setRound(round + 1);
-  const mayImprove = last?.partial === "offline" && connection.value.status === "connected";
+  const mayImprove =
+    isCurrent && !options.local && last?.partial === "offline" && connection.value.status === "connected";
   useEffect(() => {
     if (mayImprove) retry();
   }, [mayImprove]);
@@ -56,7 +57,7 @@ export function useMatches(text: string, options: HistorySearchOptions, isWanted
     isCurrent: isCurrent || !isWanted,
     isRunning,
     percent: isCurrent ? (last?.percent ?? 0) : 0,
-    partial: isWanted && isCurrent ? last?.partial : undefined,
+    partial: isWanted && isCurrent && !options.local ? last?.partial : undefined,
     error: isWanted && isCurrent ? error : undefined,
     more: isWanted && !isRunning && !error && last?.next ? () => setWanted({ key, count: count + PAGE }) : undefined,
     retry,

@@ -1,10 +1,11 @@
 // The results of the search field: conversations by their titles, people, and messages.
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { FoundMessage } from "rove-client";
+import type { ConversationSummary, FoundMessage } from "rove-client";
+import { Caution } from "../chat/caution.tsx";
 import { titleOf } from "../state/conversations.ts";
-import { describe } from "../state/errors.ts";
-import { useFeed } from "../state/hooks.ts";
+import { describe, ignore } from "../state/errors.ts";
+import { useFeed, useLoad } from "../state/hooks.ts";
 import { addressOf, go } from "../state/route.ts";
 import { client } from "../state/session.ts";
 import { Empty, LineButton, Section } from "../ui/basics.tsx";
@@ -26,19 +27,30 @@ export function Results() {
   const options = { ...optionsOf(filters.value), conversation: scope.value?.id };
   const isFiltered = Object.values(options).some((value) => value !== undefined);
   const isWanted = !!text || isFiltered;
-  const search = useMatches(text, options, isWanted);
-  const { items: all } = useFeed(() => client.conversations("anyStanding"), []);
+  const { items: all, feed } = useFeed(() => client.conversations("anyStanding"), []);
+  // With encrypted chats, the server gets only the very words for which the user has asked it.
+  const [askedFor, setAskedFor] = useState<string>();
+  useEffect(() => setAskedFor(undefined), [text]);
+  const { value: discloses } = useLoad(() => client.searchDiscloses(), [all]);
+  const isLocal = !!text && !options.conversation && discloses !== false && askedFor !== text;
+  const search = useMatches(text, { ...options, local: isLocal }, isWanted && discloses !== undefined);
   const [peopleCount, setPeopleCount] = useState(0);
 
   const showsNames = !!text && !isFiltered;
   const matches = containing(text);
   const chats = (showsNames && all?.filter((it) => matches(`${titleOf(it)} @${it.peer?.handle ?? ""}`))) || [];
-  const titles = new Map(all?.map((summary) => [summary.id, titleOf(summary)]));
+  const summaries = new Map(all?.map((summary) => [summary.id, summary]));
+  // The feed begins with the newest conversations, and a match may be in an older one.
+  const lacksOne = !!all && search.messages.some(({ conversation }) => !summaries.has(conversation));
+  useEffect(() => void (lacksOne && feed?.older(all.length).catch(ignore)), [lacksOne, all?.length]);
   const isEmpty = search.messages.length + chats.length + (showsNames ? peopleCount : 0) === 0;
 
   const list = useRef<HTMLDivElement>(null);
   const isDue =
-    opensFirst.value && !!all && (chats.length > 0 || (search.isCurrent && (!isEmpty || !search.isRunning)));
+    opensFirst.value &&
+    !!all &&
+    discloses !== undefined &&
+    (chats.length > 0 || (search.isCurrent && (!isEmpty || !search.isRunning)));
   useEffect(() => {
     if (!isDue) return;
     opensFirst.value = false;
@@ -63,22 +75,32 @@ export function Results() {
             </ul>
           </Section>
         )}
-        {showsNames && (
+        {showsNames && !isLocal && (
           <PeopleResults text={text} without={chats.flatMap(({ peer }) => peer?.id ?? [])} onCount={setPeopleCount} />
         )}
         {search.messages.length > 0 && (
           <Section title={t("Messages")}>
             {search.partial && <Status search={search} />}
             {search.messages.map((message) => (
-              <Found key={message.cursor} message={message} title={titles.get(message.conversation)} />
+              <Found key={message.cursor} message={message} summary={summaries.get(message.conversation)} />
             ))}
           </Section>
         )}
         {!(search.partial && search.messages.length) && <Status search={search} />}
         {search.more && <LineButton icon="down" label={t("Show more")} onClick={search.more} />}
+        {isLocal && discloses && (
+          <>
+            <p class="search-status">{t("Only this device was searched. The server has not seen these words.")}</p>
+            <LineButton
+              icon="search"
+              label={t("Search the server for people and messages")}
+              onClick={() => setAskedFor(text)}
+            />
+          </>
+        )}
         {!!search.error && <LineButton icon="search" label={t("Try again")} onClick={search.retry} />}
         {!isWanted && <Empty icon="search" title={t("Type a word, or choose a filter")} />}
-        {isWanted && isEmpty && !search.isRunning && !search.error && (
+        {isWanted && isEmpty && discloses !== undefined && !search.isRunning && !search.error && (
           <Empty icon="search" title={t("Nothing found")} />
         )}
       </div>
@@ -109,11 +131,15 @@ function shortened(text: string): string {
     .replace(/^\S{0,10}\s+/, "")}`;
 }
 
-function Found({ message: { conversation, item, excerpt }, title }: { message: FoundMessage; title?: string }) {
+function Found({ message, summary }: { message: FoundMessage; summary?: ConversationSummary }) {
+  const { conversation, item, excerpt, isLost } = message;
+  const focus = isLost ? { panel: "lost" } : { at: item.position, thread: item.thread };
   return (
-    <button class="line found" onClick={() => go(addressOf(conversation, { at: item.position, thread: item.thread }))}>
+    <button class="line found" onClick={() => go(addressOf(conversation, focus))}>
       <span class="row-line">
-        <bdi class="row-title">{title ?? item.authorName}</bdi>
+        <bdi class="row-title">{summary ? titleOf(summary) : item.authorName}</bdi>
+        <Caution item={item} inEncrypted={summary?.isEncrypted} />
+        {isLost && <span class="tag">{t("Lost by the server")}</span>}
         <time>{formatMoment(item.timeMs)}</time>
       </span>
       <span class="excerpt">

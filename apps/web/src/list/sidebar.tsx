@@ -7,6 +7,7 @@ import { Later, showNewChat, withExtras } from "../later.tsx";
 import { hasUpdate } from "../platform/install.ts";
 import { accountOf, usePresence } from "../state/accounts.ts";
 import { requests as waiting } from "../state/conversations.ts";
+import { encryption } from "../state/encryption.ts";
 import { attempt } from "../state/errors.ts";
 import { useFeed } from "../state/hooks.ts";
 import { SETTINGS, go } from "../state/route.ts";
@@ -41,6 +42,7 @@ const PAGE = 100;
 export function Sidebar() {
   const [view, setView] = useState<View | "threads">("all");
   const isChip = CHIPS.includes(view as View);
+  const warning = encryption.value?.keyWarning;
   return (
     <nav class="sidebar" aria-label={t("Conversations")}>
       <div class="bar">
@@ -51,6 +53,7 @@ export function Sidebar() {
         <IconButton icon="plus" label={t("New chat")} class="primary" onClick={showNewChat} />
       </div>
       <ConnectionBanner />
+      {warning && <Later show={({ KeyWarningBanner }) => <KeyWarningBanner warning={warning} />} />}
       <SearchField />
       {query.value.trim() || filters.value ? (
         <Later show={({ Results }) => <Results />} />
@@ -113,6 +116,8 @@ function SearchField() {
       <input
         ref={searchField}
         type="search"
+        spellcheck={false}
+        autocomplete="off"
         aria-label={t("Search")}
         placeholder={t("Search")}
         value={query.value}

@@ -14,6 +14,10 @@ export const hasKeys = computed(() => ["on", "registering"].includes(encryption.
 /** Keeps `encryption` up to date. Returns a function that stops. */
 export function followEncryption(): () => void {
   const feed = client.encryption();
-  follow(feed, ([state]) => (encryption.value = state));
+  follow(feed, ([state]) => {
+    // A browser that translates a page sends its texts to its maker.
+    if (state && !["off", "unsupported"].includes(state.status)) document.documentElement.translate = false;
+    encryption.value = state;
+  });
   return () => feed.close();
 }

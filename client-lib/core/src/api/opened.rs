@@ -2,28 +2,36 @@
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::Event;
-use rove_protocol::registry::ContentType;
 
 use super::{Api, Shell};
 use crate::client::{Client, Conversation};
-use crate::encryption::IS_BUILT;
+use crate::encryption::{IS_BUILT, Protection};
 use crate::error::Error;
+use crate::outbox::Privacy;
 
 /// How long a call waits for a device that is behind and does not advance: enough for a change of
 /// the node.
-const STALLED_MS: u64 = 10_000;
+pub(super) const STALLED_MS: u64 = 10_000;
 /// How often a call looks at the cursor.
 const LOOK_MS: u64 = 20;
 
 /// Returns whether a stored event has the content of an encrypted post.
 pub(super) fn is_opened(event: &Event) -> bool {
-    let without_content = [ContentType::Mls, ContentType::Notice, ContentType::Erased];
-    event.crypto_epoch != 0 && event.kind.is_encrypted() && !without_content.contains(&event.content_type)
+    Protection::of(event).is_encrypted()
 }
 
 /// Returns whether the device reads its encrypted conversations to their ends by itself.
 pub(super) fn is_reading(core: &Client) -> bool {
     IS_BUILT && core.encryption_status().obstacle().is_none() && !core.is_closed()
+}
+
+/// Returns whether the server may get words that are meant for a conversation. A device with keys
+/// does not take an unknown conversation for a plain one.
+fn privacy(core: &Client, id: ConversationId) -> Privacy {
+    match core.conversation(id).map_or(Privacy::Unknown, |conv| conv.outbox.privacy()) {
+        Privacy::Unknown if !is_reading(core) => Privacy::Plain,
+        privacy => privacy,
+    }
 }
 
 /// Runs a call that needs the feature `encryption`.
@@ -46,6 +54,18 @@ impl<S: Shell> Api<S> {
     /// Returns whether a conversation is encrypted, in a build that can open it.
     pub(super) fn is_encrypted(&self, id: ConversationId) -> bool {
         IS_BUILT && self.0.look(|core| core.conversation(id).is_some_and(Conversation::is_encrypted))
+    }
+
+    /// Returns whether the server may get words that are meant for a conversation. Waits up to
+    /// `patience_ms` for a conversation that the device does not know yet.
+    pub(super) async fn is_plain(&self, id: ConversationId, patience_ms: u64) -> bool {
+        for _ in 0..patience_ms / LOOK_MS {
+            match self.0.look(|core| privacy(core, id)) {
+                Privacy::Unknown => self.0.sleep(LOOK_MS).await,
+                known => return known == Privacy::Plain,
+            }
+        }
+        false
     }
 
     /// Waits until the device has read an encrypted conversation up to `seq`, or has stopped.

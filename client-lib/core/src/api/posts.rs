@@ -12,7 +12,7 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 
 use super::reply::only;
 use super::{Api, Reply, Shell};
-use crate::client::{Answer, Client, Command, ItemChange};
+use crate::client::{Answer, Client, Command, Conversation, ItemChange};
 use crate::compose::{Message, PostOptions, forwarded_item};
 use crate::error::Error;
 use crate::mention;
@@ -63,7 +63,7 @@ impl<S: Shell> Api<S> {
     /// message that it answers, for at most 1 s each. Without those, the first poll completes it.
     pub async fn compose(&self, id: ConversationId, message: Message) -> Command {
         let unknown = self.0.look(|core| unknown_handles(core, &message));
-        if !unknown.is_empty() && self.is_encrypted(id) {
+        if !unknown.is_empty() && !self.is_plain(id, LOOK_UP_MS).await {
             // The words after an `@` are a part of the text, which the server must not see.
             self.within(LOOK_UP_MS, self.members(id)).await;
         } else if !unknown.is_empty() {
@@ -92,6 +92,12 @@ impl<S: Shell> Api<S> {
     /// Returns the command that queues a copy of a posted message of `from`, with its files.
     pub async fn forward(&self, id: ConversationId, from: ConversationId, item: ItemId) -> Result<Command, Error> {
         Ok(Command::Post(id, forwarded_item(from, &self.posted(from, item).await?)?))
+    }
+
+    /// Returns whether the server could read a message of `from` only after it is forwarded here.
+    pub fn forward_discloses(&self, id: ConversationId, from: ConversationId) -> bool {
+        let is_encrypted = |core: &Client, id| core.conversation(id).is_some_and(Conversation::is_encrypted);
+        self.0.look(|core| is_encrypted(core, from) && !is_encrypted(core, id))
     }
 
     /// Waits until a post is stored. Returns its id in the timeline, and its id in the outbox.

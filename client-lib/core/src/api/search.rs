@@ -10,7 +10,7 @@ mod encrypted;
 
 use std::cmp::Reverse;
 
-use rove_protocol::ids::MessageId;
+use rove_protocol::ids::{ConversationId, MessageId};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Search, SearchPage};
 use rove_protocol::registry::{ErrorCode, Method};
@@ -18,7 +18,7 @@ use rove_protocol::registry::{ErrorCode, Method};
 use super::opened::if_built;
 use super::reply::response;
 use super::{Api, Shell, request};
-use crate::client::Client;
+use crate::client::{Client, Conversation};
 use crate::encryption::IS_BUILT;
 use crate::error::Error;
 use crate::search::steps::{Cursor, Position, Source, found, position};
@@ -101,17 +101,27 @@ impl<S: Shell> Api<S> {
         Ok(SearchResults { percent: cursor.percent, next, ..results })
     }
 
+    /// Returns whether a search gives the server words that may be those of encrypted messages. A
+    /// search in one conversation never does.
+    pub fn search_discloses(&self, conversation: Option<ConversationId>) -> bool {
+        conversation.is_none() && self.0.look(|core| core.conversations().any(Conversation::is_encrypted))
+    }
+
     /// Returns the server's share of a step. It gets no words that are meant for an encrypted
     /// conversation.
     async fn search_step(&self, search: &Search, is_first: bool) -> Result<Result<SearchPage, Partial>, Error> {
-        if search.text.is_empty() || !search.conversation.is_some_and(|id| self.is_encrypted(id)) {
+        let may_ask = match search.conversation {
+            Some(id) if !search.text.is_empty() => self.is_plain(id, CONNECT_MS).await,
+            _ => true,
+        };
+        if may_ask {
             let page = self.search_server(search).await?;
             if IS_BUILT && is_first && page.is_ok() {
                 self.catch_up(search).await?;
             }
             return Ok(page);
         }
-        if is_first {
+        if IS_BUILT && is_first {
             self.catch_up(search).await?;
         }
         let mut page = SearchPage::default();
@@ -153,7 +163,7 @@ impl<S: Shell> Api<S> {
         let mut all: Vec<Found> = page.hits.iter().filter_map(|hit| found(hit, me, &query)).collect();
         let mut unknown = Vec::new();
         self.0.look(|core| {
-            all.retain(|hit| !hit.item.seq.is_some_and(|seq| core.forbids_plain(hit.conversation, seq)));
+            all.retain(|hit| !core.is_forged(hit.conversation, &hit.item));
             let authors = all.iter().map(|found| &found.item.author);
             for account in authors.chain(all.iter().flat_map(|found| &found.item.mentions)) {
                 if !core.names().contains_key(account) && !core.is_left_out(*account) && !unknown.contains(account) {

@@ -6,7 +6,7 @@
 //! their tags and their order, and are sealed again.
 
 use bytes::Bytes;
-use rove_protocol::ids::PostNo;
+use rove_protocol::ids::{PostNo, PostTag};
 use rove_protocol::message::{Event, Post};
 use rove_protocol::registry::ErrorCode;
 
@@ -22,6 +22,10 @@ pub enum Privacy {
 }
 
 impl Outbox {
+    pub(crate) fn privacy(&self) -> Privacy {
+        self.privacy
+    }
+
     pub fn set_privacy(&mut self, privacy: Privacy) {
         self.privacy = privacy;
     }
@@ -35,10 +39,21 @@ impl Outbox {
         self.index_to_seal().map(|index| self.entries[index].item.plain_post(PostNo(1)))
     }
 
+    /// Lets the post of [`Outbox::next_to_seal`] disappear after these seconds at the latest.
+    pub(crate) fn limit_lifetime(&mut self, post: Post, seconds: Option<u64>) -> Post {
+        let Some((seconds, index)) = seconds.filter(|_| post.kind.expires()).zip(self.index_to_seal()) else {
+            return post;
+        };
+        let item = &mut self.entries[index].item;
+        let seconds = post.extensions.expires_s().map_or(seconds, |own| own.min(seconds));
+        item.draft.extensions = std::mem::take(&mut item.draft.extensions).with_expiry(Some(seconds));
+        item.plain_post(post.post_no)
+    }
+
     /// Gives the post of [`Outbox::next_to_seal`] its encrypted body and its number.
-    pub(crate) fn seal(&mut self, epoch: u64, body: &Bytes, effects: &mut Effects) {
+    pub(crate) fn seal(&mut self, epoch: u64, body: &Bytes, target: Option<PostTag>, effects: &mut Effects) {
         if let Some(index) = self.index_to_seal() {
-            self.entries[index].item.draft.set_sealed(Some((epoch, body)));
+            self.entries[index].item.draft.set_sealed(Some((epoch, body, target)));
             self.number(effects);
         }
     }
@@ -72,10 +87,12 @@ impl Outbox {
         self.verified
     }
 
-    /// Returns the plain form of an own event's post.
-    pub(crate) fn plain_post_of(&self, event: &Event) -> Option<Post> {
+    /// Returns the plain form of an own event's post, and the tag of the message that it changes.
+    pub(crate) fn plain_post_of(&self, event: &Event) -> Option<(Post, Option<PostTag>)> {
         let mut items = self.all().map(|entry| &entry.item).chain(self.kept.values().map(|kept| &kept.item));
-        items.find(|item| item.tag.is_some() && item.is(event)).map(|item| item.plain_post(PostNo(1)))
+        items
+            .find(|item| item.tag.is_some() && item.is(event))
+            .map(|item| (item.plain_post(PostNo(1)), item.draft.sealed_target()))
     }
 
     /// Takes the numbers from the posts that got `WrongEpoch`, if no other post has a number.
@@ -98,7 +115,7 @@ impl Outbox {
 
 #[cfg(test)]
 mod tests {
-    use rove_protocol::ids::{MessageId, PostTag, Seq, WriterId};
+    use rove_protocol::ids::{MessageId, Seq, WriterId};
     use rove_protocol::message::Posted;
     use rove_protocol::registry::EventKind;
 
@@ -115,7 +132,7 @@ mod tests {
             let ids = (LocalId(id.into()), PostTag([id; 16]));
             outbox.enqueue(ids, Draft::text(kind, Seq(1), text), 0, effects).unwrap();
         }
-        outbox.seal(7, &Bytes::from_static(b"sealed"), effects);
+        outbox.seal(7, &Bytes::from_static(b"sealed"), None, effects);
         assert_eq!(outbox.numbered().1, PostNo(1));
         outbox.posted(&Posted { post_no: PostNo(1), seq: Seq(2), message_id: MessageId(2), time_ms: 0 }, effects);
         outbox.number(effects);

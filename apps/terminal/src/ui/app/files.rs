@@ -281,6 +281,8 @@ impl App {
         let switch = self.transfers.profile.join(NO_PAGE_PREVIEWS);
         let stored = if on { std::fs::remove_file(switch) } else { std::fs::write(switch, "") };
         self.state.files.previews_pages = on;
+        self.state.files.previews_in =
+            self.state.pane.as_ref().map(|pane| pane.id).filter(|_| self.state.is_encrypted());
         self.state.notice = Some(match stored {
             Err(error) if self.transfers.previews_pages() != on => format!("only until the chat ends: {error}"),
             _ if on => "this device loads the page of a link that you type, and shows its title".to_owned(),

@@ -1,5 +1,5 @@
 //! Loads the people for the menu of mentions. A small conversation loads all its members once. In a
-//! large one, the server searches for the typed letters.
+//! large one, the server searches for the typed letters, unless it is encrypted.
 
 use rove_client::ids::ConversationId;
 use rove_client::registry::{ErrorCode, Role};
@@ -27,7 +27,7 @@ impl App {
     pub(super) fn load_handles(&mut self) {
         let (Some(open), Some(pane)) = (&mut self.open, &self.state.pane) else { return };
         let (id, searches) = (open.conversation.id(), &mut open.searches);
-        if pane.member_count <= SMALL_GROUP || searches.is_unsupported {
+        if pane.member_count <= SMALL_GROUP || pane.settings.is_encrypted() || searches.is_unsupported {
             if !open.has_handles && self.state.input.text().contains(rove_text::AT) {
                 open.has_handles = true;
                 let client = self.client.clone();

@@ -4,10 +4,11 @@ use rove_client::ids::{ConversationId, Seq};
 use rove_client::{Error, Found, SearchQuery, SearchResults};
 
 use super::{App, Done, UiError};
+use crate::caution::Caution;
 use crate::explain;
 use crate::search::{TypedSearch, author, why_partial};
 use crate::ui::layout;
-use crate::ui::state::{Action, Overlay, Picker};
+use crate::ui::state::{Action, LostAction, Overlay, Picker};
 
 /// The results that one search, or one request for more, adds: two screens.
 const PAGE: usize = 50;
@@ -46,7 +47,20 @@ impl App {
             self.state.notice = Some(if here { "in:here needs an open conversation" } else { usage }.to_owned());
             return;
         }
-        let (number, title, client) = (self.search.number + 1, format!("Search: {line}"), self.client.clone());
+        query.local = !query.text.is_empty() && self.client.search_discloses(query.conversation);
+        self.begin_search(format!("Search: {line}"), query, handle);
+    }
+
+    /// Repeats the last search, and gives its words to the server.
+    pub(super) fn search_server(&mut self) {
+        if let Some(mut query) = self.search.query.take() {
+            (query.local, query.after) = (false, None);
+            self.begin_search(self.search.title.clone(), query, None);
+        }
+    }
+
+    fn begin_search(&mut self, title: String, mut query: SearchQuery, handle: Option<String>) {
+        let (number, client) = (self.search.number + 1, self.client.clone());
         self.search = Search { number, title, wanted: PAGE, is_running: true, ..Search::default() };
         let first = async move {
             if let Some(handle) = handle {
@@ -113,19 +127,29 @@ impl App {
     fn show_results(&mut self) {
         let search = &self.search;
         let count = search.found.len() + search.last.preview.len();
+        let is_local = search.query.as_ref().is_some_and(|query| query.local);
         let status = match (&search.failure, search.last.partial) {
             (Some(failure), _) => format!("The search has stopped: {failure}"),
             _ if search.is_running => format!("Searching: {}%", search.last.percent),
+            _ if is_local => format!("Found on this device: {count}. The server has not seen these words."),
             (_, Some(partial)) => format!("Found: {count}; {}.", why_partial(partial)),
             _ if count == 0 => "Nothing found.".to_owned(),
             _ => format!("Found: {count}. /search without words returns here."),
         };
         let mut page = Picker::new(&search.title, status);
         for found in search.found.iter().chain(&search.last.preview) {
-            page.add(self.describe(found), Action::ShowFound(found.conversation, found.item.seq.unwrap_or_default()));
+            let lost = Action::Lost(LostAction::Show(found.conversation, Some(found.item.id)));
+            page.add(
+                self.describe(found),
+                found.item.seq.map_or(lost, |seq| Action::ShowFound(found.conversation, seq)),
+            );
         }
         if !search.is_running && search.last.next.is_some() && search.found.len() < MOST {
             page.add("Search older messages", Action::SearchMore);
+        }
+        if is_local && !search.is_running {
+            page.offer_to_close("Close");
+            page.add("Search the server too, which then sees these words", Action::SearchServer);
         }
         page.at = search.at.min(page.choices.len().saturating_sub(1));
         self.state.overlay = Some(Overlay::Picker(page));
@@ -146,7 +170,9 @@ impl App {
             None => format!("#{}", summary.title),
         });
         let time = layout::when(&self.state, found.item.time_ms);
-        format!("{time:<12}{}  {}: {text}", place.unwrap_or_default(), found.item.author_name)
+        let mark = if found.item.is_lost() { format!(" ({})", crate::lost::MARK) } else { String::new() };
+        let caution = Caution::prefix(Caution::of(&self.client, found.conversation, &found.item));
+        format!("{time:<12}{caution}{}  {}{mark}: {text}", place.unwrap_or_default(), found.item.author_name)
     }
 
     pub(super) async fn show_found(&mut self, id: ConversationId, seq: Seq) -> Result<(), UiError> {

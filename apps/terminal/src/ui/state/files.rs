@@ -66,6 +66,9 @@ pub struct Files {
     /// The received and the total bytes of the download in progress.
     pub download: Option<(u64, u64)>,
     pub previews_pages: bool,
+    /// The encrypted conversation in which the user has asked for previews. Loading a page tells
+    /// its site and the network a part of the message.
+    pub previews_in: Option<ConversationId>,
     /// The address and the title of the web page that was loaded last.
     pub page: Option<(String, String)>,
 }
@@ -99,7 +102,8 @@ impl State {
     /// Returns the first link in the input, if its web page should be loaded for a preview.
     pub fn link_to_preview(&self) -> Option<String> {
         let is_message = !self.is_command() && matches!(self.step(), None | Some(Step::Reply));
-        if !(self.files.previews_pages && is_message && self.pane.is_some() && self.attached().is_empty()) {
+        let is_allowed = self.files.previews_in == Some(self.pane.as_ref()?.id) || !self.is_encrypted();
+        if !(self.files.previews_pages && is_message && is_allowed && self.attached().is_empty()) {
             return None;
         }
         let spans = rove_client::spans(self.input.text(), self.is_formatted());

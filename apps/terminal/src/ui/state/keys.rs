@@ -18,6 +18,11 @@ impl State {
 
     /// Handles a key. Returns the action that the program must carry out.
     pub fn key(&mut self, key: KeyEvent) -> Option<Action> {
+        let action = self.action_of(key)?;
+        self.unless_disclosing(action)
+    }
+
+    fn action_of(&mut self, key: KeyEvent) -> Option<Action> {
         if key.kind == KeyEventKind::Release {
             return None;
         }
