@@ -17,7 +17,7 @@ use bytes::Bytes;
 use openmls::group::{MlsGroup, MlsGroupJoinConfig};
 use openmls_rust_crypto::RustCrypto;
 use openmls_traits::crypto::OpenMlsCrypto as _;
-use openmls_traits::types::{AeadType, Ciphersuite, HashType};
+use openmls_traits::types::{AeadType, Ciphersuite, HashType, HpkeCiphertext};
 pub use rove_mls_api as api;
 use rove_mls_api::{Claimed, Followed, Mls, MlsError, Packages, Proposal, PublicKey, RowChange, Secret, Signer, Tree};
 use rove_protocol::ids::{AccountId, ConversationId};
@@ -236,5 +236,22 @@ impl Mls for OpenMls {
         self.crypto
             .aead_decrypt(AeadType::Aes256Gcm, &key.0, sealed, nonce, aad)
             .map_err(|_| error("the key is wrong, or the data is damaged"))
+    }
+
+    fn hpke_key(&self, seed: &Secret) -> Result<PublicKey, MlsError> {
+        let pair = self.crypto.derive_hpke_keypair(SUITE.hpke_config(), &seed.0).map_err(error)?;
+        pair.public.as_slice().try_into().map_err(error)
+    }
+
+    fn hpke_seal(&self, to: &PublicKey, info: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, MlsError> {
+        let sealed = self.crypto.hpke_seal(SUITE.hpke_config(), to, info, &[], plaintext).map_err(error)?;
+        Ok([sealed.kem_output.as_slice(), sealed.ciphertext.as_slice()].concat())
+    }
+
+    fn hpke_open(&self, seed: &Secret, info: &[u8], sealed: &[u8]) -> Result<Vec<u8>, MlsError> {
+        let (key, rest) = sealed.split_at_checked(size_of::<PublicKey>()).ok_or_else(|| error("the data is cut"))?;
+        let sealed = HpkeCiphertext { kem_output: key.into(), ciphertext: rest.into() };
+        let pair = self.crypto.derive_hpke_keypair(SUITE.hpke_config(), &seed.0).map_err(error)?;
+        self.crypto.hpke_open(SUITE.hpke_config(), &sealed, &pair.private, info, &[]).map_err(error)
     }
 }

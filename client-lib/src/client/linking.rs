@@ -1,4 +1,4 @@
-//! Linking a device, and the recovery code: how the keys and the history of encrypted conversations
+//! Linking a device, and the history code: how the keys and the history of encrypted conversations
 //! reach a new device.
 
 use rove_client_core::api::Api;
@@ -29,11 +29,19 @@ impl Client {
         self.api().create_link_code().await
     }
 
-    /// Waits until a new device has used the code, and then uploads the messages of the encrypted
-    /// conversations for it. Disappearing messages are left out.
+    /// Like [`Client::create_link_code`], for a new device whose app has version 0.1.0 of this
+    /// library. Such a code must stay secret after its use: with a copy of the server's data, it
+    /// opens the keys and the history. Call this only if the user asks for it.
+    pub async fn create_link_code_for_old_app(&self) -> Result<String, Error> {
+        self.api().create_link_code_for_old_app().await
+    }
+
+    /// Waits until a new device has used the code, and then sends it the keys and the messages of
+    /// the encrypted conversations. Disappearing messages are left out.
     ///
     /// # Errors
-    /// [`Error::Server`] with `NotFound` if the code has expired, or was cancelled or replaced.
+    /// [`Error::Server`] with `NotFound` if the code has expired, or was cancelled or replaced. It
+    /// has `Timeout` if the new device does not answer, for example because its app is too old.
     pub async fn send_history(&self, code: &str) -> Result<HistorySummary, Error> {
         self.api().send_history(code).await
     }
@@ -44,14 +52,14 @@ impl Client {
     }
 
     /// Gives this device the keys of the account and the history of its encrypted conversations.
-    /// The code is one of [`Client::create_link_code`] or the recovery code, in any case and with
+    /// The code is one of [`Client::create_link_code`] or the history code, in any case and with
     /// any spaces and dashes.
     ///
     /// Messages that this device has opened itself stay as they are. If the call is interrupted,
     /// the client continues in the background, also after a restart. It may also be repeated.
     ///
     /// # Errors
-    /// - [`Error::InvalidArgument`] if the code is mistyped.
+    /// - [`Error::InvalidArgument`] if the code is mistyped, or is a password reset code.
     /// - [`Error::Server`] with `NotFound` if it is wrong, used or expired.
     /// - [`Error::Server`] with `NoKeys` if the account's keys were reset after the code was made.
     ///   Once the device has the new keys, the code still brings its history.
@@ -63,27 +71,29 @@ impl Client {
     /// account's earlier one. Whoever has the code and can log in, or has the server's data, reads
     /// the history and can act as a device of the account.
     ///
-    /// While this device runs, it renews the archive daily, or weekly above 3 MB. Offer a new code
-    /// after the user has revoked a device: that device may know the old one.
+    /// While this device runs, it renews the archive daily, or weekly above 3 MB. It keeps nothing
+    /// that opens the archive. Offer a new code after the user has revoked a device: with the
+    /// server's help, that device could forge an archive.
     pub async fn create_recovery_code(&self) -> Result<String, Error> {
         self.api().create_recovery_code().await
     }
 
-    /// Replaces the archive of the recovery code with the present history.
+    /// Replaces the archive of the history code with the present history.
     ///
     /// # Errors
     /// [`Error::Server`] with `NotFound` if there is no code, and with `NoKeys` unless
-    /// [`RecoveryStatus::is_renewed_here`].
+    /// [`RecoveryStatus::is_renewed_here`] or if the archive has messages that this device lacks.
+    /// [`Client::use_code`] mends both.
     pub async fn renew_recovery(&self) -> Result<HistorySummary, Error> {
         self.api().renew_recovery().await
     }
 
-    /// Makes the recovery code invalid, and deletes its archive at the server.
+    /// Makes the history code invalid, and deletes its archive at the server.
     pub async fn remove_recovery_code(&self) -> Result<(), Error> {
         self.api().remove_recovery_code().await
     }
 
-    /// Asks the server for the state of the recovery code. Returns `None` if there is none.
+    /// Asks the server for the state of the history code. Returns `None` if there is none.
     pub async fn recovery_status(&self) -> Result<Option<RecoveryStatus>, Error> {
         self.api().recovery_status().await
     }

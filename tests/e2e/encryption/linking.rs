@@ -1,4 +1,4 @@
-//! Linking a device and the recovery code, with a real server.
+//! Linking a device and the history code, with a real server.
 
 use std::fmt::Debug;
 use std::io::{BufRead as _, BufReader};
@@ -21,7 +21,7 @@ use super::*;
 use crate::actions::Rove;
 use crate::push::people::{Person, Session};
 
-async fn link(old: &Client, new: &Client) -> (String, HistorySummary) {
+pub(super) async fn link(old: &Client, new: &Client) -> (String, HistorySummary) {
     let code = old.create_link_code().await.unwrap();
     let typed = format!(" {}\r\n", code.to_lowercase().replace('-', " ").replace('0', "o"));
     let (sent, received) = tokio::try_join!(old.send_history(&code), new.use_code(&typed)).unwrap();
@@ -29,7 +29,7 @@ async fn link(old: &Client, new: &Client) -> (String, HistorySummary) {
     (code, received)
 }
 
-fn assert_fails<T: Debug>(result: Result<T, Error>, kind: ErrorKind, reason: &str) {
+pub(super) fn assert_fails<T: Debug>(result: Result<T, Error>, kind: ErrorKind, reason: &str) {
     let error = result.unwrap_err();
     assert!(error.kind() == kind && error.to_string().contains(reason), "{error}");
 }
@@ -174,9 +174,9 @@ async fn a_recovery_code_never_gets_the_identity_of_a_later_reset() {
     let alice = world.keyed("alice").await;
     let code = alice.create_recovery_code().await.unwrap();
     alice.reset_encryption().await.unwrap();
-    assert_fails(alice.renew_recovery().await, ErrorKind::Refused, "does not know the recovery code");
+    assert_fails(alice.renew_recovery().await, ErrorKind::Refused, "does not know the history code");
     alice.use_code(&code).await.unwrap();
-    assert_fails(alice.renew_recovery().await, ErrorKind::Refused, "does not know the recovery code");
+    assert_fails(alice.renew_recovery().await, ErrorKind::Refused, "does not know the history code");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -210,6 +210,7 @@ async fn an_interrupted_import_of_a_long_log_ends_by_itself() {
     assert!(partly.len() > 200 && partly[0] == "<before>" && texts.ends_with(&partly[1..]), "{partly:?}");
     assert_no_keys(new.renew_recovery().await);
     new.close().await;
+    super::codes::assert_no_secret_of(&code, &world.path("new"));
 
     let new = world.reopen("new").await;
     let at_new = open(&new, at_bob.id()).await;
@@ -265,7 +266,7 @@ async fn a_wrong_used_or_expired_code_has_its_own_error() {
     assert_no_keys(alice.renew_recovery().await);
     alice.remove_recovery_code().await.unwrap();
     assert_fails(third.use_code(&removed).await, ErrorKind::NotFound, "removed");
-    assert_fails(second.renew_recovery().await, ErrorKind::NotFound, "no recovery code");
+    assert_fails(second.renew_recovery().await, ErrorKind::NotFound, "no history code");
 
     let expired = alice.create_link_code().await.unwrap();
     block_in_place(|| {
@@ -296,7 +297,7 @@ async fn a_running_device_renews_an_archive_of_yesterday() {
     assert_eq!(shown(&open(&new, id).await).await, ["later"]);
 }
 
-fn has_bytes(path: &Path, wanted: &[u8]) -> bool {
+pub(super) fn has_bytes(path: &Path, wanted: &[u8]) -> bool {
     match std::fs::read_dir(path) {
         Ok(mut entries) => entries.any(|entry| has_bytes(&entry.unwrap().path(), wanted)),
         Err(_) => {
@@ -305,7 +306,7 @@ fn has_bytes(path: &Path, wanted: &[u8]) -> bool {
     }
 }
 
-async fn session_of(world: &World, handle: &str) -> Session {
+pub(super) async fn session_of(world: &World, handle: &str) -> Session {
     let (credentials, token) = rove_tests::people::logged_in(&world.server, handle).await;
     Person { credentials, token }.connect(&world.server).await
 }

@@ -7,12 +7,12 @@ use rove_protocol::error::DecodeError;
 use rove_protocol::ids::AccountId;
 use rove_protocol::wire::{Reader, Wire};
 
-use super::{HistorySummary, VaultKey, damaged};
-use crate::encryption::{Many, Mls, MlsError, Pin, Secret, Shared, stored};
+use super::{HistorySummary, RenewalKey, VaultKey, damaged};
+use crate::encryption::{Many, Mls, MlsError, Pin, PublicKey, Secret, Shared, stored};
 use crate::error::Error;
 
 const VERSION: u16 = 1;
-/// Limit of the encoded pins: about 750. The rest of a vault has less than 300 bytes.
+/// Limit of the encoded pins: about 750. The rest of a vault has less than 400 bytes.
 const PIN_BYTES: usize = rove_protocol::limits::VAULT - 500;
 
 /// The name, the key and the length of an archive.
@@ -36,10 +36,12 @@ impl fmt::Debug for ArchiveKey {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Contents {
     pub shared: Shared,
-    /// The key of the account's lasting vault, so that the new device renews its archive too.
+    /// The key of the account's lasting vault. Only version 0.1.0 writes it.
     pub recovery: Option<VaultKey>,
     /// `None` until the other device has written the archive.
     pub archive: Option<ArchiveKey>,
+    /// Lets the new device renew the account's lasting vault too.
+    pub renewal: Option<RenewalKey>,
 }
 
 struct Pinned {
@@ -55,7 +57,12 @@ fn label(account: AccountId) -> Vec<u8> {
 impl Contents {
     /// If not all pins fit, those of verified accounts go first.
     pub fn encode(&self) -> Vec<u8> {
-        let (mut pins, mut bytes) = (Vec::new(), 0);
+        self.encode_beside(0)
+    }
+
+    /// Leaves room for `used` further bytes in the vault.
+    fn encode_beside(&self, used: usize) -> Vec<u8> {
+        let (mut pins, mut bytes) = (Vec::new(), used);
         for is_verified in [true, false] {
             for (account, pin) in self.shared.pins.iter().filter(|(_, pin)| pin.verified.is_some() == is_verified) {
                 let pinned = Pinned { account: *account, pin: *pin };
@@ -69,6 +76,9 @@ impl Contents {
         Many(pins).put(&mut out);
         self.recovery.put(&mut out);
         self.archive.put(&mut out);
+        if self.renewal.is_some() {
+            self.renewal.put(&mut out);
+        }
         out
     }
 
@@ -80,10 +90,23 @@ impl Contents {
         }
         let (identity, Many(pins)) = (Secret(Wire::take(reader)?), Wire::take(reader)?);
         let pins = pins.into_iter().map(|Pinned { account, pin }| (account, pin)).collect();
-        Ok(Self { shared: Shared { identity, pins }, recovery: Wire::take(reader)?, archive: Wire::take(reader)? })
+        let (recovery, archive) = (Wire::take(reader)?, Wire::take(reader)?);
+        let renewal = if reader.remaining() > 0 { Wire::take(reader)? } else { None };
+        Ok(Self { shared: Shared { identity, pins }, recovery, archive, renewal })
     }
 
-    /// Returns the random nonce, followed by the ciphertext.
+    /// Seals the contents to a public key, for an envelope whose inventory has `used` bytes.
+    pub fn seal_to(&self, mls: &dyn Mls, to: &PublicKey, account: AccountId, used: usize) -> Result<Bytes, MlsError> {
+        Ok(mls.hpke_seal(to, &label(account), &self.encode_beside(used))?.into())
+    }
+
+    /// Reverses [`Contents::seal_to`].
+    pub fn open_with(mls: &dyn Mls, seed: &Secret, account: AccountId, sealed: &[u8]) -> Result<Self, Error> {
+        let plaintext = mls.hpke_open(seed, &label(account), sealed).ok();
+        plaintext.and_then(|plaintext| Self::decode(plaintext.into()).ok()).ok_or_else(|| damaged("copy of your keys"))
+    }
+
+    /// Returns a simple vault, which version 0.1.0 opens: the random nonce, and the ciphertext.
     pub fn seal(&self, mls: &dyn Mls, key: &VaultKey, account: AccountId, nonce: [u8; 12]) -> Result<Bytes, MlsError> {
         let sealed = mls.encrypt(&Secret(key.key), &nonce, &label(account), &self.encode())?;
         Ok([&nonce[..], &sealed].concat().into())
@@ -92,6 +115,6 @@ impl Contents {
     pub fn open(mls: &dyn Mls, key: &VaultKey, account: AccountId, sealed: &[u8]) -> Result<Self, Error> {
         let open = |(nonce, sealed)| mls.decrypt(&Secret(key.key), nonce, &label(account), sealed).ok();
         let plaintext = sealed.split_first_chunk::<12>().and_then(open);
-        plaintext.and_then(|plaintext| Self::decode(plaintext.into()).ok()).ok_or_else(|| damaged("vault"))
+        plaintext.and_then(|plaintext| Self::decode(plaintext.into()).ok()).ok_or_else(|| damaged("copy of your keys"))
     }
 }

@@ -19,7 +19,7 @@ pub const FIRST_CORE_KEY: u8 = 0x80;
 /// A row to write, or without a value to delete.
 pub type RowChange = (Bytes, Option<Bytes>);
 
-/// 32 random bytes: an Ed25519 secret key, or a key of AES-256.
+/// 32 random bytes: an Ed25519 secret key, a key of AES-256, or the seed of an HPKE key.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct Secret(pub [u8; 32]);
 
@@ -173,4 +173,13 @@ pub trait Mls: fmt::Debug + Send {
 
     /// Reverses [`Mls::encrypt`].
     fn decrypt(&self, key: &Secret, nonce: &[u8; 12], aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, MlsError>;
+
+    /// Returns the public key of HPKE (RFC 9180) that `DeriveKeyPair` makes from `seed`.
+    fn hpke_key(&self, seed: &Secret) -> Result<PublicKey, MlsError>;
+
+    /// HPKE in base mode, with the groups' suite. The ciphertext follows the encapsulated key.
+    fn hpke_seal(&self, to: &PublicKey, info: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, MlsError>;
+
+    /// Reverses [`Mls::hpke_seal`] for the key of `seed`.
+    fn hpke_open(&self, seed: &Secret, info: &[u8], sealed: &[u8]) -> Result<Vec<u8>, MlsError>;
 }

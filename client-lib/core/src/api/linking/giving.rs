@@ -1,0 +1,105 @@
+//! The old device of a link: it waits for the new device's key, and seals everything to it.
+
+use rove_protocol::limits;
+use rove_protocol::message::Vault;
+use rove_protocol::registry::{ErrorCode, VaultStage};
+
+use super::{ASK_EVERY_MS, USED, not_found, refused};
+use crate::api::{Api, Shell};
+use crate::archive::{ArchiveKey, Code, Contents, Envelope, Giving, HistoryStep, HistorySummary, VaultKey};
+use crate::client::Client;
+use crate::encryption::PublicKey;
+use crate::error::Error;
+
+/// The time for an offer after the vault was taken. It needs three requests, or one reconnect.
+const OFFER_MS: u64 = 30_000;
+
+impl<S: Shell> Api<S> {
+    pub(super) async fn invite(&self, is_bound: bool) -> Result<String, Error> {
+        self.shared()?;
+        let code = Code::new(self.0.random(), is_bound);
+        let key = self.with_mls(|mls| Ok(code.key(mls)?))?;
+        if is_bound {
+            let sealed = self.seal_envelope(&self.envelope_key(&key)?, &Envelope::Invitation)?;
+            self.put_vault(key.id, false, false, None, sealed).await?;
+        } else {
+            self.put_simple(&key, None).await?;
+        }
+        Ok(code.to_string())
+    }
+
+    pub(super) async fn give(&self, code: &str) -> Result<HistorySummary, Error> {
+        let (key, is_bound) = (self.key_of(code)?, Code::parse(code)?.is_bound());
+        self.await_taker(&key, is_bound).await?;
+        // The server's word that a device has registered never makes a bound link a simple one.
+        let to = is_bound.then(|| self.answered(&key).ok_or_else(|| not_found(USED))).transpose()?;
+        let turn = self.turn(HistoryStep::Reading).await?;
+        self.read_to_confirmed_ends(&turn).await?;
+        let (archive, _) = self.write_archive(&turn, false).await?;
+        match to {
+            Some(to) => self.put_bound(&key, &to, Some(archive)).await?,
+            None => self.put_simple(&key, Some(archive)).await?,
+        }
+        Ok(archive.summary)
+    }
+
+    /// Answers the offer of a new device, and waits until that device has registered its leaf.
+    async fn await_taker(&self, key: &VaultKey, is_bound: bool) -> Result<(), Error> {
+        let mut silent_ms = 0;
+        for _ in 0..2 * limits::LINK_MS / ASK_EVERY_MS {
+            let Vault { is_lasting, stage, archive, .. } = self.valid_vault(key.id).await?;
+            if is_lasting {
+                return Err(Error::InvalidArgument("this is a history code, which needs no other device".to_owned()));
+            } else if stage == VaultStage::Registered {
+                return Ok(());
+            } else if is_bound && archive == key.offer() {
+                self.answer_offer(key).await?;
+            } else if is_bound && stage == VaultStage::Taken && self.answered(key).is_none() {
+                silent_ms += ASK_EVERY_MS;
+            }
+            if silent_ms > OFFER_MS {
+                let why = "the new device has taken the code, but did not answer; if it asks for a newer app, update \
+                           it, or make a link code for an old app";
+                return Err(refused(ErrorCode::Timeout, why));
+            }
+            self.0.sleep(ASK_EVERY_MS).await;
+        }
+        Err(refused(ErrorCode::Timeout, "the new device did not go on; make a new code"))
+    }
+
+    fn answered(&self, key: &VaultKey) -> Option<PublicKey> {
+        self.0.look(Client::known_vaults).giving.filter(|giving| giving.id == key.id).map(|giving| giving.to)
+    }
+
+    /// Sends the identity to the first key that was offered with this code.
+    async fn answer_offer(&self, key: &VaultKey) -> Result<(), Error> {
+        let sealed = self.archive_part(key.offer(), 0).await?;
+        let to = match self.open_envelope(&self.envelope_key(key)?, &sealed) {
+            Some(Envelope::Offer(to)) if self.answered(key).is_none_or(|first| first == to) => to,
+            _ => {
+                return Err(refused(
+                    ErrorCode::Malformed,
+                    "another device has interfered with this link; make a new code",
+                ));
+            }
+        };
+        self.keep(|vaults| vaults.giving = Some(Giving { id: key.id, to })).await?;
+        self.put_bound(key, &to, None).await
+    }
+
+    async fn put_bound(&self, key: &VaultKey, to: &PublicKey, archive: Option<ArchiveKey>) -> Result<(), Error> {
+        let (account, renewal) = (self.vault_owner(), self.0.look(Client::known_vaults).recovery);
+        let contents = Contents { shared: self.shared()?, recovery: None, archive, renewal };
+        let envelope = Envelope::Link(self.with_mls(|mls| Ok(contents.seal_to(mls, to, account, 0)?))?);
+        let sealed = self.seal_envelope(&self.envelope_key(key)?, &envelope)?;
+        self.put_vault(key.id, false, true, archive, sealed).await
+    }
+
+    /// Writes a vault that the code alone opens. So it has nothing of the history code.
+    async fn put_simple(&self, key: &VaultKey, archive: Option<ArchiveKey>) -> Result<(), Error> {
+        let (account, nonce) = (self.vault_owner(), self.random_bytes());
+        let contents = Contents { shared: self.shared()?, recovery: None, archive, renewal: None };
+        let sealed = self.with_mls(|mls| Ok(contents.seal(mls, key, account, nonce)?))?;
+        self.put_vault(key.id, false, archive.is_some(), archive, sealed).await
+    }
+}
