@@ -310,13 +310,13 @@ async function returning({ step, server, alice, log }: World): Promise<void> {
     assert.equal(rows, 1);
   });
 
-  await step("a new account is offered recovery codes until it has some", async () => {
-    await alice.click("Get recovery codes");
+  await step("a new account is offered password reset codes until it has some", async () => {
+    await alice.click("Get password reset codes");
     await alice.fill({ Password: PASSWORD });
     await alice.click("Create codes");
     await alice.element(".codes li");
     await alice.click("Close");
-    await alice.misses("Get recovery codes", "button");
+    await alice.misses("Get password reset codes", "button");
   });
 
   await step("the emoji work without the server, and old dates have a year", async () => {

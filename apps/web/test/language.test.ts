@@ -184,12 +184,14 @@ async function walkEncryption(walk: Walk, peer: Client): Promise<void> {
   const { tab } = walk;
   await walk.click("Settings", "Turn on encryption");
   await walk.look("turn-on", "form");
-  await tab.submit(mirror("Turn on"));
+  await tab.press("dialog button", mirror("Turn on"));
+  await walk.look("first-code", "h2", mirror("Create a history code"));
+  await walk.click("Cancel");
   await walk.dialog(".secret", "Link a new device");
   for (const name of ["Get older messages with a code", "Reset keys"]) await walk.dialog("form", name);
-  await walk.click("Create a recovery code");
+  await walk.click("Create a history code");
   await walk.dialog(".secret", "Create code");
-  await walk.look("encryption", "button", mirror("Remove the recovery code"));
+  await walk.look("encryption", "button", mirror("Remove the history code"));
 
   await tab.enter("вера");
   await walk.click("Conversation options", "Encrypt this conversation");
@@ -199,7 +201,7 @@ async function walkEncryption(walk: Walk, peer: Client): Promise<void> {
   await walk.click("Conversation options", "Safety number", "Mark as verified");
   await walk.look("safety-number", "button", mirror("Remove verification"));
   await walk.close();
-  await peer.resetEncryption();
+  await peer.resetEncryptionWithPassword(PASSWORD);
   await tab.send("Это вы?", mirror("Message"));
   await walk.look("changed-number", ".banner.changed");
 }
@@ -207,10 +209,10 @@ async function walkEncryption(walk: Walk, peer: Client): Promise<void> {
 async function walkAccount(walk: Walk): Promise<void> {
   await walk.click("Settings");
   await walk.look("settings", ".tag", mirror("This device"));
-  const dialogs = ["Change name", "Set status", "Change password", "Recovery codes", "Delete account", "Log out"];
+  const dialogs = ["Change name", "Set status", "Change password", "Password reset codes", "Delete account", "Log out"];
   for (const name of dialogs) await walk.dialog("form", name);
   await walk.click("Log out");
-  await walk.tab.element("form");
+  await walk.tab.element("form .error");
   await walk.click("Log out");
   await walk.tab.element(".entry");
   await walk.tab.fill({ [mirror("Username")]: "аня", [mirror("Password")]: "не тот пароль" });

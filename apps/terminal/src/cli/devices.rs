@@ -2,19 +2,20 @@
 
 use std::path::Path;
 
+use jiff::tz::TimeZone;
 use rove_client::Client;
 use rove_client::ids::DeviceId;
 use rove_client::registry::ErrorCode;
 use serde_json::json;
 
 use super::error::Failure;
-use super::output::{print_json, print_line};
+use super::output::{local, print_json, print_line};
 use super::profile;
 use crate::wrap::clean_line;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
-  rove devices                           lists their numbers and names; * is this one
+  rove devices                           lists them, and which have encryption keys; * is this one
   rove devices --remove 3112247493       logs out a lost device
 
 A removed device gets no new messages, and cannot open new encrypted ones.")]
@@ -52,21 +53,30 @@ async fn remove(client: &Client, device: DeviceId) -> Result<(), Failure> {
         removed => removed?,
     }
     eprintln!("rove: device {device} is logged out");
-    // An older server has no recovery codes for encrypted messages.
+    // An older server has no history codes.
     if client.recovery_status().await.is_ok_and(|status| status.is_some()) {
-        eprintln!("rove: it may have the key of your recovery code; `rove encryption recovery new` replaces the code");
+        eprintln!("rove: if it was stolen, replace your history code too: `rove encryption recovery new`");
     }
     Ok(())
 }
 
 async fn list(client: &Client, as_json: bool) -> Result<(), Failure> {
-    for info in client.devices().await? {
+    for info in client.device_details().await? {
         let is_this = info.device == client.device();
         if as_json {
-            print_json(&json!({ "device": info.device.0, "name": info.name, "this": is_this }))?;
+            print_json(&json!({
+                "device": info.device.0,
+                "name": info.name,
+                "this": is_this,
+                "created_ms": info.created_ms,
+                "has_keys": info.has_keys,
+            }))?;
         } else {
             let mark = if is_this { "*" } else { " " };
-            print_line(format!("{mark} {}  {}", info.device, clean_line(&info.name)).trim_end())?;
+            let (name, since) = (clean_line(&info.name), local(info.created_ms, &TimeZone::system()));
+            let keys =
+                info.has_keys.map_or("", |has| if has { ", has encryption keys" } else { ", no encryption keys" });
+            print_line(&format!("{mark} {}  {name}  (logged in {since}{keys})", info.device))?;
         }
     }
     Ok(())

@@ -4,23 +4,31 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import { copy } from "../platform/files.ts";
 import { type Explanations, describe, ignore } from "../state/errors.ts";
 import { client } from "../state/session.ts";
+import { kindOfCode } from "../ui/codes.ts";
 import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
 import { t } from "../ui/language.ts";
 import { toast } from "../ui/notices.tsx";
+import { noteRecoveryChange } from "./recovery.tsx";
 import { Code, Progress, describeTransfer, useLateError, withProgress } from "./transfer.tsx";
 
 export const showLinkCode = () => show(<LinkDialog />);
 export const askForCode = () => show(<CodeDialog />);
 
-const SEND_ERRORS: Explanations = { notFound: t("The code has expired, or another code has replaced it.") };
+const SEND_ERRORS: Explanations = {
+  notFound: t("The code has expired, or another code has replaced it."),
+  timeout: t("The new device did not answer. If it asks for a newer app, update it, or make a code for an old app."),
+};
 const CODE_ERRORS: Explanations = {
   invalidInput: t("The code is mistyped. It has 7 groups of 4 characters."),
   notFound: t("The code is wrong, was used or replaced, or has expired."),
+  noKeys: t(
+    "Your keys were reset after this code was made. Link this device or reset the keys, and then enter the code again.",
+  ),
 };
 
 /** Shows a one-time code, and sends the history to the device that uses it. */
-function LinkDialog() {
+function LinkDialog({ isForOldApp = false }) {
   const [{ code, done, error }, setState] = useState<{ code?: string; done?: string; error?: string }>({});
   useLayoutEffect(() => {
     let isOpen = true;
@@ -33,7 +41,8 @@ function LinkDialog() {
       await client.cancelLinkCode(waiting);
     }
     async function run() {
-      const code = (waiting = await withProgress(t("Creating a code…"), client.createLinkCode()));
+      const creating = isForOldApp ? client.createLinkCodeForOldApp() : client.createLinkCode();
+      const code = (waiting = await withProgress(t("Creating a code…"), creating));
       if (!isOpen) return cancel();
       setState({ code });
       const sending = withProgress(t("Waiting for the other device…"), client.sendHistory(code));
@@ -56,9 +65,14 @@ function LinkDialog() {
     <Dialog title={t("Link a new device")}>
       {code && (
         <>
-          <p>{t("Log in on the new device, choose “Enter a code” in its settings, and type this code.")}</p>
+          <p>{t("Log in on the new device, choose “Enter a code” in its settings, and type this link code.")}</p>
           <Code code={code} />
           <p>{t("It works once, within 10 minutes. Give it to nobody else, and keep this dialog open.")}</p>
+          {isForOldApp && (
+            <p class="error">
+              {t("Keep this code secret after its use too: with the server's data, it opens your messages.")}
+            </p>
+          )}
         </>
       )}
       {error ? (
@@ -76,6 +90,11 @@ function LinkDialog() {
             {t("Copy")}
           </button>
         )}
+        {error === SEND_ERRORS.timeout && (
+          <button class="button" onClick={() => show(<LinkDialog isForOldApp />)}>
+            {t("Code for an old app")}
+          </button>
+        )}
         {error && (
           <button class="button primary" onClick={showLinkCode}>
             {t("Try again")}
@@ -91,18 +110,26 @@ function LinkDialog() {
   );
 }
 
-/** Takes the one-time code of another device, or the recovery code. */
+/** Takes the one-time code of another device, or the history code. */
 function CodeDialog() {
   const lateError = useLateError(CODE_ERRORS);
   async function use({ code = "" }) {
+    if (kindOfCode(code) === "password") {
+      throw new Error(
+        t(
+          "This looks like a password reset code. It belongs under “Forgot your password?”, before you log in. A history code or a link code has 7 groups of 4 characters.",
+        ),
+      );
+    }
     const summary = await withProgress(t("Checking the code…"), client.useCode(code)).catch(lateError);
+    noteRecoveryChange();
     toast(`${t("This device is linked.")} ${describeTransfer(summary)}`);
   }
   return (
     <FormDialog title={t("Enter a code")} submit={t("Link this device")} action={use} errors={CODE_ERRORS}>
       <p>
         {t(
-          "On a device that has your keys, choose “Link a new device” in the settings. Your recovery code for encryption works too.",
+          "Enter your history code, or a link code. For a link code, choose “Link a new device” in the settings of a device that shows your encrypted messages.",
         )}
       </p>
       <Field label={t("secret|Code")} name="code" dir="ltr" autocapitalize="characters" spellcheck={false} required />

@@ -15,8 +15,20 @@ import { Code, Progress, useLateError, withProgress } from "./transfer.tsx";
 /** Counts the changes of the code, so that the settings load its status again. */
 const changes = signal(0);
 
-function noteRecoveryChange(): void {
+export function noteRecoveryChange(): void {
   changes.value++;
+}
+
+function askToCreate(): void {
+  const text = t(
+    "With this code and your password, you get your encrypted messages back after a log-out, or if you lose all devices.",
+  );
+  show(<CreateDialog title={t("Create a history code")} text={text} />);
+}
+
+/** Offers a code, unless the account has one. */
+export async function offerFirstRecovery(): Promise<void> {
+  if (!(await client.recoveryStatus().catch(() => true))) askToCreate();
 }
 
 /** The lines of the settings, for a device with keys. */
@@ -24,51 +36,40 @@ export function RecoveryLines() {
   const { value, error } = useLoad(async () => ({ status: await client.recoveryStatus() }), [changes.value]);
   if (!value) return error ? <small class="hint">{describe(error)}</small> : null;
   if (!value.status) {
-    const text = t("With this code and your password, you get your encrypted messages back if you lose all devices.");
-    const create = () => show(<CreateDialog title={t("Create a recovery code")} text={text} />);
     return (
       <>
-        <LineButton icon="notes" label={t("Create a recovery code")} onClick={create} />
+        <LineButton icon="notes" label={t("Create a history code")} onClick={askToCreate} />
         <small class="hint">{t("Without it, you lose your encrypted messages with your last device.")}</small>
       </>
     );
   }
-  const text = t("The old code stops working.");
-  const replace = () => show(<CreateDialog title={t("Replace the recovery code")} text={text} />);
+  const text = t("The old code stops working. The new one opens only the messages that this device has.");
+  const replace = () => show(<CreateDialog title={t("Replace the history code")} text={text} />);
   return (
     <>
-      <LineButton icon="notes" label={t("Replace the recovery code")} onClick={replace} />
+      <LineButton icon="notes" label={t("Replace the history code")} onClick={replace} />
       <small class="hint">
         {t("The code restores your encrypted messages up to {time}.", { time: formatFull(value.status.renewedMs) })}
       </small>
-      <LineButton icon="trash" label={t("Remove the recovery code")} onClick={askToRemove} />
+      {!value.status.isRenewedHere && (
+        <small class="hint">
+          {t("This device saves no messages for it. Enter the code once under “Get older messages with a code”.")}
+        </small>
+      )}
+      {value.status.shouldBeReplaced && (
+        <small class="hint">{t("An older app has stored the key of this code. A new code is safer.")}</small>
+      )}
+      <LineButton icon="trash" label={t("Remove the history code")} onClick={askToRemove} />
     </>
-  );
-}
-
-/** Warns before a log-out, which deletes the keys and the readable copy of the messages. */
-export function LossWarning() {
-  const { value: status } = useLoad(() => client.recoveryStatus(), []);
-  return (
-    <p class="error">
-      {status
-        ? t(
-            "Your recovery code restores your encrypted messages up to {time}. Newer ones are lost for good, unless another linked device has them.",
-            { time: formatFull(status.renewedMs) },
-          )
-        : t(
-            "Your keys and your encrypted messages are lost for good, unless another linked device has them. Link a device or create a recovery code first.",
-          )}
-    </p>
   );
 }
 
 const REASONS = {
   revocation: t(
-    "A device that you have logged out may hold the key of your recovery code for encryption. A new code has a new key, and the old code stops working.",
+    "If a device was stolen, replace your history code too. The old code stops working. The new one opens only the messages that this device has.",
   ),
   reset: t(
-    "Your recovery code was made for your old keys. A new code restores the new keys and the messages on this device. The old code stops working, and its copy of your messages is deleted.",
+    "Your history code was made for your old keys. A new code restores the new keys and the messages on this device. The old code stops working, and its copy of your messages is deleted.",
   ),
 };
 
@@ -76,8 +77,8 @@ const REASONS = {
 export async function offerNewRecovery(reason: keyof typeof REASONS): Promise<void> {
   // After a reset, the news of the keys may still be on its way.
   if (reason === "revocation" && !hasKeys.value) return;
-  if (!(await client.recoveryStatus().catch(ignore))) return;
-  show(<CreateDialog title={t("Replace the recovery code")} text={REASONS[reason]} />);
+  if (!(await client.recoveryStatus().catch(ignore))) return reason === "reset" ? askToCreate() : undefined;
+  show(<CreateDialog title={t("Replace the history code")} text={REASONS[reason]} />);
 }
 
 function CreateDialog({ title, text }: { title: string; text: string }) {
@@ -99,14 +100,15 @@ function CreateDialog({ title, text }: { title: string; text: string }) {
 
 function CodeDialog({ code }: { code: string }) {
   return (
-    <Dialog title={t("Your recovery code for encryption")}>
+    <Dialog title={t("Your history code")}>
       <p>{t("Keep it in a safe place, outside of this device. It is not shown again, and nobody can look it up.")}</p>
       <Code code={code} />
+      <p>{t("To get your messages back, log in and choose “Enter a code”. This code does not reset your password.")}</p>
       <div class="buttons">
         <button class="button" onClick={() => void copy(code)}>
           {t("Copy")}
         </button>
-        <button class="button primary" onClick={() => download("rove-encryption-code.txt", [`${code}\n`])}>
+        <button class="button primary" onClick={() => download("rove-history-code.txt", [`${code}\n`])}>
           {t("Save as a file")}
         </button>
       </div>
@@ -116,7 +118,7 @@ function CodeDialog({ code }: { code: string }) {
 
 function askToRemove(): void {
   confirm({
-    title: t("Remove the recovery code?"),
+    title: t("Remove the history code?"),
     text: t("The server deletes the copy of your encrypted messages. Then they are only on your devices."),
     submit: t("Remove"),
     action: () => client.removeRecoveryCode().then(noteRecoveryChange),

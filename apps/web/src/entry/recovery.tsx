@@ -1,4 +1,4 @@
-// After a sign-up, offers recovery codes until the user has created or declined them.
+// After a sign-up, offers password reset codes until the user has created or declined them.
 
 import { signal } from "@preact/signals";
 import { withExtras } from "../later.tsx";
@@ -14,8 +14,12 @@ export function RecoveryOffer() {
   if (lacksCodes.value !== client.account) return null;
   return (
     <div class="recovery">
-      <LineButton icon="key" label={t("Get recovery codes")} onClick={() => withExtras((it) => it.showRecovery())} />
-      <IconButton icon="close" label={t("Skip recovery codes")} onClick={() => (lacksCodes.value = "")} />
+      <LineButton
+        icon="key"
+        label={t("Get password reset codes")}
+        onClick={() => withExtras((it) => it.showRecovery())}
+      />
+      <IconButton icon="close" label={t("Skip password reset codes")} onClick={() => (lacksCodes.value = "")} />
     </div>
   );
 }

@@ -14,27 +14,31 @@ use crate::cli::meter::Meter;
 use crate::cli::output::{local, print_json, print_line};
 
 const DRAW_EVERY: Duration = Duration::from_millis(200);
-const REPLACE_WARNING: &str = "Your present recovery code stops working. The new one opens only the messages that \
+const REPLACE_WARNING: &str = "Your present history code stops working. The new one opens only the messages that \
     this device has.";
-const REMOVE_WARNING: &str = "Without a recovery code, you lose your encrypted messages if you lose all your devices.";
+const REMOVE_WARNING: &str = "Without a history code, you lose your encrypted messages if you lose all your devices.";
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Give your keys and encrypted messages to a new device
     #[command(after_help = "Example:
   rove encryption link                   here: shows a code, and waits
-  rove encryption use-code CODE          on the new device, after `rove login`
+  rove encryption use-code               on the new device, after `rove log-in`: asks for the code
 
 The code works once, within 10 minutes. Disappearing messages are not sent.")]
     Link {
+        /// Make a code for an app that asks to be updated; such a code must stay secret for ever
+        #[arg(long)]
+        old_app: bool,
+
         /// Print JSON: one line with the code, and one when the history is sent
         #[arg(long)]
         json: bool,
     },
 
-    /// Get your keys and encrypted messages, with the code of another device or your recovery code
+    /// Get your keys and encrypted messages, with a link code or your history code
     UseCode {
-        /// The code; without it, rove reads it from standard input, and your shell does not keep it
+        /// Better left out, because your shell keeps it: rove then asks, or reads standard input
         code: Vec<String>,
 
         /// Print JSON
@@ -42,9 +46,10 @@ The code works once, within 10 minutes. Disappearing messages are not sent.")]
         json: bool,
     },
 
-    /// Manage the code that restores your encrypted messages if you lose all devices
+    /// Manage your history code, which restores your encrypted messages without another device
     #[command(after_help = "The server keeps an encrypted copy of your messages, which only this code opens.
-A running rove renews the copy daily, or weekly above 3 MB.")]
+The chat renews the copy daily, or weekly above 3 MB.
+For a forgotten password, see `rove recovery-codes`.")]
     Recovery {
         #[command(subcommand)]
         command: Option<Recovery>,
@@ -77,7 +82,7 @@ pub enum Recovery {
 
 pub(super) async fn run(client: &Client, command: Command) -> Result<(), Failure> {
     match command {
-        Command::Link { json } => link(client, json).await,
+        Command::Link { old_app, json } => link(client, old_app, json).await,
         Command::UseCode { code, json } => {
             let code = if code.is_empty() { read_code()? } else { code.join(" ") };
             print_summary("this device has your keys, and", with_meter(client, client.use_code(&code)).await?, json)
@@ -86,14 +91,21 @@ pub(super) async fn run(client: &Client, command: Command) -> Result<(), Failure
     }
 }
 
-async fn link(client: &Client, json: bool) -> Result<(), Failure> {
+async fn link(client: &Client, is_for_old_app: bool, json: bool) -> Result<(), Failure> {
     client.encryption_status().await?.check()?;
-    let code = client.create_link_code().await?;
+    let code = if is_for_old_app {
+        eprintln!("rove: keep this code secret after its use too: with the server's data, it opens your messages");
+        client.create_link_code_for_old_app().await?
+    } else {
+        client.create_link_code().await?
+    };
     if json {
         print_json(&json!({ "code": code }))?;
     } else {
         print_line(&code)?;
-        eprintln!("within 10 minutes, log in on the new device and run there: rove encryption use-code {code}");
+        eprintln!(
+            "within 10 minutes, log in on the new device, run `rove encryption use-code`, and type this link code"
+        );
         eprintln!("waiting for the new device; Ctrl-C cancels the code");
     }
     tokio::select! {
@@ -106,7 +118,7 @@ async fn link(client: &Client, json: bool) -> Result<(), Failure> {
 
 fn read_code() -> Result<String, Failure> {
     if stdin().is_terminal() {
-        eprint!("Code: ");
+        eprint!("Link code or history code: ");
     }
     let mut code = String::new();
     stdin().read_line(&mut code).map_err(|error| Failure::failed(format!("could not read the code: {error}")))?;
@@ -119,21 +131,25 @@ async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), 
         Recovery::New { yes } => {
             client.encryption_status().await?.check()?;
             if client.recovery_status().await?.is_some() {
-                confirm(REPLACE_WARNING, "Replace the recovery code?", yes)?;
+                confirm(REPLACE_WARNING, "Replace the history code?", yes)?;
             }
             let code = with_meter(client, client.create_recovery_code()).await?;
             if json {
                 return print_json(&json!({ "code": code }));
             }
             print_line(&code)?;
-            eprintln!("write this code down, and keep it secret: it opens your messages, and is not shown again");
+            eprintln!("this is your history code: write it down, and keep it secret; it is not shown again");
             eprintln!("on a new device, log in and run `rove encryption use-code`");
+            eprintln!(
+                "the chat saves new messages for it daily; without the chat, run `rove encryption recovery renew`"
+            );
             return Ok(());
         }
         Recovery::Renew => return print_summary("saved", with_meter(client, client.renew_recovery()).await?, json),
         Recovery::Remove { yes } => {
             if client.recovery_status().await?.is_some() {
-                confirm(REMOVE_WARNING, "Remove the recovery code?", yes)?;
+                client.encryption_status().await?.check()?;
+                confirm(REMOVE_WARNING, "Remove the history code?", yes)?;
                 client.remove_recovery_code().await?;
             }
         }
@@ -144,14 +160,32 @@ async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), 
             "exists": status.is_some(),
             "renewed_ms": status.map(|status| status.renewed_ms),
             "renewed_here": status.is_some_and(|status| status.is_renewed_here),
+            "should_be_replaced": status.is_some_and(|status| status.should_be_replaced),
         }));
     }
     let Some(status) = status else {
-        return print_line("there is no recovery code: `rove encryption recovery new` creates one");
+        return print_line("there is no history code: `rove encryption recovery new` creates one");
     };
     let time = local(status.renewed_ms, &TimeZone::system());
-    let renews = if status.is_renewed_here { "this device renews it" } else { "this device cannot renew it" };
-    print_line(&format!("the recovery code opens a copy of your messages from {time}; {renews}"))
+    let renews = if status.is_renewed_here {
+        "this device renews it"
+    } else {
+        "this device adds new messages only after you give the code to `rove encryption use-code`"
+    };
+    if status.should_be_replaced {
+        eprintln!(
+            "rove: an older app has stored the key of this code; `rove encryption recovery new` makes a safer one"
+        );
+    }
+    print_line(&format!("the history code opens a copy of your messages from {time}; {renews}"))
+}
+
+/// Leads to a history code, if the account has none.
+pub(super) async fn suggest_code(client: &Client) {
+    if matches!(client.recovery_status().await, Ok(None)) {
+        eprintln!("next, create your history code: `rove encryption recovery new`");
+        eprintln!("without it, you lose your encrypted messages when you log out of your last device, or lose it");
+    }
 }
 
 fn print_summary(done: &str, summary: HistorySummary, json: bool) -> Result<(), Failure> {
@@ -166,7 +200,7 @@ fn print_summary(done: &str, summary: HistorySummary, json: bool) -> Result<(), 
 }
 
 /// Shows the progress of a transfer until it ends.
-async fn with_meter<T>(client: &Client, transfer: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+pub async fn with_meter<T>(client: &Client, transfer: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     let (mut transfer, mut shown) = (std::pin::pin!(transfer), None);
     loop {
         if let Ok(result) = tokio::time::timeout(DRAW_EVERY, &mut transfer).await {
