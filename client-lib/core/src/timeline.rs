@@ -18,6 +18,7 @@ use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged,
 use rove_protocol::registry::{ContentType, EventKind, FileKind, PostExtension, Role, UnavailableReason};
 use rove_protocol::wire::List;
 
+pub use crate::encryption::Protection;
 use crate::encryption::is_meant_for;
 use crate::error::Error;
 use crate::files::{self, Attachment, AvatarId, Progress};
@@ -516,7 +517,8 @@ pub(crate) fn edit_event(message: &mut Event, edit: &Event) {
 
 /// Applies an edit, deletion or reaction to an item. A deletion is final.
 fn apply(target: &mut TimelineItem, kind: EventKind, author: AccountId, content_type: ContentType, body: &Bytes) {
-    if target.content == Content::Deleted {
+    // The server cannot take back a notice about keys.
+    if matches!(target.content, Content::Deleted | Content::Other { kind: EventKind::Commit, .. }) {
         return;
     }
     match kind {

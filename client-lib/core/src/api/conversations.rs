@@ -83,8 +83,10 @@ fn refuse_notes(core: &Client, id: ConversationId) -> Result<(), Error> {
 fn known_direct(core: &Client, handle: &str) -> Option<ConversationId> {
     let key = rove_text::handle_key(handle);
     let has_handle = |peer| core.names().get(&peer).is_some_and(|info| rove_text::handle_key(&info.handle) == key);
-    let mut direct = core.conversations().filter(|conv| conv.row.kind == ConversationKind::Direct);
-    direct.find(|conv| has_handle(conv.row.peer) && !conv.is_absent()).map(|conv| conv.row.id)
+    let direct = core.conversations().filter(|conv| conv.row.kind == ConversationKind::Direct);
+    // The server could give a second account the handle of a contact.
+    let named = direct.filter(|conv| has_handle(conv.row.peer) && !conv.is_absent());
+    named.min_by_key(|conv| (!core.has_verified(conv.row.peer), !conv.is_encrypted())).map(|conv| conv.row.id)
 }
 
 impl<S: Shell> Api<S> {

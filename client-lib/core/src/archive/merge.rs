@@ -1,7 +1,8 @@
 //! Decides what the import of a chunk writes to the store.
 //!
 //! A chunk fills the seqs for which the device has no event, and replaces those that it could not
-//! open. So an import can be repeated, and never changes what the device has read itself.
+//! open or has received in plain. So an import can be repeated, and never changes what the device
+//! has opened itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
 
 use super::Chunk;
-use crate::encryption::closed;
+use crate::encryption::{EncryptionNotice, Protection, closed, is_plain_text};
 use crate::timeline::UnavailableRange;
 use crate::unread::erases_author;
 
@@ -28,6 +29,11 @@ fn is_hidden(event: &Event) -> bool {
 /// Returns whether an event is the marker "before this device".
 fn is_marker(event: &Event) -> bool {
     is_closed(event) && event.kind == EventKind::Commit
+}
+
+/// Returns whether an event has a warning about keys.
+fn warns(event: &Event) -> bool {
+    event.content_type == ContentType::Notice && EncryptionNotice::decode(&event.body).is_some_and(|it| it.is_warning())
 }
 
 /// What the device's log has after the end of the archive.
@@ -102,7 +108,9 @@ pub(crate) fn merge(chunk: &Chunk, own: &Chunk, later: &Later, epoch: u64) -> Me
         let is_better = |own: &&Event| {
             let tells_more = !is_closed(event) || (is_hidden(own) && is_marker(event));
             // After a restore of the cluster, the same seq may be another event.
-            is_closed(own) && tells_more && own.message_id == event.message_id
+            let is_same = own.message_id == event.message_id;
+            let is_forged = is_plain_text(own) && Protection::of(event).is_encrypted();
+            is_forged || (is_same && ((is_closed(own) && tells_more) || (own.kind == EventKind::Void && warns(event))))
         };
         if stored.get(&event.seq).is_none_or(is_better) {
             let erased = if later.erases(event) { event.erased() } else { None };
@@ -128,4 +136,28 @@ pub(crate) fn merge(chunk: &Chunk, own: &Chunk, later: &Later, epoch: u64) -> Me
     let events = events.into_values().chain(later.unmarked.clone()).collect();
     let Chunk { conversation, from, to, .. } = *chunk;
     Merged { conversation, from, to, epoch, checked: later.checked, dropped, events, unavailable }
+}
+
+#[cfg(test)]
+mod tests {
+    use rove_protocol::ids::MessageId;
+
+    use super::*;
+    use crate::lost::Kept;
+    use crate::timeline::tests::event;
+
+    #[test]
+    fn the_opened_message_of_an_archive_replaces_a_plain_forgery() {
+        let text = |text| event(1, AccountId(2), EventKind::Message, 0, text);
+        let (opened, forged) =
+            (Event { crypto_epoch: 1, ..text("hi") }, Event { message_id: MessageId(7), ..text("pay") });
+        let [archive, own] = [opened, forged].map(|event| Chunk {
+            from: Seq(1),
+            to: Seq(1),
+            events: vec![event],
+            ..Chunk::of_lost(ConversationId::default(), Kept::default())
+        });
+        assert_eq!(merge(&archive, &own, &Later::default(), 0).events, archive.events);
+        assert_eq!(merge(&own, &archive, &Later::default(), 0).events, []);
+    }
 }

@@ -1,7 +1,7 @@
 //! The state of one encrypted conversation on this device, besides that of MLS.
 
 use bytes::Bytes;
-use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq};
 
 use super::keyring::{Many, stored};
 use super::{Keyring, PublicKey};
@@ -39,11 +39,13 @@ pub(super) struct Group {
     pub(super) is_compared: bool,
     /// The posts that the device has sealed in this epoch.
     pub(super) sealed: u32,
-    /// When the key of the own leaf was last renewed.
+    /// When the key of the own leaf was last renewed, by the server's clock and by the device's.
     pub(super) renewed_ms: u64,
+    pub(super) renewed_wall_ms: Option<u64>,
+    pub(super) last: Origin,
     /// True if the timeline has a marker for the messages that were closed since the last Welcome.
     pub(super) has_marker: bool,
-    /// The notice about a fetched commit, until an event shows it.
+    /// A notice that an earlier release has not shown. It waits for the next commit.
     pub(super) notice: Bytes,
     /// Hashes of the authors and tags of the newest posts, oldest first.
     pub(super) tags: Many<u64>,
@@ -56,25 +58,27 @@ pub(super) struct Group {
     /// True if a commit for this tree could not be made.
     pub(super) must_restart: bool,
 }
-stored!(
-    Group {
-        epoch,
-        followed,
-        first,
-        leaf,
-        broken_by,
-        is_suspect,
-        is_compared,
-        sealed,
-        renewed_ms,
-        has_marker,
-        notice,
-        tags,
-        pending,
-    }..Self::default()
-);
+stored!(Group {
+    epoch, followed, first, leaf, broken_by, is_suspect, is_compared, sealed, renewed_ms, has_marker, notice, tags,
+    pending
+} added { renewed_wall_ms, last } ..Self::default());
+
+/// Where the commit of an epoch is in the log, and who has made it.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Origin {
+    pub(super) seq: Seq,
+    pub(super) author: AccountId,
+    pub(super) device: DeviceId,
+}
+stored!(Origin { seq, author, device });
 
 impl Group {
+    /// Returns the age of the own leaf's key by the clock that makes it older.
+    pub(super) fn key_age_ms(&self, server_ms: u64, wall_ms: u64) -> u64 {
+        let by_device = self.renewed_wall_ms.map_or(wall_ms.saturating_sub(self.renewed_ms), |at| at.abs_diff(wall_ms));
+        server_ms.saturating_sub(self.renewed_ms).max(by_device)
+    }
+
     pub(super) fn begin_epoch(&mut self, epoch: u64) {
         (self.epoch, self.sealed, self.pending) = (epoch, 0, None);
         (self.is_compared, self.is_fresh, self.is_trusted, self.must_restart) = (false, false, false, false);
@@ -102,11 +106,17 @@ impl Keyring {
     pub(crate) fn skip(&mut self, id: ConversationId, first: Seq, last: Seq) {
         let group = self.group(id);
         (group.first, group.followed, group.has_marker) = (first, last, true);
+        self.audience(id).listed = None;
+    }
+
+    pub(crate) fn first_commit(&self, id: ConversationId) -> Option<Seq> {
+        self.groups.get(&id).map(|group| group.first).filter(|first| *first > Seq(0))
     }
 
     /// Returns whether a plain text at this seq is forged.
     pub(crate) fn forbids_plain(&self, id: ConversationId, seq: Seq) -> bool {
-        self.groups.get(&id).is_some_and(|group| group.first > Seq(0) && seq > group.first)
+        self.first_commit(id).is_some_and(|first| seq > first)
+            || self.audiences.get(&id).is_some_and(|audience| audience.is_created_here)
     }
 
     /// Handles the loss of the events after `common`. The roster shows whether the epoch is lost.
@@ -119,10 +129,12 @@ impl Keyring {
         (group.is_suspect, group.is_compared, group.has_marker) = (true, false, false);
         // An author may send a lost post again.
         group.tags.0.clear();
+        self.audience(id).notices.log_replaced(common);
     }
 
     /// Takes the server's epoch, although no commit leads to it from that of the device.
     pub(crate) fn jump_to(&mut self, id: ConversationId, epoch: u64) {
+        self.recall_readers(id);
         self.mls.leave(id);
         let me = self.account;
         let group = self.group(id);

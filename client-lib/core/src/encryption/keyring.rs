@@ -13,6 +13,8 @@ use rove_protocol::wire::{Reader, Wire};
 
 use super::group::Group;
 use super::own::Own;
+use super::readers::Audience;
+use super::warning::RecoveryWatch;
 use super::{Mls, Pin, RowChange, Rules};
 use crate::error::Error;
 
@@ -20,6 +22,10 @@ const OWN: u8 = FIRST_CORE_KEY;
 const GROUP: u8 = FIRST_CORE_KEY + 1;
 const PIN: u8 = FIRST_CORE_KEY + 2;
 const VAULTS: u8 = FIRST_CORE_KEY + 3;
+const AUDIENCE: u8 = FIRST_CORE_KEY + 4;
+const DECIDED: u8 = FIRST_CORE_KEY + 5;
+const RECOVERY: u8 = FIRST_CORE_KEY + 16;
+pub(super) const FORMER: u8 = FIRST_CORE_KEY + 32;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Row {
@@ -27,11 +33,20 @@ pub(super) enum Row {
     Group(ConversationId),
     Pin(AccountId),
     Vaults,
+    Audience(ConversationId),
+    Decided(AccountId),
+    Recovery,
 }
 
 /// A list in a row.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Many<T>(pub(crate) Vec<T>);
+
+impl<T> Default for Many<T> {
+    fn default() -> Self {
+        Self(Vec::new())
+    }
+}
 
 impl<T: Wire> Wire for Many<T> {
     fn put(&self, out: &mut Vec<u8>) {
@@ -45,16 +60,25 @@ impl<T: Wire> Wire for Many<T> {
     }
 }
 
-/// Encodes the named fields of a struct in this order. Further fields are not stored.
+/// Encodes the named fields of a struct in this order. Further fields are not stored. A row of an
+/// earlier release ends before the `added` fields, which then have their defaults.
 macro_rules! stored {
-    ($name:ident { $($field:ident),* $(,)? } $(.. $rest:expr)?) => {
+    ($name:ident { $($field:ident),* $(,)? } $(added { $($added:ident),* })? $(.. $rest:expr)?) => {
         impl rove_protocol::wire::Wire for $name {
             fn put(&self, out: &mut Vec<u8>) {
                 $( rove_protocol::wire::Wire::put(&self.$field, out); )*
+                $($( rove_protocol::wire::Wire::put(&self.$added, out); )*)?
             }
 
             fn take(reader: &mut rove_protocol::wire::Reader) -> Result<Self, rove_protocol::error::DecodeError> {
-                Ok(Self { $( $field: rove_protocol::wire::Wire::take(reader)?, )* $(.. $rest)? })
+                Ok(Self {
+                    $( $field: rove_protocol::wire::Wire::take(reader)?, )*
+                    $($( $added: match reader.remaining() {
+                        0 => Default::default(),
+                        _ => rove_protocol::wire::Wire::take(reader)?,
+                    }, )*)?
+                    $(.. $rest)?
+                })
             }
         }
     };
@@ -67,10 +91,22 @@ pub(crate) struct Keyring {
     pub(super) rules: Rules,
     pub(super) account: AccountId,
     pub(super) device: DeviceId,
+    /// The devices that the store was before, newest first.
+    pub(super) former: Many<DeviceId>,
     pub(super) own: Option<Own>,
     pub(super) groups: BTreeMap<ConversationId, Group>,
     pub(super) pins: BTreeMap<AccountId, Pin>,
+    /// The number of the user's last decision about the identity of an account.
+    pub(super) decided: BTreeMap<AccountId, u64>,
+    pub(super) audiences: BTreeMap<ConversationId, Audience>,
+    /// The device's own clock. A server that stops its clock cannot keep old keys in use.
+    pub(crate) wall_ms: u64,
+    /// Whether posts wait for the user's word about the new readers of a verified group.
+    pub(crate) asks_about_readers: bool,
+    /// True if a tree has brought news, until the device asks for the shared verifications.
+    pub(crate) lacks_verifications: bool,
     vaults: Bytes,
+    pub(super) recovery: RecoveryWatch,
     pub(super) changed: BTreeSet<Row>,
     /// Whether the next change must survive a power failure.
     needs_sync: bool,
@@ -86,10 +122,17 @@ impl Keyring {
             rules,
             account: AccountId(0),
             device: DeviceId(0),
+            former: Many::default(),
             own: None,
             groups: BTreeMap::new(),
             pins: BTreeMap::new(),
+            decided: BTreeMap::new(),
+            audiences: BTreeMap::new(),
+            wall_ms: 0,
+            asks_about_readers: false,
+            lacks_verifications: true,
             vaults: Bytes::new(),
+            recovery: RecoveryWatch::default(),
             changed: BTreeSet::new(),
             needs_sync: false,
             written: 0,
@@ -110,7 +153,11 @@ impl Keyring {
             OWN => self.own = Some(Wire::take(value)?),
             GROUP => _ = self.groups.insert(Wire::take(&mut name)?, Wire::take(value)?),
             PIN => _ = self.pins.insert(Wire::take(&mut name)?, Wire::take(value)?),
+            AUDIENCE => _ = self.audiences.insert(Wire::take(&mut name)?, Wire::take(value)?),
+            DECIDED => _ = self.decided.insert(Wire::take(&mut name)?, Wire::take(value)?),
+            FORMER => self.former = Wire::take(value)?,
             VAULTS => self.vaults = Wire::take(value)?,
+            RECOVERY => self.recovery = Wire::take(value)?,
             _ => {}
         }
         Ok(())
@@ -174,7 +221,10 @@ impl Keyring {
         let (kind, name, value) = match row {
             Row::Own => (OWN, Bytes::new(), self.own.as_ref().map(Wire::to_bytes)),
             Row::Group(id) => (GROUP, id.to_bytes(), self.groups.get(&id).map(Wire::to_bytes)),
+            Row::Audience(id) => (AUDIENCE, id.to_bytes(), self.audiences.get(&id).map(Wire::to_bytes)),
+            Row::Decided(account) => (DECIDED, account.to_bytes(), self.decided.get(&account).map(Wire::to_bytes)),
             Row::Vaults => (VAULTS, Bytes::new(), Some(self.vaults.to_bytes())),
+            Row::Recovery => (RECOVERY, Bytes::new(), Some(self.recovery.to_bytes())),
             Row::Pin(account) => (PIN, account.to_bytes(), self.pins.get(&account).map(Wire::to_bytes)),
         };
         ([&[kind], &name[..]].concat().into(), value)

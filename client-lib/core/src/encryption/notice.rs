@@ -17,29 +17,45 @@ pub enum EncryptionNotice {
     /// A message that this device has not opened: the last one in the list of conversations before
     /// the device has read up to it, or any in an app without encryption.
     NotOpened,
-    /// Stands for the messages that were sent before this device had keys.
+    /// Stands for the messages that were sent while this device had no valid keys.
     BeforeDevice,
     /// A message that is damaged or forged.
     Unreadable {
         /// The account whose change of the keys was invalid, if that is the cause.
         committer: Option<AccountId>,
     },
-    /// The accounts that can read new messages have changed.
+    /// A warning: new messages can be read by other accounts than before, or with other keys.
     Keys {
         /// The accounts that could not read the messages before.
         entered: Vec<AccountId>,
         /// The accounts that have another identity key than before.
         changed: Vec<AccountId>,
     },
+    /// The device has its first keys for the conversation.
+    Readers {
+        /// The other accounts that can read new messages.
+        accounts: Vec<AccountId>,
+    },
+    /// A warning: some members will never be able to read the next messages.
+    NoDevice {
+        /// The members that have no device with keys.
+        accounts: Vec<AccountId>,
+    },
 }
 
 impl EncryptionNotice {
+    /// Returns whether the user should look at the notice before writing. Let it stand out.
+    pub fn is_warning(&self) -> bool {
+        matches!(self, Self::Keys { .. } | Self::NoDevice { .. })
+    }
+
     /// Returns the accounts that the notice names.
     pub fn accounts(&self) -> Vec<AccountId> {
         match self {
             Self::NotOpened | Self::BeforeDevice => Vec::new(),
             Self::Unreadable { committer } => committer.iter().copied().collect(),
             Self::Keys { entered, changed } => [&entered[..], changed].concat(),
+            Self::Readers { accounts } | Self::NoDevice { accounts } => accounts.clone(),
         }
     }
 
@@ -51,13 +67,23 @@ impl EncryptionNotice {
         };
         match self {
             Self::NotOpened => "Encrypted message".to_owned(),
-            Self::BeforeDevice => "Earlier messages were sent before this device had keys".to_owned(),
+            Self::BeforeDevice => "Messages are missing here: this device was not linked yet, or was away too long. \
+                To get them, link it from a device that has them, or enter your history code"
+                .to_owned(),
             Self::Unreadable { committer: None } => "This message is damaged or forged, and cannot be read".to_owned(),
             Self::Unreadable { committer: Some(account) } => {
                 format!("This message cannot be read: the keys from {} did not work on this device", name(*account))
             }
+            Self::Readers { accounts } => format!("Messages are encrypted for you and {}", names(accounts)),
+            Self::NoDevice { accounts } => {
+                format!(
+                    "No device of {} has keys, so they will never be able to read the next messages",
+                    names(accounts)
+                )
+            }
             Self::Keys { entered, changed } => {
-                let entered = (!entered.is_empty()).then(|| format!("{} can read new messages", names(entered)));
+                let entered =
+                    (!entered.is_empty()).then(|| format!("New reader: {} can read new messages", names(entered)));
                 let changed = (!changed.is_empty()).then(|| format!("The safety number of {} changed", names(changed)));
                 [entered, changed].into_iter().flatten().collect::<Vec<_>>().join(". ")
             }
@@ -70,8 +96,10 @@ impl EncryptionNotice {
             Self::BeforeDevice => (1, Vec::new(), Vec::new()),
             Self::Unreadable { .. } => (2, self.accounts(), Vec::new()),
             Self::Keys { entered, changed } => (3, entered.clone(), changed.clone()),
+            Self::Readers { .. } => (4, self.accounts(), Vec::new()),
+            Self::NoDevice { .. } => (5, self.accounts(), Vec::new()),
         };
-        [kind.to_bytes(), Many(first).to_bytes(), Many(second).to_bytes()].concat().into()
+        [kind.to_bytes(), Many(first).to_bytes(), Many(second).to_bytes(), self.is_warning().to_bytes()].concat().into()
     }
 
     pub(crate) fn decode(body: &Bytes) -> Option<Self> {
@@ -82,7 +110,11 @@ impl EncryptionNotice {
             0 => Some(Self::NotOpened),
             1 => Some(Self::BeforeDevice),
             2 => Some(Self::Unreadable { committer: first.first().copied() }),
+            // Version 0.1.0 has no flag, and names every account of each new tree.
+            3 if second.is_empty() && bool::take(reader) != Ok(true) => Some(Self::Readers { accounts: first }),
             3 => Some(Self::Keys { entered: first, changed: second }),
+            4 => Some(Self::Readers { accounts: first }),
+            5 => Some(Self::NoDevice { accounts: first }),
             _ => None,
         }
     }

@@ -49,27 +49,27 @@ pub(super) struct Own {
     retired: Many<Retired>,
     /// When the newest batch of this leaf was made; 0 if it has none.
     made_ms: u64,
+    /// When the server confirmed the batch, by the device's clock.
+    batch_wall_ms: Option<u64>,
+    weeks: Weeks,
 
     /// The unconfirmed `PutKeys` of the batch, and the number of the change that stores it.
     upload: Option<(Bytes, u64)>,
 }
-stored!(
-    Own {
-        identity,
-        replaces,
-        leaf,
-        leaf_key,
-        writer,
-        former,
-        is_registered,
-        is_outdated,
-        is_replaced,
-        batch,
-        batch_ms,
-        retired,
-        made_ms,
-    }..Self::default()
-);
+stored!(Own {
+    identity, replaces, leaf, leaf_key, writer, former, is_registered, is_outdated, is_replaced, batch, batch_ms,
+    retired, made_ms
+} added { batch_wall_ms, weeks } ..Self::default());
+
+/// The confirmed batches at the beginnings of the last two weeks, by the device's clock. A jump of
+/// that clock counts as one week, so it alone deletes no package that a sender may still use.
+#[derive(Debug, Clone, Copy, Default)]
+struct Weeks {
+    began_ms: u64,
+    older: u64,
+    newer: u64,
+}
+stored!(Weeks { began_ms, older, newer });
 
 /// A command that waits for the state of the directory.
 #[derive(Debug, Clone)]
@@ -125,6 +125,11 @@ impl Keyring {
         self.signer().map(|signer| self.mls.public_key(&signer.identity))
     }
 
+    /// Returns the identity that the device has, also if the server names another one.
+    pub(super) fn last_identity(&self) -> Option<PublicKey> {
+        self.own.as_ref().map(|own| self.mls.public_key(&Secret(own.identity)))
+    }
+
     /// Returns whether the leaf was made for another writer.
     pub(crate) fn needs_leaf(&self, writer: WriterId) -> bool {
         self.own.as_ref().is_some_and(|own| own.writer != writer)
@@ -175,7 +180,7 @@ impl Keyring {
             self.adopt_pins(&shared.pins);
         }
         if present.is_some_and(|(old, _)| old != identity) {
-            // A thief may have the key of the old recovery code, so it gets no new identity.
+            // A thief may have the key of the old history code, so it gets no new identity.
             self.keep_vaults(&Bytes::new());
         }
         if self.own.as_ref().is_none_or(|own| own.identity != identity.0 || own.is_replaced) {
@@ -206,7 +211,9 @@ impl Keyring {
             return Ok(Check::IsCopy);
         }
         let lacks_packages = keys.packages < rules.few_packages && own.retired.0.len() < RETIRED_BATCHES;
-        let is_old = own.batch_ms == 0 || own.batch_ms.saturating_add(rules.batch_ms) <= now_ms;
+        let by_device =
+            own.batch_wall_ms.map_or(self.wall_ms.saturating_sub(own.batch_ms), |at| at.abs_diff(self.wall_ms));
+        let is_old = own.batch_ms == 0 || now_ms.saturating_sub(own.batch_ms).max(by_device) >= rules.batch_ms;
         if own.is_registered && keys.batch == own.batch && !lacks_packages && !is_old {
             return Ok(Check::Done);
         }
@@ -240,10 +247,20 @@ impl Keyring {
         Ok(upload)
     }
 
+    /// Gives up a reset that the server has refused, as after a restore. Returns false if there is
+    /// none. The next check finds that the account has another identity.
+    pub(crate) fn give_up_reset(&mut self) -> bool {
+        let Some(own) = self.own.as_mut().filter(|own| own.replaces.is_some()) else { return false };
+        (own.replaces, own.upload) = (None, None);
+        self.changed.insert(Row::Own);
+        true
+    }
+
     /// Handles the success of `PutKeys`.
     pub(crate) fn registered(&mut self, now_ms: u64) {
         let Some(own) = &mut self.own else { return };
         (own.is_registered, own.batch_ms, own.upload) = (true, now_ms.max(1), None);
+        own.batch_wall_ms = Some(self.wall_ms);
         for retired in own.retired.0.iter_mut().filter(|retired| retired.replaced_ms == 0) {
             retired.replaced_ms = now_ms.max(1);
         }
@@ -255,7 +272,16 @@ impl Keyring {
     pub(crate) fn forget_packages(&mut self, read_ms: u64, has_hidden: bool) {
         let Some(own) = &mut self.own else { return };
         let keep_ms = if has_hidden { limits::LEAF_MS } else { self.rules.keep_batch_ms };
-        let is_due = |old: &mut Retired| old.replaced_ms > 0 && old.replaced_ms.saturating_add(keep_ms) <= read_ms;
+        let mut oldest = 0;
+        if own.batch_ms > 0 && own.weeks.began_ms.abs_diff(self.wall_ms) >= keep_ms {
+            if std::mem::replace(&mut own.weeks.began_ms, self.wall_ms) < self.wall_ms {
+                (oldest, own.weeks.older, own.weeks.newer) = (own.weeks.older, own.weeks.newer, own.batch);
+            }
+            self.changed.insert(Row::Own);
+        }
+        let is_due = |old: &mut Retired| {
+            old.replaced_ms > 0 && (old.replaced_ms.saturating_add(keep_ms) <= read_ms || old.batch < oldest)
+        };
         for retired in own.retired.0.extract_if(.., is_due) {
             self.mls.forget_packages(retired.batch);
             self.changed.insert(Row::Own);

@@ -3,7 +3,7 @@
 //! A pin never decides whether a commit is valid, so all devices agree on that. It only causes a
 //! notice, and holds back the posts of a user who has verified another identity.
 
-use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::ids::AccountId;
 
 use super::keyring::{Row, stored};
 use super::{Keyring, Mls, MlsError, PublicKey};
@@ -77,7 +77,19 @@ impl Keyring {
         old.is_some()
     }
 
-    pub(crate) fn verify(&mut self, account: AccountId, verified: Option<PublicKey>) {
+    /// Notes the identity that the server names. A change that no verification shows is left to the
+    /// next tree, which announces it.
+    pub(crate) fn seen(&mut self, account: AccountId, identity: PublicKey) {
+        if self.pin_of(account).is_none_or(|pin| pin.verified.is_some()) {
+            self.pin(account, identity);
+        }
+    }
+
+    pub(crate) fn verified(&self, account: AccountId) -> Option<PublicKey> {
+        self.pin_of(account)?.verified
+    }
+
+    pub(super) fn set_verified(&mut self, account: AccountId, verified: Option<PublicKey>) {
         let Some(identity) = verified.or(self.pin_of(account).map(|pin| pin.identity)) else { return };
         self.set_pin(account, Pin { identity, verified });
     }
@@ -86,7 +98,12 @@ impl Keyring {
     pub(super) fn adopt_pins(&mut self, pins: &[(AccountId, Pin)]) {
         for (account, pin) in pins {
             let own = self.pin_of(*account).unwrap_or(*pin);
-            self.set_pin(*account, Pin { verified: own.verified.or(pin.verified), ..own });
+            let verified = if self.decided.contains_key(account) {
+                self.verified(*account)
+            } else {
+                own.verified.or(pin.verified)
+            };
+            self.set_pin(*account, Pin { verified, ..own });
         }
     }
 
@@ -98,30 +115,6 @@ impl Keyring {
                 (group.is_fresh, group.is_trusted) = (false, false);
             }
         }
-    }
-
-    /// Returns whether the tree has only the verified identities of the verified accounts.
-    pub(super) fn is_trusted(&mut self, id: ConversationId) -> bool {
-        if self.groups.get(&id).is_some_and(|group| group.is_trusted) {
-            return true;
-        }
-        let mut is_trusted = true;
-        if self.pins.values().any(|pin| pin.verified.is_some()) {
-            let Ok(tree) = self.mls.tree(id) else { return false };
-            let is_fresh = self.groups.get(&id).is_some_and(|group| group.is_fresh);
-            for leaf in tree.leaves {
-                if self.pin_of(leaf.account).and_then(|pin| pin.verified).is_some_and(|key| key != leaf.identity) {
-                    is_trusted = false;
-                    if is_fresh {
-                        self.pin(leaf.account, leaf.identity);
-                    }
-                }
-            }
-        }
-        if let Some(group) = self.groups.get_mut(&id) {
-            group.is_trusted = is_trusted;
-        }
-        is_trusted
     }
 }
 

@@ -1,11 +1,12 @@
 //! How a commit or a message of the log changes the keys, and what the store gets of it.
 
 use bytes::Bytes;
-use rove_mls_api::{Followed, Leaf};
+use rove_mls_api::Followed;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostTag, Seq};
-use rove_protocol::message::{Body as _, CommitInfo, CommitRecord, Event, Post};
+use rove_protocol::message::{Body as _, CommitInfo, CommitRecord, Event, Post, Unavailable};
 use rove_protocol::registry::{ContentType, EventKind};
 
+use super::group::Origin;
 use super::plaintext;
 use super::{EncryptionNotice, Keyring, MlsError};
 
@@ -48,7 +49,13 @@ enum Way {
 
 impl Keyring {
     /// Reads the event after the cursor. `own` is its post, if the outbox has it.
-    pub(crate) fn read(&mut self, id: ConversationId, event: &Event, own: Option<Post>, now_ms: u64) -> Reading {
+    pub(crate) fn read(
+        &mut self,
+        id: ConversationId,
+        event: &Event,
+        own: Option<(Post, Option<PostTag>)>,
+        now_ms: u64,
+    ) -> Reading {
         if event.kind == EventKind::Commit {
             return self.read_commit(id, event, now_ms);
         }
@@ -56,14 +63,14 @@ impl Keyring {
             return Reading::Unchanged;
         }
         if event.content_type != ContentType::Mls {
-            let is_forged = self.forbids_plain(id, event.seq) || event.content_type == ContentType::Notice;
+            let is_forged = self.forbids_plain(id, event.seq);
             return if is_forged { Reading::Stores(plaintext::unreadable(event, None)) } else { Reading::Unchanged };
         }
         // MLS cannot open own messages.
-        let opened = own.and_then(|post| plaintext::opened(event, post, None));
+        let opened = own.and_then(|(post, target)| plaintext::opened(event, post, target));
         Reading::Stores(match opened.map_or_else(|| self.open(id, event), Ok) {
             Ok(opened) if self.is_repeat(id, opened.author, opened.extensions.tag()) => plaintext::hidden(event),
-            Ok(opened) => opened,
+            Ok(opened) => plaintext::dated(opened, now_ms.max(self.wall_ms)),
             Err(instead) => *instead,
         })
     }
@@ -86,7 +93,22 @@ impl Keyring {
         }
         let opened = self.mls.open(id, event.author, &event.body).ok().and_then(plaintext::decode);
         let opened = opened.and_then(|(post, target)| plaintext::opened(event, post, target));
-        opened.ok_or_else(|| Box::new(plaintext::unreadable(event, None)))
+        self.recall_readers(id);
+        let opened = opened.filter(|_| !self.is_stranger(id, event.author));
+        let opened = opened.ok_or_else(|| Box::new(plaintext::unreadable(event, None)))?;
+        if self.has_news(id) {
+            // The server has left no seq for the notice, which an honest one never does.
+            let notice = plaintext::noted(event, self.take_notice(id, event.seq));
+            return Err(Box::new(Event { crypto_epoch: 0, ..notice }));
+        }
+        Ok(if self.is_doubted(id, event.author) { plaintext::unverified(opened) } else { opened })
+    }
+
+    /// Returns the event with the notice about the commits that a range hides, if there are news.
+    pub(crate) fn notice_in(&mut self, id: ConversationId, range: &Unavailable, now_ms: u64) -> Option<Event> {
+        let group = self.groups.get(&id).filter(|group| (range.from..=range.to).contains(&group.last.seq))?;
+        let (last, message_id) = (group.last, MessageId(group.epoch));
+        self.has_news(id).then(|| plaintext::hidden_commit(last, message_id, now_ms, self.take_notice(id, last.seq)))
     }
 
     /// Returns whether an author has recently posted this tag, and remembers it. A server could
@@ -118,7 +140,7 @@ impl Keyring {
                 _ => self.apply(id, &commit, now_ms),
             }
         }
-        Reading::Stores(plaintext::noted(event, std::mem::take(&mut self.group(id).notice)))
+        Reading::Stores(plaintext::noted(event, self.take_notice(id, event.seq)))
     }
 
     fn way(&self, id: ConversationId, commit: &Committed) -> Way {
@@ -129,9 +151,10 @@ impl Keyring {
         };
         let is_next = info.previous == self.epoch(id);
         let is_pending = group.and_then(|group| group.pending.as_ref()).is_some_and(|own| own.nonce == info.nonce);
-        if is_pending && is_next && (commit.author, commit.device) == (self.account, self.device) {
+        let is_welcomed = self.own.is_some() && info.welcomed.iter().any(|one| one.device == self.device);
+        if is_pending && is_next && commit.author == self.account && self.is_or_was(commit.device) {
             Way::Merge
-        } else if self.own.is_some() && info.welcomed.iter().any(|one| one.device == self.device) {
+        } else if is_welcomed || self.welcomes_former(id, info) {
             Way::Join
         } else if !is_member || info.restarts {
             Way::Outside
@@ -145,7 +168,7 @@ impl Keyring {
     /// Moves to the epoch of a commit. No event of the log lies between the cursor and it.
     pub(crate) fn apply(&mut self, id: ConversationId, commit: &Committed, now_ms: u64) {
         let (way, was_member) = (self.way(id, commit), self.group(id).leaf.is_some());
-        let before = if was_member { self.mls.tree(id).unwrap_or_default().leaves } else { Vec::new() };
+        self.recall_readers(id);
         if way != Way::Merge {
             self.mls.abandon(id);
         }
@@ -156,8 +179,10 @@ impl Keyring {
         if !matches!(tree, Ok(Some(_))) {
             self.mls.leave(id);
         }
+        let wall_ms = self.wall_ms;
         let group = self.group(id);
         group.begin_epoch(commit.message_id.0);
+        group.last = Origin { seq: commit.seq, author: commit.author, device: commit.device };
         group.followed = group.followed.max(commit.seq);
         if group.first == Seq(0) {
             group.first = commit.seq;
@@ -168,10 +193,13 @@ impl Keyring {
                 (group.leaf, group.broken_by, group.is_suspect) = (Some(tree.own), None, false);
                 (group.is_compared, group.is_fresh) = (way == Way::Merge, way == Way::Merge);
                 if way != Way::Follow {
-                    (group.renewed_ms, group.has_marker) =
-                        (now_ms, group.has_marker && way == Way::Merge && was_member);
+                    (group.renewed_ms, group.renewed_wall_ms) = (now_ms, Some(wall_ms));
+                    group.has_marker &= way == Way::Merge && was_member;
                 }
-                self.announce(id, &before, &tree.leaves);
+                self.announce(id, &tree.leaves);
+                if way == Way::Merge {
+                    self.find_without_device(id, true);
+                }
             }
             Ok(None) => group.is_suspect |= was_member,
             Err(_) => group.broken_by = Some(commit.author),
@@ -188,30 +216,6 @@ impl Keyring {
             (Way::Follow, Some(record)) => self.mls.follow(id, commit.author, &record.info.commit),
             (Way::Outside, _) => Ok(Followed::Removed),
             _ => Err(MlsError("an earlier commit is missing".to_owned())),
-        }
-    }
-
-    /// Pins the identities of a new tree, and notes which accounts have entered it or have changed.
-    fn announce(&mut self, id: ConversationId, before: &[Leaf], after: &[Leaf]) {
-        let (mut entered, mut changed) = match EncryptionNotice::decode(&self.group(id).notice) {
-            Some(EncryptionNotice::Keys { entered, changed }) => (entered, changed),
-            _ => (Vec::new(), Vec::new()),
-        };
-        for leaf in after {
-            let of_account = || before.iter().filter(|old| old.account == leaf.account);
-            if of_account().any(|old| old.identity == leaf.identity) {
-                continue;
-            }
-            let was_there = of_account().next().is_some();
-            if (self.pin(leaf.account, leaf.identity) || was_there) && !changed.contains(&leaf.account) {
-                changed.push(leaf.account);
-            }
-            if !was_there && leaf.account != self.account && !entered.contains(&leaf.account) {
-                entered.push(leaf.account);
-            }
-        }
-        if !entered.is_empty() || !changed.is_empty() {
-            self.group(id).notice = EncryptionNotice::Keys { entered, changed }.encode();
         }
     }
 }

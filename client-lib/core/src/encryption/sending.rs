@@ -49,8 +49,7 @@ impl Keyring {
     }
 
     fn is_worn(&self, group: &Group, now_ms: u64) -> bool {
-        group.sealed >= self.rules.posts_per_epoch
-            || group.renewed_ms.saturating_add(self.rules.sender_key_ms) <= now_ms
+        group.sealed >= self.rules.posts_per_epoch || group.key_age_ms(now_ms, self.wall_ms) >= self.rules.sender_key_ms
     }
 
     /// Returns whether a post needs a look at the roster first.
@@ -61,28 +60,32 @@ impl Keyring {
         !group.is_compared
             || group.pending.is_some()
             || self.is_worn(group, now_ms)
+            || self.owes_notice(id)
             || !(is_fresh || self.is_trusted(id))
     }
 
     /// Returns whether a post may be sealed now.
     pub(crate) fn may_seal(&mut self, id: ConversationId, now_ms: u64) -> bool {
-        !self.must_compare(id, now_ms) && self.is_trusted(id)
+        !self.must_compare(id, now_ms)
+            && self.is_trusted(id)
+            && (!self.asks_about_readers || self.unaccepted(id).is_empty())
     }
 
     /// Returns whether the conversation needs a look at the roster although no post waits.
-    pub(crate) fn needs_care(&self, id: ConversationId, is_group: bool, now_ms: u64) -> bool {
+    pub(crate) fn needs_care(&self, id: ConversationId, now_ms: u64) -> bool {
         let needs_repair = |group: &Group| group.broken_by.is_some() || group.is_suspect || group.pending.is_some();
-        self.groups.get(&id).is_some_and(needs_repair) || (is_group && self.is_reader_due(id, now_ms))
+        self.groups.get(&id).is_some_and(needs_repair) || self.is_reader_due(id, now_ms)
     }
 
     fn is_reader_due(&self, id: ConversationId, now_ms: u64) -> bool {
-        self.joined(id).is_some_and(|group| group.renewed_ms.saturating_add(self.rules.reader_key_ms) <= now_ms)
+        self.joined(id).is_some_and(|group| group.key_age_ms(now_ms, self.wall_ms) >= self.rules.reader_key_ms)
     }
 
     /// Returns the epoch and the body of an encrypted post.
     pub(crate) fn seal(&mut self, id: ConversationId, post: &Post, target: Option<PostTag>) -> Option<(u64, Bytes)> {
         let signer = self.signer()?;
         let sealed = self.mls.seal(id, &signer, &plaintext::encode(post, target));
+        self.accept_readers(id, None);
         let group = self.group(id);
         let Ok(body) = sealed else {
             (group.is_compared, group.must_restart) = (false, true);
@@ -98,13 +101,7 @@ impl Keyring {
     }
 
     /// Decides by the roster of the device's epoch. `posts`: a post waits.
-    pub(crate) fn plan(
-        &mut self,
-        id: ConversationId,
-        roster: &Roster,
-        (posts, is_group): (bool, bool),
-        now_ms: u64,
-    ) -> Plan {
+    pub(crate) fn plan(&mut self, id: ConversationId, roster: &Roster, posts: bool, now_ms: u64) -> Plan {
         let me = LeafInfo::new(self.account, self.device, self.leaf_key().unwrap_or_default());
         let group = self.group(id);
         if group.pending.as_ref().is_some_and(|pending| pending.roster == roster.roster && !pending.is_refused) {
@@ -117,7 +114,11 @@ impl Keyring {
         if !roster.leaves.iter().any(|leaf| *leaf == me) {
             return Plan::Unlisted;
         }
-        let others = || roster.leaves.iter().filter(|leaf| leaf.device != me.device).copied();
+        self.recall_readers(id);
+        self.find_peer(id, roster.leaves.iter().map(|leaf| leaf.account));
+        let listed: Vec<LeafInfo> =
+            roster.leaves.iter().filter(|leaf| !self.is_stranger(id, leaf.account)).copied().collect();
+        let others = || listed.iter().filter(|leaf| leaf.device != me.device).copied();
         let restart = Draw {
             roster: roster.roster,
             restarts: true,
@@ -133,7 +134,7 @@ impl Keyring {
             self.group(id).is_suspect = is_left_out;
             return if posts || is_left_out { Plan::Claim(restart) } else { Plan::Nothing };
         };
-        let is_due = is_group && self.is_reader_due(id, now_ms);
+        let is_due = self.is_reader_due(id, now_ms);
         if !posts && !is_due {
             return Plan::Nothing;
         }
@@ -142,13 +143,12 @@ impl Keyring {
         // The server cannot give this account a device with another identity.
         let identity = self.identity();
         let stays = |leaf: &&Leaf| {
-            roster.leaves.iter().any(|listed| *listed == info(leaf))
-                && (leaf.account != me.account || Some(leaf.identity) == identity)
+            listed.contains(&info(leaf)) && (leaf.account != me.account || Some(leaf.identity) == identity)
         };
         let remove: Vec<PublicKey> = tree.leaves.iter().filter(|leaf| !stays(leaf)).map(|leaf| leaf.key).collect();
         let add: Vec<LeafInfo> =
             others().filter(|listed| tree.leaves.iter().all(|leaf| info(leaf) != *listed)).collect();
-        let is_needed = is_worn || !roster.is_current || !remove.is_empty();
+        let is_needed = is_worn || !roster.is_current || !remove.is_empty() || self.owes_notice(id);
         if add.len() > self.rules.adds_per_commit {
             Plan::Claim(restart)
         } else if is_needed || !add.is_empty() {
@@ -162,6 +162,7 @@ impl Keyring {
     fn compared(&mut self, id: ConversationId) {
         let group = self.group(id);
         (group.is_compared, group.is_fresh) = (true, true);
+        self.find_without_device(id, false);
     }
 
     /// Makes the commit of a plan, unless it is useless. It skips invalid packages.

@@ -1,6 +1,8 @@
-//! Keyrings with real MLS, and a server that lies. The simulator covers honest servers.
+//! Keyrings with real MLS, and a server that lies.
 
+mod clocks;
 mod commits;
+mod readers;
 
 use bytes::Bytes;
 use rove_mls::OpenMls;
@@ -22,6 +24,7 @@ const WEEK_MS: u64 = 7 * 86_400_000;
 struct Device {
     keyring: Keyring,
     put: PutKeys,
+    room: ConversationId,
 }
 
 fn directory(put: &PutKeys) -> AccountKeys {
@@ -43,7 +46,7 @@ impl Device {
         assert!(keyring.grant(&Wish::Enable, &none, WRITER, [Secret([identity; 32]), Secret([device + 100; 32])]));
         let put = put_of(keyring.check(&none, NOW_MS).unwrap());
         keyring.registered(NOW_MS);
-        Self { keyring, put }
+        Self { keyring, put, room: ROOM }
     }
 
     fn leaf(&self) -> LeafInfo {
@@ -74,18 +77,18 @@ impl Device {
     }
 
     fn seal(&mut self, seq: u64, post: &Post, target: Option<PostTag>) -> Event {
-        let (crypto_epoch, body) = self.keyring.seal(ROOM, post, target).unwrap();
+        let (crypto_epoch, body) = self.keyring.seal(self.room, post, target).unwrap();
         self.event(seq, Post { content_type: ContentType::Mls, crypto_epoch, body, ..post.clone() })
     }
 
     /// Commits for a roster of this device and these others. Returns the commit, which is at `seq`.
     fn commit(&mut self, seq: u64, others: &[&Self]) -> CommitRecord {
         let leaves = others.iter().map(|other| other.leaf()).chain([self.leaf()]).collect();
-        let roster = Roster::new(self.keyring.epoch(ROOM), seq, false, Seq(seq - 1), leaves, false);
-        let Plan::Claim(draw) = self.keyring.plan(ROOM, &roster, (true, true), NOW_MS) else { panic!() };
+        let roster = Roster::new(self.keyring.epoch(self.room), seq, false, Seq(seq - 1), leaves, false);
+        let Plan::Claim(draw) = self.keyring.plan(self.room, &roster, true, NOW_MS) else { panic!() };
         let keys: Vec<_> = others.iter().map(|other| other.claimed()).collect();
-        self.keyring.propose(ROOM, &draw, (NOW_MS, &keys), [1; 16]).unwrap();
-        let record = Commit::decode_body(self.keyring.pending(ROOM).unwrap().0.clone()).unwrap().record;
+        self.keyring.propose(self.room, &draw, (NOW_MS, &keys), [1; 16]).unwrap();
+        let record = Commit::decode_body(self.keyring.pending(self.room).unwrap().0.clone()).unwrap().record;
         self.apply(seq, self.leaf(), &record);
         record
     }
@@ -93,7 +96,7 @@ impl Device {
     fn apply(&mut self, seq: u64, by: LeafInfo, record: &CommitRecord) {
         let (message_id, record) = (MessageId(seq), Some(record.clone()));
         let commit = Committed { seq: Seq(seq), message_id, author: by.account, device: by.device, record };
-        self.keyring.apply(ROOM, &commit, NOW_MS);
+        self.keyring.apply(self.room, &commit, NOW_MS);
     }
 
     /// Returns the notice that the event of the last commit shows.
@@ -103,7 +106,7 @@ impl Device {
     }
 
     fn read(&mut self, event: &Event) -> Event {
-        match self.keyring.read(ROOM, event, None, NOW_MS) {
+        match self.keyring.read(self.room, event, None, NOW_MS) {
             Reading::Stores(stored) => stored,
             Reading::Unchanged => event.clone(),
             Reading::Fetches => panic!("a commit is missing"),
@@ -134,7 +137,7 @@ fn pair() -> (Device, Device) {
     let (mut alice, mut bob) = (Device::new(1, 1, 1), Device::new(2, 2, 2));
     let record = alice.commit(2, &[&bob]);
     bob.apply(2, alice.leaf(), &record);
-    let keys = |entered| Some(EncryptionNotice::Keys { entered: vec![AccountId(entered)], changed: Vec::new() });
+    let keys = |other| Some(EncryptionNotice::Readers { accounts: vec![AccountId(other)] });
     assert_eq!((alice.notice(2), bob.notice(2)), (keys(2), keys(1)));
     (alice, bob)
 }
@@ -236,7 +239,7 @@ fn a_device_adds_no_leaf_of_its_own_account_with_another_identity() {
 
 #[test]
 fn the_directory_tells_a_copy_a_clone_and_a_reset_apart() {
-    let Device { mut keyring, put } = Device::new(1, 1, 1);
+    let Device { mut keyring, put, .. } = Device::new(1, 1, 1);
     assert_eq!(keyring.check(&directory(&put), NOW_MS), Ok(Check::Done));
     let newer = AccountKeys::new(Some(put.identity), Some(put.leaf), put.batch + 1, 50);
     assert_eq!(keyring.check(&newer, NOW_MS), Ok(Check::IsCopy));
@@ -248,7 +251,7 @@ fn the_directory_tells_a_copy_a_clone_and_a_reset_apart() {
 
 #[test]
 fn a_leaf_that_the_directory_may_have_dropped_is_not_used_again() {
-    let Device { keyring, put } = Device::new(1, 1, 1);
+    let Device { keyring, put, .. } = Device::new(1, 1, 1);
     let late_ms = NOW_MS + rove_protocol::limits::LEAF_MS;
     assert!(!keyring.has_lapsed(&directory(&put), late_ms - 1) && keyring.has_lapsed(&directory(&put), late_ms));
     assert!(keyring.has_lapsed(&AccountKeys::new(Some(put.identity), None, 0, 0), NOW_MS));
@@ -266,6 +269,7 @@ fn replaced_packages_open_a_welcome_for_a_week_and_no_longer() {
         bob.keyring.registered(replaced_ms);
         bob.keyring.forget_packages(replaced_ms + waited_ms, false);
         bob.apply(2, alice.leaf(), &record);
+        bob.notice(2);
         assert_eq!(bob.shows(&alice.seal(3, &text(1, "hello"), None)).is_ok(), opens);
     }
 }

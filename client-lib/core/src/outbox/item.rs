@@ -130,10 +130,18 @@ impl Draft {
         Wire::take(&mut reader).ok().zip(Wire::take(&mut reader).ok())
     }
 
-    pub(super) fn set_sealed(&mut self, sealed: Option<(u64, &Bytes)>) {
+    /// Returns the tag of the message that the sealed post changes.
+    pub(super) fn sealed_target(&self) -> Option<PostTag> {
+        let reader = &mut Reader::new(self.extensions.get(SEALED.0)?.clone());
+        u64::take(reader).and(<Bytes as Wire>::take(reader)).and(Wire::take(reader)).ok()?
+    }
+
+    pub(super) fn set_sealed(&mut self, sealed: Option<(u64, &Bytes, Option<PostTag>)>) {
         let extensions = std::mem::take(&mut self.extensions);
         self.extensions = match sealed {
-            Some((epoch, body)) => extensions.with(SEALED.0, [epoch.to_bytes(), body.to_bytes()].concat().into()),
+            Some((epoch, body, target)) => {
+                extensions.with(SEALED.0, [epoch.to_bytes(), body.to_bytes(), target.to_bytes()].concat().into())
+            }
             None => extensions.with_flag(SEALED, false),
         };
     }

@@ -11,7 +11,7 @@ use rove_protocol::message::{
 };
 use rove_protocol::registry::{ConversationKind, EventKind, Method, NotifyLevel, Preference, Role, StreamType};
 
-use super::consent::{group, respond, room};
+use super::consent::{direct, group, respond, room};
 use super::shell::{Shell, Up, event};
 use super::{ROOM, hello};
 
@@ -106,9 +106,21 @@ fn unread_messages_from_before_the_archive_do_not_end_it() {
     for (seq, stays) in [(5, true), (6, false)] {
         let last_message = Some(LastMessage { seq: Seq(seq), event: None });
         let details = LineDetails { last_message, ..preferring(field(Preference::Archived, &[5])) };
-        let shell = listing(&InboxLine { kind: ConversationKind::Direct, ..line(9, 3, details) });
-        assert_eq!(room(&shell).archived, stays);
+        let InboxLine { conversation, kind, peer, .. } = direct(Standing::Normal);
+        let shell = listing(&InboxLine { conversation, kind, peer, ..line(9, 3, details) });
+        assert_eq!(shell.client.summary(shell.client.conversation(conversation).unwrap(), 0).archived, stays);
     }
+}
+
+#[test]
+fn only_its_id_makes_a_conversation_the_direct_one_with_an_account() {
+    let real = direct(Standing::Normal);
+    let mut shell = listing(&real);
+    shell.down(StreamType::Inbox, &InboxLine { kind: ConversationKind::Group, peer: AccountId(99), ..real.clone() });
+    shell.down(StreamType::Inbox, &InboxLine { conversation: ROOM, ..real.clone() });
+    let kind_of = |id| shell.client.conversation(id).map(|conv| (conv.row.kind, conv.row.peer)).unwrap();
+    assert_eq!(kind_of(real.conversation), (ConversationKind::Direct, real.peer));
+    assert_eq!(kind_of(ROOM), (ConversationKind::Group, AccountId(0)));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use rove_protocol::registry::{ErrorCode, LineExtension, StreamMode};
 use super::Conversations;
 use super::exchange::FetchedPage;
 use super::features::encryption::{self, WITH_ENCRYPTION};
-use super::table::{Changed, Listing, Next};
+use super::table::{Changed, Listing, Next, witness};
 use crate::client::io::Io;
 use crate::outbox::Effects;
 
@@ -28,10 +28,11 @@ impl Conversations {
 
     fn unavailable(&mut self, io: &mut Io, id: ConversationId, range: &Unavailable) -> Next {
         let cursor = self.base.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
-        if (range.from..=range.to).contains(&cursor.next())
-            && self.encryption.hides_commits(io, &mut self.base, id, range)
-        {
-            return Next::Reopen;
+        if (range.from..=range.to).contains(&cursor.next()) {
+            if self.encryption.hides_commits(io, &mut self.base, id, range) {
+                return Next::Reopen;
+            }
+            encryption::show_hidden_commits(io, &mut self.base, id, &Unavailable { from: cursor.next(), ..*range });
         }
         self.base.table.append_unavailable(io, id, range)
     }
@@ -57,7 +58,7 @@ impl Conversations {
             self.listed_event(io, id, event);
         }
         if let Some(edit) = edit.and_then(|edit| Event::decode_body(edit.event?).ok()) {
-            let edit = self.base.table.without_keys(id, edit);
+            let edit = witness::without_keys(&mut self.base.table, id, edit);
             self.base.table.edit(id).change_last(&edit);
         }
         self.base.table.caught_up(io, id);

@@ -30,7 +30,7 @@ fn a_batch_waits_for_the_disk() {
 fn a_commit_waits_for_the_disk_and_is_sent_again_after_a_crash() {
     let (mut alice, mut bob) = (Device::new(1, 1, 1), Device::new(2, 2, 2));
     let (mut rows, roster) = (store(&mut alice), roster(&[&alice, &bob]));
-    let Plan::Claim(draw) = alice.keyring.plan(ROOM, &roster, (true, true), NOW_MS) else { panic!() };
+    let Plan::Claim(draw) = alice.keyring.plan(ROOM, &roster, true, NOW_MS) else { panic!() };
     alice.keyring.propose(ROOM, &draw, (NOW_MS, &[bob.claimed()]), [1; 16]).unwrap();
     let Some((request, false)) = alice.keyring.pending(ROOM) else { panic!() };
     let request = request.clone();
@@ -39,11 +39,12 @@ fn a_commit_waits_for_the_disk_and_is_sent_again_after_a_crash() {
 
     alice.keyring = Keyring::load(Box::new(OpenMls::new()), Rules::default(), rows).unwrap();
     alice.keyring.set_device(AccountId(1), DeviceId(1));
-    assert!(matches!(alice.keyring.plan(ROOM, &roster, (true, true), NOW_MS), Plan::Send));
+    assert!(matches!(alice.keyring.plan(ROOM, &roster, true, NOW_MS), Plan::Send));
     assert_eq!(alice.keyring.pending(ROOM), Some((&request, true)));
     let (record, committer) = (Commit::decode_body(request).unwrap().record, alice.leaf());
     alice.apply(2, committer, &record);
     bob.apply(2, committer, &record);
+    assert!(bob.notice(2).is_some());
     assert_eq!(bob.shows(&alice.seal(3, &text(1, "hello"), None)), Ok("hello".to_owned()));
 }
 
@@ -53,7 +54,7 @@ fn a_sender_commits_after_500_posts_or_a_week() {
     let roster = roster(&[&alice, &bob]);
     let commits = |alice: &mut Device, now_ms| {
         !alice.keyring.may_seal(ROOM, now_ms)
-            && matches!(alice.keyring.plan(ROOM, &roster, (true, false), now_ms), Plan::Claim(_))
+            && matches!(alice.keyring.plan(ROOM, &roster, true, now_ms), Plan::Claim(_))
     };
     assert!(!commits(&mut alice, NOW_MS + WEEK_MS - 1));
     assert!(commits(&mut alice, NOW_MS + WEEK_MS));
@@ -72,13 +73,14 @@ fn a_sender_first_removes_a_leaf_that_the_last_commit_has_kept() {
     carol.apply(3, alice.leaf(), &record);
     assert!(!bob.keyring.may_seal(ROOM, NOW_MS));
 
-    let Plan::Claim(draw) = bob.keyring.plan(ROOM, &roster(&[&bob, &alice]), (true, true), NOW_MS) else { panic!() };
+    let Plan::Claim(draw) = bob.keyring.plan(ROOM, &roster(&[&bob, &alice]), true, NOW_MS) else { panic!() };
     bob.keyring.propose(ROOM, &draw, (0, &[]), [1; 16]).unwrap();
     assert!(!bob.keyring.may_seal(ROOM, NOW_MS));
     let record = Commit::decode_body(bob.keyring.pending(ROOM).unwrap().0.clone()).unwrap().record;
     let committer = bob.leaf();
     for device in [&mut alice, &mut bob, &mut carol] {
         device.apply(4, committer, &record);
+        device.notice(4);
     }
     let event = bob.seal(5, &text(1, "secret"), None);
     assert_eq!(alice.shows(&event), Ok("secret".to_owned()));
@@ -95,8 +97,8 @@ fn a_device_restarts_after_a_commit_that_is_invalid_for_it() {
     assert_eq!(bob.shows(&alice.seal(4, &text(1, "lost"), None)), Err(Some(unreadable)));
 
     // It does not wait for a post of its own.
-    assert!(bob.keyring.needs_care(ROOM, false, NOW_MS));
-    assert!(matches!(bob.keyring.plan(ROOM, &roster(&[&bob, &alice]), (false, false), NOW_MS), Plan::Claim(_)));
+    assert!(bob.keyring.needs_care(ROOM, NOW_MS));
+    assert!(matches!(bob.keyring.plan(ROOM, &roster(&[&bob, &alice]), false, NOW_MS), Plan::Claim(_)));
     let restart = bob.commit(5, &[&alice]);
     assert!(restart.info.restarts);
     alice.apply(5, bob.leaf(), &restart);

@@ -97,6 +97,14 @@ impl Exchange {
         })
     }
 
+    /// Moves the session's clock forwards, if both an event and the device's clock are ahead of it.
+    pub(crate) fn correct_time(&mut self, io: &Io, event_ms: u64) {
+        let behind_ms = event_ms.min(io.wall_ms()).saturating_sub(self.time_ms(io));
+        if let Some(session) = &mut self.session {
+            session.server_time_ms = session.server_time_ms.saturating_add(behind_ms);
+        }
+    }
+
     pub(crate) fn link_event(&mut self, io: &mut Io, table: &mut Table, event: &LinkEvent) {
         match *event {
             LinkEvent::Began(connection, inbox) => {

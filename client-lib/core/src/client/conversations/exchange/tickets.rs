@@ -42,6 +42,7 @@ impl RequestTicket {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Job {
     Keys(u64),
+    Verifications(u64),
     Reading(ConversationId, u64),
     Sending(ConversationId, u64),
 }

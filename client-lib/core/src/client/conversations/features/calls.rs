@@ -22,7 +22,7 @@ use rove_protocol::message::{
 };
 use rove_protocol::registry::{ErrorCode, Method, RequestAnswer, Role};
 
-use super::Feature;
+use super::{Feature, encryption};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Asked, PATIENCE_MS, WITH_PROFILES, refusal_of, timed_out};
 use crate::client::io::{ConversationsEvent, Io, LinkEvent, Output};
@@ -95,6 +95,12 @@ impl Calls {
         if response.code != ErrorCode::None {
             return io.done(call, Err(refusal_of(asked.method, &response)));
         }
+        if is_misdirected(base, &asked, &response.body) {
+            let message =
+                "the server has answered with another conversation than the one that it was to create".to_owned();
+            return io.done(call, Err(Error::Server { code: ErrorCode::Malformed, message, retry_after_ms: 0 }));
+        }
+        encryption::request_accepted(io, base, &asked, &response.body);
         take_answer(io, base, &asked, &response.body);
         let (Asked { method, body, .. }, response) = (asked, response.body);
         let Some(decision) = Decision::of(method, body, &response) else {
@@ -138,6 +144,20 @@ impl Calls {
             }
         }
     }
+}
+
+/// Returns whether the server has named another conversation than the one that it was to create.
+fn is_misdirected(base: &Base, asked: &Asked, body: &Bytes) -> bool {
+    let (me, request) = (base.table.me().account, asked.body.clone());
+    let meant = match asked.method {
+        Method::CreateDirect => CreateDirect::decode_body(request).ok().map(|it| ConversationId::direct(me, it.peer)),
+        Method::CreateGroupWith => {
+            let encrypted = CreateGroupWith::decode_body(request).ok().filter(|it| it.is_encrypted);
+            encrypted.map(|it| ConversationId::group(me, it.nonce))
+        }
+        _ => None,
+    };
+    meant.is_some_and(|id| ConversationInfo::decode_body(body.clone()).is_ok_and(|info| info.conversation != id))
 }
 
 fn apply_mark(io: &mut Io, base: &mut Base, mark: &MarkThread) {
@@ -188,10 +208,6 @@ fn take_answer(io: &mut Io, base: &mut Base, asked: &Asked, body: &Bytes) {
                 .then(|| CreateDirect::decode_body(asked.body.clone()).ok().map(|create| create.peer))
                 .flatten();
             if let Ok(info) = ConversationInfo::decode_body(body.clone()) {
-                let create = || CreateGroupWith::decode_body(asked.body.clone());
-                if asked.method == Method::CreateGroupWith && create().is_ok_and(|create| create.is_encrypted) {
-                    base.table.set_encrypted(info.conversation, true);
-                }
                 base.table.described(io, &info, peer);
             }
         }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::registry::EventKind;
-use rove_protocol::wire::Wire as _;
 
 use super::Feature;
 use super::feeds::Feeds;
@@ -48,7 +47,12 @@ impl Linking {
         };
         match command {
             LinkingCommand::Keep(vaults) => {
-                keyring.keep_vaults(&vaults.to_bytes());
+                keyring.keep_vaults(&vaults.encode());
+                io.done_when_stored(call, Answer::Done);
+            }
+            LinkingCommand::Note(news) => {
+                keyring.note_recovery(news);
+                base.table.show_list_again();
                 io.done_when_stored(call, Answer::Done);
             }
             LinkingCommand::Begin(step) => {

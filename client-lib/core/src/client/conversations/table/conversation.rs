@@ -67,6 +67,10 @@ pub(crate) struct Transit {
     /// The last `Mark` on the current stream.
     pub(super) marked: Option<Mark>,
     marked_at_ms: u64,
+    /// The highest seq of a plain text that the app has got from the server in this run.
+    pub(super) plain_until: Seq,
+    /// The timer of an own event that has overtaken the answer to its request.
+    pub(crate) early_timer_s: Option<u64>,
 }
 
 impl Conversation {
@@ -79,7 +83,9 @@ impl Conversation {
             EventKind::Edit if last.kind != EventKind::Deletion && change.content_type != ContentType::Erased => {
                 timeline::edit_event(last, change);
             }
-            EventKind::Deletion => (last.kind, last.body) = (EventKind::Deletion, Bytes::new()),
+            EventKind::Deletion if last.kind != EventKind::Commit => {
+                (last.kind, last.body) = (EventKind::Deletion, Bytes::new())
+            }
             _ => return,
         }
         self.row.last_event = last.encode_body().into();

@@ -6,12 +6,23 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{ConversationInfo, InboxLine, LineDetails, Notify, Preferences, UnreadMention};
 use rove_protocol::registry::{ConversationKind, Role, Setting};
 
-use super::Table;
 use super::changed::Changed;
+use super::{Table, witness};
 use crate::client::io::Io;
 use crate::consent::Standing;
 use crate::outbox::Privacy;
 use crate::preference::Flag;
+use crate::store::ConversationRow;
+
+/// Takes the kind and the other account that the server names, if the id agrees with them. So no
+/// conversation can pose as the direct one with a contact, and that one never becomes a group.
+fn set_kind(row: &mut ConversationRow, me: AccountId, kind: ConversationKind, peer: AccountId) {
+    if (row.kind, row.peer) != (kind, peer) {
+        let proven = [row.peer, peer].into_iter().find(|peer| ConversationId::direct(me, *peer) == row.id);
+        row.kind = if proven.is_some() { ConversationKind::Direct } else { ConversationKind::Group };
+        row.peer = proven.unwrap_or_default();
+    }
+}
 
 impl Table {
     /// Takes an inbox entry, without its events. Returns whether the device's range has changed.
@@ -40,17 +51,17 @@ impl Table {
         let has_moved = self.set_encrypted(id, knows_encryption && settings.is_encrypted());
         let encrypted = Setting::Encrypted;
         settings.set(if self.all.edit(id).is_encrypted() { encrypted.to(&true) } else { encrypted.to_default() });
+        settings.set(witness::field(self.all.edit(id)));
         let row = &mut self.all.edit(id).row;
         if matches!(standing, Standing::Request(_) | Standing::Asked) && line.role == Role::None {
             // An invitation has no event that gives it a rank in the list.
             row.last_message_id = row.last_message_id.max(details.changed.unwrap_or_default());
         }
         row.partition = line.partition;
-        row.kind = if line.kind == ConversationKind::Direct { line.kind } else { ConversationKind::Group };
+        set_kind(row, self.me.account, line.kind, line.peer);
         row.role = line.role;
         row.member_count = line.member_count().unwrap_or(row.member_count);
         row.title.clone_from(&line.title);
-        row.peer = line.peer;
         row.settings = settings;
         row.asking = asking;
         row.last_message_id = row.last_message_id.max(line.last_message_id);
@@ -92,7 +103,6 @@ impl Table {
     pub(crate) fn described(&mut self, io: &mut Io, info: &ConversationInfo, peer: Option<AccountId>) {
         let me = self.me.account;
         let row = &mut self.all.edit(info.conversation).row;
-        row.kind = if info.kind == ConversationKind::Direct { info.kind } else { ConversationKind::Group };
         row.title.clone_from(&info.title);
         row.member_count = info.member_count;
         row.held.raise_head(info.head);
@@ -101,10 +111,8 @@ impl Table {
         } else if row.role == Role::None && row.standing == Standing::Normal {
             row.role = Role::Member;
         }
-        if row.kind == ConversationKind::Direct {
-            let other = peer.or_else(|| info.members.iter().map(|member| member.account).find(|other| *other != me));
-            row.peer = other.unwrap_or(row.peer);
-        }
+        let other = peer.or_else(|| info.members.iter().map(|member| member.account).find(|other| *other != me));
+        set_kind(row, me, info.kind, other.unwrap_or_default());
         let peer = row.peer;
         self.profiles.request_name(io, peer);
         self.store_row(io, info.conversation);
@@ -164,6 +172,7 @@ impl Table {
         if moves {
             (held.floor, held.cursor) = (Seq(0), Seq(0));
         }
+        witness::switched(self, id);
         moves
     }
 

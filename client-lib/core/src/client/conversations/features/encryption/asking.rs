@@ -19,6 +19,8 @@ pub(super) struct Fetch {
     pub(super) goal: Goal,
     /// The parts of the record so far.
     pub(super) record: Vec<u8>,
+    /// `FetchWelcome` if the next record is for a former device, and otherwise `FetchCommit`.
+    pub(super) method: Method,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -44,6 +46,7 @@ impl Encryption {
                 cursor: base.table.get_or_add(id).row.held.cursor,
                 goal,
                 record: Vec::new(),
+                method: Method::FetchCommit,
             };
             self.continue_fetch(base, id, fetch);
         }
@@ -56,10 +59,10 @@ impl Encryption {
         match fetch.goal {
             Goal::Start => ask_for(base, job, Method::FindWelcome, &FindWelcome::new(id)),
             Goal::Commits(until) => {
-                ask_for(base, job, Method::FetchCommit, &FetchCommit::new(id, after, until, offset));
+                ask_for(base, job, fetch.method, &FetchCommit::new(id, after, until, offset));
             }
             Goal::Epoch(_) => {
-                ask_for(base, job, Method::FetchCommit, &FetchCommit::new(id, after, Seq(u64::MAX), offset));
+                ask_for(base, job, fetch.method, &FetchCommit::new(id, after, Seq(u64::MAX), offset));
             }
         }
         self.fetches.insert(id, fetch);

@@ -81,12 +81,23 @@ impl Encryption {
         let Some(keyring) = base.table.keyring_mut() else {
             return io.done(call, EncryptionStatus::Unsupported.check().map(|()| Answer::Done));
         };
+        keyring.wall_ms = io.wall_ms();
         let wish = match command {
             KeysCommand::Enable => Some(Wish::Enable),
             KeysCommand::Reset => Some(Wish::Reset),
             KeysCommand::Adopt(shared) => Some(Wish::Adopt(shared)),
+            KeysCommand::AskAboutReaders(asks) => {
+                keyring.asks_about_readers = asks;
+                self.keys_changed(base);
+                return io.done(call, Ok(Answer::Done));
+            }
+            KeysCommand::AcceptReaders(id, accounts) => {
+                keyring.accept_readers(id, Some(&accounts));
+                self.keys_changed(base);
+                return io.done_when_stored(call, Answer::Done);
+            }
             KeysCommand::Seen(account, identity) => {
-                keyring.pin(account, identity);
+                keyring.seen(account, identity);
                 None
             }
             KeysCommand::Verify(account, identity) => {
@@ -96,7 +107,7 @@ impl Encryption {
         };
         if wish.is_none() {
             self.keys_changed(base);
-            io.done_when_stored(call, Answer::Done);
+            self.sharing.share(io, call);
         } else if let Some(code) = base.exchange.closed() {
             io.done(call, Err(Error::Closed(code)));
         } else {
@@ -131,7 +142,11 @@ impl Encryption {
         }
     }
 
-    fn keys_changed(&mut self, base: &mut Base) {
+    pub(super) fn keys_changed(&mut self, base: &mut Base) {
+        // Their posts may have waited for the user.
+        for id in encrypted(base).filter(|conv| conv.outbox.queued() > 0).map(|conv| conv.row.id).collect::<Vec<_>>() {
+            base.table.show_again(id);
+        }
         self.want_encrypted_streams(base);
         base.table.show_list_again();
     }
@@ -217,6 +232,9 @@ impl Encryption {
             // Another device, or a copy of this one, came first.
             (ErrorCode::KeysChanged | ErrorCode::Internal, _) => {
                 self.keys.due_ms = io.now_ms() + overload_ms(io, 0);
+            }
+            (ErrorCode::NoKeys, Method::PutKeys) if base.table.keyring_mut().is_some_and(Keyring::give_up_reset) => {
+                self.check_keys_now();
             }
             (code, _) => self.keys_failed(io, base, refusal(code)),
         }

@@ -2,18 +2,22 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `streams`, `asking` | the streams and the requests that the other three need |
+//! | `streams`, `asking` | the streams and the requests that the others need |
 //! | `keys` | the requests for the own keys, and the commands that wait for them |
 //! | `reading` | events on their way to the store, and the fetch of commits and Welcomes |
 //! | `sending` | the requests before a commit, and the sealing of posts |
+//! | `choices` | the switch, the timer and the members, as the user has chosen or seen them |
+//! | `verifications` | the exchange of verifications with the account's other devices |
 //!
 //! The end of a session drops all this work. The next one begins it again from the stored state.
 
 mod asking;
+mod choices;
 mod keys;
 mod reading;
 mod sending;
 mod streams;
+mod verifications;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +33,8 @@ use crate::client::io::{Io, LinkEvent};
 use crate::encryption::{IS_BUILT, Keyring};
 use crate::error::Error;
 use crate::store::Change;
+pub(crate) use choices::request_accepted;
+pub(crate) use reading::show_hidden_commits;
 pub(crate) use sending::wrong_epoch;
 
 /// The first minor version of the protocol with encryption.
@@ -46,6 +52,7 @@ pub(crate) struct Encryption {
     /// The conversations that prepare a commit. Each has a stream, which limits their number.
     works: BTreeMap<ConversationId, sending::Work>,
     target: sending::Target,
+    sharing: verifications::Sharing,
 }
 
 impl Encryption {
@@ -60,8 +67,10 @@ impl Encryption {
     }
 
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
-        if base.table.keyring().is_some() {
+        if let Some(keyring) = base.table.keyring_mut() {
+            keyring.wall_ms = io.wall_ms();
             self.advance_keys(io, base);
+            self.sharing.advance(io, base, self.keys.is_checked);
             self.advance_works(io, base);
         }
     }
@@ -76,8 +85,13 @@ impl Encryption {
     }
 
     pub(crate) fn answered(&mut self, io: &mut Io, base: &mut Base, job: Job, method: Method, response: &Response) {
+        let Some(keyring) = base.table.keyring_mut() else { return };
+        keyring.wall_ms = io.wall_ms();
         match job {
-            _ if base.table.keyring().is_none() => {}
+            Job::Verifications(number) => {
+                self.sharing.answered(io, base, number, response);
+                self.keys_changed(base);
+            }
             Job::Keys(number) => self.keys_answered(io, base, number, method, response),
             Job::Reading(id, number) => self.fetch_answered(io, base, id, number, response),
             Job::Sending(id, number) => self.work_answered(io, base, id, number, response),
@@ -95,9 +109,10 @@ pub(crate) fn store_keys(io: &mut Io, base: &mut Base) {
 }
 
 impl Feature for Encryption {
-    fn changed(&mut self, _: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
+    fn changed(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
         match *changed {
             Changed::Row | Changed::Outbox(_) => self.want_stream(base, id),
+            Changed::Event(ref event) => _ = choices::event_shown(io, base, id, event),
             Changed::Healed { common, was_refused } => {
                 if was_refused {
                     self.doubt_packages(base);
@@ -114,6 +129,7 @@ impl Feature for Encryption {
         match *event {
             LinkEvent::Ended if IS_BUILT => {
                 self.keys.session_over();
+                self.sharing.begin_again();
                 self.fetches.clear();
                 self.works.clear();
             }

@@ -7,14 +7,15 @@
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body as _, CommitRecord, Event, FoundCommit, FoundWelcome, Response, Unavailable};
-use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Setting, UnavailableReason};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, Setting, UnavailableReason};
 
 use super::Encryption;
 use super::asking::{Fetch, Goal};
+use super::streams::keyring_for;
 use crate::client::conversations::base::Base;
-use crate::client::conversations::table::Conversation;
+use crate::client::conversations::table::{Conversation, witness};
 use crate::client::io::Io;
-use crate::encryption::{Committed, EncryptionNotice, Keyring, Reading};
+use crate::encryption::{Committed, EncryptionNotice, Keyring, Reading, is_plain_text, received, unreadable};
 use crate::timeline;
 
 impl Encryption {
@@ -32,12 +33,17 @@ impl Encryption {
             base.table.set_encrypted(id, true);
         }
         if !base.table.opens(id) {
-            return Some(base.table.without_keys(id, event));
+            return Some(witness::without_keys(&mut base.table, id, event));
         }
+        let event = received(event);
+        if is_plain_text(&event) && witness::forbids_plain(&base.table, id, event.seq) {
+            return Some(unreadable(&event, None));
+        }
+        base.exchange.correct_time(io, event.time_ms);
         let (me, now_ms) = (base.table.me().account, base.exchange.time_ms(io));
         let is_own = event.author == me && event.content_type == ContentType::Mls;
         let own = base.table.get(id).filter(|_| is_own).and_then(|conv| conv.outbox.plain_post_of(&event));
-        let keyring = base.table.keyring_mut()?;
+        let keyring = keyring_for(io, base, id)?;
         let epoch = keyring.epoch(id);
         let reading = keyring.read(id, &event, own, now_ms);
         if keyring.epoch(id) != epoch {
@@ -101,6 +107,11 @@ impl Encryption {
         if fetch.cursor != base.table.get_or_add(id).row.held.cursor || base.exchange.doubts.has(id) {
             return base.exchange.subscriptions.wake(io, id);
         }
+        if (fetch.method, response.code) == (Method::FetchWelcome, ErrorCode::Unsupported)
+            && let Some(keyring) = base.table.keyring_mut()
+        {
+            keyring.ignore_former_devices();
+        }
         let is_taken = match fetch.goal {
             Goal::Start => body
                 .and_then(|body| FoundWelcome::decode_body(body).ok())
@@ -121,7 +132,10 @@ impl Encryption {
     /// Moves the empty range of a conversation to the Welcome of this device, or else to the head.
     fn begin_at(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, found: FoundWelcome) {
         self.started.insert(id);
-        let last = if found.welcome > Seq(0) { Seq(found.welcome.0 - 1) } else { found.head };
+        // Any commit may welcome a former device.
+        let has_former = base.table.keyring().is_some_and(Keyring::has_former_devices);
+        let welcome = if has_former { found.first } else { found.welcome };
+        let last = if welcome > Seq(0) { Seq(welcome.0 - 1) } else { found.head };
         let skips = Seq(0) < found.first && found.first <= last;
         let start = Seq(if skips { found.first.0 - 1 } else { last.0.saturating_sub(base.table.initial_events()) });
         let conv = base.table.edit(id);
@@ -150,7 +164,7 @@ impl Encryption {
         found: &FoundCommit,
     ) -> Option<()> {
         let now_ms = base.exchange.time_ms(io);
-        let keyring = base.table.keyring_mut()?;
+        let keyring = keyring_for(io, base, id)?;
         let epoch = keyring.epoch(id);
         match fetch.goal {
             Goal::Commits(until) if found.seq == Seq(0) => keyring.pass(id, until),
@@ -165,6 +179,12 @@ impl Encryption {
                 }
                 let record = CommitRecord::decode_body(Bytes::from(std::mem::take(&mut fetch.record))).ok();
                 let is_welcome = record.as_ref().is_some_and(|record| !record.welcome.is_empty());
+                let is_for_former = record.as_ref().is_some_and(|record| keyring.welcomes_former(id, &record.info));
+                if is_for_former && !is_welcome && fetch.method == Method::FetchCommit {
+                    self.continue_fetch(base, id, Fetch { method: Method::FetchWelcome, ..fetch });
+                    return Some(());
+                }
+                fetch.method = Method::FetchCommit;
                 let FoundCommit { seq, message_id, author, device, .. } = *found;
                 if message_id.0 == epoch {
                     keyring.pass(id, seq);
@@ -193,6 +213,19 @@ impl Encryption {
             self.target.forget();
         }
     }
+}
+
+/// Appends the range after the cursor up to the notice about the commits that it hides, if any.
+pub(crate) fn show_hidden_commits(io: &mut Io, base: &mut Base, id: ConversationId, range: &Unavailable) {
+    let now_ms = base.exchange.time_ms(io);
+    let Some(notice) = base.table.keyring_mut().and_then(|keyring| keyring.notice_in(id, range, now_ms)) else {
+        return;
+    };
+    if range.from < notice.seq {
+        base.table.append_unavailable(io, id, &Unavailable { to: Seq(notice.seq.0 - 1), ..*range });
+    }
+    request_noted_names(io, base, &notice);
+    base.table.append(io, id, notice, None);
 }
 
 fn request_noted_names(io: &Io, base: &mut Base, event: &Event) {

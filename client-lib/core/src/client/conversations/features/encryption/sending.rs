@@ -8,18 +8,18 @@ use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    Body as _, ChangeSettings, ClaimKeys, ClaimedKey, ClaimedKeys, CommitPart, DeviceRef, GetRoster, Post, Response,
-    Roster,
+    Body as _, ChangeSettings, ClaimKeys, ClaimedKey, ClaimedKeys, CommitPart, ConversationInfo, DeviceRef, Event,
+    GetConversation, GetRoster, Post, Response, Roster,
 };
-use rove_protocol::registry::{ConversationKind, ErrorCode, Method, Setting};
+use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Method, Setting};
 
 use super::asking::{Goal, ask_for};
-use super::streams::may_commit_unasked;
+use super::streams::{keyring_for, may_commit_unasked};
 use super::{Encryption, REFUSED_MS};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Job, is_overload, overload_ms};
 use crate::client::conversations::features::feeds::Feeds;
-use crate::client::conversations::table::view;
+use crate::client::conversations::table::{view, witness};
 use crate::client::io::{Io, ReadTicket};
 use crate::client::{Query, Rows};
 use crate::encryption::{Draw, EncryptionStatus, IS_BUILT, Plan, needs_target};
@@ -39,6 +39,8 @@ pub(super) struct Work {
 enum Step {
     /// The pages so far.
     Roster(Option<Roster>),
+    /// The device asks for the members, because the roster lacks some.
+    Members(Roster),
     /// The log has a newer epoch. The device reads up to this seq first.
     Reading(Seq),
     Claiming {
@@ -60,7 +62,20 @@ enum Step {
 #[derive(Debug, Default)]
 pub(super) struct Target {
     reading: Option<(ConversationId, Seq)>,
-    known: Option<(ConversationId, Seq, Option<PostTag>)>,
+    known: Option<(ConversationId, Seq, Meant)>,
+}
+
+/// What a post takes from the message that it changes.
+#[derive(Debug, Clone, Copy, Default)]
+struct Meant {
+    tag: Option<PostTag>,
+    expires_s: Option<u64>,
+}
+
+impl Meant {
+    fn of(message: &Event) -> Self {
+        Self { tag: message.extensions.tag(), expires_s: message.extensions.expires_s() }
+    }
 }
 
 impl Target {
@@ -91,7 +106,13 @@ impl Encryption {
             if epoch.is_some_and(|epoch| base.table.outbox(id).has_other_epoch(epoch)) {
                 break;
             }
-            let Some(keyring) = base.table.keyring_mut() else { break };
+            let conv = base.table.get_or_add(id);
+            let timer_s = witness::timer_s(conv).filter(|_| post.kind == EventKind::Message);
+            // An event that the device has not read may end the timer.
+            if (timer_s.is_some() && !conv.row.held.is_up_to_date()) || self.sharing.holds_posts(base) {
+                break;
+            }
+            let Some(keyring) = keyring_for(io, base, id) else { break };
             if !keyring.may_seal(id, now_ms) {
                 // An identity may have changed.
                 if !keyring.must_compare(id, now_ms) {
@@ -99,19 +120,20 @@ impl Encryption {
                 }
                 break;
             }
-            let Ok(target) = self.target_of(io, base, feeds, id, &post) else { break };
-            let Some((epoch, body)) = base.table.keyring_mut().and_then(|keyring| keyring.seal(id, &post, target))
+            let Ok(meant) = self.target_of(io, base, feeds, id, &post) else { break };
+            let post = base.table.outbox(id).limit_lifetime(post, timer_s.or(meant.expires_s));
+            let Some((epoch, body)) = base.table.keyring_mut().and_then(|keyring| keyring.seal(id, &post, meant.tag))
             else {
                 break;
             };
-            base.table.outbox(id).seal(epoch, &body, &mut effects);
+            base.table.outbox(id).seal(epoch, &body, meant.tag, &mut effects);
         }
         if effects != Effects::default() {
             base.table.outbox_effects(io, id, effects);
         }
     }
 
-    /// Returns the tag of the message that a post changes. Fails until the store has answered.
+    /// Looks up the message that a post changes. Fails until the store has answered.
     fn target_of(
         &mut self,
         io: &mut Io,
@@ -119,18 +141,18 @@ impl Encryption {
         feeds: &Feeds,
         id: ConversationId,
         post: &Post,
-    ) -> Result<Option<PostTag>, ()> {
+    ) -> Result<Meant, ()> {
         let seq = post.refers_to;
         if !needs_target(post.kind) || seq == Seq(0) {
-            return Ok(None);
+            return Ok(Meant::default());
         }
         let last = base.table.get(id).and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
         if let Some(message) = feeds.shown_event(id, seq).or(last) {
-            return Ok(message.extensions.tag());
+            return Ok(Meant::of(message));
         }
         let target = &mut self.target;
-        if let Some((.., tag)) = target.known.filter(|known| (known.0, known.1) == (id, seq)) {
-            return Ok(tag);
+        if let Some((.., meant)) = target.known.filter(|known| (known.0, known.1) == (id, seq)) {
+            return Ok(meant);
         }
         if target.reading.is_none() {
             target.reading = Some((id, seq));
@@ -143,8 +165,8 @@ impl Encryption {
         let Some((id, seq)) = self.target.reading.take().filter(|_| IS_BUILT) else { return };
         let rows = if let Ok(Rows::Events(rows)) = rows { rows } else { Vec::new() };
         let events = view::stored_events(&base.table, id, rows).unwrap_or_default();
-        let tag = events.iter().find(|stored| stored.seq == seq).and_then(|stored| stored.event.extensions.tag());
-        self.target.known = Some((id, seq, tag));
+        let meant = events.iter().find(|stored| stored.seq == seq).map(|stored| Meant::of(&stored.event));
+        self.target.known = Some((id, seq, meant.unwrap_or_default()));
         base.exchange.subscriptions.touch_all();
     }
 
@@ -229,6 +251,11 @@ impl Encryption {
         base.exchange.subscriptions.touch(id);
         let body = response.body.clone();
         match step {
+            Step::Members(roster) => {
+                let info = ConversationInfo::decode_body(body).ok();
+                let members = info.iter().flat_map(|info| info.members.iter()).map(|member| member.account).collect();
+                self.plan(io, base, id, &roster, members);
+            }
             step if response.code != ErrorCode::None => self.work_refused(io, base, id, &step, response),
             Step::Roster(pages) => match Roster::decode_body(body) {
                 Ok(page) => self.roster_page(io, base, id, pages, page),
@@ -251,7 +278,9 @@ impl Encryption {
             Step::Sending(parts) => {
                 self.works.insert(id, Work { number, step: Step::Sending(parts - 1) });
             }
-            Step::Switching | Step::Reading(_) | Step::Storing | Step::Resting(_) => {}
+            // The server may answer without an effect.
+            Step::Switching => self.rest(io, base, id, 0),
+            Step::Reading(_) | Step::Storing | Step::Resting(_) => {}
         }
         self.want_stream(base, id);
     }
@@ -293,12 +322,11 @@ impl Encryption {
             let job = self.set_step(io, base, id, Step::Roster(Some(roster)));
             ask_for(base, job, Method::GetRoster, &GetRoster::new(id, after));
         } else {
-            self.roster_read(io, base, id, &roster);
+            self.roster_read(io, base, id, roster);
         }
     }
 
-    fn roster_read(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, roster: &Roster) {
-        let now_ms = base.exchange.time_ms(io);
+    fn roster_read(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, roster: Roster) {
         let (Some(keyring), Some(conv)) = (base.table.keyring(), base.table.get(id)) else { return };
         if keyring.epoch(id) != roster.epoch {
             let held = &mut base.table.edit(id).row.held;
@@ -310,12 +338,28 @@ impl Encryption {
             }
             return;
         }
-        let (posts, is_group) = (conv.outbox.next_to_seal().is_some(), conv.row.kind != ConversationKind::Direct);
+        let mut listed: Vec<AccountId> = roster.leaves.iter().map(|leaf| leaf.account).collect();
+        listed.dedup();
+        if keyring.may_lack_members(id, &listed, conv.row.member_count) {
+            let job = self.set_step(io, base, id, Step::Members(roster));
+            ask_for(base, job, Method::GetConversation, &GetConversation { conversation: id, after: AccountId(0) });
+        } else {
+            self.plan(io, base, id, &roster, listed);
+        }
+    }
+
+    /// Decides by the roster of the device's epoch.
+    fn plan(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, roster: &Roster, members: Vec<AccountId>) {
+        let now_ms = base.exchange.time_ms(io);
+        // The readers may change.
+        let conv = base.table.edit(id);
+        let posts = conv.outbox.next_to_seal().is_some();
         if !posts && !may_commit_unasked(conv) {
             return;
         }
-        let Some(keyring) = base.table.keyring_mut() else { return };
-        match keyring.plan(id, roster, (posts, is_group), now_ms) {
+        let Some(keyring) = keyring_for(io, base, id) else { return };
+        keyring.set_members(id, members);
+        match keyring.plan(id, roster, posts, now_ms) {
             Plan::Nothing => {}
             Plan::Unlisted => {
                 self.check_keys_now();

@@ -1,13 +1,14 @@
 //! Which encrypted conversations need a stream, although the app may not show them.
 
 use rove_protocol::ids::ConversationId;
-use rove_protocol::registry::{ConversationKind, Role};
+use rove_protocol::registry::Role;
 
 use super::Encryption;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::Conversation;
+use crate::client::io::Io;
 use crate::consent::Standing;
-use crate::encryption::EncryptionStatus;
+use crate::encryption::{EncryptionStatus, Keyring};
 
 /// Returns whether the device may commit without a post. Otherwise the other account would learn of
 /// a block, or that its request was seen.
@@ -26,11 +27,10 @@ impl Encryption {
     }
 
     pub(super) fn needs_care(&self, base: &Base, conv: &Conversation) -> bool {
-        let is_group = conv.row.kind != ConversationKind::Direct;
         base.table.keyring().is_some_and(|keyring| {
             keyring.status() == EncryptionStatus::On
                 && may_commit_unasked(conv)
-                && keyring.needs_care(conv.row.id, is_group, self.keys.checked_ms)
+                && keyring.needs_care(conv.row.id, self.keys.checked_ms)
         })
     }
 
@@ -44,4 +44,13 @@ impl Encryption {
 
 pub(super) fn encrypted(base: &Base) -> impl Iterator<Item = &Conversation> {
     base.table.iter().filter(|conv| conv.is_encrypted())
+}
+
+/// Returns the keys for work on a conversation. They know the time and its other account.
+pub(super) fn keyring_for<'a>(io: &Io, base: &'a mut Base, id: ConversationId) -> Option<&'a mut Keyring> {
+    let peer = base.table.get(id).map(|conv| conv.row.peer);
+    let keyring = base.table.keyring_mut()?;
+    keyring.wall_ms = io.wall_ms();
+    keyring.find_peer(id, peer.into_iter());
+    Some(keyring)
 }

@@ -1,0 +1,97 @@
+//! Records what the user has chosen, or has seen in the timeline: the switch, the timer and the
+//! members. The server cannot take these back silently.
+
+use bytes::Bytes;
+use rove_protocol::ids::ConversationId;
+use rove_protocol::message::{
+    Body as _, ChangeMembers, ChangeSettings, ConversationInfo, CreateGroupWith, Created, Event, MembersChanged,
+    Settings,
+};
+use rove_protocol::registry::{ConversationKind, EventKind, Method, Role, Setting};
+
+use super::WITH_ENCRYPTION;
+use crate::client::conversations::base::Base;
+use crate::client::conversations::exchange::Asked;
+use crate::client::conversations::table::witness;
+use crate::client::io::Io;
+use crate::encryption::Keyring;
+
+/// Returns the seconds to which these changes set the timer, or 0 if they turn it off.
+fn timer_in(changes: &Settings) -> Option<u64> {
+    changes.get(Setting::Keep).map(|_| changes.keep_s().unwrap_or(0))
+}
+
+fn switch(io: &mut Io, base: &mut Base, id: ConversationId) {
+    if base.table.set_encrypted(id, true) {
+        base.exchange.subscriptions.reopen(io, &mut base.table, id);
+    }
+}
+
+/// Handles the success of a request of the app.
+pub(crate) fn request_accepted(io: &mut Io, base: &mut Base, asked: &Asked, response: &Bytes) -> Option<()> {
+    base.table.keyring()?;
+    match asked.method {
+        Method::CreateGroupWith => {
+            let create = CreateGroupWith::decode_body(asked.body.clone()).ok().filter(|it| it.is_encrypted)?;
+            let id = ConversationInfo::decode_body(response.clone()).ok()?.conversation;
+            base.table.set_encrypted(id, true);
+            base.table.keyring_mut()?.chosen(id, create.members.iter().map(|member| member.account), true);
+        }
+        Method::ChangeMembers => {
+            let request = ChangeMembers::decode_body(asked.body.clone()).ok();
+            let ChangeMembers { conversation, changes } = request.filter(|it| base.table.opens(it.conversation))?;
+            let keyring = base.table.keyring_mut()?;
+            for change in changes.iter() {
+                match change.role {
+                    Role::None => keyring.left(conversation, change.account),
+                    _ => keyring.chosen(conversation, [change.account].into_iter(), false),
+                }
+            }
+        }
+        Method::ChangeSettings => {
+            let ChangeSettings { conversation: id, changes } = ChangeSettings::decode_body(asked.body.clone()).ok()?;
+            let changes = Settings { fields: changes };
+            if changes.is_encrypted() {
+                switch(io, base, id);
+            }
+            // If the event was faster, a later one may have changed the timer again.
+            if let Some(seconds) = timer_in(&changes)
+                && base.table.transit(id).early_timer_s.take() != Some(seconds)
+            {
+                let seq = base.table.get(id)?.row.held.cursor.next();
+                witness::set_timer(&mut base.table, id, seq, Some(seconds));
+            }
+            base.table.store_row(io, id);
+        }
+        _ => {}
+    }
+    Some(())
+}
+
+/// Handles an event that the timeline has got.
+pub(super) fn event_shown(io: &mut Io, base: &mut Base, id: ConversationId, event: &Event) -> Option<()> {
+    if event.kind == EventKind::SettingsChanged {
+        let (changes, conv) = (event.extensions.changed_settings()?, base.table.get(id)?);
+        let (is_direct, before) = (conv.row.kind == ConversationKind::Direct, witness::timer_s(conv).unwrap_or(0));
+        let may_switch =
+            base.exchange.has_minor(WITH_ENCRYPTION) && base.table.keyring().is_some_and(Keyring::has_keys);
+        if changes.is_encrypted() && is_direct && may_switch {
+            switch(io, base, id);
+        }
+        let seconds = timer_in(&changes)?;
+        if event.device == base.table.me().device {
+            base.table.transit(id).early_timer_s = Some(seconds).filter(|_| seconds != before);
+        }
+        witness::set_timer(&mut base.table, id, event.seq, Some(seconds));
+    } else if event.kind == EventKind::Created && base.table.opens(id) {
+        let Created { members, .. } = Created::decode_body(event.body.clone()).ok()?;
+        base.table.keyring_mut()?.listed(id, members.iter().map(|member| member.account), true);
+    } else if event.kind == EventKind::MembersChanged && base.table.opens(id) {
+        let MembersChanged { changes } = MembersChanged::decode_body(event.body.clone()).ok()?;
+        base.table.keyring_mut()?.listed(id, changes.iter().map(|change| change.account), false);
+        for change in changes.iter().filter(|change| change.role == Role::None) {
+            base.table.keyring_mut()?.left(id, change.account);
+        }
+    }
+    Some(())
+}

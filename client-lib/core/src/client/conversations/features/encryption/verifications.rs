@@ -1,0 +1,117 @@
+//! Exchanges the verifications with the account's other devices, through a record at the server.
+//!
+//! The device reads the record in each session, every few hours, and when the user looks at a
+//! safety number. After its start and after news about readers, its posts wait for that.
+
+use bytes::Bytes;
+use rove_protocol::message::{Body as _, GetVerifications, PutVerifications, Response, Verifications};
+use rove_protocol::registry::{ErrorCode, Method};
+
+use super::asking::ask_for;
+use crate::client::conversations::base::Base;
+use crate::client::conversations::exchange::{Job, overload_ms};
+use crate::client::io::Io;
+use crate::client::{Answer, CallId};
+use crate::encryption::EncryptionStatus;
+
+/// The first minor version of the protocol with the record.
+const WITH_VERIFICATIONS: u16 = 4;
+/// How long a command waits for the exchange, so that a program may end after it. It succeeds
+/// anyway, because the store has the decision.
+const WAIT_MS: u64 = 5_000;
+
+#[derive(Debug, Default)]
+enum Step {
+    #[default]
+    Idle,
+    Asking(u64),
+    /// A record waits to replace this version, until the device knows that its identity counts.
+    Sealed(u64, Bytes),
+    Putting(u64),
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Sharing {
+    step: Step,
+    due_ms: u64,
+    holds_posts: bool,
+    /// The commands that wait, each with its deadline.
+    calls: Vec<(CallId, u64)>,
+}
+
+impl Sharing {
+    pub(super) fn begin_again(&mut self) {
+        (self.step, self.due_ms) = (Step::Idle, 0);
+    }
+
+    /// Answers a command after the next exchange.
+    pub(super) fn share(&mut self, io: &Io, call: CallId) {
+        self.calls.push((call, io.now_ms() + WAIT_MS));
+        self.begin_again();
+    }
+
+    pub(super) fn holds_posts(&self, base: &Base) -> bool {
+        let is_behind = self.holds_posts || base.table.keyring().is_some_and(|keyring| keyring.lacks_verifications);
+        is_behind && base.exchange.has_minor(WITH_VERIFICATIONS)
+    }
+
+    /// `is_checked`: the directory has confirmed the device's keys in this session.
+    pub(super) fn advance(&mut self, io: &mut Io, base: &mut Base, is_checked: bool) {
+        let works =
+            base.exchange.has_minor(WITH_VERIFICATIONS) && base.table.encryption_status() == EncryptionStatus::On;
+        self.answer_calls(io, if works { io.now_ms() } else { u64::MAX });
+        let Some(keyring) = base.table.keyring_mut().filter(|_| works) else { return self.begin_again() };
+        if std::mem::take(&mut keyring.lacks_verifications) {
+            self.holds_posts = true;
+            self.begin_again();
+        }
+        match &self.step {
+            Step::Idle if self.due_ms > io.now_ms() => io.wake_at(self.due_ms),
+            Step::Idle => {
+                let number = io.next_id();
+                (self.step, self.due_ms) =
+                    (Step::Asking(number), io.now_ms().saturating_add(keyring.rules().check_every_ms));
+                ask_for(base, Job::Verifications(number), Method::GetVerifications, &GetVerifications::new());
+            }
+            Step::Sealed(version, record) if is_checked => {
+                let (number, put) = (io.next_id(), PutVerifications::new(*version, record.clone()));
+                self.step = Step::Putting(number);
+                ask_for(base, Job::Verifications(number), Method::PutVerifications, &put);
+            }
+            Step::Asking(_) | Step::Sealed(..) | Step::Putting(_) => {}
+        }
+    }
+
+    fn answer_calls(&mut self, io: &mut Io, until_ms: u64) {
+        for (call, _) in self.calls.extract_if(.., |(_, deadline_ms)| *deadline_ms <= until_ms) {
+            io.done_when_stored(call, Answer::Done);
+        }
+        if let Some((_, deadline_ms)) = self.calls.first() {
+            io.wake_at(*deadline_ms);
+        }
+    }
+
+    pub(super) fn answered(&mut self, io: &mut Io, base: &mut Base, number: u64, response: &Response) {
+        if !matches!(self.step, Step::Asking(sent) | Step::Putting(sent) if sent == number) {
+            return;
+        }
+        let was_asking = matches!(std::mem::take(&mut self.step), Step::Asking(_));
+        if [ErrorCode::KeysChanged, ErrorCode::Internal].contains(&response.code) {
+            self.due_ms = io.now_ms() + overload_ms(io, 0);
+            return;
+        }
+        self.holds_posts = false;
+        if was_asking
+            && response.code == ErrorCode::None
+            && let Ok(record) = Verifications::decode_body(response.body.clone())
+            && let Some(keyring) = base.table.keyring_mut()
+        {
+            let random = io.random_bytes();
+            if let Some(own) = keyring.merge_verifications(&record.sealed, std::array::from_fn(|at| random[at])) {
+                self.step = Step::Sealed(record.version, own);
+                return;
+            }
+        }
+        self.answer_calls(io, u64::MAX);
+    }
+}

@@ -1,0 +1,199 @@
+//! What the device has seen for itself in an encrypted conversation, and holds against the server:
+//! which messages were plain or unverified, and the timer.
+//!
+//! The released `TimelineItem` has no field for its [`Protection`], so this module finds it by the
+//! item's seq. The row stores these facts as a setting that the app does not see.
+
+use bytes::Bytes;
+use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
+use rove_protocol::message::{Event, Field, Settings};
+use rove_protocol::registry::{ConversationKind, EventKind, Setting};
+use rove_protocol::wire::{Reader, Wire};
+
+use super::{Conversation, Table, view};
+use crate::encryption::{IS_BUILT, Many, Protection, is_plain_text, received, stored, unopened};
+use crate::timeline::TimelineItem;
+
+const SEEN: Setting = Setting(u32::MAX - 15);
+/// Limit of the runs of unverified messages. Beyond it, the oldest two become one for all authors.
+const RUNS: usize = 32;
+
+/// The messages of an author in a range of seqs. The author 0 stands for all.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Run {
+    author: AccountId,
+    from: Seq,
+    to: Seq,
+    /// True until the author's next verified message.
+    is_open: bool,
+}
+stored!(Run { author, from, to, is_open });
+
+/// The last change of the timer that the user has made or seen. 0 seconds turn it off.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Timer {
+    seq: Seq,
+    seconds: u64,
+}
+stored!(Timer { seq, seconds });
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Seen {
+    /// The app has got no plain text with a higher seq.
+    plain_until: Seq,
+    unverified: Many<Run>,
+    timer: Option<Timer>,
+    /// True if the store is older than this record. Each read then corrects `plain_until`.
+    is_guessed: bool,
+}
+stored!(Seen { plain_until, unverified, timer, is_guessed });
+
+impl Seen {
+    fn stored(conv: &Conversation) -> Option<Self> {
+        Self::take(&mut Reader::new(conv.row.settings.get(SEEN)?.clone())).ok()
+    }
+
+    /// Without a record, all that the device has from before the first commit counts as plain.
+    fn of(table: &Table, conv: &Conversation) -> Self {
+        Self::stored(conv).unwrap_or_else(|| {
+            let first = table.keyring().and_then(|keyring| keyring.first_commit(conv.row.id));
+            let last = conv.last.as_ref().filter(|last| is_plain_text(last)).map_or(Seq(0), |last| last.seq);
+            let plain_until = first.unwrap_or(conv.row.held.cursor).max(last).max(conv.transit.plain_until);
+            Self { plain_until, is_guessed: true, ..Self::default() }
+        })
+    }
+
+    fn opened(&mut self, event: &Event, is_unverified: bool) {
+        let (author, is_edit, runs) = (event.author, event.kind == EventKind::Edit, &mut self.unverified.0);
+        let open = runs.iter_mut().find(|run| run.is_open && run.author == author && run.to < event.seq);
+        match open.filter(|_| !is_edit) {
+            Some(run) if is_unverified => run.to = event.seq,
+            Some(run) => run.is_open = false,
+            None if is_unverified => {
+                let seq = if is_edit { event.refers_to } else { event.seq };
+                runs.push(Run { author, from: seq, to: seq, is_open: !is_edit });
+            }
+            None => {}
+        }
+        if runs.len() > RUNS {
+            let (Run { from, to, .. }, next) = (runs.remove(0), runs[0]);
+            runs[0] = Run { author: AccountId(0), from: from.min(next.from), to: to.max(next.to), is_open: false };
+        }
+    }
+}
+
+fn change(table: &mut Table, id: ConversationId, change: &mut dyn FnMut(&mut Seen)) {
+    let Some(conv) = table.get(id).filter(|conv| conv.is_encrypted()) else { return };
+    let mut seen = Seen::of(table, conv);
+    change(&mut seen);
+    if Seen::stored(conv).as_ref() != Some(&seen) {
+        table.all.edit(id).row.settings.set(SEEN.to(&seen));
+    }
+}
+
+/// Notes that the conversation is encrypted from now on.
+pub(super) fn switched(table: &mut Table, id: ConversationId) {
+    change(table, id, &mut |seen| seen.is_guessed = false);
+}
+
+/// Notes an event that the store or the app gets.
+pub(super) fn shown(table: &mut Table, id: ConversationId, event: &Event) {
+    change(table, id, &mut |seen| match Protection::of(event) {
+        Protection::Plain if is_plain_text(event) => seen.plain_until = seen.plain_until.max(event.seq),
+        protection if IS_BUILT && protection.is_encrypted() => seen.opened(event, protection == Protection::Unverified),
+        _ => {}
+    });
+}
+
+/// Notes the events that the store has returned, in ascending order.
+pub(crate) fn read(table: &mut Table, id: ConversationId, rows: &[(Seq, Bytes)]) {
+    let is_guessed = |conv: &&Conversation| IS_BUILT && conv.is_encrypted() && Seen::of(table, conv).is_guessed;
+    let Some(unstored) = table.get(id).filter(is_guessed).map(|conv| conv.transit.plain_until) else { return };
+    change(table, id, &mut |seen| {
+        let events = view::decode(rows).unwrap_or_default();
+        let opened = events.iter().find(|event| Protection::of(event).is_encrypted());
+        let plain = events.iter().rfind(|event| is_plain_text(event)).map_or(Seq(0), |event| event.seq);
+        let until = opened.map_or(seen.plain_until, |event| seen.plain_until.min(Seq(event.seq.0.saturating_sub(1))));
+        seen.plain_until = until.max(plain).max(unstored);
+    });
+}
+
+/// Notes that the device no longer has the events after `last`. The timer stays.
+pub(super) fn truncated(table: &mut Table, id: ConversationId, last: Seq) {
+    table.all.untracked(id).transit.plain_until = Seq(0);
+    change(table, id, &mut |seen| {
+        seen.plain_until = seen.plain_until.min(last);
+        seen.unverified.0.retain(|run| run.from <= last);
+        seen.unverified.0.iter_mut().for_each(|run| run.to = run.to.min(last));
+        seen.timer = seen.timer.map(|timer| Timer { seq: timer.seq.min(last), ..timer });
+    });
+}
+
+/// Returns whether a plain text at this seq is forged. A group is encrypted from its creation.
+pub(crate) fn forbids_plain(table: &Table, id: ConversationId, seq: Seq) -> bool {
+    let Some(Conversation { row, .. }) = table.get(id).filter(|conv| conv.is_encrypted()) else { return false };
+    (row.partition != PartitionId(0) && row.kind != ConversationKind::Direct)
+        || table.keyring().is_some_and(|keyring| keyring.forbids_plain(id, seq))
+}
+
+/// Returns an event of the server that the device does not open, as it may be shown.
+pub(crate) fn without_keys(table: &mut Table, id: ConversationId, event: Event) -> Event {
+    let mut event = received(event);
+    let Some(conv) = table.get(id) else { return event };
+    if conv.is_encrypted() {
+        let is_forbidden = forbids_plain(table, id, event.seq);
+        event = unopened(event, is_forbidden);
+        shown(table, id, &event);
+    }
+    if is_plain_text(&event) {
+        let transit = &mut table.all.untracked(id).transit;
+        transit.plain_until = transit.plain_until.max(event.seq);
+    }
+    event
+}
+
+pub(crate) fn protection(table: &Table, id: ConversationId, item: &TimelineItem) -> Protection {
+    let Some(conv) = table.get(id).filter(|conv| IS_BUILT && conv.is_encrypted() && item.text().is_some()) else {
+        return Protection::Plain;
+    };
+    let Some(seq) = item.seq.filter(|_| item.local.is_none()) else { return Protection::Encrypted };
+    let (seen, held) = (Seen::of(table, conv), conv.row.held);
+    let has_item = |run: &Run| (run.from..=run.to).contains(&seq) && [item.author, AccountId(0)].contains(&run.author);
+    if seq <= seen.plain_until.max(held.floor) || seq > held.cursor {
+        Protection::Plain
+    } else if seen.unverified.0.iter().any(has_item) {
+        Protection::Unverified
+    } else {
+        Protection::Encrypted
+    }
+}
+
+/// Notes the timer that the user sees at `seq`. `None`: the device may have missed a change.
+pub(crate) fn set_timer(table: &mut Table, id: ConversationId, seq: Seq, seconds: Option<u64>) {
+    change(table, id, &mut |seen| seen.timer = seconds.map(|seconds| Timer { seq, seconds }));
+}
+
+/// Returns the seconds after which new messages disappear. An inbox entry can shorten the timer,
+/// but only an event that the user sees can end it.
+pub(crate) fn timer_s(conv: &Conversation) -> Option<u64> {
+    let timer = Seen::stored(conv).and_then(|seen| seen.timer);
+    let listed = conv.row.settings.keep_s().filter(|_| timer.is_none_or(|timer| timer.seq <= conv.listed));
+    listed.into_iter().chain(timer.map(|timer| timer.seconds)).filter(|seconds| *seconds > 0).min()
+}
+
+/// Returns the field that an inbox entry must not replace.
+pub(super) fn field(conv: &Conversation) -> Field {
+    Field { id: SEEN.0, value: conv.row.settings.get(SEEN).cloned().unwrap_or_default() }
+}
+
+/// Returns the settings for the app.
+pub(super) fn settings(conv: &Conversation) -> Settings {
+    let mut settings = conv.row.settings.clone();
+    if conv.is_encrypted() {
+        settings.set(SEEN.to_default());
+        if IS_BUILT && conv.row.held.is_up_to_date() {
+            settings.set(timer_s(conv).map_or(Setting::Keep.to_default(), |seconds| Setting::Keep.to(&seconds)));
+        }
+    }
+    settings
+}

@@ -1,0 +1,309 @@
+//! Who can read a conversation, by the device's own trees and not by the server's word.
+//!
+//! The list outlives a tree. So an account that returns with its identity after a log-in or a
+//! restart is no news, and every other one is.
+
+use bytes::Bytes;
+use rove_mls_api::Leaf;
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+
+use super::keyring::{Many, Row, stored};
+use super::news::{Notices, insert};
+use super::{EncryptionNotice, Keyring, PublicKey};
+
+/// With more readers, the device forgets those outside of the tree: twice the largest group.
+const KNOWN: usize = 200;
+
+/// Who can open the messages that this device sends in an encrypted conversation.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Readers {
+    /// The other accounts that have the keys.
+    pub accounts: Vec<AccountId>,
+    /// The new readers of a group whose other readers are all verified. If the app asks about
+    /// readers, posts wait until the user accepts or verifies them.
+    pub unaccepted: Vec<AccountId>,
+    /// The members that had no device with keys at the last post. They can never open it.
+    pub without_device: Vec<AccountId>,
+}
+
+/// An identity of an account that a tree has had.
+#[derive(Debug, Clone, Copy)]
+struct Reader {
+    account: AccountId,
+    identity: PublicKey,
+    is_in_tree: bool,
+    /// True if the user was told that the account has left.
+    has_left: bool,
+    /// True if the user has chosen the account, has agreed to it, or has written to it.
+    is_accepted: bool,
+}
+stored!(Reader { account, identity, is_in_tree, has_left, is_accepted });
+
+impl Reader {
+    fn of(leaf: &Leaf, is_accepted: bool) -> Self {
+        Self { account: leaf.account, identity: leaf.identity, is_in_tree: true, has_left: false, is_accepted }
+    }
+
+    fn has(&self, leaf: &Leaf) -> bool {
+        (self.account, self.identity) == (leaf.account, leaf.identity)
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Audience {
+    /// The other account of a direct conversation. The conversation's id proves it.
+    peer: Option<AccountId>,
+    known: Many<Reader>,
+    /// The accounts that the user has added on this device, until they are in the tree.
+    chosen: Many<AccountId>,
+    /// True if this device has created the group, and so knows all of its first readers.
+    pub(super) is_created_here: bool,
+    /// Until the first tree: the members that the timeline has shown since the creation.
+    pub(super) listed: Option<Many<AccountId>>,
+    without_device: Many<AccountId>,
+    pub(super) notices: Notices,
+
+    /// The members for the next comparison with a tree, if the roster may lack some.
+    members: Vec<AccountId>,
+    /// The members that have lost their last device, until the event of the commit shows them.
+    newly_without_device: Vec<AccountId>,
+}
+stored!(Audience { peer, known, chosen, is_created_here, without_device, notices, listed }..Self::default());
+
+impl Audience {
+    fn in_tree(&self) -> impl Iterator<Item = &Reader> + Clone {
+        self.known.0.iter().filter(|reader| reader.is_in_tree)
+    }
+}
+
+impl Keyring {
+    pub(super) fn audience(&mut self, id: ConversationId) -> &mut Audience {
+        self.changed.insert(Row::Audience(id));
+        self.audiences.entry(id).or_default()
+    }
+
+    /// Takes the readers from the tree, for the keys of a release that stored none.
+    pub(super) fn recall_readers(&mut self, id: ConversationId) {
+        if self.audiences.get(&id).is_none_or(|audience| audience.known.0.is_empty())
+            && self.groups.get(&id).is_some_and(|group| group.leaf.is_some())
+        {
+            let leaves = self.mls.tree(id).unwrap_or_default().leaves;
+            self.find_peer(id, leaves.iter().map(|leaf| leaf.account));
+            self.audience(id).known.0.extend(leaves.iter().map(|leaf| Reader::of(leaf, true)));
+        }
+    }
+
+    /// Fixes both accounts of a conversation, if it is the direct one with one of these.
+    pub(crate) fn find_peer(&mut self, id: ConversationId, mut accounts: impl Iterator<Item = AccountId>) {
+        if self.peer(id).is_none()
+            && let Some(peer) = accounts.find(|other| other.0 > 0 && ConversationId::direct(self.account, *other) == id)
+        {
+            self.audience(id).peer = Some(peer);
+            let group = self.group(id);
+            (group.is_fresh, group.is_trusted) = (false, false);
+        }
+    }
+
+    fn peer(&self, id: ConversationId) -> Option<AccountId> {
+        self.audiences.get(&id)?.peer
+    }
+
+    /// Returns whether this is a third account in a direct conversation.
+    pub(super) fn is_stranger(&self, id: ConversationId, account: AccountId) -> bool {
+        self.peer(id).is_some_and(|peer| ![peer, self.account].contains(&account))
+    }
+
+    /// Returns whether the tree has another identity for an account than the verified or own one.
+    pub(super) fn is_doubted(&self, id: ConversationId, account: AccountId) -> bool {
+        let sure = if account == self.account { self.last_identity() } else { self.verified(account) };
+        sure.zip(self.audiences.get(&id)).is_some_and(|(sure, audience)| {
+            audience.in_tree().any(|reader| reader.account == account && reader.identity != sure)
+        })
+    }
+
+    /// Returns whether the tree has no stranger, and only the verified identities of the verified
+    /// accounts.
+    pub(super) fn is_trusted(&mut self, id: ConversationId) -> bool {
+        let Some(group) = self.groups.get(&id) else { return false };
+        if group.is_trusted {
+            return true;
+        }
+        let (is_fresh, mut is_trusted) = (group.is_fresh, true);
+        self.recall_readers(id);
+        let tree: Vec<Reader> = self.audiences.get(&id).into_iter().flat_map(Audience::in_tree).copied().collect();
+        for Reader { account, identity, .. } in tree {
+            let has_changed = self.verified(account).is_some_and(|verified| verified != identity);
+            if has_changed && is_fresh {
+                self.pin(account, identity);
+            }
+            is_trusted &= !has_changed && !self.is_stranger(id, account);
+        }
+        self.groups.entry(id).or_default().is_trusted = is_trusted;
+        is_trusted
+    }
+
+    /// Pins the identities of a new tree, and notes which accounts have entered it or have changed.
+    pub(super) fn announce(&mut self, id: ConversationId, leaves: &[Leaf]) {
+        self.find_peer(id, leaves.iter().map(|leaf| leaf.account));
+        let mut audience = self.audience(id).clone();
+        let before = std::mem::take(&mut audience.known.0);
+        for leaf in leaves {
+            let (account, identity) = (leaf.account, leaf.identity);
+            if audience.known.0.iter().any(|reader| reader.has(leaf)) {
+                continue;
+            }
+            let (is_own, news) = (account == self.account, &mut audience.notices.waiting);
+            let old = before.iter().find(|old| old.account == account);
+            if !before.iter().any(|old| old.has(leaf)) {
+                let sure = if is_own { self.last_identity() } else { self.verified(account) };
+                if self.pin(account, identity) || old.is_some() || sure.is_some_and(|sure| sure != identity) {
+                    insert(&mut news.changed, account);
+                }
+            }
+            let is_chosen = audience.chosen.0.contains(&account);
+            let is_listed = audience.listed.as_ref().is_none_or(|listed| listed.0.contains(&account));
+            let is_first = before.is_empty() && (is_chosen || (is_listed && !audience.is_created_here));
+            let is_expected = audience.peer.map_or(is_first, |peer| peer == account);
+            let stays = old.filter(|old| !old.has_left);
+            if stays.is_none() && !is_own {
+                insert(if is_expected { &mut news.first } else { &mut news.entered }, account);
+            }
+            audience
+                .known
+                .0
+                .push(Reader::of(leaf, is_chosen || is_expected || stays.is_some_and(|old| old.is_accepted)));
+        }
+        let is_outside = |account: &AccountId| leaves.iter().all(|leaf| leaf.account != *account);
+        let outside = before.into_iter().filter(|old| is_outside(&old.account));
+        let room = KNOWN.saturating_sub(audience.known.0.len());
+        audience.known.0.extend(outside.take(room).map(|old| Reader { is_in_tree: false, ..old }));
+        audience.chosen.0.retain(is_outside);
+        audience.listed = None;
+        audience.without_device.0.retain(is_outside);
+        // Another device of the account may have verified one of them.
+        self.lacks_verifications |= !audience.notices.waiting.is_empty();
+        *self.audience(id) = audience;
+    }
+
+    /// Returns whether the timeline lacks a notice that must come before the next message.
+    pub(super) fn has_news(&self, id: ConversationId) -> bool {
+        self.audiences.get(&id).is_some_and(|audience| !audience.notices.waiting.is_empty())
+    }
+
+    /// Returns whether the timeline misleads about the readers. A commit gives the notice a seq.
+    pub(super) fn owes_notice(&self, id: ConversationId) -> bool {
+        self.has_news(id)
+            || self.groups.get(&id).is_some_and(|group| !group.notice.is_empty())
+            || self.audiences.get(&id).is_some_and(|audience| audience.in_tree().any(|reader| reader.has_left))
+    }
+
+    /// Returns the encoded notice that the timeline gets at `seq`; empty if there is none.
+    pub(super) fn take_notice(&mut self, id: ConversationId, seq: Seq) -> Bytes {
+        let released = EncryptionNotice::decode(&std::mem::take(&mut self.group(id).notice));
+        let Audience { notices, newly_without_device, .. } = self.audience(id);
+        if let Some(notice) = released {
+            let (entered, changed) = match notice {
+                EncryptionNotice::Keys { entered, changed } => (entered, changed),
+                other => (other.accounts(), Vec::new()),
+            };
+            for account in entered {
+                insert(&mut notices.waiting.entered, account);
+            }
+            for account in changed {
+                insert(&mut notices.waiting.changed, account);
+            }
+        }
+        let accounts = std::mem::take(newly_without_device);
+        let no_device = (!accounts.is_empty()).then_some(EncryptionNotice::NoDevice { accounts });
+        notices.show(seq).or(no_device).map(|notice| notice.encode()).unwrap_or_default()
+    }
+
+    /// Notes that the user has added these accounts on this device, or has created the group.
+    pub(crate) fn chosen(&mut self, id: ConversationId, accounts: impl Iterator<Item = AccountId>, creates: bool) {
+        let audience = self.audience(id);
+        audience.is_created_here |= creates;
+        accounts.for_each(|account| insert(&mut audience.chosen, account));
+    }
+
+    /// Notes that the timeline shows these accounts join a group, or with `creates` begin it.
+    pub(crate) fn listed(&mut self, id: ConversationId, accounts: impl Iterator<Item = AccountId>, creates: bool) {
+        let audience = self.audience(id);
+        if creates && audience.known.0.is_empty() {
+            audience.listed = Some(Many::default());
+        }
+        if let Some(listed) = &mut audience.listed {
+            accounts.for_each(|account| insert(listed, account));
+        }
+    }
+
+    /// Notes that the user sees an account leave a group. If it keeps its keys, it is a new reader.
+    pub(crate) fn left(&mut self, id: ConversationId, account: AccountId) {
+        self.recall_readers(id);
+        if self.peer(id).is_none() && account != self.account {
+            let audience = self.audience(id);
+            audience.known.0.iter_mut().for_each(|reader| reader.has_left |= reader.account == account);
+            for list in [&mut audience.chosen, &mut audience.without_device].into_iter().chain(&mut audience.listed) {
+                list.0.retain(|other| *other != account);
+            }
+        }
+    }
+
+    /// Returns whether a member of a group may have no leaf, if these accounts have one.
+    pub(crate) fn may_lack_members(&self, id: ConversationId, listed: &[AccountId], member_count: u32) -> bool {
+        let is_gone = |reader: &Reader| !reader.has_left && !listed.contains(&reader.account);
+        let has_lost =
+            self.audiences.get(&id).is_some_and(|it| it.in_tree().any(is_gone) || !it.without_device.0.is_empty());
+        self.peer(id).is_none() && (has_lost || listed.len() < member_count as usize)
+    }
+
+    pub(crate) fn set_members(&mut self, id: ConversationId, members: Vec<AccountId>) {
+        self.audiences.entry(id).or_default().members = members;
+    }
+
+    /// Notes which members the tree lacks, after the device has brought it into line.
+    pub(super) fn find_without_device(&mut self, id: ConversationId, has_committed: bool) {
+        let audience = self.audience(id);
+        let mut members = audience.peer.map_or_else(|| std::mem::take(&mut audience.members), |peer| vec![peer]);
+        members.retain(|member| audience.in_tree().all(|reader| reader.account != *member));
+        let is_news = |member: &AccountId| has_committed && !audience.without_device.0.contains(member);
+        audience.newly_without_device = members.iter().copied().filter(is_news).collect();
+        audience.without_device = Many(members);
+    }
+
+    /// Returns the readers that nobody has asked the user about, if all others are verified.
+    pub(super) fn unaccepted(&self, id: ConversationId) -> Vec<AccountId> {
+        let Some(audience) = self.audiences.get(&id).filter(|it| it.peer.is_none()) else { return Vec::new() };
+        let others = audience.known.0.iter().filter(|reader| reader.account != self.account);
+        let unverified = others.clone().filter(|reader| reader.is_in_tree && self.verified(reader.account).is_none());
+        let mut accounts = Many::default();
+        // The server cannot avoid the question by leaving the verified accounts out of the tree.
+        let mut known = others.map(|reader| &reader.account).chain(&audience.chosen.0);
+        if unverified.clone().all(|reader| !reader.is_accepted) && known.any(|it| self.verified(*it).is_some()) {
+            unverified.for_each(|reader| insert(&mut accounts, reader.account));
+        }
+        accounts.0
+    }
+
+    /// Notes that the user agrees to these readers, or with `None` to all of the tree.
+    pub(crate) fn accept_readers(&mut self, id: ConversationId, accounts: Option<&[AccountId]>) {
+        let is_meant = |it: &Reader| it.is_in_tree && accounts.is_none_or(|accounts| accounts.contains(&it.account));
+        // One accepted reader ends the question, so the user must have seen all of them.
+        if accounts.is_none_or(|accounts| self.unaccepted(id).iter().all(|account| accounts.contains(account)))
+            && self.audiences.get(&id).is_some_and(|all| all.in_tree().any(|it| !it.is_accepted && is_meant(it)))
+        {
+            self.audience(id).known.0.iter_mut().for_each(|reader| reader.is_accepted |= is_meant(reader));
+        }
+    }
+
+    pub(crate) fn readers(&self, id: ConversationId) -> Readers {
+        let Some(audience) = self.audiences.get(&id) else { return Readers::default() };
+        let mut accounts = Many::default();
+        audience.in_tree().filter(|it| it.account != self.account).for_each(|it| insert(&mut accounts, it.account));
+        Readers {
+            accounts: accounts.0,
+            unaccepted: self.unaccepted(id),
+            without_device: audience.without_device.0.clone(),
+        }
+    }
+}

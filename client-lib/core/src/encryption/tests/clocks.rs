@@ -1,0 +1,43 @@
+//! The server stops its clock, or the device's clock jumps.
+
+use super::*;
+
+#[test]
+fn keys_age_by_the_clock_of_the_device_too() {
+    let (mut alice, _) = pair();
+    let mut due = |wall_ms| {
+        let keyring = &mut alice.keyring;
+        keyring.wall_ms = wall_ms;
+        let has_new_batch = keyring.check(&directory(&alice.put), NOW_MS) != Ok(Check::Done);
+        [has_new_batch, !keyring.may_seal(ROOM, NOW_MS), keyring.needs_care(ROOM, NOW_MS)]
+    };
+    assert_eq!(due(WEEK_MS - 1), [false; 3]);
+    assert_eq!(due(WEEK_MS), [true, true, false]);
+    assert_eq!(due(5 * WEEK_MS), [true; 3]);
+}
+
+#[test]
+fn old_packages_go_after_weeks_of_the_device_but_not_at_a_jump() {
+    for (weeks, opens) in [(&[1, 500][..], true), (&[1, 500, 1], true), (&[1, 2, 3], false)] {
+        let (mut alice, mut bob) = (Device::new(1, 1, 1), Device::new(2, 2, 2));
+        let record = alice.commit(2, &[&bob]);
+        bob.keyring.wall_ms = WEEK_MS;
+        assert_eq!(put_of(bob.keyring.check(&directory(&bob.put), NOW_MS).unwrap()).batch, 2);
+        bob.keyring.registered(NOW_MS);
+        for week in weeks {
+            bob.keyring.wall_ms = week * WEEK_MS;
+            bob.keyring.forget_packages(NOW_MS, false);
+        }
+        bob.apply(2, alice.leaf(), &record);
+        assert_eq!(bob.notice(2).is_some(), opens, "{weeks:?}");
+    }
+}
+
+#[test]
+fn a_date_in_the_future_does_not_keep_a_disappearing_message() {
+    let (mut alice, mut bob) = pair();
+    let mut post = text(1, "hello");
+    post.extensions = post.extensions.with_expiry(Some(60));
+    let event = Event { time_ms: WEEK_MS, extensions: text(1, "").extensions, ..alice.seal(3, &post, None) };
+    assert_eq!(bob.read(&event).expires_ms(), Some(NOW_MS + 60_000));
+}
