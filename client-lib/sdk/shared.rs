@@ -1,15 +1,16 @@
 // The names that the expressions of the definitions can use. Both shells include this file.
 
 pub(crate) use rove_client_core::archive::{HistoryProgress, HistoryStep, HistorySummary, RecoveryStatus};
-pub(crate) use rove_client_core::client::{Command, Filter, ItemChange, PasswordChange, Shows, TraceEntry};
+pub(crate) use rove_client_core::client::{Command, Filter, ItemChange, PasswordChange, Proof, Shows, TraceEntry};
 pub(crate) use rove_client_core::compose::PostOptions;
 pub(crate) use rove_client_core::consent::{Report, Standing};
-pub(crate) use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus, SafetyNumber};
+pub(crate) use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus, KeyWarning, Readers, SafetyNumber};
 pub(crate) use rove_client_core::error::Error;
 pub(crate) use rove_client_core::feed::timeline::{End, LINES};
 pub(crate) use rove_client_core::files::{Attachment, Progress};
 pub(crate) use rove_client_core::format::{Span, SpanKind, spans};
 pub(crate) use rove_client_core::join::{GroupLink, GroupPreview, Joined, LinkOptions};
+pub(crate) use rove_client_core::loss::{Loss, LossReason};
 pub(crate) use rove_client_core::outbox::Cancel;
 pub(crate) use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub(crate) use rove_client_core::preference::Flag;
@@ -17,7 +18,7 @@ pub(crate) use rove_client_core::push::{PushRegistration, PushTarget};
 pub(crate) use rove_client_core::search::{Found, Part, Partial, SearchQuery, SearchResults, Wanted};
 pub(crate) use rove_client_core::settings::{History, SettingChange};
 pub(crate) use rove_client_core::threads::FollowedThread;
-pub(crate) use rove_client_core::timeline::{Content, Delivery, ItemId, Replies, TimelineItem};
+pub(crate) use rove_client_core::timeline::{Content, Delivery, ItemId, Protection, Replies, TimelineItem};
 pub(crate) use rove_client_core::types::*;
 pub(crate) use rove_protocol::file::{FileHash, FileInfo, FileKey, GroupPicture, segments};
 pub(crate) use rove_protocol::ids::*;
@@ -28,6 +29,23 @@ pub(crate) use rove_protocol::registry::{
 
 /// Shows the items of an iterator as a list.
 pub(crate) struct Each<I>(pub(crate) I);
+
+/// Gives a call that cannot fail the form of the others.
+pub(crate) async fn sure<T>(call: impl Future<Output = T>) -> std::result::Result<T, Error> {
+    Ok(call.await)
+}
+
+/// The `this` of a call whose result needs the client, such as for the protection of an item.
+pub(crate) trait HasSource {
+    fn source(&self) -> &Source;
+}
+
+pub(crate) fn each_with<'a, T>(
+    all: &'a [T],
+    client: &'a Source,
+) -> Each<impl Iterator<Item = (&'a T, &'a Source)> + Clone> {
+    Each(all.iter().map(move |it| (it, client)))
+}
 
 /// The core has 0 for a time, a position or a limit that is absent.
 fn positive(number: u64) -> Option<u64> {
@@ -91,23 +109,32 @@ fn summary_of(item: &TimelineItem) -> String {
 
 /// Returns the accounts that can read new messages now, and those with a new identity.
 fn accounts_of(notice: &EncryptionNotice) -> (&[AccountId], &[AccountId]) {
-    if let EncryptionNotice::Keys { entered, changed } = notice { (entered, changed) } else { (&[], &[]) }
+    match notice {
+        EncryptionNotice::Keys { entered, changed } => (entered, changed),
+        EncryptionNotice::Readers { accounts } => (accounts, &[]),
+        _ => (&[], &[]),
+    }
+}
+
+fn without_device(notice: &EncryptionNotice) -> &[AccountId] {
+    if let EncryptionNotice::NoDevice { accounts } = notice { accounts } else { &[] }
 }
 
 /// Counts the accounts, because an item has only the name of its author.
 fn notice_text(notice: &EncryptionNotice) -> String {
-    let EncryptionNotice::Keys { entered, changed } = notice else {
-        return notice.describe(&|_| "another member".to_owned());
-    };
     let count = |accounts: &[AccountId]| match accounts.len() {
         0 => None,
         1 => Some("1 account".to_owned()),
         many => Some(format!("{many} accounts")),
     };
+    if let Some(accounts) = count(without_device(notice)) {
+        return format!("No device of {accounts} can open new messages");
+    }
+    let (entered, changed) = accounts_of(notice);
     let entered = count(entered).map(|accounts| format!("{accounts} can now read new messages"));
     let changed = count(changed).map(|accounts| format!("The safety number of {accounts} changed"));
     match (entered, changed) {
         (Some(entered), Some(changed)) => format!("{entered}. {changed}"),
-        (entered, changed) => entered.or(changed).unwrap_or_default(),
+        (entered, changed) => entered.or(changed).unwrap_or_else(|| notice.describe(&|_| "another member".to_owned())),
     }
 }

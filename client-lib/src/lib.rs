@@ -69,12 +69,15 @@ pub use rove_client_core::archive::{HistoryProgress, HistoryStep, HistorySummary
 pub use rove_client_core::client::{Filter, PasswordChange, Proof, TRACE_ENTRIES, TraceEntry, TraceEvent};
 pub use rove_client_core::compose::PostOptions;
 pub use rove_client_core::consent::{Report, Standing};
-pub use rove_client_core::encryption::{EncryptionNotice, EncryptionStatus, SafetyNumber};
+pub use rove_client_core::encryption::{
+    EncryptionNotice, EncryptionStatus, KeyWarning, Protection, Readers, SafetyNumber,
+};
 pub use rove_client_core::error::{Error, ErrorKind, Obstacle, describe, describe_wait};
 pub use rove_client_core::feed::Change;
 pub use rove_client_core::files::{AvatarId, Format, Progress, clean_name};
 pub use rove_client_core::format::{Span, SpanKind, Style, spans};
 pub use rove_client_core::join::{GroupLink, GroupPreview, Joined, LinkOptions};
+pub use rove_client_core::loss::{Loss, LossReason};
 pub use rove_client_core::outbox::{Cancel, Outcome};
 pub use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub use rove_client_core::preference::Flag;
@@ -85,7 +88,8 @@ pub use rove_client_core::threads::FollowedThread;
 pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, Replies, TimelineItem};
 pub use rove_client_core::types::{
     AccountInfo, Carrier, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DELETED_ACCOUNT,
-    DeviceInfo, ExportPage, NotifyPreference, Person, PresenceInfo, PresenceMap, Profile, StoredEvent, Unsent, Version,
+    DeviceDetails, DeviceInfo, ExportPage, NotifyPreference, Person, PresenceInfo, PresenceMap, Profile, StoredEvent,
+    Unsent, Version,
 };
 pub use rove_protocol::file::{FileInfo, FileKind};
 pub use rove_protocol::ids;

@@ -17,7 +17,7 @@ use rove_protocol::ids::ConversationId;
 use tokio_util::sync::DropGuard;
 
 use self::driver::{Hold, Shared};
-use crate::{Client, Conversation, Error, Options, ServerAddress, Unsent};
+use crate::{Client, Conversation, Error, Loss, Options, Proof, ServerAddress, Unsent};
 
 /// The system's scheduler of jobs. Its functions are called on any thread, and must return quickly.
 /// They are not called while a job runs.
@@ -105,6 +105,12 @@ impl Phone {
         self.enter(options.foreground, Client::log_in_with_id_token(server, id_token, handle, options).boxed()).await
     }
 
+    /// Logs in, and never empties the store, like [`Client::log_in_again`].
+    pub async fn log_in_again(&self, server: &ServerAddress, handle: &str, proof: Proof) -> Result<Client, Error> {
+        let options = self.shared.options_now();
+        self.enter(options.foreground, Client::log_in_again(server, handle, proof, options).boxed()).await
+    }
+
     async fn enter(&self, foreground: bool, enter: BoxFuture<'_, Result<Client, Error>>) -> Result<Client, Error> {
         let _hold = Hold::new(&self.shared, Task::Call);
         let opening = self.shared.opening.lock().await;
@@ -114,17 +120,39 @@ impl Phone {
         Ok(self.shared.opened(enter.await?, foreground))
     }
 
+    /// Returns what a log-out would lose, like [`Client::prepare_log_out`]. If the device was
+    /// logged out, the log-in of another account loses the same.
+    pub async fn prepare_log_out(&self) -> Result<Loss, Error> {
+        let hold = Hold::new(&self.shared, Task::Call);
+        if let Some(client) = hold.client().await? {
+            return Ok(client.prepare_log_out().await);
+        }
+        let _opening = self.shared.opening.lock().await;
+        let Some(client) = Client::open_logged_out(self.shared.options_now()).await? else {
+            return Ok(Loss::default());
+        };
+        let loss = client.prepare_log_out().await;
+        client.close().await;
+        Ok(loss)
+    }
+
     /// Logs this device out, like [`Client::log_out`], and forgets the secret of its push
     /// notifications. Returns whether the server has revoked the device.
+    ///
+    /// It also empties the store of a device that was logged out, and then returns false.
     pub async fn log_out(&self) -> Result<bool, Error> {
         let hold = Hold::new(&self.shared, Task::Call);
         hold.client().await?;
         let _opening = self.shared.opening.lock().await;
         self.shared.forget_push().await?;
-        match self.shared.take_client() {
-            Some(client) => client.log_out().await,
-            None => Ok(false),
+        if let Some(client) = self.shared.take_client() {
+            return client.log_out().await;
         }
+        if let Some(client) = Client::open_logged_out(self.shared.options_now()).await? {
+            client.inner.end().await;
+            client.inner.store.wipe().await?;
+        }
+        Ok(false)
     }
 
     /// Reports that the app has come to the screen, or has left it.

@@ -9,8 +9,10 @@ import chat.rove.ConnectionStatus
 import chat.rove.Conversation
 import chat.rove.ConversationListModel
 import chat.rove.Delivery
+import chat.rove.EncryptionStatus
 import chat.rove.ErrorCode
 import chat.rove.ItemKind
+import chat.rove.LossReason
 import chat.rove.Obstacle
 import chat.rove.Options
 import chat.rove.Phone
@@ -101,13 +103,20 @@ fun main(args: Array<String>) = runBlocking {
     val again = ComposerModel(session.client(), id, this)
     until("the stored draft") { again.text.value == "For tomorrow" }
 
+    session.asksBeforeLoss = true
+    session.client().enableEncryption()
     Client.logIn(server, "ann", PASSWORD, Options("$directory/other.db")).use { other ->
         other.revokeDevice(other.devices().first { !it.isThis }.id)
     }
     until("the log-in screen after the revocation") { session.state.value == SessionState.LoggedOut }
+    session.logIn(server, "bob", PASSWORD)
+    check(session.settled() == SessionState.LoggedOut && session.loss.value?.reason == LossReason.LOGGED_OUT)
+    session.cancelLoss()
     session.logIn(server, "ann", PASSWORD)
-    check(session.client().handle() == "ann")
+    check(session.client().handle() == "ann" && session.client().encryptionStatus() == EncryptionStatus.ON)
     session.logOut()
+    check(session.settled() is SessionState.LoggedIn && session.loss.value?.reason == LossReason.NO_CODE)
+    session.acceptLoss()
     check(session.settled() == SessionState.LoggedOut && session.error.value == null)
     bob.shutdown()
     coroutineContext.cancelChildren()

@@ -14,6 +14,7 @@ struct LogInView: View {
             SecureField("Password", text: $password)
             Button("Log in") { session.logIn(server: server, handle: handle, password: password) }
             Button("Sign up") { session.signUp(server: server, handle: handle, password: password) }
+            Button("Delete stored messages") { session.logOut() }
             ErrorView(model: session)
         }
         .textInputAutocapitalization(.never)

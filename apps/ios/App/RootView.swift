@@ -12,6 +12,11 @@ struct RootView: View {
 
     var body: some View {
         VStack {
+            if let loss = session.loss {
+                Text(loss.warning)
+                Button("Delete") { session.acceptLoss() }
+                Button("Cancel") { session.cancelLoss() }
+            }
             switch session.state {
             case .opening: ProgressView()
             case .loggedOut: LogInView(session: session)
@@ -21,6 +26,9 @@ struct RootView: View {
                 Button("Try again") { session.open() }
             }
         }
-        .task { await session.run() }
+        .task {
+            session.asksBeforeLoss = true
+            await session.run()
+        }
     }
 }

@@ -109,7 +109,7 @@ for (const name of BROWSERS) {
       await alice.misses("No connection", ".banner");
     });
 
-    await step("a log-out elsewhere ends the session and empties the store", async () => {
+    await step("a log-out elsewhere ends the session", async () => {
       const other = await Client.logIn(server.address, "alice", PASSWORD);
       t.after(() => other.close());
       await other.revokeDevice((await other.devices()).find(({ isThis }) => !isThis)!.id);

@@ -55,6 +55,14 @@ fn is_closed(state: &RustState) -> bool {
     matches!(state, RustState::Closed { .. })
 }
 
+pub(crate) fn proof(password: Option<String>, id_token: Option<String>) -> Result<Proof, RoveError> {
+    match (password, id_token) {
+        (Some(password), None) => Ok(Proof::Password(password)),
+        (None, Some(id_token)) => Ok(Proof::IdToken(id_token)),
+        _ => Err(RoveError::invalid("pass either the password or an ID token")),
+    }
+}
+
 #[uniffi::export]
 impl Client {
     /// Creates an account and logs in. `server` is an address such as `rove://chat.example`, or the
@@ -105,6 +113,23 @@ impl Client {
         let address = server.nodes().join(", ");
         let client =
             async move { RustClient::log_in_with_id_token(&server, &id_token, handle.as_deref(), options).await };
+        run(client.map_err(move |error| RoveError::entering(error, &address))).await.map(Self::new)
+    }
+
+    /// Logs in with the password or an ID token, and never empties the store. It fails with
+    /// `ErrorCode::Forbidden` if the store belongs to another account or server. A store that is
+    /// still logged in becomes a further device of its account.
+    #[uniffi::constructor(default(password = None, id_token = None))]
+    pub async fn log_in_again(
+        server: String,
+        handle: String,
+        options: Options,
+        password: Option<String>,
+        id_token: Option<String>,
+    ) -> Result<Self, RoveError> {
+        let (server, options) = (server.parse::<ServerAddress>()?, options.try_into()?);
+        let (address, proof) = (server.nodes().join(", "), proof(password, id_token)?);
+        let client = async move { RustClient::log_in_again(&server, &handle, proof, options).await };
         run(client.map_err(move |error| RoveError::entering(error, &address))).await.map(Self::new)
     }
 
@@ -164,7 +189,7 @@ impl Client {
     #[uniffi::method(default(filter = None))]
     pub fn conversations(&self, filter: Option<Filter>) -> Result<Arc<ConversationFeed>, RoveError> {
         let (client, filter) = (self.get()?, take(&filter.unwrap_or(Filter::All))?);
-        Ok(ConversationFeed::new(client.conversations(filter), client))
+        Ok(ConversationFeed::new(client.conversations(filter), client, ()))
     }
 
     /// Opens a conversation by its id and keeps it up to date. If it is on this device, no
@@ -273,11 +298,7 @@ impl Client {
     /// epoch. A log-in before that time cancels the deletion.
     #[uniffi::method(default(password = None, id_token = None))]
     pub async fn delete_account(&self, password: Option<String>, id_token: Option<String>) -> Result<i64, RoveError> {
-        let proof = match (password, id_token) {
-            (Some(password), None) => Proof::Password(password),
-            (None, Some(id_token)) => Proof::IdToken(id_token),
-            _ => return Err(RoveError::invalid("pass either the password or an ID token")),
-        };
+        let proof = proof(password, id_token)?;
         let client = self.get()?;
         let erase_at_ms = run(async move { client.delete_account(proof).await }).await?;
         self.slot.take();
@@ -286,6 +307,9 @@ impl Client {
 
     /// Logs this device out, empties the store and closes the client. Returns whether the server
     /// has logged the device out. Without a connection it returns false after 5 s.
+    ///
+    /// With a history code, it first saves the encrypted messages, and waits 5 s longer for a
+    /// connection. It goes on if that fails, so call `Client::prepare_log_out` before.
     pub async fn log_out(&self) -> Result<bool, RoveError> {
         // Other calls fail from here on.
         let client = self.slot.take().ok_or_else(|| RoveError::closed("the client"))?;
@@ -308,8 +332,8 @@ impl Client {
 }
 
 /// Sets a new password for an owner who has forgotten the old one. `code` is one of the account's
-/// recovery codes, or a code from the operator of the server. All devices of the account are logged
-/// out. Returns the handle, for `Client::log_in`.
+/// password reset codes, or a code from the operator of the server. All devices of the account are
+/// logged out. Returns the handle, for `Client::log_in`.
 ///
 /// It fails with `RoveError::Refused` and `ErrorCode::Unauthenticated` if the code is wrong, used
 /// or expired.

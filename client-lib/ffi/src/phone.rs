@@ -6,12 +6,12 @@ use std::time::Duration;
 use futures::TryFutureExt as _;
 use rove_client::{Phone as RustPhone, PushRegistration, ServerAddress};
 
-use crate::client::Client;
+use crate::client::{Client, proof};
 use crate::error::RoveError;
 use crate::notification::{Notification, PushTarget};
 use crate::options::Options;
 use crate::runtime::{handle, run, wait};
-use crate::types::app::{QuietHours, Unsent};
+use crate::types::app::{Loss, QuietHours, Unsent};
 use crate::types::{Show as _, take};
 
 /// The system's scheduler of jobs. Its functions are called on any thread, and must return quickly.
@@ -126,8 +126,30 @@ impl Phone {
         .await
     }
 
+    /// Logs in, and never empties the store, like `Client::log_in_again`.
+    #[uniffi::method(default(password = None, id_token = None))]
+    pub async fn log_in_again(
+        &self,
+        server: String,
+        handle: String,
+        password: Option<String>,
+        id_token: Option<String>,
+    ) -> Result<Arc<Client>, RoveError> {
+        let proof = proof(password, id_token)?;
+        self.entered(&server, |phone, server| async move { phone.log_in_again(&server, &handle, proof).await }).await
+    }
+
+    /// Returns what a log-out would lose, like `Client::prepare_log_out`. If the device was logged
+    /// out, the log-in of another account loses the same.
+    pub async fn prepare_log_out(&self) -> Result<Loss, RoveError> {
+        let phone = self.0.clone();
+        Ok(run(async move { phone.prepare_log_out().await }).await?.show())
+    }
+
     /// Logs this device out, like `Client::log_out`, and forgets the secret of its push
     /// notifications. Returns whether the server has revoked the device.
+    ///
+    /// It also empties the store of a device that was logged out, and then returns false.
     pub async fn log_out(&self) -> Result<bool, RoveError> {
         let phone = self.0.clone();
         run(async move { phone.log_out().await }).await

@@ -4,15 +4,28 @@ use std::sync::Arc;
 
 use rove_client_core::api::{Api, Reply};
 use rove_client_core::client::{Command, Credentials, IdTokenLogIn, PasswordChange, Proof};
+use rove_client_core::handover::{Handover, other_account};
+use rove_client_core::store::{Change, Loaded};
 use rove_client_core::types::ExportPage;
+use rove_protocol::ids::WriterId;
 
 use super::{Client, open_store};
+use crate::files::blocking;
 use crate::inner::{Done, Native};
 use crate::net::Network;
-use crate::{Error, Options, ServerAddress, StoreLocation};
+use crate::store::Store;
+use crate::system::random_bytes;
+use crate::{Error, Loss, Options, ServerAddress, StoreLocation};
 
 /// Makes the call that brings an account into the store.
 type Enter = Box<dyn FnOnce(&Api<Native>) -> Reply<Done, ()> + Send>;
+
+/// What a log-in does with the store of another account.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Foreign {
+    Empty,
+    Refuse,
+}
 
 fn device_name(options: &Options) -> String {
     options.device_name.clone().unwrap_or_else(|| options.name.clone())
@@ -45,10 +58,13 @@ impl Client {
         options: Options,
     ) -> Result<Self, Error> {
         let credentials = credentials(server, handle, password, &options);
-        Self::enter(server, Box::new(|api| api.sign_up(credentials)), options).await
+        Self::enter(server, Box::new(|api| api.sign_up(credentials)), Foreign::Empty, options).await
     }
 
     /// Adds this device to an existing account, and connects.
+    ///
+    /// If the store is that of a device that was logged out, the same account keeps its messages,
+    /// keys and unsent posts. Another account empties it: see [`Client::log_in_again`].
     ///
     /// # Errors
     /// - [`Error::Server`] with `Unauthenticated` for a wrong handle or password.
@@ -56,7 +72,7 @@ impl Client {
     /// - The errors of the store and of the network.
     pub async fn log_in(server: &ServerAddress, handle: &str, password: &str, options: Options) -> Result<Self, Error> {
         let credentials = credentials(server, handle, password, &options);
-        Self::enter(server, Box::new(|api| api.log_in(credentials)), options).await
+        Self::enter(server, Box::new(|api| api.log_in(credentials)), Foreign::Empty, options).await
     }
 
     /// Logs in with an ID token of the server's OIDC issuer, and connects. The first log-in creates
@@ -80,25 +96,89 @@ impl Client {
             handle: handle.map(str::to_owned),
             device_name: device_name(&options),
         };
-        Self::enter(server, Box::new(|api| api.log_in_with_id_token(log_in)), options).await
+        Self::enter(server, Box::new(|api| api.log_in_with_id_token(log_in)), Foreign::Empty, options).await
     }
 
-    /// Returns whether the server has rejected this device, now or in an earlier run. A log-in with
-    /// its store then empties the store, also of encrypted messages.
+    /// Logs in like [`Client::log_in`], but never empties the store. With an ID token, `handle` may
+    /// be empty.
+    ///
+    /// It also works with a store that is logged in, such as one with
+    /// [`EncryptionStatus::Replaced`](crate::EncryptionStatus::Replaced). That store becomes a
+    /// further device of the account.
+    ///
+    /// # Errors
+    /// - [`Error::Server`] with `Forbidden` if the store belongs to another account or server.
+    /// - The other errors of a log-in.
+    pub async fn log_in_again(
+        server: &ServerAddress,
+        handle: &str,
+        proof: Proof,
+        options: Options,
+    ) -> Result<Self, Error> {
+        let enter: Enter = match proof {
+            Proof::Password(password) => {
+                let credentials = credentials(server, handle, &password, &options);
+                Box::new(|api| api.log_in(credentials))
+            }
+            Proof::IdToken(id_token) => {
+                let (handle, device_name) = ((!handle.is_empty()).then(|| handle.to_owned()), device_name(&options));
+                let log_in = IdTokenLogIn { server: server.to_string(), id_token, handle, device_name };
+                Box::new(|api| api.log_in_with_id_token(log_in))
+            }
+        };
+        Self::enter(server, enter, Foreign::Refuse, options).await
+    }
+
+    /// Returns whether the server has rejected this device, now or in an earlier run. The store
+    /// stays, for the next log-in of its account.
     pub fn was_logged_out(&self) -> bool {
         self.inner.client().was_logged_out()
     }
 
-    async fn enter(server: &ServerAddress, enter: Enter, options: Options) -> Result<Self, Error> {
+    /// Returns false if the server has rejected this device. An app then shows its log-in screen,
+    /// and nothing of the store. Call it after [`Client::open`].
+    ///
+    /// It returns at once, also offline, unless the device was rejected in an earlier run. Then it
+    /// waits up to 5 s for the server, which accepts the device again after a suspension.
+    pub async fn is_logged_in(&self) -> bool {
+        self.api().is_logged_in().await
+    }
+
+    /// Saves the encrypted messages if the account has a history code, and returns what
+    /// [`Client::log_out`] would still lose. Ask the user unless that is nothing.
+    ///
+    /// [`Client::history_progress`] shows the progress. The call gives up after 5 s without a
+    /// connection, after 30 s without progress, and after 10 minutes.
+    pub async fn prepare_log_out(&self) -> Loss {
+        self.api().prepare_log_out().await
+    }
+
+    async fn enter(server: &ServerAddress, enter: Enter, foreign: Foreign, options: Options) -> Result<Self, Error> {
         let (mut store, mut loaded) = open_store(&options).await?;
-        if loaded.account.as_ref().is_some_and(|account| !account.is_revoked()) {
+        if foreign == Foreign::Empty && loaded.account.as_ref().is_some_and(|account| !account.is_revoked()) {
             return Err(Error::AlreadyLoggedIn);
         }
-        if loaded.account.is_some() || !loaded.conversations.is_empty() || !loaded.keys.is_empty() {
-            // The conversations belong to a device that was logged out, or whose secrets are lost.
+        if let Some(handover) = Handover::new(&loaded, true) {
+            return Box::pin(Self::take_over(store, handover, server, (enter, foreign), options)).await;
+        }
+        if !loaded.conversations.is_empty() || !loaded.keys.is_empty() {
+            // No account can claim these rows.
             store.wipe().await?;
             (store, loaded) = open_store(&options).await?;
         }
+        let client = Self::enter_empty((store, loaded), server, enter, options).await?;
+        client.inner.submit(Command::Start);
+        client.keep_archives();
+        Ok(client)
+    }
+
+    /// Logs in with an empty store. The client has no session yet.
+    async fn enter_empty(
+        (store, loaded): (Store, Loaded),
+        server: &ServerAddress,
+        enter: Enter,
+        options: Options,
+    ) -> Result<Self, Error> {
         let network = Network::new(&server.trust, options.endpoint.as_ref())?;
         let mut client = Self::new(store, loaded, String::new(), server.clone(), network, options)?;
         if let Err(error) = enter(client.api()).await {
@@ -111,14 +191,46 @@ impl Client {
         if let Some(guard) = Arc::get_mut(&mut client.guard) {
             guard.handle.clone_from(&client.inner.client().account().handle);
         }
-        client.inner.submit(Command::Start);
-        client.keep_archives();
+        Ok(client)
+    }
+
+    /// Logs in with the store of an earlier device. A refused log-in leaves the store as it is.
+    async fn take_over(
+        mut store: Store,
+        handover: Handover<'_>,
+        server: &ServerAddress,
+        (enter, foreign): (Enter, Foreign),
+        options: Options,
+    ) -> Result<Self, Error> {
+        let address = handover.address(&server.to_string()).parse()?;
+        let in_memory = Options { store: StoreLocation::Memory, ..options.clone() };
+        let entered = Self::enter_empty(open_store(&in_memory).await?, &address, enter, in_memory).await?;
+        let account = entered.inner.client().account().clone();
+        let kept = handover.keep(&account, WriterId(random_bytes()));
+        if kept.is_none() && foreign == Foreign::Refuse {
+            entered.log_out().await?;
+            return Err(other_account());
+        }
+        entered.inner.end().await;
+        if kept.is_none() {
+            store.wipe().await?;
+            store = open_store(&options).await?.0;
+        }
+        let (changes, revokes) = kept.map(|kept| (kept.changes, kept.revokes)).unwrap_or_default();
+        blocking(move || {
+            let written = store.write(&changes).and_then(|()| store.write(&[Change::Account(Box::new(account))]));
+            store.pause();
+            written
+        })
+        .await?;
+        let client = Self::open(options).await?;
+        client.api().finish_log_in(revokes).await;
         Ok(client)
     }
 
     /// Sets a new password for an owner who has forgotten the old one. `code` is one of the
-    /// account's recovery codes, or a code from the operator of the server. All devices of the
-    /// account are logged out. Returns the handle, for [`Client::log_in`].
+    /// account's password reset codes, or a code from the operator of the server. All devices of
+    /// the account are logged out. Returns the handle, for [`Client::log_in`].
     ///
     /// # Errors
     /// - [`Error::Server`] with `Unauthenticated` if the code is wrong, used or expired.
@@ -133,7 +245,7 @@ impl Client {
         handle
     }
 
-    /// Changes the password of the account. Earlier recovery codes no longer work afterwards.
+    /// Changes the password of the account. Earlier password reset codes no longer work afterwards.
     ///
     /// # Errors
     /// [`Error::Server`] with `Forbidden` if the present password is wrong.
@@ -141,8 +253,9 @@ impl Client {
         self.api().change_password(change).await
     }
 
-    /// Replaces the recovery codes of the account, and returns the new ones. With each of them,
-    /// [`Client::reset_password`] works once. Show them to the user: they are not stored here.
+    /// Replaces the password reset codes of the account, and returns the new ones. With each of
+    /// them, [`Client::reset_password`] works once. Show them to the user: they are not stored
+    /// here.
     ///
     /// # Errors
     /// [`Error::Server`] with `Forbidden` if the password is wrong.
@@ -159,6 +272,7 @@ impl Client {
     }
 
     /// Deletes the account: logs out all its devices, empties the store and closes the client.
+    /// It first saves the history, as [`Client::log_out`] does.
     ///
     /// Returns when the server erases the account and its messages, in milliseconds of the Unix
     /// epoch. A log-in before that time cancels the deletion.

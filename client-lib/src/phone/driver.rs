@@ -146,9 +146,19 @@ impl Shared {
         if !is_closed(&client) {
             return Some(client);
         }
-        client.close().await;
+        self.release(client).await;
         self.take_client();
         None
+    }
+
+    /// Closes a client. A device that was logged out shows no more notifications.
+    async fn release(&self, client: Client) {
+        if client.was_logged_out()
+            && let Err(error) = self.forget_push().await
+        {
+            tracing::debug!(%error, "the secret for notifications stays until the next start");
+        }
+        client.close().await;
     }
 
     pub(super) async fn client(&self) -> Result<Option<Client>, Error> {
@@ -164,8 +174,8 @@ impl Shared {
             Err(Error::NotLoggedIn) => return Ok(None),
             opened => opened?,
         };
-        if client.inner.client().account().is_revoked() {
-            client.close().await;
+        if client.was_logged_out() {
+            self.release(client).await;
             return Ok(None);
         }
         Ok(Some(self.opened(client, foreground)))

@@ -61,14 +61,14 @@ fn name(row: &AccountRow) -> String {
 }
 
 impl Secrets {
-    /// Adds the secrets to an account's row. Returns false if they are lost, so that the device
-    /// cannot log in any more.
-    pub(super) fn fill_in(&self, row: &mut AccountRow) -> Result<bool, Error> {
-        let Some(kept) = self.0.get(&name(row)).map_err(failed)? else { return Ok(false) };
+    /// Adds the secrets to an account's row. If they are lost, the row stays without them, and
+    /// the account has to log in again.
+    pub(super) fn fill_in(&self, row: &mut AccountRow) -> Result<(), Error> {
+        let Some(kept) = self.0.get(&name(row)).map_err(failed)? else { return Ok(()) };
         let kept: Kept = serde_json::from_slice(&kept).map_err(damaged)?;
         row.secret = Bytes::from(kept.secret);
         (row.access_token, row.refresh_token) = (kept.access_token, kept.refresh_token);
-        Ok(true)
+        Ok(())
     }
 
     /// Stores the secrets of an account's row in the app's store. Returns the row without them, for

@@ -61,8 +61,11 @@ export class Client {
   }
 
   /**
-   * Adds this device to an account. The store must not have an account. It fails with the kind
+   * Adds this device to an account. The store must not be logged in. It fails with the kind
    * `refused` and the code `unauthenticated` if the handle or the password is wrong.
+   *
+   * If the store is that of a device that was logged out, the same account keeps its messages, keys
+   * and unsent posts. Another account empties it: see `logInAgain`.
    */
   static logIn(server: string, handle: string, password: string, options: LogInOptions = {}): Promise<Client> {
     return Client.#enter("logIn", { server, handle, password }, options);
@@ -81,6 +84,22 @@ export class Client {
   }
 
   /**
+   * Logs in, and never empties the store. It fails with the code `forbidden` if the store belongs to
+   * another account or server. A store that is still logged in becomes a further device of its
+   * account, and its clients in all tabs close.
+   */
+  static logInAgain(
+    server: string,
+    handle: string,
+    proof: { password: string } | { idToken: string },
+    options: LogInOptions = {},
+  ): Promise<Client> {
+    return "password" in proof
+      ? Client.#enter("logIn", { server, handle, ...proof, keeps: true }, options)
+      : Client.#enter("logInWithIdToken", { server, handle: handle || undefined, ...proof, keeps: true }, options);
+  }
+
+  /**
    * Opens the store of a device that is logged in, with or without a network. It fails with the
    * kind `loggedOut` if the store has no account.
    */
@@ -95,7 +114,7 @@ export class Client {
   }
 
   /**
-   * Sets a new password with a recovery code, or a code from the operator. All devices of the
+   * Sets a new password with a password reset code, or a code from the operator. All devices of the
    * account are logged out. Returns the handle, for `logIn`.
    */
   static async resetPassword(
@@ -116,7 +135,8 @@ export class Client {
     const port = await openPort(options).catch(fail);
     try {
       const { deviceName, invitation } = options;
-      const attached = (await port.call(name, { ...args, deviceName, invitation })) as Attached;
+      const checksPins = platform.checksPins;
+      const attached = (await port.call(name, { ...args, deviceName, invitation, checksPins })) as Attached;
       return new Client(new Caller(port, attached.device), attached);
     } catch (thrown) {
       await port.close();
@@ -308,6 +328,9 @@ export class Client {
   /**
    * Logs this device out in all tabs, empties the store and closes the client. Returns whether the
    * server has logged the device out. Without a connection, it returns false after at most 5 s.
+   *
+   * With a history code, it first saves the encrypted messages, and waits 5 s longer for a
+   * connection. It goes on if that fails, so call `prepareLogOut` before.
    */
   logOut(): Promise<boolean> {
     return this.#caller.call("logOut", {}).finally(() => this.close());
@@ -388,6 +411,23 @@ export class Client {
     return this.#caller.call("refusedMessages", { conversation });
   }
 
+  /**
+   * Returns false if the server has rejected this device. Show the log-in screen then, and nothing
+   * of the store. It returns at once, unless the device was rejected in an earlier run. Then it
+   * waits up to 5 s for the server, which accepts it again after a suspension.
+   */
+  async isLoggedIn(): Promise<boolean> {
+    return this.#caller.call("isLoggedIn", {});
+  }
+
+  /**
+   * Saves the encrypted messages if the account has a history code, and returns what `logOut` would
+   * still lose. Ask the user unless that is nothing. `historyProgress` has the progress.
+   */
+  async prepareLogOut(): Promise<T.Loss> {
+    return this.#caller.call("prepareLogOut", {});
+  }
+
   /** Returns how many posts and files wait to be sent, in all conversations. */
   async unsent(): Promise<T.Unsent> {
     return this.#caller.call("unsent", {});
@@ -417,6 +457,14 @@ export class Client {
    */
   async searchHistory(text: string, options: T.HistorySearchOptions = {}): Promise<T.SearchResults> {
     return this.#caller.call("searchHistory", { ...options, text });
+  }
+
+  /**
+   * Returns whether `searchHistory` gives the server words that may be those of encrypted messages.
+   * If so, set `local` until the user asks for the server.
+   */
+  async searchDiscloses(conversation?: string): Promise<boolean> {
+    return this.#caller.call("searchDiscloses", { conversation });
   }
 
   /** Finds accounts by their handles. The result omits handles that no account has. */
@@ -530,14 +578,14 @@ export class Client {
 
   /**
    * Changes the password of the account. It fails with the code `forbidden` if the present password
-   * is wrong. Earlier recovery codes no longer work afterwards.
+   * is wrong. Earlier password reset codes no longer work afterwards.
    */
   async changePassword(password: string, newPassword: string, options: { logOutOthers?: boolean } = {}): Promise<void> {
     return this.#caller.once("changePassword", { ...options, password, newPassword });
   }
 
   /**
-   * Replaces the recovery codes of the account, and returns the new ones. With each of them,
+   * Replaces the password reset codes of the account, and returns the new ones. With each of them,
    * `resetPassword` works once. Show them to the user: they are not stored on the device.
    */
   async recoveryCodes(password: string): Promise<string[]> {
@@ -571,10 +619,34 @@ export class Client {
 
   /**
    * Gives the account new keys. Its other devices must be linked again, and its contacts see that
-   * its safety number has changed.
+   * its safety number has changed. If the server demands a proof, the call fails with the code
+   * `forbidden` and changes nothing.
    */
   async resetEncryption(): Promise<void> {
     return this.#caller.once("resetEncryption", {});
+  }
+
+  /** Like `resetEncryption`, with the password as the proof. */
+  async resetEncryptionWithPassword(password: string): Promise<void> {
+    return this.#caller.once("resetEncryptionWithPassword", { password });
+  }
+
+  /** Like `resetEncryption`, with a new ID token as the proof. */
+  async resetEncryptionWithIdToken(idToken: string): Promise<void> {
+    return this.#caller.once("resetEncryptionWithIdToken", { idToken });
+  }
+
+  /**
+   * Returns a change of the account's keys or its history code by another device. Show it to the
+   * user. The client looks for one soon after its start, and then every 15 minutes.
+   */
+  async keyWarning(): Promise<T.KeyWarning | undefined> {
+    return this.#caller.call("keyWarning", {});
+  }
+
+  /** Ends a warning about the history code. */
+  async dismissKeyWarning(): Promise<void> {
+    return this.#caller.call("dismissKeyWarning", {});
   }
 
   /** Returns the number that this user compares with the user of another account. */
@@ -609,8 +681,16 @@ export class Client {
   }
 
   /**
-   * Waits up to 10 minutes until a new device uses the code, and sends it the history of the
-   * encrypted conversations.
+   * Like `createLinkCode`, for a new device with version 0.1.0 of this library. Such a code must
+   * stay secret after its use. Call this only if the user asks for it.
+   */
+  async createLinkCodeForOldApp(): Promise<string> {
+    return this.#caller.call("createLinkCodeForOldApp", {});
+  }
+
+  /**
+   * Waits up to 10 minutes until a new device uses the code, and sends it the keys and the history
+   * of the encrypted conversations.
    */
   async sendHistory(code: string): Promise<T.HistorySummary> {
     return this.#caller.once("sendHistory", { code });
@@ -622,9 +702,9 @@ export class Client {
   }
 
   /**
-   * Gets the account's keys and its encrypted history, with a link code or a recovery code. It
-   * fails with the code `notFound` if the code is wrong, used or expired. After other failures,
-   * repeat it with the same code.
+   * Gets the account's keys and its encrypted history, with a link code or a history code. It fails
+   * with the code `notFound` if the code is wrong, used or expired. After other failures, repeat it
+   * with the same code.
    */
   async useCode(code: string): Promise<T.HistorySummary> {
     return this.#caller.call("useCode", { code });
@@ -638,17 +718,20 @@ export class Client {
     return this.#caller.call("createRecoveryCode", {});
   }
 
-  /** Uploads a new archive for the present recovery code. The client also does that by itself. */
+  /**
+   * Uploads a new archive for the present history code. The client also does that by itself. It is
+   * refused if the archive has messages that this device lacks: `useCode` brings them.
+   */
   async renewRecovery(): Promise<T.HistorySummary> {
     return this.#caller.call("renewRecovery", {});
   }
 
-  /** Deletes the archive of the recovery code from the server. */
+  /** Deletes the archive of the history code from the server. */
   async removeRecoveryCode(): Promise<void> {
     return this.#caller.call("removeRecoveryCode", {});
   }
 
-  /** Asks the server for the state of the archive. There is none without a recovery code. */
+  /** Asks the server for the state of the archive. There is none without a history code. */
   async recoveryStatus(): Promise<T.RecoveryStatus | undefined> {
     return this.#caller.call("recoveryStatus", {});
   }

@@ -5,53 +5,96 @@ use std::path::Path;
 
 use jiff::tz::TimeZone;
 use rove_client::registry::ErrorCode;
-use rove_client::{Client, Error, Options, PasswordChange, Proof};
+use rove_client::{Client, EncryptionStatus, Error, Options, PasswordChange, Proof};
 
-use super::args::{
-    DeleteAccountArgs, DeviceArgs, LogInArgs, PasswordArgs, RecoveryCodesArgs, ResetPasswordArgs, SignUpArgs,
-};
-use super::encryption::confirm_deletion;
+use super::args::{DeviceArgs, LogInArgs, PasswordArgs, RecoveryCodesArgs, ResetPasswordArgs, SignUpArgs};
 use super::error::Failure;
-use super::{output, password, profile};
+use super::loss::Warning;
+use super::{output, password, profile, target};
 
 /// Creates an account and logs in.
 pub async fn sign_up(at: Option<&Path>, args: SignUpArgs) -> Result<(), Failure> {
-    let options = Options { invitation: args.invitation, ..new_profile(at, &args.device).await? };
+    let options = Options { invitation: args.invitation, ..new_profile(at, &args.device)? };
+    earlier_device(at).await?.confirm_deletion(args.device.yes)?;
     let password = password::get(args.device.password_stdin, true)?;
     let client = Client::sign_up(&args.device.server, &args.handle, &password, options).await?;
+    profile::remove_files(at)?;
     entered("signed up", client).await;
     Ok(())
 }
 
-/// Logs in as a new device.
+/// Logs in as a new device. The profile keeps the messages of the same account.
 pub async fn log_in(at: Option<&Path>, args: LogInArgs) -> Result<(), Failure> {
-    let (server, options) = (&args.device.server, new_profile(at, &args.device).await?);
-    let client = if let Some(path) = &args.id_token_file {
-        let id_token = password::id_token(path)?;
-        match Client::log_in_with_id_token(server, &id_token, args.handle.as_deref(), options).await {
-            Err(error @ Error::Server { code: ErrorCode::NameTaken | ErrorCode::InvalidArgument, .. }) => {
-                return Err(Failure::rejected(format!("{error}: use `rove log-in --id-token-file PATH HANDLE`")));
+    let (server, options) = (&args.device.server, new_profile(at, &args.device)?);
+    let (earlier, handle) = (earlier_device(at).await?, args.handle.as_deref().unwrap_or_default());
+    let proof = match &args.id_token_file {
+        Some(path) => Proof::IdToken(password::id_token(path)?),
+        None => Proof::Password(password::get(args.device.password_stdin, false)?),
+    };
+    let client = match Client::log_in_again(server, handle, proof.clone(), options.clone()).await {
+        Err(error) if error.code() == ErrorCode::Forbidden && !matches!(earlier, Earlier::None) => {
+            earlier.confirm_deletion(args.device.yes)?;
+            profile::remove_files(at)?;
+            match &proof {
+                Proof::IdToken(token) => Client::log_in_with_id_token(server, token, None, options).await?,
+                Proof::Password(password) => Client::log_in(server, handle, password, options).await?,
             }
-            client => client?,
         }
-    } else {
-        let password = password::get(args.device.password_stdin, false)?;
-        Client::log_in(server, &args.handle.unwrap_or_default(), &password, options).await?
+        Err(error @ Error::Server { code: ErrorCode::NameTaken | ErrorCode::InvalidArgument, .. })
+            if args.id_token_file.is_some() =>
+        {
+            return Err(Failure::rejected(format!("{error}: use `rove log-in --id-token-file PATH HANDLE`")));
+        }
+        client => client?,
     };
     entered("logged in", client).await;
     Ok(())
 }
 
-async fn new_profile(at: Option<&Path>, args: &DeviceArgs) -> Result<Options, Failure> {
+fn new_profile(at: Option<&Path>, args: &DeviceArgs) -> Result<Options, Failure> {
     let dir = profile::dir(at)?;
     profile::prepare(&dir)?;
-    // A log-in empties the store of a device that was logged out. It reports all other cases.
-    if let Ok(old) = profile::open(at).await {
-        let agreed = if old.was_logged_out() { confirm_deletion(&old, "Go on?", args.yes) } else { Ok(()) };
-        old.close().await;
-        agreed?;
-    }
     Ok(Options { device_name: args.device_name.clone(), ..profile::options(&dir) })
+}
+
+/// The device that a profile has before a log-in.
+enum Earlier {
+    None,
+    LoggedOut(Warning),
+    /// A copy of the profile goes on as this device.
+    Replaced,
+}
+
+impl Earlier {
+    /// Fails unless another account may empty the profile.
+    fn confirm_deletion(&self, yes: bool) -> Result<(), Failure> {
+        match self {
+            Self::None => Ok(()),
+            Self::LoggedOut(warning) => warning.confirm("Empty the profile for the other account?", yes),
+            Self::Replaced => Err(Error::AlreadyLoggedIn.into()),
+        }
+    }
+}
+
+/// Fails if the profile has a device that still works.
+async fn earlier_device(at: Option<&Path>) -> Result<Earlier, Failure> {
+    let client = match Client::open(profile::options(&profile::dir(at)?)).await {
+        Err(Error::NotLoggedIn) => return Ok(Earlier::None),
+        client => client?,
+    };
+    if !client.was_logged_out() {
+        // After a reset of the password, the device does not know yet that it was logged out.
+        _ = target::synced(&client, target::PATIENCE).await;
+    }
+    let earlier = if client.was_logged_out() {
+        Warning::after_saving(&client).await.map(Earlier::LoggedOut)
+    } else if client.device_keys() == EncryptionStatus::Replaced {
+        Ok(Earlier::Replaced)
+    } else {
+        Err(Error::AlreadyLoggedIn)
+    };
+    client.close().await;
+    Ok(earlier?)
 }
 
 async fn entered(what: &str, client: Client) {
@@ -68,11 +111,11 @@ pub async fn change_password(at: Option<&Path>, args: &PasswordArgs) -> Result<(
     client.close().await;
     changed?;
     println!("the password is changed{}", if log_out_others { ", and all other devices are logged out" } else { "" });
-    eprintln!("rove: earlier recovery codes no longer work; `rove recovery-codes` creates new ones");
+    eprintln!("rove: earlier password reset codes no longer work; `rove recovery-codes` creates new ones");
     Ok(())
 }
 
-/// Prints new recovery codes, one per line.
+/// Prints new password reset codes, one per line.
 pub async fn recovery_codes(at: Option<&Path>, args: &RecoveryCodesArgs) -> Result<(), Failure> {
     let password = password::get(args.password_stdin, false)?;
     let client = profile::open(at).await?;
@@ -86,7 +129,7 @@ pub async fn recovery_codes(at: Option<&Path>, args: &RecoveryCodesArgs) -> Resu
 pub async fn reset_password(args: &ResetPasswordArgs) -> Result<(), Failure> {
     let password = password::get(args.password_stdin, true)?;
     let handle = Client::reset_password(&args.server, &args.code, &password).await?;
-    println!("the password of {handle} is changed: log in with `rove log-in {handle}`");
+    println!("the password of {handle} is changed: log in with `rove log-in {handle} --server '{}'`", args.server);
     Ok(())
 }
 
@@ -120,8 +163,10 @@ pub async fn export(at: Option<&Path>) -> Result<(), Failure> {
 
 /// Logs this device out and deletes its data from the profile.
 pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
-    let client = profile::open(at).await?;
-    if let Err(failure) = confirm_deletion(&client, "Log out?", yes) {
+    let client = Client::open(profile::existing(at)?).await?;
+    // After a suspension, the server accepts the device again, which can then save its history.
+    client.is_logged_in().await;
+    if let Err(failure) = Warning::after_saving(&client).await?.confirm("Log out?", yes) {
         client.close().await;
         return Err(failure);
     }
@@ -139,17 +184,15 @@ pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
 }
 
 /// Deletes the account, and its data from the profile.
-pub async fn delete(at: Option<&Path>, args: &DeleteAccountArgs) -> Result<(), Failure> {
+pub async fn delete(at: Option<&Path>, args: &password::ProofArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let handle = client.handle().to_owned();
     eprintln!(
         "This deletes the account {handle}, and logs out all its devices at once.\n\
          After a waiting period, the server erases the account and all its messages."
     );
-    let proof = match &args.id_token_file {
-        Some(path) => Proof::IdToken(password::id_token(path)?),
-        None => Proof::Password(password::get(args.password_stdin, false)?),
-    };
+    Warning::after_saving(&client).await?.print();
+    let proof = args.get()?;
     let deleted = client.delete_account(proof).await;
     client.close().await;
     let time = output::local(deleted?, &TimeZone::system());

@@ -12,6 +12,7 @@ use super::args::{ListArgs, NewGroupArgs};
 use super::error::Failure;
 use super::output::{file_json, local, print_json, print_line};
 use super::{profile, settings, target};
+use crate::caution::{Caution, with_protection};
 use crate::group::{NewGroup, NewMembersSee};
 use crate::wrap::{clean_line, cut, pad};
 
@@ -24,11 +25,12 @@ const LAST: usize = 36;
 pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let synced = target::synced(&client, Duration::from_secs(args.wait)).await;
-    // A device that was logged out gets no newer list. Print the stored one, then fail.
-    let closed = target::is_closed(&client);
-    if let Err(failure) = &synced
-        && !closed
-    {
+    if target::is_closed(&client) {
+        let failure = profile::logged_out(&client);
+        client.close().await;
+        return Err(failure);
+    }
+    if let Err(failure) = &synced {
         eprintln!("rove: {failure}; using the data on this device");
     }
     if synced.is_ok() {
@@ -40,9 +42,9 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
         let refused = client.refused_messages(summary.id);
         all_refused += refused;
         if args.json {
-            print_json(&to_json(&summary, refused))?;
+            print_json(&to_json(&client, &summary))?;
         } else {
-            print_line(&to_text(&summary, refused, &TimeZone::system()))?;
+            print_line(&to_text(&summary, refused, Caution::of_last(&client, &summary), &TimeZone::system()))?;
         }
     }
     if all_refused > 0 && !args.json {
@@ -57,7 +59,7 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
         eprintln!("archived conversations: {archived}; see `rove list --archived`");
     }
     client.close().await;
-    if closed { synced } else { Ok(()) }
+    Ok(())
 }
 
 /// Loads the handles that the list does not have yet.
@@ -77,7 +79,7 @@ pub fn account_json(info: &AccountInfo) -> serde_json::Value {
     json!({ "account": info.account.0, "handle": info.handle })
 }
 
-pub fn to_json(summary: &ConversationSummary, refused: usize) -> serde_json::Value {
+pub fn to_json(client: &Client, summary: &ConversationSummary) -> serde_json::Value {
     json!({
         "conversation": summary.id.to_string(),
         "kind": summary.kind.to_string(),
@@ -91,7 +93,7 @@ pub fn to_json(summary: &ConversationSummary, refused: usize) -> serde_json::Val
         "mentions": summary.mentions,
         "notify": { "level": summary.notify.level.to_string(), "until_ms": summary.notify.until_ms },
         "queued": summary.queued,
-        "refused": refused,
+        "refused": client.refused_messages(summary.id),
         "draft": summary.draft,
         "archived": summary.archived,
         "favourite": summary.favourite,
@@ -101,13 +103,13 @@ pub fn to_json(summary: &ConversationSummary, refused: usize) -> serde_json::Val
         "asked_to_join": summary.standing == Standing::Asked,
         "asking": summary.asking.iter().map(account_json).collect::<Vec<_>>(),
         "settings": settings::to_json(summary),
-        "last": summary.last.as_ref().map(|last| json!({
+        "last": summary.last.as_ref().map(|last| with_protection(json!({
             "seq": last.seq.map(|seq| seq.0),
             "time_ms": last.time_ms,
             "author": last.author.0,
             "text": last.text(),
             "files": last.files.iter().map(|file| file_json(&file.info)).collect::<Vec<_>>(),
-        })),
+        }), client.protection(summary.id, last))),
     })
 }
 
@@ -120,7 +122,8 @@ pub fn name(summary: &ConversationSummary) -> String {
 }
 
 /// Returns the labels in front of the last message: "[favourite, draft] ".
-fn labels(summary: &ConversationSummary, refused: usize) -> String {
+fn labels(summary: &ConversationSummary, refused: usize, caution: Option<Caution>) -> String {
+    let caution = caution.map(|caution| format!("last message: {}", caution.words()));
     let not_sent = format!("{refused} not sent");
     let asking = format!("{} asking", summary.asking.len());
     let labels = [
@@ -130,12 +133,13 @@ fn labels(summary: &ConversationSummary, refused: usize) -> String {
         (!summary.draft.is_empty()).then_some("draft"),
         (summary.standing == Standing::Asked).then_some("asked to join"),
         (!summary.asking.is_empty()).then_some(&asking),
+        caution.as_deref(),
     ];
     let labels: Vec<&str> = labels.into_iter().flatten().collect();
     if labels.is_empty() { String::new() } else { format!("[{}] ", labels.join(", ")) }
 }
 
-fn to_text(summary: &ConversationSummary, refused: usize, zone: &TimeZone) -> String {
+fn to_text(summary: &ConversationSummary, refused: usize, caution: Option<Caution>, zone: &TimeZone) -> String {
     let name = name(summary);
     let unread = match (summary.unread, summary.mentions) {
         (0, 0) if summary.marked_unread => "unread".to_owned(),
@@ -164,7 +168,7 @@ fn to_text(summary: &ConversationSummary, refused: usize, zone: &TimeZone) -> St
         unread,
         pad(notify, 8),
         pad(&when, 19),
-        labels(summary, refused),
+        labels(summary, refused, caution),
         cut(&last, LAST, "…"),
     );
     line.trim_end().to_owned()

@@ -59,7 +59,7 @@ pub async fn read(at: Option<&Path>, args: &ReadArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let id = target::find(&client, &args.target).await?;
     let conversation = client.open_conversation(id).await?;
-    history::synchronize(&client, &conversation).await;
+    history::synchronize(&client, &conversation).await?;
     conversation.mark_read(conversation.cursor()).await?;
     let threads = client.summary(id).map(|summary| summary.unread_mentions).unwrap_or_default();
     if threads.iter().any(|mention| mention.thread > Seq(0)) {

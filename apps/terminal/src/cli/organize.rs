@@ -119,7 +119,7 @@ async fn read_by(client: &Client, args: &MessageArgs) -> Result<(), Failure> {
     if !(1..=details.head.0).contains(&args.seq) {
         return Err(Failure::usage("no message has this seq"));
     }
-    history::synchronize(client, &conversation).await;
+    history::synchronize(client, &conversation).await?;
     let (mut feed, mut people) = (conversation.people(), Vec::new());
     let complete = async {
         while people.len() + 1 < details.members.len()

@@ -3,8 +3,9 @@
 import { LineButton, Section } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
-import { KeysButton, askToReset, useStatus } from "./keys.tsx";
+import { KeysButton, askToLogInAgain, askToReset, useStatus } from "./keys.tsx";
 import { askForCode, showLinkCode } from "./linking.tsx";
+import { StorageWarning } from "./loss.tsx";
 import { RecoveryLines } from "./recovery.tsx";
 import { Progress } from "./transfer.tsx";
 
@@ -23,8 +24,10 @@ export function EncryptionSection() {
           <LineButton icon="device" label={t("Link a new device")} onClick={showLinkCode} />
           <LineButton icon="download" label={t("Get older messages with a code")} onClick={askForCode} />
           <RecoveryLines />
+          <StorageWarning />
         </>
       )}
+      {status === "replaced" && <LineButton icon="device" label={t("Log in again")} onClick={askToLogInAgain} />}
       {(status === "on" || status === "needsLink") && (
         <LineButton icon="key" label={t("Reset keys")} class="danger" onClick={askToReset} />
       )}

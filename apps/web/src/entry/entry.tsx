@@ -2,10 +2,12 @@
 
 import { useLayoutEffect, useState } from "preact/hooks";
 import { Client, type RoveError } from "rove-client";
-import { attempt } from "../state/errors.ts";
+import { loadExtras, withExtras } from "../later.tsx";
+import { type Explanations, attempt } from "../state/errors.ts";
 import { pendingLink } from "../state/route.ts";
-import { begin, farewell } from "../state/session.ts";
+import { OPTIONS, begin, farewell, kept, resumed } from "../state/session.ts";
 import { Logo } from "../ui/basics.tsx";
+import { kindOfCode } from "../ui/codes.ts";
 import { Field, Form, PasswordField } from "../ui/form.tsx";
 import { rich, t } from "../ui/language.ts";
 import { lacksCodes } from "./recovery.tsx";
@@ -40,6 +42,7 @@ export function Entry() {
         )}
         <Fields />
         {screen === "logIn" && link("reset", t("Forgot your password?"))}
+        <Kept />
       </div>
       {screen === "logIn" ? (
         <p>{rich(t("New here? {link}"), { link: link("signUp", t("Create an account")) })}</p>
@@ -51,15 +54,46 @@ export function Entry() {
 }
 
 /** Returns a name such as "Firefox on Linux" for the account's list of devices. */
-function deviceName(): string {
+export function deviceName(): string {
   const find = (...names: string[]) => names.find((name) => navigator.userAgent.includes(name));
   const browser = find("Edg") ? "Edge" : (find("Firefox", "Chrome", "Safari") ?? "Browser");
   const system = find("Android", "iPhone", "iPad", "Windows", "Mac", "Linux");
   return system ? t("{browser} on {system}", { browser, system }).replace(/[\u2068\u2069]/g, "") : browser;
 }
 
+/** Tells that the store of a device that was logged out is still there. */
+function Kept() {
+  const store = kept.value;
+  if (!store) return null;
+  return (
+    <>
+      <small class="hint">
+        {t("This browser keeps the messages of {handle} for the next log-in.", { handle: store.handle })}
+      </small>
+      <button class="link" onClick={() => withExtras((it) => it.askToDeleteKept(store))}>
+        {t("Delete them from this browser")}
+      </button>
+    </>
+  );
+}
+
+/** Enters another account than that of the store. It asks first if that loses something. */
+async function replaceKept(enter: () => Promise<void>, errors?: Explanations): Promise<void> {
+  await resumed;
+  const store = kept.value;
+  if (!store || store.loss.isEmpty) return enter();
+  (await loadExtras()).askToDeleteKept(store, enter, errors);
+}
+
 async function logIn({ handle = "", password = "" }): Promise<void> {
-  begin(await Client.logIn(location.origin, handle, password, { deviceName: deviceName() }));
+  const options = { ...OPTIONS, deviceName: deviceName() };
+  await resumed;
+  try {
+    if (kept.value) return begin(await Client.logInAgain(location.origin, handle, { password }, options));
+  } catch (error) {
+    if ((error as RoveError).code !== "forbidden") throw error;
+  }
+  await replaceKept(async () => begin(await Client.logIn(location.origin, handle, password, options)));
 }
 
 function LogIn() {
@@ -79,7 +113,7 @@ function SignUp() {
   const [needsInvitation, setNeedsInvitation] = useState(false);
   async function signUp({ handle = "", password = "", name = "", invitation = "" }) {
     try {
-      const options = { deviceName: deviceName(), invitation: invitation || undefined };
+      const options = { ...OPTIONS, deviceName: deviceName(), invitation: invitation || undefined };
       const client = await Client.signUp(location.origin, handle, password, options);
       if (name) await attempt(client.setName(name));
       lacksCodes.value = client.account;
@@ -94,7 +128,7 @@ function SignUp() {
     forbidden: t("This server needs a valid invitation code, or accepts no new accounts."),
   };
   return (
-    <Form submit={t("Create account")} action={signUp} errors={errors}>
+    <Form submit={t("Create account")} action={(fields) => replaceKept(() => signUp(fields), errors)} errors={errors}>
       <Field label={t("Your name (optional)")} name="name" autocomplete="name" />
       <Field
         label={t("Username")}
@@ -114,13 +148,20 @@ function SignUp() {
 
 function Reset() {
   async function reset({ code = "", password = "" }) {
+    if (kindOfCode(code) === "history") {
+      throw new Error(
+        t(
+          "This looks like a history code or a link code. It belongs under “Enter a code” in the settings, after you log in. A password reset code has 4 groups of 4 characters.",
+        ),
+      );
+    }
     await logIn({ handle: await Client.resetPassword(location.origin, code, password), password });
   }
   const wrong = t("This code is wrong, or was already used.");
-  const hint = t("One of your recovery codes, or a code from the operator. Your other devices are logged out.");
+  const hint = t("One of your password reset codes, or a code from the operator. Your other devices are logged out.");
   return (
     <Form submit={t("Set password")} action={reset} errors={{ unauthenticated: wrong, forbidden: wrong }}>
-      <Field label={t("Recovery code")} name="code" hint={hint} {...VERBATIM} />
+      <Field label={t("Password reset code")} name="code" hint={hint} {...VERBATIM} />
       <PasswordField label={t("New password")} name="password" isNew />
     </Form>
   );

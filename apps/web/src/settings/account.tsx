@@ -1,30 +1,31 @@
-// Devices, password, recovery codes, and the end of a session or of the account.
+// Devices, password, password reset codes, and the end of a session or of the account.
 
 import type { Device } from "rove-client";
-import { LossWarning, offerNewRecovery } from "../encryption/recovery.tsx";
+import { LogOutDialog, useSaving } from "../encryption/loss.tsx";
+import { offerNewRecovery } from "../encryption/recovery.tsx";
 import { lacksCodes } from "../entry/recovery.tsx";
 import { copy, download } from "../platform/files.ts";
-import { conversations } from "../state/conversations.ts";
 import { encryption, hasKeys } from "../state/encryption.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
-import { client, deleteAccount, logOut } from "../state/session.ts";
+import { client, deleteAccount } from "../state/session.ts";
 import { LineButton, Section } from "../ui/basics.tsx";
 import { Dialog, FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { PasswordField, Switch } from "../ui/form.tsx";
+import { formatFull } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
-import { plural, t } from "../ui/language.ts";
+import { t } from "../ui/language.ts";
 import { toast } from "../ui/notices.tsx";
 
 const WRONG_PASSWORD = { forbidden: t("The password is wrong.") };
 
 export function AccountSections() {
-  const { value: devices, error, reload } = useLoad(() => client.devices(), []);
+  const { value: devices, error, reload } = useLoad(() => client.devices(), [encryption.value?.status]);
   const revoke = ({ id, name }: Device) =>
     confirm({
       title: name ? t("Log out {device}?", { device: name }) : t("Log out this device?"),
       text: hasKeys.value
-        ? t("It loses access to your account at once, and may delete encrypted messages that only it has.")
+        ? t("It loses access to your account at once. Its messages stay on it, hidden until you log in there again.")
         : t("It loses access to your account at once."),
       submit: t("Log out device"),
       action: () =>
@@ -39,7 +40,13 @@ export function AccountSections() {
         {devices?.map((device) => (
           <div key={device.id} class="line">
             <Icon name="device" />
-            <bdi class="grow">{device.name || t("Unnamed device")}</bdi>
+            <span class="grow device">
+              <bdi>{device.name || t("Unnamed device")}</bdi>
+              {device.createdMs && <small>{t("Logged in: {time}", { time: formatFull(device.createdMs) })}</small>}
+              {devices.some((it) => it.hasKeys) && (
+                <small>{device.hasKeys ? t("Has encryption keys") : t("No encryption keys")}</small>
+              )}
+            </span>
             {device.isThis ? (
               <span class="tag">{t("This device")}</span>
             ) : (
@@ -57,7 +64,7 @@ export function AccountSections() {
       </Section>
       <Section title={t("Account")}>
         <LineButton icon="key" label={t("Change password")} onClick={() => show(<PasswordDialog onDone={reload} />)} />
-        <LineButton icon="notes" label={t("Recovery codes")} onClick={showRecovery} />
+        <LineButton icon="notes" label={t("Password reset codes")} onClick={showRecovery} />
         <LineButton
           icon="download"
           label={t("Export my data")}
@@ -73,7 +80,7 @@ export function AccountSections() {
 function PasswordDialog({ onDone }: { onDone(): void }) {
   async function change({ password = "", next = "", others = "" }) {
     await client.changePassword(password, next, { logOutOthers: !!others });
-    toast(t("The password is changed. Your old recovery codes no longer work."));
+    toast(t("The password is changed. Your old password reset codes no longer work."));
     onDone();
     if (others) await offerNewRecovery("revocation");
   }
@@ -94,8 +101,12 @@ function RecoveryDialog() {
     lacksCodes.value = "";
   }
   return (
-    <FormDialog title={t("Recovery codes")} submit={t("Create codes")} action={create} errors={WRONG_PASSWORD}>
-      <p>{t("If you forget your password, a recovery code lets you set a new one. New codes replace the old ones.")}</p>
+    <FormDialog title={t("Password reset codes")} submit={t("Create codes")} action={create} errors={WRONG_PASSWORD}>
+      <p>
+        {t(
+          "If you forget your password, a password reset code lets you set a new one. New codes replace the old ones.",
+        )}
+      </p>
       <PasswordField label={t("Password")} name="password" />
     </FormDialog>
   );
@@ -104,8 +115,9 @@ function RecoveryDialog() {
 function Codes({ codes }: { codes: string[] }) {
   const text = `${codes.join("\n")}\n`;
   return (
-    <Dialog title={t("Your recovery codes")}>
+    <Dialog title={t("Your password reset codes")}>
       <p>{t("Keep them in a safe place. Each works once, and they are not shown again.")}</p>
+      <p>{t("They do not bring back encrypted messages. That needs a history code.")}</p>
       <ul class="codes">
         {codes.map((code) => (
           <li>{code}</li>
@@ -115,7 +127,7 @@ function Codes({ codes }: { codes: string[] }) {
         <button class="button" onClick={() => copy(text)}>
           {t("Copy")}
         </button>
-        <button class="button primary" onClick={() => download("rove-recovery-codes.txt", [text])}>
+        <button class="button primary" onClick={() => download("rove-password-reset-codes.txt", [text])}>
           {t("Save as a file")}
         </button>
       </div>
@@ -136,23 +148,17 @@ async function exportAccount(): Promise<void> {
 }
 
 function askToLogOut(): void {
-  const unsent = conversations.value.reduce((sum, { queued }) => sum + queued, 0);
-  const loss = plural(unsent, "{count} unsent message will be lost.", "{count} unsent messages will be lost.");
   // A device that has lost its keys still has the messages that it has read.
   const hasOnlyCopy = (encryption.value?.status ?? "off") !== "off";
   const text = hasOnlyCopy
     ? t("Your messages are removed from this browser. Those that are not encrypted stay in your account.")
     : t("Your messages are removed from this browser, and stay in your account.");
-  show(
-    <FormDialog title={t("Log out?")} submit={t("Log out")} action={logOut} isDangerous>
-      <p>{unsent ? `${text} ${loss}` : text}</p>
-      {hasOnlyCopy && <LossWarning />}
-    </FormDialog>,
-  );
+  show(<LogOutDialog text={text} />);
 }
 
 function DeleteDialog() {
-  const action = ({ password = "" }) => deleteAccount(password);
+  const { view, agreed } = useSaving();
+  const action = ({ password = "" }) => agreed().then(() => deleteAccount(password));
   return (
     <FormDialog
       title={t("Delete your account?")}
@@ -166,6 +172,7 @@ function DeleteDialog() {
           "All your devices are logged out. After a waiting time, the server erases your account and your messages for good. If you log in before then, you keep them.",
         )}
       </p>
+      {view}
       <PasswordField label={t("Password")} name="password" />
     </FormDialog>
   );

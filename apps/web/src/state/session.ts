@@ -1,7 +1,7 @@
 // The client of this tab, from the log-in to the log-out.
 
 import { signal } from "@preact/signals";
-import { Client, type ConnectionState, type RoveError, onLogIn } from "rove-client";
+import { Client, type ConnectionState, type Loss, type RoveError, onLogIn } from "rove-client";
 import { forgetPush, isPushOn } from "../platform/push.ts";
 import { ALERTS } from "../platform/shared.ts";
 import { formatDate } from "../ui/format.ts";
@@ -12,6 +12,9 @@ const LOGGED_IN = "loggedIn";
 /** A key of `sessionStorage`: why the last session of this tab has ended. */
 const FAREWELL = "farewell";
 
+/** The options of every client of this page. */
+export const OPTIONS = { askAboutReaders: true };
+
 /** Only set in the phase `loggedIn`. */
 export let client: Client;
 /** The time at which this tab got its client. Earlier messages are history. */
@@ -21,6 +24,10 @@ export const connection = signal<ConnectionState>({ status: "connecting" });
 /** An error that makes the whole page unusable. */
 export const failure = signal<unknown>();
 export const isVisible = signal(!document.hidden);
+/** The account that was logged out in this browser, and what only its store has. */
+export const kept = signal<{ handle: string; loss: Loss }>();
+/** Resolves when `kept` is known. */
+export let resumed: Promise<void>;
 
 export const farewell = sessionStorage.getItem(FAREWELL);
 sessionStorage.removeItem(FAREWELL);
@@ -34,9 +41,17 @@ document.addEventListener("visibilitychange", () => (isVisible.value = !document
 onLogIn(() => phase.value === "loggedOut" && void resumeSession());
 
 /** Opens the store, if it has an account. */
-export async function resumeSession(): Promise<void> {
+export function resumeSession(): Promise<void> {
+  return (resumed = resume());
+}
+
+async function resume(): Promise<void> {
   try {
-    begin(await Client.open());
+    const opened = await Client.open(OPTIONS);
+    if (await opened.isLoggedIn()) return begin(opened);
+    kept.value = { handle: opened.handle, loss: await opened.prepareLogOut() };
+    await opened.close();
+    if (phase.value === "opening") phase.value = "loggedOut";
   } catch (error) {
     if ((error as RoveError).kind !== "loggedOut") failure.value = error;
     else if (phase.value !== "loggedIn") {
@@ -62,10 +77,26 @@ async function followConnection(): Promise<void> {
   if (isLeaving) return;
   const { code = "none" } = client.state;
   if (code === "none") return restart("");
-  // Only a verdict of the server may empty the store, which can hold unsent messages.
   if (code === "internal") return void (failure.value = new Error(t("The client has stopped.")));
-  await client.logOut().catch(console.error);
-  await restart(t("This device was logged out. Log in again to continue."));
+  // The store stays: it may have the only copy of messages, and a suspension may end.
+  phase.value = "opening";
+  await client.close().catch(console.error);
+  await restart(t("This device was logged out. Log in again to continue."), true);
+}
+
+/** Empties the store of a device that was logged out. */
+export async function deleteKept(): Promise<void> {
+  await (await Client.open(OPTIONS)).logOut();
+  localStorage.removeItem(LOGGED_IN);
+  kept.value = undefined;
+}
+
+/** Makes this browser a further device of its account. It keeps its messages. */
+export function logInAgain(password: string, deviceName: string): Promise<void> {
+  return leave(async () => {
+    await (await Client.logInAgain(location.origin, client.handle, { password }, { ...OPTIONS, deviceName })).close();
+    return "";
+  }, true);
 }
 
 export function logOut(): Promise<void> {
@@ -83,20 +114,20 @@ export function deleteAccount(password: string): Promise<void> {
   });
 }
 
-async function leave(end: () => Promise<string>): Promise<void> {
+async function leave(end: () => Promise<string>, hasStore = false): Promise<void> {
   isLeaving = true;
   try {
-    await restart(await end());
+    await restart(await end(), hasStore);
   } finally {
     isLeaving = false;
   }
 }
 
 /** Loads the page again, so that nothing of the account stays in memory. */
-async function restart(reason: string): Promise<void> {
+async function restart(reason: string, hasStore = false): Promise<void> {
   if (isPushOn.value || localStorage[ALERTS]) await forgetPush().catch(console.error);
   localStorage.removeItem(ALERTS);
-  localStorage.removeItem(LOGGED_IN);
+  if (!hasStore) localStorage.removeItem(LOGGED_IN);
   sessionStorage[FAREWELL] = reason;
   void navigator.clearAppBadge?.().catch(() => {});
   history.replaceState(null, "", "/");

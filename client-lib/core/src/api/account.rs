@@ -6,14 +6,20 @@ use rove_protocol::registry::Method;
 
 use super::reply::{only, response};
 use super::{Api, Reply, Shell, request};
-use crate::client::{Answer, Command, Credentials, IdTokenLogIn, PasswordChange, Proof};
+use crate::archive::check_reset_code;
+use crate::client::{Answer, Client, Command, Credentials, IdTokenLogIn, PasswordChange};
+use crate::encryption::EncryptionStatus;
 use crate::push::{PushRegistration, no_push};
-use crate::types::DeviceInfo;
+use crate::types::{DeviceDetails, DeviceInfo};
 
 /// How long queued posts may take before the client closes. They need one round trip.
 const SETTLE_MS: u64 = 1_000;
-/// Time-out for revoking the device when logging out, because the user waits for it.
-const LOG_OUT_MS: u64 = 5_000;
+/// How long a call waits for a session: enough for the fallback to a WebSocket.
+pub(super) const CONNECT_MS: u64 = 5_000;
+/// Time-out of each step after a log-in with a kept store. The client registers its keys anyway.
+const FINISH_MS: u64 = 10_000;
+/// How often a waiting call looks at the client.
+const LOOK_MS: u64 = 20;
 
 impl<S: Shell> Api<S> {
     /// Creates an account with this device as its first.
@@ -34,29 +40,43 @@ impl<S: Shell> Api<S> {
     /// Sets a new password with a code, and returns the account's handle.
     pub fn reset_password(&self, code: &str, new_password: &str) -> Reply<S::Pending, String> {
         let reset = Command::ResetPassword { code: code.to_owned(), new_password: new_password.to_owned() };
-        self.ask(Ok(reset), only!(Answer::Handle(handle) => handle))
+        self.ask(check_reset_code(code).map(|()| reset), only!(Answer::Handle(handle) => handle))
     }
 
     pub fn change_password(&self, change: PasswordChange) -> Reply<S::Pending, ()> {
         self.run(Command::ChangePassword(change))
     }
 
-    /// Replaces the recovery codes, and returns the new ones.
+    /// Replaces the password reset codes, and returns the new ones.
     pub fn recovery_codes(&self, password: &str) -> Reply<S::Pending, Vec<String>> {
         self.ask(Ok(Command::RecoveryCodes(password.to_owned())), only!(Answer::Codes(codes) => codes))
     }
 
-    /// Returns when the server erases the account, in milliseconds of the Unix epoch. The shell
-    /// then closes the client and empties the store.
-    pub fn delete_account(&self, proof: Proof) -> Reply<S::Pending, u64> {
-        self.ask(Ok(Command::DeleteAccount(proof)), only!(Answer::EraseAt(time_ms) => time_ms))
+    /// Returns false if the server has rejected this device. A device that was rejected in an
+    /// earlier run waits up to 5 s for the server, which accepts it again after a suspension.
+    pub async fn is_logged_in(&self) -> bool {
+        self.until(CONNECT_MS, |core| !core.was_logged_out() || (core.is_up_to_date() && !core.is_closed())).await
     }
 
-    /// Returns whether the server has revoked this device within 5 s, or had done so before. The
-    /// shell then closes the client and empties the store.
-    pub async fn log_out(&self) -> bool {
-        let revoked = self.within(LOG_OUT_MS, self.run(Command::LogOut)).await;
-        revoked.is_some_and(|revoked| revoked.err().is_none_or(|error| error.is_signed_out()))
+    /// Completes a log-in that has [kept the store](crate::handover). It waits for the new leaf, so
+    /// that all later messages open, and then removes the earlier device from the account.
+    pub async fn finish_log_in(&self, revokes: Option<DeviceId>) {
+        self.until(FINISH_MS, |core| core.encryption_status() != EncryptionStatus::Registering).await;
+        if let Some(device) = revokes {
+            // Usually the server has removed it already.
+            self.within(FINISH_MS, self.revoke_device(device)).await;
+        }
+    }
+
+    /// Waits for a state of the client. Returns false after `ms`, or if the client is closed.
+    pub(super) async fn until(&self, ms: u64, is_so: fn(&Client) -> bool) -> bool {
+        for _ in 0..ms / LOOK_MS {
+            if self.0.look(|core| is_so(core) || core.is_closed()) {
+                break;
+            }
+            self.0.sleep(LOOK_MS).await;
+        }
+        self.0.look(is_so)
     }
 
     /// Gives queued posts and read positions one second to reach the server.
@@ -65,6 +85,13 @@ impl<S: Shell> Api<S> {
     }
 
     pub fn devices(&self) -> Reply<S::Pending, Vec<DeviceInfo>> {
+        fn brief(DeviceDetails { device, name, .. }: DeviceDetails) -> DeviceInfo {
+            DeviceInfo { device, name }
+        }
+        self.ask(Ok(Command::Devices), only!(Answer::Devices(devices) => devices.into_iter().map(brief).collect()))
+    }
+
+    pub fn device_details(&self) -> Reply<S::Pending, Vec<DeviceDetails>> {
         self.ask(Ok(Command::Devices), only!(Answer::Devices(devices) => devices))
     }
 

@@ -14,6 +14,7 @@ mod expiry;
 mod feeds;
 mod files;
 mod group;
+mod handover;
 mod healing;
 mod http;
 mod inbox;
@@ -31,6 +32,7 @@ mod tokens;
 mod trace;
 mod unread;
 mod uploads;
+mod witness;
 mod writes;
 
 use shell::{BOB, ROOM, hello, rows};

@@ -24,6 +24,17 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
     private val mutableState = MutableStateFlow<SessionState>(SessionState.Opening)
     private val mutableIsBusy = MutableStateFlow(false)
     private var watching: Job? = null
+    private val mutableLoss = MutableStateFlow<Loss?>(null)
+    private var waiting: (suspend () -> Client?)? = null
+
+    /**
+     * Set it if the app shows [loss]. A log-out, or the log-in of another account, then waits for
+     * [acceptLoss] before it deletes something that only this device has.
+     */
+    var asksBeforeLoss = false
+
+    /** What the waiting action would delete. Call [acceptLoss] or [cancelLoss]. */
+    val loss: StateFlow<Loss?> = mutableLoss.asStateFlow()
 
     /** Becomes [SessionState.LoggedOut] by itself if another device logs this one out. */
     val state: StateFlow<SessionState> = mutableState.asStateFlow()
@@ -45,25 +56,60 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
     }
 
     fun signUp(server: String, handle: String, password: String, invitation: String? = null) = change {
-        show(phone.signUp(server.trim(), handle.trim(), password, invitation?.trim()?.ifEmpty { null }))
+        ask { phone.signUp(server.trim(), handle.trim(), password, invitation?.trim()?.ifEmpty { null }) }
     }
 
     fun logIn(server: String, handle: String, password: String) = change {
-        show(phone.logIn(server.trim(), handle.trim(), password))
+        if (!logsInAgain(server, handle, password, null)) ask { phone.logIn(server.trim(), handle.trim(), password) }
     }
 
     fun logInWithIdToken(server: String, idToken: String, handle: String? = null) = change {
-        show(phone.logInWithIdToken(server.trim(), idToken, handle?.trim()))
+        if (logsInAgain(server, handle.orEmpty(), null, idToken)) return@change
+        ask { phone.logInWithIdToken(server.trim(), idToken, handle?.trim()) }
     }
 
-    /** Removes this device from the account, and deletes its data. */
+    /** Removes this device from the account, and deletes its data, also after it was logged out. */
     fun logOut() = change {
-        phone.logOut()
-        show(null)
+        ask {
+            phone.logOut()
+            null
+        }
+    }
+
+    /** Carries out the action that waits. */
+    fun acceptLoss() {
+        val action = waiting ?: return
+        change { show(action()) }
+    }
+
+    /** Drops the action that waits. */
+    fun cancelLoss() {
+        waiting = null
+        mutableLoss.value = null
+    }
+
+    /** Returns whether it has logged in without emptying the store. */
+    private suspend fun logsInAgain(server: String, handle: String, password: String?, idToken: String?): Boolean {
+        try {
+            if (asksBeforeLoss) show(phone.logInAgain(server.trim(), handle.trim(), password, idToken))
+            return asksBeforeLoss
+        } catch (error: RoveException.Refused) {
+            if (error.code != ErrorCode.FORBIDDEN) throw error
+            return false
+        }
+    }
+
+    /** Runs an action that may empty the store, or lets it wait for the user. */
+    private suspend fun ask(action: suspend () -> Client?) {
+        val lost = if (asksBeforeLoss) phone.prepareLogOut() else null
+        if (lost == null || lost.isEmpty) return show(action())
+        waiting = action
+        mutableLoss.value = lost
     }
 
     private fun change(block: suspend () -> Unit) {
         if (!mutableIsBusy.compareAndSet(expect = false, update = true)) return
+        cancelLoss()
         act {
             try {
                 block()
@@ -78,13 +124,9 @@ class SessionModel(private val phone: Phone, scope: CoroutineScope) : ScreenMode
         mutableState.value = if (client == null) SessionState.LoggedOut else SessionState.LoggedIn(client)
         if (client == null) return
         watching = load {
-            val end = client.states.firstOrNull { it.status == ConnectionStatus.CLOSED }
-            try {
-                if (end != null && end.code != ErrorCode.NONE) phone.logOut()
-                mutableState.value = SessionState.LoggedOut
-            } catch (error: RoveException) {
-                mutableState.value = SessionState.Failed(error)
-            }
+            // The store stays, for the next log-in of its account.
+            client.states.firstOrNull { it.status == ConnectionStatus.CLOSED }
+            mutableState.value = SessionState.LoggedOut
         }
     }
 }

@@ -137,12 +137,7 @@ impl SqliteStore {
                 self.write(&[Change::Account(Box::new(row.clone()))])?;
                 vacuum(&self.inner()?.connection)
             }
-            Some(secrets) => {
-                if !secrets.fill_in(row)? {
-                    loaded.account = None;
-                }
-                Ok(())
-            }
+            Some(secrets) => secrets.fill_in(row),
             None if row.secret.is_empty() => Err(Error::Store(
                 "the device's secrets are in the app's secret store: add it to the options".to_owned(),
             )),
@@ -189,12 +184,16 @@ impl SqliteStore {
         let (Some(secrets), [Change::Account(row)]) = (&self.secrets, changes) else {
             return self.inner()?.write(changes);
         };
+        let earlier = load::account(&self.inner()?.connection).map_err(failed)?;
         // The store is not locked during this call, because the key chain may ask the user.
         let without = Change::Account(Box::new(secrets.take_out(row)?));
         let written = self.inner()?.write(&[without]);
-        let is_new = || Ok::<_, Error>(load::account(&self.inner()?.connection).map_err(failed)?.is_none());
-        if written.is_err() && is_new()? {
-            secrets.forget(row)?;
+        match (&written, earlier) {
+            (_, Some(earlier)) if (&earlier.server, earlier.device) == (&row.server, row.device) => {}
+            (Err(_), _) => secrets.forget(row)?,
+            // The log-in has succeeded even if the old entry stays.
+            (Ok(()), Some(earlier)) => _ = secrets.forget(&earlier),
+            (Ok(()), None) => {}
         }
         written
     }

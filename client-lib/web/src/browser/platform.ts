@@ -10,6 +10,9 @@ import { withNewestFrame } from "./webkit.ts";
 export { toAvatar, withPreview } from "./pictures.ts";
 export { save, streamingUrl } from "./urls.ts";
 
+/** A browser trusts only its own roots, whatever pins an address has. */
+export const checksPins: boolean = false;
+
 const LOG_INS = ["signUp", "logIn", "logInWithIdToken"];
 
 /** Tells this page's own announcements from those of other pages. */

@@ -5,7 +5,10 @@
 //     change  = isPut:u8 length:u32 bytes length:u32 bytes
 //
 // The log ends before its first incomplete record. After a power failure, only writes that were
-// not durable can follow there. When the log has grown, a file with the present rows replaces it.
+// not durable can follow there. An empty record marks that everything before it is on the disk. A
+// bad record before a mark is damage: the store then does not open, and the file stays as it is.
+//
+// When the log has grown, a file with the present rows replaces it.
 // That also happens soon after a secret has changed, because an old key opens old messages.
 
 import { createHash } from "node:crypto";
@@ -19,6 +22,7 @@ import { MemoryStore } from "./memory-store.ts";
 const MAGIC = Buffer.from("rovelog1");
 const RECORD_HEADER = 4 + 8;
 const CHANGE_HEADER = 1 + 4 + 4;
+const MARK = encode([]);
 /** The garbage that a log may have besides the size of its rows, so that small logs stay as they are. */
 const SLACK = 1024 * 1024;
 /** The rows in one record of a new log: at most 16 MB of messages. */
@@ -88,6 +92,9 @@ export class FileStore implements OpenStore {
       this.#memory.apply(record);
       changes += record.length;
     }
+    if (isMarked(log.subarray(this.#size))) {
+      throw new Error(`its log is damaged at byte ${this.#size}; restore it from a backup, or use another directory`);
+    }
     this.#file = await open(path, "r+");
     await this.#file.truncate(this.#size);
     // After a crash, rows may be only in the system's cache. The engine takes them as stored.
@@ -107,7 +114,7 @@ export class FileStore implements OpenStore {
   }
 
   async #append(changes: readonly StoreChange[], durable: boolean): Promise<void> {
-    const record = encode(changes);
+    const record = changes.length > 0 ? encode(changes) : Buffer.alloc(0);
     try {
       await writeAt(this.#file, record, this.#size);
       if (durable) await this.#file.datasync();
@@ -116,6 +123,8 @@ export class FileStore implements OpenStore {
       throw error;
     }
     this.#size += record.length;
+    // The write counts without its mark, too.
+    if (durable) this.#size += await writeAt(this.#file, MARK, this.#size).catch(() => 0);
     this.#hasChanged = true;
     this.#memory.apply(changes);
     if (changes.some((change) => change.secret)) this.#purgeSoon();
@@ -142,6 +151,7 @@ export class FileStore implements OpenStore {
           size,
         );
       }
+      if (rows.length > 0) size += await writeAt(file, MARK, size);
       await file.sync();
       await rename(path, join(this.directory, "log"));
     } catch (error) {
@@ -187,6 +197,12 @@ function recordAt(log: Buffer, at: number): Buffer | undefined {
   if (start > log.length) return undefined;
   const body = log.subarray(start, start + log.readUInt32BE(at));
   return checksum(body).equals(log.subarray(at + 4, start)) ? body : undefined;
+}
+
+/** Returns whether a mark follows the bad record with which `rest` begins. Its length may be wrong. */
+function isMarked(rest: Buffer): boolean {
+  if (rest.length <= RECORD_HEADER) return false;
+  return rest.includes(MARK, RECORD_HEADER + rest.readUInt32BE(0)) || rest.subarray(-MARK.length).equals(MARK);
 }
 
 function decode(body: Buffer): StoreChange[] {

@@ -75,3 +75,5 @@ export const streamingUrl = async (_file: FileReader, _progress: Progress): Prom
 export async function save(_file: FileReader, _progress: Progress): Promise<void> {
   throw new RoveError({ kind: "invalidInput", message: "only a browser saves files; write `stream` to a file" });
 }
+
+export const checksPins: boolean = true;

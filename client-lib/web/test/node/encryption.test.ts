@@ -106,3 +106,30 @@ test("a new device reads nothing until a code gives it the keys and the history"
     assert.deepEqual(await textsUntil(each, "after the link"), ["before the link", "after the link"]);
   }
 });
+
+test("a revoked store stays for its account, and a log-out saves it", { timeout }, async (t) => {
+  const server = await startServer(t);
+  const store = temporaryDirectory();
+  const [old, bob] = await Promise.all([withKeys(t, server, "alice", store), withKeys(t, server, "bob")]);
+  const code = await old.createRecoveryCode();
+  const group = await bob.createEncryptedGroup("Plans", [old.account]);
+  await say(group, "one");
+  await textsUntil(await old.conversation(group.id), "one");
+  await Client.resetPassword(server.address, (await old.recoveryCodes(PASSWORD))[0]!, PASSWORD);
+  await first(old.states(), ({ status }) => status === "closed");
+  const { conversations, reason } = await old.prepareLogOut();
+  assert.deepEqual([await old.isLoggedIn(), conversations, reason], [false, 1, "loggedOut"]);
+  await old.close();
+
+  const logIn = (handle: string, password = PASSWORD) =>
+    closedAfter(t, Client.logIn(server.address, handle, password, { store }));
+  await assert.rejects(logIn("alice", "a wrong password"), { code: "unauthenticated" });
+  await assert.rejects(Client.logInAgain(server.address, "bob", { password: PASSWORD }, { store }), {
+    code: "forbidden",
+  });
+  const alice = await logIn("alice");
+  await say(group, "two");
+  assert.deepEqual(await textsUntil(await alice.conversation(group.id), "two"), ["one", "two"]);
+  await alice.logOut();
+  assert.equal((await (await logIn("alice")).useCode(code)).messages, 2);
+});

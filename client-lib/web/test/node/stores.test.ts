@@ -47,6 +47,21 @@ test("a torn write leaves nothing, and the next write counts", async () => {
   await store.close();
 });
 
+test("a damaged log does not open, and is not cut", async () => {
+  const directory = temporaryDirectory();
+  const store = await FileStore.open(directory);
+  for (const key of [1, 2]) await store.write([put([key], [key])], true);
+  // The length of the first record, and a byte of its body.
+  const damaged = () => [8, 25].map((at) => crashed(directory, (log) => log.fill(99, at, at + 1)));
+  const whileOpen = damaged();
+  await store.close();
+  for (const copy of [...whileOpen, ...damaged()]) {
+    const before = fs.readFileSync(join(copy, "log"));
+    await assert.rejects(FileStore.open(copy), { kind: "storeFailed", message: /damaged at byte 8/ });
+    assert.deepEqual(fs.readFileSync(join(copy, "log")), before);
+  }
+});
+
 test("the log stays small, and an emptied store leaves no secret", async () => {
   const directory = temporaryDirectory();
   const log = join(directory, "log");

@@ -9,8 +9,9 @@ use std::rc::Rc;
 use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::{Command, Credentials, INITIAL_EVENTS, IdTokenLogIn, OUTBOX_POSTS, Options, Proof};
 use rove_client_core::error::Error;
+use rove_client_core::handover::{Handover, other_account};
 use rove_client_core::reconnect::CAP_MS;
-use rove_client_core::store::Loaded;
+use rove_client_core::store::{Change, Loaded};
 use rove_client_core::types::{Carrier, ConnectionState};
 use rove_protocol::ids::{AccountId, DeviceId, WriterId};
 use rove_protocol::registry::ErrorCode;
@@ -30,8 +31,9 @@ include!(concat!(env!("OUT_DIR"), "/tabs.rs"));
 /// The server, the account, its handle, the device, and the state of the connection.
 type Attached = (String, AccountId, String, DeviceId, (ConnectionState, u64));
 
-/// The server, the name of the device, and an invitation.
-type LogIn<'a> = (&'a str, Option<&'a str>, Option<&'a str>);
+/// The server, the name of the device, an invitation, whether the platform checks pins, and whether
+/// the store must be kept.
+type LogIn<'a> = (&'a str, Option<&'a str>, Option<&'a str>, bool, bool);
 
 enum Secret<'a> {
     NewAccount { handle: &'a str, password: &'a str },
@@ -49,6 +51,7 @@ pub(crate) struct Tabs {
     io: Rc<Io>,
     app: String,
     carriers: Carriers,
+    asks_about_readers: bool,
     current: RefCell<Option<Rc<Client>>>,
     attached: RefCell<Vec<Rc<Tab>>>,
     /// The number of clients so far.
@@ -73,6 +76,7 @@ impl Tabs {
             io,
             app: app.unwrap_or(concat!("rove-client ", env!("CARGO_PKG_VERSION"), " (web)")).to_owned(),
             carriers,
+            asks_about_readers: start.flag("askAboutReaders"),
             current: RefCell::default(),
             attached: RefCell::default(),
             clients: Cell::new(0),
@@ -171,6 +175,10 @@ impl Tabs {
     fn start(&self, client: Rc<Client>) -> Rc<Client> {
         self.current.replace(Some(client.clone()));
         self.io.act(files(record! { "type": "keepFiles", "hashes": list(client.core().sealed_files()) }));
+        if encryption::HAS_ENCRYPTION && self.asks_about_readers {
+            // The core has it at once, and so before it seals the posts of the outbox.
+            drop(client.api().ask_about_readers(true));
+        }
         client.submit(Command::Start);
         if encryption::HAS_ENCRYPTION {
             let api = client.api();
@@ -195,20 +203,57 @@ impl Tabs {
         Ok(client)
     }
 
-    async fn enter(&self, (server, device_name, invitation): LogIn<'_>, secret: Secret<'_>) -> Result<Rc<Client>> {
-        let origin = Origin::parse(server)?;
-        let (server, device_name) = (origin.server.clone(), device_name.unwrap_or(&self.app).to_owned());
-        let account = match self.current() {
-            Some(client) => Some(client.core().account().clone()),
-            None => store::load(&self.io).await?.account,
+    /// Logs in. A refused log-in leaves the store of an earlier device as it is.
+    async fn enter(&self, log_in: LogIn<'_>, secret: Secret<'_>) -> Result<Rc<Client>> {
+        let (server, .., checks_pins, keeps) = log_in;
+        let server = Origin::parse(server)?.server;
+        let loaded = store::load(&self.io).await?;
+        let is_logged_in = match self.current() {
+            Some(client) => !client.core().was_logged_out(),
+            None => loaded.account.as_ref().is_some_and(|account| !account.is_revoked()),
         };
-        if account.is_some_and(|account| !account.is_revoked()) {
+        if is_logged_in && !keeps {
             return Err(Error::AlreadyLoggedIn.into());
         }
-        // Rows may be left from a device that was logged out, or whose secrets are lost.
-        let writer = WriterId(self.io.random());
-        self.wipe(Some(writer)).await?;
-        let client = self.new_client(origin, Loaded { writer, ..Loaded::default() })?;
+        let (handover, writer) = (Handover::new(&loaded, checks_pins), WriterId(self.io.random()));
+        if handover.is_none() {
+            // A store that cannot be written must fail before the server creates an account.
+            self.wipe(Some(writer)).await?;
+        }
+        let origin = Origin::parse(&handover.map_or_else(|| server.clone(), |handover| handover.address(&server)))?;
+        let entered = self.enter_without_store(origin, server, log_in, secret).await?;
+        let account = entered.core().account().clone();
+        let kept = handover.and_then(|handover| handover.keep(&account, writer));
+        let is_foreign = handover.is_some() && kept.is_none();
+        if is_foreign && keeps {
+            entered.api().log_out().await;
+            entered.end().await;
+            return Err(other_account().into());
+        }
+        entered.end().await;
+        self.end_client().await;
+        if is_foreign {
+            self.wipe(Some(writer)).await?;
+        }
+        let (mut changes, revokes) = kept.map(|kept| (kept.changes, kept.revokes)).unwrap_or_default();
+        changes.push(Change::Account(Box::new(account)));
+        store::write(&self.io, &changes).await?;
+        let client = self.attach(None).await?;
+        client.api().finish_log_in(revokes).await;
+        Ok(client)
+    }
+
+    /// Logs in at `origin`. The account's row names `server`.
+    async fn enter_without_store(
+        &self,
+        origin: Origin,
+        server: String,
+        (_, device_name, invitation, ..): LogIn<'_>,
+        secret: Secret<'_>,
+    ) -> Result<Rc<Client>> {
+        let device_name = device_name.unwrap_or(&self.app).to_owned();
+        let client = self.new_client(origin, Loaded::default())?;
+        client.has_store.set(false);
         let entered = match secret {
             Secret::NewAccount { handle, password } | Secret::Password { handle, password } => {
                 let (handle, password, invitation) = (handle.into(), password.into(), invitation.map(Into::into));
@@ -225,15 +270,19 @@ impl Tabs {
             client.end().await;
             return Err(Failure::entering(error));
         }
-        Ok(self.start(client))
+        Ok(client)
     }
 
-    /// Ends the client, and empties the store. With a writer, the store is ready for a log-in.
-    async fn wipe(&self, writer: Option<WriterId>) -> Result<()> {
+    async fn end_client(&self) {
         if let Some(client) = self.current() {
             client.end().await;
             self.current.take();
         }
+    }
+
+    /// Ends the client, and empties the store. With a writer, the store is ready for a log-in.
+    async fn wipe(&self, writer: Option<WriterId>) -> Result<()> {
+        self.end_client().await;
         self.io.act(files(record! { "type": "forgetFiles" }));
         Ok(store::reset(&self.io, writer).await?)
     }

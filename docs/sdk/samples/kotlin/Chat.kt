@@ -6,7 +6,6 @@
  */
 
 import chat.rove.Client
-import chat.rove.ConnectionStatus
 import chat.rove.Conversation
 import chat.rove.ErrorCode
 import chat.rove.ItemKind
@@ -23,10 +22,13 @@ import kotlinx.coroutines.withContext
 suspend fun enter(server: String, handle: String): Client {
     val options = Options(store = "$handle.db")
     try {
-        return Client.open(options)
+        val client = Client.open(options)
+        if (client.isLoggedIn()) return client
+        client.shutdown()
     } catch (_: RoveException.LoggedOut) {
-        print("Password of $handle: ")
+        // The store has no account yet.
     }
+    print("Password of $handle: ")
     val password = readln()
     try {
         return Client.logIn(server, handle, password, options)
@@ -67,19 +69,13 @@ fun main(args: Array<String>) = runBlocking {
     if (args.size != 3) error("usage: SERVER HANDLE PEER")
     val (server, handle, peer) = args
     enter(server, handle).use { client ->
-        try {
-            val chat = find(client, peer)
-            println("You are talking to $peer.")
-            val showing = launch { show(chat) }
-            while (true) {
-                val line = withContext(Dispatchers.IO) { readlnOrNull() } ?: break
-                if (line.isNotBlank()) chat.send(line.trim())
-            }
-            showing.cancel()
-        } finally {
-            // Another device has logged this one out. With an empty store, the next start asks for
-            // the password.
-            if (client.state().status == ConnectionStatus.CLOSED) client.logOut()
+        val chat = find(client, peer)
+        println("You are talking to $peer.")
+        val showing = launch { show(chat) }
+        while (true) {
+            val line = withContext(Dispatchers.IO) { readlnOrNull() } ?: break
+            if (line.isNotBlank()) chat.send(line.trim())
         }
+        showing.cancel()
     }
 }

@@ -14,9 +14,13 @@ import rove
 async def enter(server: str, handle: str) -> rove.Client:
     options = rove.Options(store=f"{handle}.db")
     try:
-        return await rove.Client.open(options)
+        client = await rove.Client.open(options)
+        if await client.is_logged_in():
+            return client
+        await client.close()
     except rove.RoveError.LoggedOut:
-        password = getpass.getpass(f"Password of {handle}: ")
+        pass
+    password = getpass.getpass(f"Password of {handle}: ")
     try:
         return await rove.Client.log_in(server, handle, password, options)
     except rove.RoveError.Refused as error:
@@ -62,18 +66,12 @@ async def typed():
 
 async def main(server: str, handle: str, peer: str) -> None:
     async with await enter(server, handle) as client:
-        try:
-            chat = await find(client, peer)
-            print(f"You are talking to {peer}.")
-            showing = asyncio.create_task(show(chat))
-            async for line in typed():
-                await chat.send(line)
-            showing.cancel()
-        finally:
-            if client.state().status == rove.ConnectionStatus.CLOSED:
-                # Another device has logged this one out. With an empty store, the next start asks
-                # for the password.
-                await client.log_out()
+        chat = await find(client, peer)
+        print(f"You are talking to {peer}.")
+        showing = asyncio.create_task(show(chat))
+        async for line in typed():
+            await chat.send(line)
+        showing.cancel()
 
 
 if __name__ == "__main__":

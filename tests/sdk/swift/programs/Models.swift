@@ -42,14 +42,23 @@ func models(server: String) async throws {
     try await scroll(as: ann, with: atBen, list: list)
 
     // Another device logs this one out.
+    session.asksBeforeLoss = true
+    try await ann.enableEncryption()
     let other = try await Client.logIn(server: server, handle: "ann", password: password, options: Options(store: "other.db"))
     for device in try await other.devices() where device.name == "iPhone" { try await other.revokeDevice(device: device.id) }
     try await until { session.isLoggedOut && !session.isBusy }
     await listing.value
+    session.logIn(server: server, handle: "ben", password: password)
+    try await until { !session.isBusy }
+    expect(session.loss?.reason, LossReason.loggedOut)
+    session.cancelLoss()
     session.logIn(server: server, handle: "ann", password: password)
     try await until { !session.isBusy }
     expect(try session.client?.handle(), "ann")
     session.logOut()
+    try await until { !session.isBusy }
+    expect(session.loss?.reason, LossReason.noCode)
+    session.acceptLoss()
     try await until { session.isLoggedOut && !session.isBusy }
     expect(session.error, nil)
 }

@@ -17,9 +17,15 @@ public final class SessionModel: ScreenModel {
     public private(set) var state = State.opening
     /// True during an action. Other actions are ignored meanwhile, such as a second tap.
     public private(set) var isBusy = false
+    /// Set it if the app shows `loss`. A log-out, or the log-in of another account, then waits for
+    /// `acceptLoss` before it deletes something that only this device has.
+    public var asksBeforeLoss = false
+    /// What the waiting action would delete. Call `acceptLoss` or `cancelLoss`.
+    public private(set) var loss: Loss?
 
     private let phone: Phone
     @ObservationIgnored private var watching: Task<Void, Never>?
+    @ObservationIgnored private var waiting: (@MainActor @Sendable () async throws -> Void)?
 
     public init(phone: Phone) {
         self.phone = phone
@@ -36,20 +42,61 @@ public final class SessionModel: ScreenModel {
     }
 
     public func logIn(server: String, handle: String, password: String) {
-        change { _ = try await self.phone.logIn(server: server, handle: handle, password: password) }
+        change {
+            if try await self.logsInAgain(server, handle, password: password) { return }
+            try await self.ask { _ = try await self.phone.logIn(server: server, handle: handle, password: password) }
+        }
     }
 
     public func signUp(server: String, handle: String, password: String, invitation: String? = nil) {
-        change { _ = try await self.phone.signUp(server: server, handle: handle, password: password, invitation: invitation) }
+        change {
+            try await self.ask {
+                _ = try await self.phone.signUp(server: server, handle: handle, password: password, invitation: invitation)
+            }
+        }
     }
 
     public func logInWithIdToken(server: String, idToken: String, handle: String? = nil) {
-        change { _ = try await self.phone.logInWithIdToken(server: server, idToken: idToken, handle: handle) }
+        change {
+            if try await self.logsInAgain(server, handle ?? "", idToken: idToken) { return }
+            try await self.ask { _ = try await self.phone.logInWithIdToken(server: server, idToken: idToken, handle: handle) }
+        }
     }
 
-    /// Logs this device out and empties the store, with its unsent messages.
+    /// Logs this device out and empties the store, also after another device has logged it out.
     public func logOut() {
-        change { _ = try await self.phone.logOut() }
+        change { try await self.ask { _ = try await self.phone.logOut() } }
+    }
+
+    /// Carries out the action that waits.
+    public func acceptLoss() {
+        if let waiting { change(waiting) }
+    }
+
+    /// Drops the action that waits.
+    public func cancelLoss() {
+        waiting = nil
+        loss = nil
+    }
+
+    /// Returns whether it has logged in without emptying the store.
+    private func logsInAgain(_ server: String, _ handle: String, password: String? = nil, idToken: String? = nil) async throws -> Bool {
+        guard asksBeforeLoss else { return false }
+        do {
+            _ = try await phone.logInAgain(server: server, handle: handle, password: password, idToken: idToken)
+            return true
+        } catch let error as RoveError where error.code == .forbidden {
+            return false
+        }
+    }
+
+    /// Runs an action that may empty the store, or lets it wait for the user.
+    private func ask(_ action: @escaping @MainActor @Sendable () async throws -> Void) async throws {
+        guard asksBeforeLoss else { return try await action() }
+        let lost = try await phone.prepareLogOut()
+        if lost.isEmpty { return try await action() }
+        waiting = action
+        loss = lost
     }
 
     /// Runs an action, and then shows the state of the phone.
@@ -57,6 +104,7 @@ public final class SessionModel: ScreenModel {
     private func change(_ work: @escaping @MainActor @Sendable () async throws -> Void) -> Task<Void, Never>? {
         guard !isBusy else { return nil }
         isBusy = true
+        cancelLoss()
         clearError()
         watching?.cancel()
         return Task {

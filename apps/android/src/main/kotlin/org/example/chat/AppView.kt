@@ -26,12 +26,14 @@ class AppView(context: Context, private val session: SessionModel, scope: Corout
 
     init {
         fitsSystemWindows = true
+        session.asksBeforeLoss = true
         scope.launch {
-            combine(session.state, conversation, ::Pair).collectLatest { (state, id) ->
+            combine(session.state, conversation, session.loss, ::Triple).collectLatest { (state, id, loss) ->
                 // The models of a screen end with this scope, when the next screen comes.
                 coroutineScope {
                     removeAllViews()
-                    addView(Views(context, this).screen(state, id))
+                    val views = Views(context, this)
+                    addView(if (loss == null) views.screen(state, id) else views.question(loss.warning))
                     awaitCancellation()
                 }
             }
@@ -45,6 +47,9 @@ class AppView(context: Context, private val session: SessionModel, scope: Corout
         is SessionState.LoggedIn -> if (id == null) conversations(state.client) else chat(state.client, id)
     }
 
+    private fun Views.question(warning: String): View =
+        column(label(warning), button("Delete", session::acceptLoss), button("Cancel", session::cancelLoss))
+
     private fun Views.logIn(): View {
         conversation.value = null
         val server = field("rove://10.0.2.2:7683?pin=…", InputType.TYPE_TEXT_VARIATION_URI)
@@ -53,9 +58,10 @@ class AppView(context: Context, private val session: SessionModel, scope: Corout
         val buttons = listOf(
             button("Log in") { session.logIn("${server.text}", "${handle.text}", "${password.text}") },
             button("Sign up") { session.signUp("${server.text}", "${handle.text}", "${password.text}") },
+            button("Delete stored messages", session::logOut),
         )
         on(session.isBusy) { isBusy -> buttons.forEach { it.isEnabled = !isBusy } }
-        return column(server, handle, password, buttons[0], buttons[1], errors(session))
+        return column(server, handle, password, buttons[0], buttons[1], buttons[2], errors(session))
     }
 
     private fun Views.conversations(client: Client): View {
@@ -68,6 +74,7 @@ class AppView(context: Context, private val session: SessionModel, scope: Corout
 
     private fun describe(summary: ConversationSummary): String {
         val unread = if (summary.unread > 0) " (${summary.unread})" else ""
-        return "${summary.title}$unread\n${summary.last?.summary.orEmpty()}"
+        val mark = caution(summary.last, summary.isEncrypted)
+        return "${summary.title}$unread\n$mark${summary.last?.summary.orEmpty()}"
     }
 }

@@ -1,0 +1,58 @@
+//! The question before a profile loses what only it has.
+
+use std::io::{IsTerminal as _, stderr, stdin};
+
+use rove_client::{Client, Error, Loss, LossReason};
+
+use super::encryption::{confirm, with_meter};
+use super::error::Failure;
+use crate::wrap::wrap;
+
+/// What is lost if a profile is emptied, and how to avoid that.
+pub struct Warning {
+    loss: Loss,
+    advice: String,
+}
+
+impl Warning {
+    /// Saves the history if that is possible, and describes the rest.
+    pub async fn after_saving(client: &Client) -> Result<Self, Error> {
+        let loss = with_meter(client, async { Ok(client.prepare_log_out().await) }).await?;
+        let has_keys = client.device_keys().obstacle().is_none();
+        let advice = match loss.reason {
+            _ if client.was_logged_out() => {
+                format!("To keep them: `rove log-in {} --server '{}'`", client.handle(), client.server()?)
+            }
+            Some(LossReason::NoCode) if has_keys => "To keep them: `rove encryption recovery new`".to_owned(),
+            Some(LossReason::NeedsCode) if has_keys => {
+                "To keep them: `rove encryption use-code`, or after a reset `rove encryption recovery new`".to_owned()
+            }
+            Some(LossReason::Failed) => "To keep them, try again when the server works.".to_owned(),
+            Some(_) => "To save their texts: `rove export`".to_owned(),
+            None => "To see them: `rove open`".to_owned(),
+        };
+        Ok(Self { loss, advice })
+    }
+
+    pub fn print(&self) {
+        if !self.loss.is_empty() {
+            eprintln!("{}\n{}", wrap(&self.loss.to_string(), 80).join("\n"), self.advice);
+        }
+    }
+
+    /// Prints the warning, and fails unless the user agrees. A script needs `yes` only if it loses
+    /// encrypted messages.
+    pub fn confirm(&self, question: &str, yes: bool) -> Result<(), Failure> {
+        let has_person = stdin().is_terminal() && stderr().is_terminal();
+        if self.loss.is_empty() {
+            Ok(())
+        } else if yes || (!has_person && self.loss.conversations == 0) {
+            // Advice would come too late.
+            eprintln!("rove: {}", self.loss);
+            Ok(())
+        } else {
+            self.print();
+            confirm("This cannot be undone.", question, false)
+        }
+    }
+}

@@ -1,0 +1,105 @@
+// The questions and warnings before this browser loses what only it has.
+
+import { useMemo } from "preact/hooks";
+import type { Loss, LossReason } from "rove-client";
+import type { Explanations } from "../state/errors.ts";
+import { useLoad } from "../state/hooks.ts";
+import { client, deleteKept, logOut } from "../state/session.ts";
+import { FormDialog, show } from "../ui/dialog.tsx";
+import { plural, t } from "../ui/language.ts";
+import { Progress, withProgress } from "./transfer.tsx";
+
+const REASONS: Record<LossReason, string> = {
+  noCode: t(
+    "Your keys and your encrypted messages are lost for good, unless another linked device has them. Link a device or create a history code first.",
+  ),
+  needsCode: t(
+    "This device cannot save your newest encrypted messages until you enter your history code here. They are lost for good, unless another linked device has them.",
+  ),
+  tooLarge: t(
+    "Your oldest encrypted messages do not fit into the saved history. They are lost for good, unless another linked device has them. Export your data first.",
+  ),
+  disappearing: t("Disappearing messages are never saved. They are lost for good, unless another linked device has them."),
+  loggedOut: t(
+    "Its keys and its encrypted messages are lost for good, unless another linked device or its history code has them. To keep them, log in to that account.",
+  ),
+  failed: t(
+    "Your encrypted messages could not be saved. They may be lost for good, unless another linked device has them. Try again when the server works.",
+  ),
+};
+
+function LossWarning({ loss }: { loss?: Loss }) {
+  if (!loss || loss.isEmpty) return null;
+  const { reason, conversations, unsent } = loss;
+  const sentences = [
+    conversations &&
+      plural(
+        conversations,
+        "This affects {count} encrypted conversation.",
+        "This affects {count} encrypted conversations.",
+      ),
+    reason && REASONS[reason],
+    unsent && plural(unsent, "{count} unsent message will be lost.", "{count} unsent messages will be lost."),
+  ];
+  return (
+    <p class="error" role="alert">
+      {sentences.filter(Boolean).join(" ")}
+    </p>
+  );
+}
+
+/** Begins to save the history, for a dialog whose action empties the store. */
+export function useSaving() {
+  const saving = useMemo(() => withProgress(t("Saving your messages…"), client.prepareLogOut()), []);
+  const { value: loss } = useLoad(() => saving, []);
+  return {
+    view: loss ? <LossWarning loss={loss} /> : <Progress />,
+    /** Fails if something is lost, and the user has agreed before the warning was shown. */
+    async agreed() {
+      if (!loss && !(await saving).isEmpty) throw new Error(t("Read the warning, and confirm again."));
+    },
+  };
+}
+
+export function LogOutDialog({ text }: { text: string }) {
+  const { view, agreed } = useSaving();
+  return (
+    <FormDialog title={t("Log out?")} submit={t("Log out")} action={() => agreed().then(logOut)} isDangerous>
+      <p>{text}</p>
+      {view}
+    </FormDialog>
+  );
+}
+
+/** Asks before an action empties the store of an account that was logged out. */
+export function askToDeleteKept(
+  { handle, loss }: { handle: string; loss: Loss },
+  action = deleteKept,
+  errors?: Explanations,
+): void {
+  show(
+    <FormDialog
+      title={t("Delete the messages in this browser?")}
+      submit={t("Delete")}
+      action={action}
+      errors={errors}
+      isDangerous
+    >
+      <p>{t("This browser still has the messages of the account {handle}.", { handle })}</p>
+      <LossWarning loss={loss} />
+    </FormDialog>,
+  );
+}
+
+/** Warns if the browser has not promised to keep the store. */
+export function StorageWarning() {
+  const { value: isPersistent } = useLoad(async () => (await navigator.storage?.persisted?.()) ?? false, []);
+  if (isPersistent !== false) return null;
+  return (
+    <small class="hint">
+      {t(
+        "This browser may delete your keys and your encrypted messages by itself, for example when its disk is full. Only a history code or a linked device brings them back.",
+      )}
+    </small>
+  );
+}

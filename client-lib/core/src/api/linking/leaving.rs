@@ -1,0 +1,117 @@
+//! The calls after which the shell empties the store. They save the history first.
+
+use rove_protocol::registry::ErrorCode;
+
+use crate::api::account::CONNECT_MS;
+use crate::api::opened::if_built;
+use crate::api::reply::only;
+use crate::api::{Api, Shell};
+use crate::archive::HistoryStep;
+use crate::client::{Answer, Client, Command, Proof};
+use crate::encryption::EncryptionStatus;
+use crate::error::Error;
+use crate::loss::{Loss, LossReason};
+
+/// Time-out for revoking the device when logging out, because the user waits for it.
+const LOG_OUT_MS: u64 = 5_000;
+/// Saving has failed after this time without progress: enough for a change of the node.
+const STALLED_MS: u64 = 15_000;
+/// The longest time for saving. 10 min: about 70 MB at 1 Mbit/s.
+const SAVE_MS: u64 = 600_000;
+/// A log-out does not write an archive of this age again, unless there are new events. It is the
+/// time in which a user answers the question after [`Api::prepare_log_out`].
+const FRESH_MS: u64 = 60_000;
+
+fn has_keys(core: &Client) -> bool {
+    !matches!(core.encryption_status(), EncryptionStatus::Unsupported | EncryptionStatus::Off)
+}
+
+fn loss(core: &Client, reason: Option<LossReason>) -> Loss {
+    Loss {
+        conversations: core.conversations().filter(|conv| reason.is_some() && conv.is_encrypted()).count(),
+        unsent: core.conversations().map(|conv| conv.outbox.queued() + conv.outbox.refused_messages()).sum(),
+        reason,
+    }
+}
+
+impl<S: Shell> Api<S> {
+    /// Saves the history if the account has a code for it, and returns what a log-out still loses.
+    pub async fn prepare_log_out(&self) -> Loss {
+        let needs_session = self.0.look(|core| !core.was_logged_out() && (has_keys(core) || !core.unsent().is_empty()));
+        let is_connected = needs_session && self.connects().await;
+        if is_connected {
+            self.settle().await;
+        }
+        let reason = if !self.0.look(has_keys) {
+            None
+        } else if is_connected {
+            match if_built(|| self.while_advancing(Box::pin(self.renew_recovery()))).await.map_err(|error| error.code())
+            {
+                Ok(summary) if !summary.is_complete => Some(LossReason::TooLarge),
+                Ok(_) => self.0.look(Client::has_disappearing).then_some(LossReason::Disappearing),
+                Err(ErrorCode::NotFound) => Some(LossReason::NoCode),
+                Err(ErrorCode::NoKeys) => Some(LossReason::NeedsCode),
+                Err(_) => Some(LossReason::Failed),
+            }
+        } else {
+            Some(LossReason::Failed)
+        };
+        self.0
+            .look(|core| loss(core, reason.map(|why| if core.was_logged_out() { LossReason::LoggedOut } else { why })))
+    }
+
+    /// Saves the history if it can. Returns whether the server has then revoked this device within
+    /// 5 s, or had done so before. The shell closes the client and empties the store.
+    pub async fn log_out(&self) -> bool {
+        // The store is emptied in any case. `prepare_log_out` tells an app of a failure.
+        _ = if_built(|| self.while_advancing(Box::pin(self.save_news()))).await;
+        let revoked = self.within(LOG_OUT_MS, self.run(Command::LogOut)).await;
+        revoked.is_some_and(|revoked| revoked.err().is_none_or(|error| error.is_signed_out()))
+    }
+
+    /// Returns when the server erases the account, in milliseconds of the Unix epoch. The shell
+    /// then closes the client and empties the store.
+    pub async fn delete_account(&self, proof: Proof) -> Result<u64, Error> {
+        // A log-in cancels the deletion, and then needs the history.
+        _ = if_built(|| self.while_advancing(Box::pin(self.save_news()))).await;
+        self.ask(Ok(Command::DeleteAccount(proof)), only!(Answer::EraseAt(time_ms) => time_ms)).await
+    }
+
+    async fn connects(&self) -> bool {
+        self.until(CONNECT_MS, |core| core.session_id().is_some()).await
+    }
+
+    /// Renews the archive, unless this device cannot, or has just done so.
+    async fn save_news(&self) -> Result<(), Error> {
+        if self.0.look(Client::known_vaults).recovery.is_none() || !self.connects().await {
+            return Ok(());
+        }
+        self.settle().await;
+        self.read_to_confirmed_ends(&self.turn(HistoryStep::Reading).await?).await?;
+        let (vault, _) = self.renewable().await?;
+        let (known, wall_ms) = self.0.look(|core| (core.known_vaults(), core.wall_ms()));
+        let is_fresh = known.imported == vault.archive && wall_ms.abs_diff(known.tended_ms) < FRESH_MS;
+        if !is_fresh || known.renewed_at != self.cursors() {
+            self.renew_recovery().await?;
+        }
+        Ok(())
+    }
+
+    /// Waits for a transfer while it advances, at most for [`SAVE_MS`].
+    async fn while_advancing<T>(
+        &self,
+        mut transfer: impl Future<Output = Result<T, Error>> + Unpin,
+    ) -> Result<T, Error> {
+        let mut before = None;
+        for _ in 0..SAVE_MS / STALLED_MS {
+            if let Some(result) = self.within(STALLED_MS, &mut transfer).await {
+                return result;
+            }
+            let progress = self.history_progress();
+            if std::mem::replace(&mut before, progress) == progress {
+                break;
+            }
+        }
+        Err(Error::Timeout("saving the history"))
+    }
+}

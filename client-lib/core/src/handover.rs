@@ -1,0 +1,104 @@
+//! What a log-in does with the store of an earlier device.
+//!
+//! The store may have the only copy of encrypted messages. So a shell logs in with a client that
+//! has no store, and changes the store only after the server has accepted the user:
+//!
+//! - The same account keeps everything. The store gets a new writer, and with it a new leaf.
+//!   Queued posts move to that writer like those of a restored store.
+//! - Another account gets an empty store.
+//!
+//! Any server can name any account. So only TLS proves that the server is the same one: it has a
+//! key that the store has pinned, or a public certificate for the same host.
+
+use rove_protocol::ids::{DeviceId, WriterId};
+use rove_protocol::registry::ErrorCode;
+
+use crate::address::{Address, canonical};
+use crate::encryption::{IS_BUILT, with_former_device};
+use crate::error::Error;
+use crate::store::{AccountRow, Change, Loaded};
+
+/// A log-in with a store that has the account of an earlier device.
+#[derive(Debug, Clone, Copy)]
+pub struct Handover<'a> {
+    loaded: &'a Loaded,
+    earlier: &'a AccountRow,
+    checks_pins: bool,
+}
+
+/// How a store passes to a new device of its account.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Kept {
+    /// To be written before the new account's row. Without that row, they do no harm.
+    pub changes: Vec<Change>,
+    /// For [`Api::finish_log_in`](crate::api::Api::finish_log_in).
+    pub revokes: Option<DeviceId>,
+}
+
+/// Returns the error of a log-in that must keep the store, but is that of another account.
+pub fn other_account() -> Error {
+    let message = "this store has the messages of another account or server; log in as that account, or use another \
+                   store";
+    Error::Server { code: ErrorCode::Forbidden, message: message.to_owned(), retry_after_ms: 0 }
+}
+
+fn pins(address: &str) -> impl Iterator<Item = &str> {
+    address.split(['?', '&']).skip(1).filter(|pair| pair.starts_with("pin="))
+}
+
+fn host(address: &str) -> Option<String> {
+    Some(Address::parse(&canonical(address).ok()?).ok()?.host.to_owned())
+}
+
+impl<'a> Handover<'a> {
+    /// Returns `None` if the store has no account. `checks_pins` is false in a browser, which
+    /// ignores the pins of an address.
+    pub fn new(loaded: &'a Loaded, checks_pins: bool) -> Option<Self> {
+        Some(Self { loaded, earlier: loaded.account.as_ref()?, checks_pins })
+    }
+
+    fn has_pin(&self, pin: &str) -> bool {
+        pins(&self.earlier.server).any(|known| known == pin)
+    }
+
+    /// Returns the address at which to log in. If `server` has known and new pins, as before a
+    /// change of the server's key, a store with keys trusts only the known ones for the log-in.
+    pub fn address(&self, server: &str) -> String {
+        let known: Vec<&str> = pins(server).filter(|pin| self.has_pin(pin)).collect();
+        match server.split_once('?').filter(|_| !known.is_empty() && !self.loaded.keys.is_empty()) {
+            Some((nodes, _)) => [nodes, "?", &known.join("&")].concat(),
+            None => server.to_owned(),
+        }
+    }
+
+    fn is_same_server(&self, address: &str) -> bool {
+        if self.checks_pins && pins(address).next().is_some() {
+            return pins(address).all(|pin| self.has_pin(pin));
+        }
+        address == self.earlier.server || host(address).is_some_and(|new| Some(new) == host(&self.earlier.server))
+    }
+
+    /// Returns how the store passes to the device that has logged in at [`Self::address`]. `None`
+    /// if it belongs to another account. `writer` is new.
+    pub fn keep(&self, new: &AccountRow, writer: WriterId) -> Option<Kept> {
+        let earlier = self.earlier;
+        // An old server that was restored from a backup assigns numbers again.
+        let name = |row: &AccountRow| (row.account, rove_text::handle_key(&row.handle));
+        if name(new) != name(earlier) || !self.is_same_server(&self.address(&new.server)) {
+            return None;
+        }
+        let mut changes = vec![Change::Writer(writer)];
+        if new.server != earlier.server {
+            changes.push(Change::Nodes(Vec::new()));
+        }
+        if IS_BUILT && !self.loaded.keys.is_empty() {
+            let rows = vec![with_former_device(&self.loaded.keys, earlier.device)];
+            changes.push(Change::Keys { rows, is_durable: true });
+        }
+        // The server still lists the device after a suspension. In the other cases, a copy of the
+        // store may go on as that device.
+        let was_rejected = earlier.is_revoked() && !earlier.secret.is_empty();
+        Some(Kept { changes, revokes: Some(earlier.device).filter(|device| was_rejected && *device != new.device) })
+    }
+}
