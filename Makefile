@@ -3,7 +3,7 @@
 
 .DEFAULT_GOAL := help
 BENCHES := $(addprefix bench-,quick real instructions import start micro load peers roaming)
-.PHONY: help run cluster build package sdk web test test-all verify fix tools sim sim-encrypted faults abuse fuzz bench
+.PHONY: help run cluster build package sdk web test test-all verify fix tools sim sim-encrypted sim-dishonest faults abuse fuzz bench
 .PHONY: bootstrap bootstrap-quick release sdk-encryption test-rest test-package test-install test-webkit test-arm64 trial-links $(BENCHES)
 MAKEFLAGS += --no-print-directory
 
@@ -63,6 +63,9 @@ sim: ## Simulate a cluster under faults: RUNS=300 STEPS=12000 FAULTS=all; SEED=7
 
 sim-encrypted: ## Simulate encrypted conversations under faults: RUNS=2000 STEPS=60; SEED=7 for one run
 	@scripts/sim.sh --encrypted SEED="$(SEED)" RUNS="$(or $(RUNS),$(if $(SEED),1,2000))" STEPS="$(STEPS)" FAULTS="$(FAULTS)" BUG="$(BUG)" JOURNAL="$(or $(JOURNAL),$(HISTORY))"
+
+sim-dishonest: ## Simulate a server that lies about encryption: RUNS=2000 STEPS=24; SEED=7 for one run
+	@scripts/sim.sh --dishonest SEED="$(SEED)" RUNS="$(or $(RUNS),$(if $(SEED),1,2000))" STEPS="$(STEPS)" FAULTS="$(FAULTS)" BUG="$(BUG)" JOURNAL="$(or $(JOURNAL),$(HISTORY))"
 
 faults: bootstrap-quick ## Inject faults into three real nodes: FAULTS_SECONDS=600 FAULTS=F1,F22 SEED=1
 	@FAULTS_SECONDS="$(FAULTS_SECONDS)" FAULTS="$(FAULTS)" SEED="$(SEED)" scripts/faults.sh

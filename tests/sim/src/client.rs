@@ -6,7 +6,6 @@
 mod app;
 mod browsing;
 mod device;
-mod process;
 mod reader;
 
 use std::collections::BTreeMap;

@@ -14,6 +14,7 @@
 //! - [`actions`] lists what the client cores do, to compare two builds.
 //! - [`batch`] runs many seeds and shrinks a run that fails.
 //! - [`encrypted`] is a second world for end-to-end encryption, with the same nodes.
+//! - [`dishonest`] is a third world, whose server lies. [`report`] has the results of these two.
 
 pub mod actions;
 pub mod batch;
@@ -21,6 +22,7 @@ pub mod bugs;
 pub mod checker;
 pub mod client;
 mod device;
+pub mod dishonest;
 pub mod disk;
 pub mod encrypted;
 pub mod faults;
@@ -32,6 +34,7 @@ pub mod network;
 pub mod node;
 pub mod options;
 pub mod queue;
+pub mod report;
 pub mod rng;
 pub mod wire;
 pub mod world;

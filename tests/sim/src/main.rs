@@ -1,5 +1,5 @@
-//! Runs a simulation and prints the result: `rove-sim [--encrypted] SEED=1 RUNS=100 STEPS=12000
-//! FAULTS=all BUG=…`.
+//! Runs a simulation and prints the result: `rove-sim [--encrypted|--dishonest] SEED=1 RUNS=100
+//! STEPS=12000 FAULTS=all BUG=…`.
 //!
 //! `--hashes` prints only a hash of the actions of the client cores, one line for each seed.
 //! `--actions` prints these actions.
@@ -10,9 +10,11 @@ use std::time::Instant;
 
 use rove_sim::actions::hash;
 use rove_sim::batch::{Batch, actions, describe, run, shrink};
-use rove_sim::encrypted::{self, Encrypted};
+use rove_sim::dishonest::Dishonest;
+use rove_sim::encrypted::Encrypted;
 use rove_sim::kinds::Kind as _;
 use rove_sim::options::{OptionsOf, Replicated, Simulation};
+use rove_sim::report::{self, BatchOf, WithMls};
 use rove_sim::world::World;
 
 /// The number of runs if neither `RUNS` nor `SEED` is given. They take about a minute.
@@ -36,7 +38,9 @@ fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1).peekable();
     let out = &mut io::stdout().lock();
     let result = if arguments.next_if_eq("--encrypted").is_some() {
-        parse(arguments).map(|arguments| simulate_encrypted(&arguments, out))
+        parse(arguments).map(|arguments| simulate_with_mls::<Encrypted>(&arguments, out))
+    } else if arguments.next_if_eq("--dishonest").is_some() {
+        parse(arguments).map(|arguments| simulate_with_mls::<Dishonest>(&arguments, out))
     } else {
         parse(arguments).map(|arguments| simulate(&arguments, out))
     };
@@ -47,8 +51,8 @@ fn main() -> ExitCode {
         Err(problem) => {
             let _ = writeln!(
                 io::stderr(),
-                "{problem}\nusage: rove-sim [--encrypted] [--hashes|--actions] [SEED=number] [RUNS=number] [STEPS=number] \
-                 [FAULTS=all|none|name,…|-name,…] [BUG=name] [JOURNAL=file]"
+                "{problem}\nusage: rove-sim [--encrypted|--dishonest] [--hashes|--actions] [SEED=number] [RUNS=number] \
+                 [STEPS=number] [FAULTS=all|none|name,…|-name,…] [BUG=name] [JOURNAL=file]"
             );
             ExitCode::from(2)
         }
@@ -178,13 +182,13 @@ fn simulate(arguments: &Arguments<Replicated>, out: &mut impl Write) -> io::Resu
     Ok(false)
 }
 
-fn simulate_encrypted(arguments: &Arguments<Encrypted>, out: &mut impl Write) -> io::Result<bool> {
+fn simulate_with_mls<S: WithMls>(arguments: &Arguments<S>, out: &mut impl Write) -> io::Result<bool> {
     if arguments.output != Output::Result {
-        return arguments.print_actions(out, encrypted::actions);
+        return arguments.print_actions(out, report::actions);
     }
-    let mut batch = encrypted::Batch::default();
+    let mut batch = BatchOf::default();
     let seconds = arguments.run_seeds(out, |options| {
-        batch.add(encrypted::run(options));
+        batch.add(report::run(options));
         batch.failed.is_empty()
     })?;
     writeln!(out, "{} runs in {seconds:.1} s\nfaults: {}\ncases: {}", batch.runs, batch.fired, batch.cases)?;
@@ -192,6 +196,8 @@ fn simulate_encrypted(arguments: &Arguments<Encrypted>, out: &mut impl Write) ->
         return arguments.is_complete(out, &batch.problems(arguments.options.faults));
     };
     writeln!(out, "{}", failed.describe())?;
+    // Shrinking takes a while, and the user may stop it.
+    arguments.write_journal(out, || failed.journal.clone())?;
     let smallest = failed.shrink();
     writeln!(out, "the smallest run that still fails:\n{}", smallest.describe())?;
     arguments.write_journal(out, || smallest.journal)?;

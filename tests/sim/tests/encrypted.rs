@@ -79,7 +79,7 @@ is_found! {
     an_epoch_that_outruns_its_readers_is_found: EndlessEpoch, "readable", "expiry,offline";
     a_lifetime_by_the_clock_of_a_late_reader_is_found: PackageLifetime, "readable", "offline,time-passes,members,new-device";
     a_package_that_is_deleted_before_its_welcome_is_found: PackagesDeleted, "readable", "offline,time-passes,members";
-    a_commit_that_a_block_keeps_hidden_is_found: HiddenCommits, "readable", "block,offline";
+    a_commit_that_a_block_keeps_hidden_is_found: HiddenCommits, "readable", "block";
     commits_that_use_up_a_request_are_found: CommitsUseRequest, "readable", "request,new-device,time-passes";
     a_return_without_a_new_welcome_is_found: WelcomeIgnored, "readable", "members";
     a_hostile_tree_that_no_sender_corrects_is_found: TreeTrusted, "readable", "omitting-commit,offline";

@@ -11,8 +11,8 @@ use rove_client_core::timeline::TimelineItem;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::Role;
 
-use super::process::Process;
 use super::{Group, digest};
+use crate::device::Process;
 use crate::journal::CallEnd;
 use crate::wire::handle;
 

@@ -14,8 +14,8 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::Role;
 
 use super::app::{App, Ended, PAGE};
-use super::process::Process;
 use super::{READER, digest};
+use crate::device::Process;
 use crate::journal::{CallEnd, Mentions, Shown, Way};
 
 /// How long the user looks at a screen, or waits between a post and its edit.

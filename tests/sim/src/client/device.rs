@@ -17,10 +17,9 @@ use rove_core::command::Actor;
 use rove_protocol::ids::{ConversationId, PostNo, Seq, WriterId};
 use rove_protocol::registry::ErrorCode;
 
-use super::process::Process;
 use super::{ClientAction, ClientContext, digest};
 use crate::bugs::Bug;
-use crate::device::{Disk, Links, Rows, options};
+use crate::device::{Disk, Links, Process, Rows, options};
 use crate::journal::{ClientId, Message, PostEnd, Record};
 use crate::node::FOUNDERS;
 use crate::wire::{SessionId, address};

@@ -1,7 +1,8 @@
-//! The parts of a device that both worlds use: its store, its connections, and its settings.
+//! The parts of a device that the worlds share: its store, connections, process and settings.
 
 mod disk;
 mod links;
+mod process;
 
 use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::Options;
@@ -12,6 +13,7 @@ use rove_protocol::limits;
 use crate::wire::address;
 pub(crate) use disk::{Disk, Rows};
 pub(crate) use links::Links;
+pub(crate) use process::Process;
 
 /// Limit of queued posts. It is higher than the limit of unanswered posts, so that runs reach that
 /// one too.

@@ -287,4 +287,16 @@ impl Mls for Wrapped {
     fn decrypt(&self, key: &Secret, nonce: &[u8; 12], aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, MlsError> {
         self.real.decrypt(key, nonce, aad, sealed)
     }
+
+    fn hpke_key(&self, seed: &Secret) -> Result<PublicKey, MlsError> {
+        self.real.hpke_key(seed)
+    }
+
+    fn hpke_seal(&self, to: &PublicKey, info: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, MlsError> {
+        self.real.hpke_seal(to, info, plaintext)
+    }
+
+    fn hpke_open(&self, seed: &Secret, info: &[u8], sealed: &[u8]) -> Result<Vec<u8>, MlsError> {
+        self.real.hpke_open(seed, info, sealed)
+    }
 }

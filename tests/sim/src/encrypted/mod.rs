@@ -34,10 +34,10 @@ mod world;
 pub use self::kinds::{Bug, Case, Fault};
 use self::world::World;
 use crate::actions::ActionLog;
-use crate::batch::{describe_failure, smallest};
-use crate::checker::Violation;
-use crate::kinds::{Counts, Set};
+use crate::kinds::Set;
 use crate::options::{OptionsOf, Simulation};
+use crate::report::{BatchOf, Broken, Checked, ReportOf, WithMls};
+pub use crate::report::{actions, run};
 
 const DAY_MS: u64 = 86_400_000;
 /// A sender commits after this many posts. It is 500 in production, which no run would reach.
@@ -54,82 +54,15 @@ impl Simulation for Encrypted {
     const FEW_STEPS: u64 = 4;
 }
 
+impl WithMls for Encrypted {
+    type Case = Case;
+
+    fn run(options: Options, log: ActionLog) -> (Report, String) {
+        World::run(options, log)
+    }
+}
+
 pub type Options = OptionsOf<Encrypted>;
 pub type Faults = Set<Fault>;
-
-#[derive(Debug, Clone)]
-pub struct Report {
-    pub options: Options,
-    /// A run ends with its first violation.
-    pub violations: Vec<Violation>,
-    pub fired: Counts<Fault>,
-    pub cases: Counts<Case>,
-    /// What has happened, without bytes of MLS.
-    pub journal: Vec<String>,
-}
-
-impl Report {
-    pub fn describe(&self) -> String {
-        describe_failure(&self.options, &self.violations, "")
-    }
-
-    /// Searches for a smaller run that violates the same invariant.
-    #[must_use]
-    pub fn shrink(&self) -> Self {
-        run(smallest(self.options, &self.violations, |options| run(options).violations))
-    }
-}
-
-pub fn run(options: Options) -> Report {
-    World::run(options, ActionLog::default()).0
-}
-
-/// Runs a seed, and returns the [actions](crate::actions) of its client cores.
-pub fn actions(options: Options) -> String {
-    World::run(options, ActionLog::without_random_bytes()).1
-}
-
-#[derive(Debug, Clone, Default)]
-pub struct Batch {
-    pub runs: u64,
-    pub fired: Counts<Fault>,
-    pub cases: Counts<Case>,
-    pub failed: Vec<Report>,
-}
-
-impl Batch {
-    pub fn add(&mut self, report: Report) {
-        self.runs += 1;
-        self.fired.add(&report.fired);
-        self.cases.add(&report.cases);
-        if !report.violations.is_empty() {
-            self.failed.push(report);
-        }
-    }
-
-    /// Describes all failed runs, and the faults that never took effect. With all faults, every
-    /// case must have happened too.
-    pub fn problems(&self, faults: Faults) -> Vec<String> {
-        let cases = if faults == Faults::all() { Set::all() } else { Set::NONE };
-        let mut missing: Vec<&str> = self.fired.missing(faults).into_iter().map(Fault::name).collect();
-        missing.extend(self.cases.missing(cases).into_iter().map(Case::name));
-        let mut problems: Vec<String> = self.failed.iter().map(Report::describe).collect();
-        if !missing.is_empty() {
-            problems.push(format!("these never happened in {} runs: {}", self.runs, missing.join(", ")));
-        }
-        problems
-    }
-}
-
-/// A violated invariant, and the description. It ends the run.
-#[derive(Debug)]
-struct Broken(&'static str, String);
-
-/// An error of a core or of a decoder violates the invariant *sound*.
-impl<E: std::error::Error> From<E> for Broken {
-    fn from(error: E) -> Self {
-        Self("sound", error.to_string())
-    }
-}
-
-type Checked<T = ()> = Result<T, Broken>;
+pub type Report = ReportOf<Encrypted>;
+pub type Batch = BatchOf<Encrypted>;

@@ -20,7 +20,7 @@ type Slot = Cell<Option<Result<Answer, Error>>>;
 
 /// Clones share the same process. There are no wakers: the device polls all calls after each event.
 #[derive(Clone)]
-pub(super) struct Process(Rc<State>);
+pub(crate) struct Process(Rc<State>);
 
 struct State {
     core: RefCell<Core>,
@@ -35,7 +35,7 @@ struct State {
 }
 
 impl Process {
-    pub(super) fn new(core: Core, seed: u64) -> Self {
+    pub(crate) fn new(core: Core, seed: u64) -> Self {
         Self(Rc::new(State {
             core: RefCell::new(core),
             clock_ms: Cell::new(0),
@@ -47,16 +47,16 @@ impl Process {
         }))
     }
 
-    pub(super) fn core(&self) -> &RefCell<Core> {
+    pub(crate) fn core(&self) -> &RefCell<Core> {
         &self.0.core
     }
 
-    pub(super) fn set_time(&self, now_us: u64) {
+    pub(crate) fn set_time(&self, now_us: u64) {
         self.0.clock_ms.set(now_us / 1_000);
     }
 
     /// Gives an event to the core. The device carries out the actions afterwards.
-    pub(super) fn handle(&self, event: Event) {
+    pub(crate) fn handle(&self, event: Event) {
         let clock_ms = self.0.clock_ms.get();
         self.0.core.borrow_mut().handle(event, Now { clock_ms, wall_ms: EPOCH_MS + clock_ms, random: self.bytes() });
     }
@@ -66,7 +66,7 @@ impl Process {
     }
 
     /// Applies the changes of a feed to the app's copy of its list.
-    pub(super) fn update<T: Clone + Debug + 'static>(
+    pub(crate) fn update<T: Clone + Debug + 'static>(
         &self,
         list: &mut Vec<T>,
         changes: impl FnOnce(&mut Core) -> Vec<Change<T>>,
@@ -77,25 +77,25 @@ impl Process {
         }
     }
 
-    pub(super) fn take_feed_changes(&self) -> Vec<Box<dyn Debug>> {
+    pub(crate) fn take_feed_changes(&self) -> Vec<Box<dyn Debug>> {
         self.0.feed_changes.take()
     }
 
     /// Gives the core a command that queues a post with this digest.
-    pub(super) fn post(&self, command: Command, digest: u64) -> Pending {
+    pub(crate) fn post(&self, command: Command, digest: u64) -> Pending {
         let pending = self.call(command);
         self.0.posts.borrow_mut().insert(CallId(self.0.last_call.get()), digest);
         pending
     }
 
     /// Returns the digest of the post of a command that has ended.
-    pub(super) fn take_post(&self, call: CallId) -> Option<u64> {
+    pub(crate) fn take_post(&self, call: CallId) -> Option<u64> {
         self.0.posts.borrow_mut().remove(&call)
     }
 
     /// Hands an answer to its call, unless that was dropped. Returns false for a command that the
     /// core never got, or has answered before.
-    pub(super) fn answer(&self, call: CallId, result: Result<Answer, Error>) -> bool {
+    pub(crate) fn answer(&self, call: CallId, result: Result<Answer, Error>) -> bool {
         let Some(slot) = self.0.answers.borrow_mut().remove(&call) else { return false };
         if let Some(slot) = slot.upgrade() {
             slot.set(Some(result));
@@ -129,7 +129,7 @@ impl Shell for Process {
     }
 }
 
-pub(super) struct Pending(Rc<Slot>);
+pub(crate) struct Pending(Rc<Slot>);
 
 impl Future for Pending {
     type Output = Result<Answer, Error>;
@@ -139,7 +139,7 @@ impl Future for Pending {
     }
 }
 
-pub(super) struct Sleep {
+pub(crate) struct Sleep {
     process: Process,
     until_ms: u64,
 }

@@ -1,0 +1,152 @@
+//! What the user of a device has seen and done, and which readers and authors that allows.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rove_client_core::encryption::EncryptionNotice;
+use rove_client_core::store::Change;
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+
+use super::server::Identity;
+use super::{HONEST, direct};
+
+/// The notice that an identity in a tree needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Warning {
+    /// It was in the first tree of the device.
+    Routine,
+    Entered,
+    /// The device knew another identity of the account.
+    Changed,
+}
+
+#[derive(Debug)]
+pub(super) struct Reader {
+    needs: Warning,
+    /// Whether that notice has appeared since the identity came.
+    was_announced: bool,
+}
+
+/// One conversation on one device.
+#[derive(Debug, Default)]
+pub(super) struct View {
+    /// Whether the app has ever called it encrypted.
+    pub(super) is_encrypted: bool,
+    /// Whether the app has confirmed or shown its timer. No user ends a timer.
+    pub(super) has_timer: bool,
+    /// Whether the device has passed an unavailable range.
+    pub(super) has_gap: bool,
+    pub(super) tree: Vec<Identity>,
+    /// The identities of all its trees.
+    pub(super) readers: BTreeMap<Identity, Reader>,
+    /// The accounts that have entered a verified group, until the user accepts them.
+    pub(super) unaccepted: BTreeSet<AccountId>,
+    /// The notices about readers in the timeline.
+    pub(super) notices: BTreeMap<Seq, EncryptionNotice>,
+    /// How often the log had been replaced at the last look.
+    pub(super) restores: u64,
+    /// The texts that were shown, each with whether it was shown as encrypted.
+    pub(super) shown: BTreeSet<(String, bool)>,
+    /// When the own leaf last got a new key.
+    pub(super) renewed_ms: Option<u64>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Screen {
+    pub(super) me: AccountId,
+    /// Whether the app asks about new readers. A script does not.
+    pub(super) asks: bool,
+    /// The accounts that the app has called verified. Only a user of the account ends that.
+    pub(super) verified: BTreeSet<AccountId>,
+    pub(super) views: BTreeMap<ConversationId, View>,
+    /// The forged texts that an archive may bring, because its device was right to show them.
+    pub(super) inherited: BTreeSet<String>,
+    /// The disappearing texts, each with the time at which the app first showed it.
+    pub(super) disappearing: BTreeMap<String, u64>,
+    /// When the device last made key packages.
+    pub(super) packages_ms: u64,
+    /// The conversations that have changed in the store since the last look.
+    pub(super) stale: BTreeSet<ConversationId>,
+}
+
+impl View {
+    /// Notes that the user has removed an account. Earlier notices about it no longer count.
+    pub(super) fn removed(&mut self, account: AccountId) {
+        for (_, reader) in self.readers.iter_mut().filter(|((of, _), _)| *of == account) {
+            *reader = Reader { needs: Warning::Entered, was_announced: false };
+        }
+    }
+
+    /// Notes a notice that is new in the timeline.
+    pub(super) fn announce(&mut self, notice: &EncryptionNotice) {
+        for ((account, _), reader) in &mut self.readers {
+            reader.was_announced |= match (reader.needs, notice) {
+                (Warning::Changed, EncryptionNotice::Keys { changed, .. }) => changed.contains(account),
+                (Warning::Routine, _) | (_, EncryptionNotice::Keys { .. }) => notice.accounts().contains(account),
+                _ => false,
+            };
+        }
+    }
+}
+
+impl Screen {
+    pub(super) fn view(&mut self, id: ConversationId) -> &mut View {
+        self.views.entry(id).or_default()
+    }
+
+    pub(super) fn stored(&mut self, change: &Change) {
+        match change {
+            Change::Conversation(row) => _ = self.stale.insert(row.id),
+            Change::Event { conversation, .. } => _ = self.stale.insert(*conversation),
+            Change::Unavailable { conversation, .. } => self.view(*conversation).has_gap = true,
+            _ => {}
+        }
+    }
+
+    pub(super) fn new_tree(&mut self, id: ConversationId, tree: Vec<Identity>) {
+        let anywhere: Vec<Identity> = self.views.values().flat_map(|view| view.readers.keys().copied()).collect();
+        let view = self.views.entry(id).or_default();
+        let here: Vec<Identity> = view.readers.keys().copied().collect();
+        let mut others = here.iter().map(|(account, _)| account).filter(|account| **account != self.me).peekable();
+        let was_verified = others.peek().is_some() && others.all(|account| self.verified.contains(account));
+        for identity in tree.iter().filter(|identity| !here.contains(identity)) {
+            let has_account = |known: &[Identity]| known.iter().any(|(account, _)| *account == identity.0);
+            let needs = if has_account(&here) || (has_account(&anywhere) && !anywhere.contains(identity)) {
+                Warning::Changed
+            } else if here.is_empty() {
+                Warning::Routine
+            } else {
+                Warning::Entered
+            };
+            view.readers.insert(*identity, Reader { needs, was_announced: false });
+            if self.asks && was_verified && !has_account(&here) && !self.verified.contains(&identity.0) {
+                view.unaccepted.insert(identity.0);
+            }
+        }
+        view.tree = tree;
+    }
+
+    /// Returns why no warning can allow a mole of this account to read or to write.
+    pub(super) fn bars(&self, id: ConversationId, account: AccountId) -> Option<&'static str> {
+        if id == direct() && !HONEST[..2].contains(&account) {
+            Some("a third account")
+        } else if account == self.me {
+            Some("another identity of the own account")
+        } else {
+            self.verified.contains(&account).then_some("another identity of a verified account")
+        }
+    }
+
+    /// Returns the notice about an identity that the timeline lacks before `seq`.
+    pub(super) fn lacks_notice(&self, id: ConversationId, identity: Identity, seq: Seq) -> Option<String> {
+        let (view, account) = (&self.views[&id], identity.0);
+        let is_stored = view.notices.range(..seq).any(|(_, notice)| notice.accounts().contains(&account));
+        match view.readers.get(&identity) {
+            // The other account of a direct conversation is no news.
+            Some(reader) if id == direct() && reader.needs != Warning::Changed => None,
+            Some(Reader { was_announced: true, .. }) if is_stored => None,
+            Some(Reader { was_announced: true, .. }) => Some(format!("no earlier notice names account {account}")),
+            Some(Reader { needs, .. }) => Some(format!("account {account} had no notice of the kind {needs:?}")),
+            None => Some(format!("account {account} was in no tree")),
+        }
+    }
+}
