@@ -33,14 +33,48 @@ async def notices_reset(alice: rove.Client, bob: rove.Client, chat: rove.Convers
     number = await alice.safety_number(bob.account())
     assert number.digits == (await bob.safety_number(alice.account())).digits
     await alice.verify_identity(bob.account(), number.digits)
-    await bob.reset_encryption()
+    await bob.reset_encryption_with_password(PASSWORD)
+    assert bob.key_warning() is None
     await (await (await bob.conversation(chat.id())).send("new keys")).posted()
     await texts_until(chat, "new keys")
     changes = [item for item in await chat.items() if item.notice and item.notice.changed == [bob.account()]]
     assert [item.summary for item in changes] == ["The safety number of 1 account changed"], changes
+    assert changes[0].notice and changes[0].notice.is_warning
+    assert [item.text for item in await chat.items() if item.is_unverified] == ["new keys"]
     assert alice.changed_identities() == [bob.account()]
     await alice.accept_identity(bob.account())
     assert alice.changed_identities() == []
+
+
+async def marks_messages(alice: rove.Client, carol: rove.Client) -> None:
+    chat = await alice.create_direct("carol")
+    root = await (await chat.send("plain word")).posted()
+    await carol.enable_encryption()
+    await chat.encrypt()
+    await (await chat.send("sealed word", thread=root)).posted()
+    position = await (await chat.send("last")).posted()
+    async for items in await chat.timeline():
+        if items[-1].position == position:
+            break
+    await alice.decrypted()
+    summary, (thread,) = chat.summary(), await alice.followed_threads()
+    assert summary and summary.readers and summary.readers.accounts == [carol.account()], summary
+    sealed, plain = [found.item for found in await alice.search("word")]
+    for item in [items[-1], await chat.message(position), summary.last, thread.last_reply, sealed]:
+        assert item and item.is_encrypted and not item.is_unverified, item
+    for item in [await chat.message(root), thread.message, plain]:
+        assert item and not item.is_encrypted, item
+    (routine,) = [item.notice for item in await chat.items() if item.notice]
+    assert routine.kind == rove.EncryptionNoticeKind.KEYS and routine.entered and not routine.is_warning, routine
+
+    gone = [carol.account()]
+    await carol.log_out()
+    await (await chat.send("for nobody")).posted()
+    summary = chat.summary()
+    assert summary and summary.readers and summary.readers.without_device == gone, summary
+    async for items in await chat.timeline():
+        if any(item.notice and item.notice.is_warning and item.notice.without_device == gone for item in items):
+            break
 
 
 async def recovers(old: rove.Client, new: rove.Client, chat: rove.Conversation) -> None:
@@ -88,6 +122,7 @@ async def main(server: str, directory: str) -> None:
         async with await rove.Client.log_in(server, "alice", PASSWORD, store("laptop")) as laptop:
             await recovers(alice, laptop, chat)
         await notices_reset(alice, bob, chat)
+        await marks_messages(alice, await rove.Client.sign_up(server, "carol", PASSWORD, store("carol")))
 
 
 asyncio.run(asyncio.wait_for(main(*sys.argv[1:]), 60))

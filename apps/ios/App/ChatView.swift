@@ -45,6 +45,7 @@ struct ChatView: View {
     private func row(_ item: TimelineItem) -> some View {
         VStack(alignment: item.isMine ? .trailing : .leading) {
             if !item.isMine && item.notice == nil { Text(item.authorName).font(.caption) }
+            if let caution = caution(of: item) { Text(caution).font(.caption).foregroundStyle(.red) }
             Text(text(of: item))
             if !item.reactions.isEmpty { Text(item.reactions.map(\.text).joined(separator: " ")) }
             switch item.delivery {
@@ -62,6 +63,13 @@ struct ChatView: View {
                 Button("Delete") { timeline.delete(item) }
             }
         }
+    }
+
+    /// Returns the line above a message that another person may have written, or above a warning.
+    private func caution(of item: TimelineItem) -> String? {
+        if item.notice?.isWarning == true { return "Warning" }
+        if item.isUnverified { return "Unverified keys" }
+        return timeline.readers != nil && item.kind == .message && !item.isEncrypted ? "Not encrypted" : nil
     }
 
     private func text(of item: TimelineItem) -> String {

@@ -114,30 +114,30 @@ impl Conversation {
     #[uniffi::method(default(items = 50))]
     pub async fn timeline(&self, items: i32) -> Result<Arc<TimelineFeed>, RoveError> {
         let (conversation, items) = (self.get()?, take(&items)?);
-        let client = conversation.client().clone();
-        Ok(TimelineFeed::new(run(async move { conversation.timeline(items).await }).await?, client))
+        let (client, id) = (conversation.client().clone(), conversation.id());
+        Ok(TimelineFeed::new(run(async move { conversation.timeline(items).await }).await?, client, id))
     }
 
     /// Returns the timeline around a position as a feed, at first with about `items` items.
     #[uniffi::method(default(items = 50))]
     pub async fn timeline_at(&self, position: i64, items: i32) -> Result<Arc<TimelineFeed>, RoveError> {
         let (conversation, seq, items) = (self.get()?, take(&position)?, take(&items)?);
-        let client = conversation.client().clone();
-        Ok(TimelineFeed::new(run(async move { conversation.timeline_at(seq, items).await }).await?, client))
+        let (client, id) = (conversation.client().clone(), conversation.id());
+        Ok(TimelineFeed::new(run(async move { conversation.timeline_at(seq, items).await }).await?, client, id))
     }
 
     /// Returns a thread as a feed: the message at the position `root`, then its replies.
     pub async fn thread(&self, root: i64) -> Result<Arc<TimelineFeed>, RoveError> {
         let (conversation, root) = (self.get()?, take(&root)?);
-        let client = conversation.client().clone();
-        Ok(TimelineFeed::new(run(async move { conversation.thread(root).await }).await?, client))
+        let (client, id) = (conversation.client().clone(), conversation.id());
+        Ok(TimelineFeed::new(run(async move { conversation.thread(root).await }).await?, client, id))
     }
 
     /// Returns the other members as a feed: how far they have received and read, and whether they
     /// are typing.
     pub fn people(&self) -> Result<Arc<PeopleFeed>, RoveError> {
         let conversation = self.get()?;
-        Ok(PeopleFeed::new(conversation.people(), conversation.client().clone()))
+        Ok(PeopleFeed::new(conversation.people(), conversation.client().clone(), ()))
     }
 
     /// Notifies the other members that the user is typing, or has stopped. Call it for every key

@@ -19,13 +19,13 @@ use crate::error::RoveError;
 use crate::runtime::{run, wait};
 use crate::slot::Slot;
 use crate::types::app::{ConversationSummary, Person, TimelineItem};
-use crate::types::{Show, entry, take};
+use crate::types::{ConversationId, Show, entry, take};
 
 /// A feed, with the changes that the app may not have applied yet.
 struct Open<T> {
     /// Used to load more items while another call waits for changes.
     feed: Slot<Feed<T>>,
-    /// Has the parts of a summary that the feed lacks.
+    /// Has the parts of a summary or an item that the feed lacks.
     client: Slot<Client>,
     given: Mutex<Given<T>>,
     /// Held by the call that waits for new changes. Other calls can still return existing ones.
@@ -150,10 +150,10 @@ impl<T: Clone + Send + 'static> Open<T> {
     }
 }
 
-/// Defines the feed for one type of item, because UniFFI has no generic types. `$source` makes the
-/// values of an item from the client and an item of the core.
+/// Defines the feed for one type of item, because UniFFI has no generic types. `$show` makes an
+/// item from the client, the feed's value of the type `$place`, and an item of the core.
 macro_rules! feed {
-    ($(#[doc = $doc:literal])+ $feed:ident, $changes:ident, $change:ident, $item:ident, $source:expr) => {
+    ($(#[doc = $doc:literal])+ $feed:ident, $changes:ident, $change:ident, $item:ident, $place:ty, $show:expr) => {
         /// A change of a list. Apply changes in the order in which they arrive.
         #[derive(Debug, Clone, PartialEq, Eq, uniffi::Enum)]
         pub enum $change {
@@ -164,8 +164,8 @@ macro_rules! feed {
         }
 
         impl $change {
-            fn new(change: Change<rove_client::$item>, client: &Client) -> Self {
-                match change.map(|item| Show::<$item>::show(&$source(client, item))) {
+            fn new(change: Change<rove_client::$item>, client: &Client, place: $place) -> Self {
+                match change.map(|item| $show(client, place, item)) {
                     Change::Reset(items) => Self::Reset { items },
                     Change::Splice { at, remove, insert } => {
                         Self::Splice { at: at.show(), remove: remove.show(), insert }
@@ -189,11 +189,12 @@ macro_rules! feed {
         #[derive(uniffi::Object)]
         pub struct $feed {
             open: Arc<Open<rove_client::$item>>,
+            place: $place,
         }
 
         impl $feed {
-            pub(crate) fn new(feed: Feed<rove_client::$item>, client: Client) -> Arc<Self> {
-                Arc::new(Self { open: Open::new(feed, client) })
+            pub(crate) fn new(feed: Feed<rove_client::$item>, client: Client, place: $place) -> Arc<Self> {
+                Arc::new(Self { open: Open::new(feed, client), place })
             }
         }
 
@@ -213,7 +214,7 @@ macro_rules! feed {
                 let Ok(client) = self.open.client.get() else { return Ok(None) };
                 Ok(next.map(|(number, changes, is_newest)| $changes {
                     number,
-                    changes: changes.into_iter().map(|change| $change::new(change, &client)).collect(),
+                    changes: changes.into_iter().map(|change| $change::new(change, &client, self.place)).collect(),
                     is_newest,
                 }))
             }
@@ -226,25 +227,24 @@ macro_rules! feed {
     };
 }
 
-fn alone<T>(_: &Client, item: T) -> T {
-    item
-}
-
 feed! {
     /// The list of conversations, newest message first.
-    ConversationFeed, ConversationChanges, ConversationChange, ConversationSummary, entry
+    ConversationFeed, ConversationChanges, ConversationChange, ConversationSummary, (),
+    |client, (), summary| entry(client, summary).show()
 }
 
 feed! {
     /// The timeline of a conversation, oldest item first. Own messages that are not posted yet are
     /// at the end.
-    TimelineFeed, TimelineChanges, TimelineChange, TimelineItem, alone
+    TimelineFeed, TimelineChanges, TimelineChange, TimelineItem, ConversationId,
+    |client: &Client, id: ConversationId, item: rove_client::TimelineItem| (id, &item, client).show()
 }
 
 feed! {
     /// The other members of a conversation: how far they have received and read, and whether they
     /// are typing.
-    PeopleFeed, PeopleChanges, PeopleChange, Person, alone
+    PeopleFeed, PeopleChanges, PeopleChange, Person, (),
+    |_, (), person: rove_client::Person| person.show()
 }
 
 #[uniffi::export]

@@ -15,6 +15,7 @@ const DIFFERENCES: &[(Platform, &str, &str, &str)] = &[
     (Native, "Client", "stateAfter watchPresence presenceAfter", "UniFFI has no generators and no generic feeds"),
     (Web, "Client", "states", "the native packages build it from `stateAfter`"),
     (Web, "Client", "encryption", "another tab can change the keys; a native app makes all calls itself"),
+    (Native, "Client", "askAboutReaders", "each new engine needs it before its first post, so the web has an option"),
     (Native, "Client", "decrypted", "it is for programs that read once and end; a page follows feeds"),
     (Web, "Client", "resetPassword spans", "they need the wasm; the native SDKs have plain functions"),
     (

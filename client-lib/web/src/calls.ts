@@ -10,10 +10,13 @@ export interface Calls {
   "setNotify": { args: { conversation: string; level: T.NotifyLevel; untilMs?: number }; result: void };
   "setFlag": { args: { conversation: string; flag: T.Flag; isSet: boolean }; result: void };
   "refusedMessages": { args: { conversation: string }; result: number };
+  "isLoggedIn": { args: Record<never, never>; result: boolean };
+  "prepareLogOut": { args: Record<never, never>; result: T.Loss };
   "unsent": { args: Record<never, never>; result: T.Unsent };
   "sendQueued": { args: { timeoutMs: number }; result: T.Unsent };
   "search": { args: T.SearchOptions & { text: string }; result: T.FoundMessage[] };
   "searchHistory": { args: T.HistorySearchOptions & { text: string }; result: T.SearchResults };
+  "searchDiscloses": { args: { conversation?: string }; result: boolean };
   "findAccounts": { args: { handles: readonly string[] }; result: T.Account[] };
   "findPeople": { args: T.PeopleOptions & { text: string }; result: T.FoundPeople };
   "accountInfo": { args: { account: string }; result: T.Account };
@@ -38,11 +41,16 @@ export interface Calls {
   "encryptionStatus": { args: Record<never, never>; result: T.EncryptionStatus };
   "enableEncryption": { args: Record<never, never>; result: void };
   "resetEncryption": { args: Record<never, never>; result: void };
+  "resetEncryptionWithPassword": { args: { password: string }; result: void };
+  "resetEncryptionWithIdToken": { args: { idToken: string }; result: void };
+  "keyWarning": { args: Record<never, never>; result: T.KeyWarning | undefined };
+  "dismissKeyWarning": { args: Record<never, never>; result: void };
   "safetyNumber": { args: { account: string }; result: T.SafetyNumber };
   "verifyIdentity": { args: { account: string; digits: string }; result: void };
   "acceptIdentity": { args: { account: string }; result: void };
   "changedIdentities": { args: Record<never, never>; result: string[] };
   "createLinkCode": { args: Record<never, never>; result: string };
+  "createLinkCodeForOldApp": { args: Record<never, never>; result: string };
   "sendHistory": { args: { code: string }; result: T.HistorySummary };
   "cancelLinkCode": { args: { code: string }; result: void };
   "useCode": { args: { code: string }; result: T.HistorySummary };
@@ -54,6 +62,9 @@ export interface Calls {
   "summary": { args: { conversation: string }; result: T.ConversationSummary };
   "can": { args: { right: T.Right } & { conversation: string }; result: boolean };
   "items": { args: { last?: number } & { conversation: string }; result: T.TimelineItem[] };
+  "lostMessages": { args: { skip?: number; limit?: number } & { conversation: string }; result: T.TimelineItem[] };
+  "removeLost": { args: { item?: string } & { conversation: string }; result: void };
+  "forwardDiscloses": { args: { source: string } & { conversation: string }; result: boolean };
   "message": { args: { position: number } & { conversation: string }; result: T.TimelineItem | undefined };
   "positionAt": { args: { timeMs: number } & { conversation: string }; result: number };
   "cancel": { args: { item: string } & { conversation: string }; result: T.Cancelled };
@@ -80,6 +91,7 @@ export interface Calls {
   "approve": { args: { account: string } & { conversation: string }; result: void };
   "declineAsking": { args: { account: string } & { conversation: string }; result: void };
   "encrypt": { args: { conversation: string }; result: void };
+  "acceptReaders": { args: { accounts: readonly string[] } & { conversation: string }; result: void };
   "attach": { args: { device?: string }; result: Attached };
   "signUp": { args: LogIn & { handle: string; password: string }; result: Attached };
   "logIn": { args: LogIn & { handle: string; password: string }; result: Attached };
@@ -144,6 +156,9 @@ export interface LogIn {
   readonly server: string;
   readonly deviceName?: string;
   readonly invitation?: string;
+  readonly checksPins?: boolean;
+  /** True if the log-in must not empty the store. */
+  readonly keeps?: boolean;
 }
 
 /** What the engine knows when a tab attaches. */

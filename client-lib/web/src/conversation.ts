@@ -194,6 +194,28 @@ export class Conversation {
     return this.#caller.call("items", { last, conversation: this.#openId() });
   }
 
+  /**
+   * Returns the encrypted messages that the server has lost and this device keeps, newest first. A
+   * page has at most 1,000. They have no position, and their files cannot be downloaded. Ask again
+   * when `lost` of the summary changes.
+   */
+  async lostMessages(skip = 0, limit = 50): Promise<T.TimelineItem[]> {
+    return this.#caller.call("lostMessages", { skip, limit, conversation: this.#openId() });
+  }
+
+  /** Deletes a lost message from this device. Without an item, deletes all of the conversation. */
+  async removeLost(item?: string): Promise<void> {
+    return this.#caller.call("removeLost", { item, conversation: this.#openId() });
+  }
+
+  /**
+   * Returns whether the conversation `source` is encrypted, and this one is not. A forwarded
+   * message then gives the server its text and its files, so ask the user first.
+   */
+  async forwardDiscloses(source: string): Promise<boolean> {
+    return this.#caller.call("forwardDiscloses", { source, conversation: this.#openId() });
+  }
+
   /** Returns the item at a position, for a pin or a quote, if this account can see one there. */
   async message(position: number): Promise<T.TimelineItem | undefined> {
     return this.#caller.call("message", { position, conversation: this.#openId() });
@@ -341,5 +363,13 @@ export class Conversation {
    */
   async encrypt(): Promise<void> {
     return this.#caller.call("encrypt", { conversation: this.#openId() });
+  }
+
+  /**
+   * Agrees to the new readers that the user has seen, and sends the posts that have waited. Nothing
+   * changes unless these are all of `unaccepted` in `Readers`.
+   */
+  async acceptReaders(accounts: readonly string[]): Promise<void> {
+    return this.#caller.call("acceptReaders", { accounts, conversation: this.#openId() });
   }
 }

@@ -142,6 +142,7 @@ export interface EngineOptions {
   readonly app?: string;
   /** The carriers that this platform has. */
   readonly carriers: readonly Carrier[];
+  readonly askAboutReaders?: boolean;
 }
 
 type Action =
@@ -257,7 +258,7 @@ export class Engine {
   /** Starts an engine. It loads the store, and connects when the first tab attaches. */
   static async start(module: WebAssembly.Module, host: Host, options: EngineOptions): Promise<Engine> {
     const engine = new Engine(await instantiate(module), host);
-    engine.#step({ type: "start", app: options.app, carriers: options.carriers });
+    engine.#step({ type: "start", ...options });
     return engine;
   }
 

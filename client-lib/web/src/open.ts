@@ -17,6 +17,11 @@ export interface Options {
   readonly app?: string;
   /** The carriers to use, if the platform has them. By default, it uses all that it has. */
   readonly carriers?: readonly Carrier[];
+  /**
+   * Makes posts wait when a group gets a new reader, if all its other readers were verified. The
+   * app must then ask the user about `unaccepted` of `Readers`. It does not load the encryption.
+   */
+  readonly askAboutReaders?: boolean;
 }
 
 /** The files that the library loads. By default, it looks for them beside its own script. */

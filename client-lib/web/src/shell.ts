@@ -76,11 +76,12 @@ export async function startShell(
       const message = `this platform has none of these carriers; allow ${io.carriers.join(" or ")}`;
       throw new RoveError({ kind: "invalidInput", message });
     }
-    engine = await Engine.start(module, host, { app: options.app, carriers });
+    const settings = { app: options.app, carriers, askAboutReaders: options.askAboutReaders };
+    engine = await Engine.start(module, host, settings);
     // If the store cannot be read, the first tab learns the reason when it attaches.
     if (!hasEncryption(module) && (await engine.call("", "shell.hasKeys", {}).catch(() => false))) {
       module = await load(upgrade);
-      engine = await Engine.start(module, host, { app: options.app, carriers });
+      engine = await Engine.start(module, host, settings);
     }
   } catch (error) {
     await store.close();

@@ -72,6 +72,10 @@ export interface Device {
   readonly name: string;
   /** True for the device of this client. */
   readonly isThis: boolean;
+  /** When the device logged in, in milliseconds of the Unix epoch. */
+  readonly createdMs?: number;
+  /** Whether the device has keys for encrypted conversations. An older server does not say. */
+  readonly hasKeys?: boolean;
 }
 
 /** What the account shows of itself. */
@@ -98,6 +102,32 @@ export interface Unsent {
   readonly isEmpty: boolean;
 }
 
+/** What only this store has, unless another device of the account has it too. */
+export interface Loss {
+  /** The encrypted conversations of which the history code may not restore all messages. */
+  readonly conversations: number;
+  /** The posts that are queued, and the messages that the server has refused. */
+  readonly unsent: number;
+  /** Why the keys and the encrypted messages are not saved, if they are not. */
+  readonly reason?: LossReason;
+  /** True if nothing is lost. */
+  readonly isEmpty: boolean;
+  /** All this as a warning in English. */
+  readonly warning: string;
+}
+
+/**
+ * Why the archive of the history code lacks something that the device has.
+ * - `noCode`: The account has no history code.
+ * - `needsCode`: This device cannot renew the archive until the code is entered here.
+ * - `tooLarge`: The oldest messages do not fit into the archive.
+ * - `disappearing`: The device has disappearing messages, which no archive gets.
+ * - `loggedOut`: The server no longer accepts the device. A log-in of the same account keeps
+ *   everything.
+ * - `failed`: The server did not answer, or has refused the archive.
+ */
+export type LossReason = "noCode" | "needsCode" | "tooLarge" | "disappearing" | "loggedOut" | "failed";
+
 /** A part of everything that the server has about an account. */
 export interface ExportPage {
   /** One JSON object in each line. */
@@ -121,8 +151,8 @@ export interface ConnectionState {
    * - `connected`: The conversations are up to date, or will be in a moment.
    * - `disconnected`: The client waits before the next attempt. Most apps show nothing during the
    *   first seconds.
-   * - `closed`: No state follows. With a reason in `code`, the device was logged out: call
-   *   `Client.logOut`, which empties the store, and show the log-in screen.
+   * - `closed`: No state follows. With a reason in `code`, the device was logged out: close the
+   *   client, and show the log-in screen. The store stays for the next log-in of its account.
    */
   readonly status: "connecting" | "connected" | "disconnected" | "closed";
   /** The reason why there is no connection. */
@@ -357,6 +387,29 @@ export interface ConversationSummary {
   readonly memberCount: number;
   /** True if the conversation is encrypted end to end. It then stays so. */
   readonly isEncrypted: boolean;
+  /**
+   * The number of encrypted messages that the server has lost and this device keeps, if there are
+   * any. `Conversation.lostMessages` returns them.
+   */
+  readonly lost?: number;
+  /** The accounts that read new messages, if the conversation is encrypted. */
+  readonly readers?: Readers;
+}
+
+/** The readers of an encrypted conversation, according to the keys on this device. */
+export interface Readers {
+  /** The ids of the other accounts that can read new messages. */
+  readonly accounts: readonly string[];
+  /**
+   * The ids of the new readers of a group whose other readers are all verified. With
+   * `askAboutReaders`, posts wait until the user accepts or verifies them.
+   */
+  readonly unaccepted: readonly string[];
+  /**
+   * The ids of the members that had no device with keys at the last post. They can never read that
+   * post.
+   */
+  readonly withoutDevice: readonly string[];
 }
 
 /**
@@ -532,6 +585,16 @@ export interface TimelineItem {
    * `unknown` or `missing`.
    */
   readonly notice?: EncryptionNotice;
+  /**
+   * True for a message that was encrypted end to end. In an encrypted conversation, mark every
+   * other message as "not encrypted": the server could read it, or may have written it.
+   */
+  readonly isEncrypted: boolean;
+  /**
+   * True for an encrypted message that was sent while its author had other keys than the verified
+   * ones. Mark it: another person may have written it.
+   */
+  readonly isUnverified: boolean;
 }
 
 /** An item of an encrypted conversation that is no readable message. */
@@ -540,10 +603,10 @@ export interface EncryptionNotice {
    * The subject of a notice about encryption.
    * - `notOpened`: A message that this device has not opened: it has no keys, or has not read up to
    *   it yet.
-   * - `beforeDevice`: Stands for the messages that were sent before this device had keys.
+   * - `beforeDevice`: Stands for the messages that were sent while this device had no valid keys.
    * - `unreadable`: A message that is damaged or forged.
-   * - `keys`: More accounts can read new messages, or an account has a new safety number.
-   * - `unknown`: A notice of a later version. Show its text.
+   * - `keys`: Names accounts that can read new messages, or that have a new safety number.
+   * - `unknown`: A notice with `withoutDevice`, or one of a later version. Show its text.
    */
   readonly kind: "notOpened" | "beforeDevice" | "unreadable" | "keys" | "unknown";
   /** The ids of the accounts that could not read the messages before, and can read new ones. */
@@ -554,6 +617,10 @@ export interface EncryptionNotice {
   readonly committer?: string;
   /** A description in English, without names. `Client.accountInfo` returns them. */
   readonly text: string;
+  /** True if the user must notice it. Do not show it like a routine line. */
+  readonly isWarning: boolean;
+  /** The ids of the members that have no device that can open new messages. */
+  readonly withoutDevice: readonly string[];
 }
 
 /**
@@ -564,10 +631,21 @@ export interface EncryptionNotice {
  *   `Client.resetEncryption`.
  * - `registering`: The device has keys, and the server has not confirmed them yet.
  * - `on`: Every message that is sent from now on opens on this device.
- * - `replaced`: A copy of this device's store has taken its place. Log in again.
+ * - `replaced`: A copy of this device's store has taken its place. Call `Client.logInAgain`.
  * - `unknown`: A state of a later version.
  */
 export type EncryptionStatus = "unsupported" | "off" | "needsLink" | "registering" | "on" | "replaced" | "unknown";
+
+/**
+ * A change that this device did not make. If the user did not make it either, a thief may have a
+ * device of the account.
+ * - `keysReset`: The account has other keys. The warning lasts until this device has keys again.
+ * - `recoveryRemoved`: The history code and its archive are gone.
+ * - `recoveryReplaced`: The history code that this device knew no longer works, and the account has
+ *   another one.
+ * - `unknown`: A warning of a later version.
+ */
+export type KeyWarning = "keysReset" | "recoveryRemoved" | "recoveryReplaced" | "unknown";
 
 /** What this device knows about its keys, without asking the server. */
 export interface EncryptionState {
@@ -575,6 +653,8 @@ export interface EncryptionState {
   readonly status: EncryptionStatus;
   /** The result of `Client.changedIdentities`. */
   readonly changedIdentities: readonly string[];
+  /** The result of `Client.keyWarning`. */
+  readonly keyWarning?: KeyWarning;
 }
 
 /** The number that two users compare, once for all their devices. */
@@ -598,12 +678,17 @@ export interface HistorySummary {
   readonly isComplete: boolean;
 }
 
-/** The state of the archive that a recovery code opens. */
+/** The state of the archive that a history code opens. */
 export interface RecoveryStatus {
   /** The time of the archive, in milliseconds of the Unix epoch. */
   readonly renewedMs: number;
   /** True if this device can renew the archive. */
   readonly isRenewedHere: boolean;
+  /**
+   * True if an app of version 0.1.0 has used the code. A copy of that app's store opens all later
+   * archives, so offer a new code.
+   */
+  readonly shouldBeReplaced: boolean;
 }
 
 /** How far a transfer of the history is. Show `done` only as a fraction of `total`. */
@@ -666,6 +751,10 @@ export interface FoundMessage {
   readonly excerpt: readonly { readonly text: string; readonly isMatch: boolean }[];
   /** Pass it to `search` to continue after this message. */
   readonly cursor: string;
+  /**
+   * True if the server has lost the message. It has no position: see `Conversation.lostMessages`.
+   */
+  readonly isLost: boolean;
 }
 
 /**

@@ -6,13 +6,14 @@ use rove_protocol::file::FileHash;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::Status;
 use rove_protocol::registry::ErrorCode;
-use rove_protocol::wire::Wire;
 
 use super::conversations::features::{linking, pages, posts};
-use super::conversations::{Table, mentions, view};
+use super::conversations::{Table, mentions, view, witness};
 use super::{Client, ConnectionId, Conversation, FeedId, Filter, TraceEntry};
 use crate::archive::{HistoryProgress, KnownVaults};
-use crate::encryption::{EncryptionStatus, Keyring, Mls, PublicKey, SafetyNumber, Shared, safety_number};
+use crate::encryption::{
+    EncryptionStatus, KeyWarning, Keyring, Mls, Protection, PublicKey, Readers, SafetyNumber, Shared, safety_number,
+};
 use crate::error::Error;
 use crate::feed::Change;
 use crate::nodes::Nodes;
@@ -203,9 +204,35 @@ impl Client {
         self.table().encryption_status()
     }
 
-    /// Returns whether a plain text at this seq would be forged.
-    pub(crate) fn forbids_plain(&self, id: ConversationId, seq: Seq) -> bool {
-        self.table().keyring().is_some_and(|keyring| keyring.forbids_plain(id, seq))
+    /// Returns whether a message that the server has found in plain must be forged.
+    pub(crate) fn is_forged(&self, id: ConversationId, item: &TimelineItem) -> bool {
+        item.seq.is_some_and(|seq| witness::forbids_plain(self.table(), id, seq))
+            || self.protection(id, item).is_encrypted()
+    }
+
+    /// Returns whether a message of this conversation was encrypted.
+    pub fn protection(&self, id: ConversationId, item: &TimelineItem) -> Protection {
+        let of_lost = super::conversations::lost::of(self.table(), id).and_then(|lost| lost.protection(item));
+        of_lost.unwrap_or_else(|| witness::protection(self.table(), id, item))
+    }
+
+    /// Returns who can open the messages that this device sends in an encrypted conversation.
+    pub fn readers(&self, id: ConversationId) -> Readers {
+        self.table().keyring().map(|keyring| keyring.readers(id)).unwrap_or_default()
+    }
+
+    /// Returns whether an encrypted conversation has a message that is still to disappear.
+    pub(crate) fn has_disappearing(&self) -> bool {
+        self.table().expiring().any(|id| self.table().opens(id))
+    }
+
+    pub(crate) fn has_verified(&self, account: AccountId) -> bool {
+        self.table().keyring().is_some_and(|keyring| keyring.verified(account).is_some())
+    }
+
+    /// Returns a change of the account's keys or its history code by another device.
+    pub fn key_warning(&self) -> Option<KeyWarning> {
+        self.table().keyring()?.key_warning()
     }
 
     /// Returns the verified accounts that have another identity now. Posts to them wait.
@@ -228,7 +255,13 @@ impl Client {
     }
 
     pub(crate) fn known_vaults(&self) -> KnownVaults {
-        self.table().keyring().and_then(|keyring| Wire::from_bytes(keyring.vaults())).unwrap_or_default()
+        let decode = |keyring: &Keyring| KnownVaults::decode(keyring.mls(), keyring.vaults(), self.wall_ms());
+        self.table().keyring().and_then(decode).unwrap_or_default()
+    }
+
+    /// Returns the device's own time at the last event, in milliseconds of the Unix epoch.
+    pub(crate) fn wall_ms(&self) -> u64 {
+        self.io.wall_ms()
     }
 
     /// Returns the open timelines and threads of a conversation.

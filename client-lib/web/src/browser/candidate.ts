@@ -74,10 +74,10 @@ export class Candidate {
     const lead = async () => {
       if (signal.aborted) return;
       this.leads = true;
-      const { store, app, carriers } = this.options;
+      const { store, app, carriers, askAboutReaders } = this.options;
       this.program
         .compile()
-        .then((module) => this.post({ type: "start", module, options: { store, app, carriers } }))
+        .then((module) => this.post({ type: "start", module, options: { store, app, carriers, askAboutReaders } }))
         .catch((error) => this.listener.failed(toFailure(error)));
       await this.#untilStopped();
     };

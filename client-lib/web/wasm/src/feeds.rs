@@ -170,7 +170,7 @@ fn changes(client: &Client, held: &Handle) -> Vec<Splice> {
         }
         Kind::Feed(feed, Shows::Timeline(id) | Shows::TimelineAt(id, _) | Shows::Thread(id, _)) => {
             let changes = client.core.borrow_mut().timeline_changes(*feed);
-            return splices(changes, |item| Show::<feeds::timeline>::show(&(*id, &item)));
+            return splices(changes, |item| Show::<feeds::timeline>::show(&(*id, &item, &client.core)));
         }
         Kind::Summary(id) => {
             if let Some(summary) = client.summary(*id) {
@@ -187,7 +187,8 @@ fn changes(client: &Client, held: &Handle) -> Vec<Splice> {
         Kind::State => items.push(Show::<feeds::state>::show(&*client.state.borrow())),
         Kind::Encryption => {
             let core = client.core();
-            items.push(Show::<feeds::encryption>::show(&(encryption::status(&core), core.changed_identities())));
+            let state = (encryption::status(&core), core.changed_identities(), core.key_warning());
+            items.push(Show::<feeds::encryption>::show(&state));
         }
         Kind::Foreground | Kind::Conversation(_) => return Vec::new(),
     }

@@ -2,6 +2,7 @@
 //!
 //! The records and enums are generated from `client-lib/sdk`. This file has the built-in types.
 
+use std::cell::RefCell;
 use std::collections::HashMap;
 
 pub(crate) use bytes::Bytes;
@@ -133,6 +134,17 @@ fn avatar(account: AccountId, avatar: Option<AvatarId>) -> Option<FileId> {
 
 fn picture(summary: &ConversationSummary) -> Option<FileId> {
     summary.picture().map(|picture| FileId::GroupPicture(summary.id, picture.file.sha256))
+}
+
+/// Knows what the items and summaries of the core lack.
+pub(crate) type Source = RefCell<rove_client_core::client::Client>;
+
+fn protection(client: &Source, conversation: ConversationId, item: &TimelineItem) -> Protection {
+    client.borrow().protection(conversation, item)
+}
+
+fn readers(client: &Source, conversation: ConversationId) -> Readers {
+    client.borrow().readers(conversation)
 }
 
 fn sealed(sha256: FileHash, info: FileInfo) -> Attachment {

@@ -18,5 +18,22 @@ func encryption(server: String) async throws {
     let kinds: [EncryptionNoticeKind?] = [.notOpened, .beforeDevice]
     try await until { try await closed.items().contains { kinds.contains($0.notice?.kind) } }
     expect(try await closed.items().texts, [])
-    for client in [ann, bob, tablet] { try await client.close() }
+
+    // Bob has verified Ann. She adds Eve, and his post waits for his answer.
+    let eve = try await signUp("eve", at: server)
+    try await eve.enableEncryption()
+    try await bob.askAboutReaders(asks: true)
+    try await bob.verifyIdentity(account: ann.account(), digits: ann.safetyNumber(account: bob.account()).digits)
+    let (model, reader) = (TimelineModel(client: bob, conversationId: try group.id()), try eve.account())
+    let running = Task { await model.run() }
+    try await group.changeMembers(changes: [Member(account: reader, role: .member)])
+    let held = try await atBob.send(text: "held")
+    try await until { model.readers?.unaccepted == [reader] }
+    model.acceptReaders([reader])
+    _ = try await held.posted()
+    try await until { model.readers?.unaccepted == [] && model.items.contains { $0.notice?.isWarning == true } }
+    expect(model.items.filter(\.isEncrypted).texts, ["secret", "held"])
+    running.cancel()
+    await running.value
+    for client in [ann, bob, eve, tablet] { try await client.close() }
 }

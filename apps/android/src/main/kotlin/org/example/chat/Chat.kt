@@ -23,7 +23,8 @@ fun Views.chat(client: Client, id: String): View {
         timeline.loadNewer()
         timeline.markRead()
     }
-    val list = list(timeline.items, ::describe, timeline::loadOlder, onBottom) { menu(it, timeline, composer) }
+    val row = { item: TimelineItem -> caution(item, timeline.readers.value != null) + describe(item) }
+    val list = list(timeline.items, row, timeline::loadOlder, onBottom) { menu(it, timeline, composer) }
     list.isStackFromBottom = true
     list.transcriptMode = ListView.TRANSCRIPT_MODE_NORMAL
     val title = label("")
@@ -32,6 +33,15 @@ fun Views.chat(client: Client, id: String): View {
     on(timeline.typing) { typing.text = if (it.isEmpty()) "" else "Typing: ${it.joinToString()}" }
     Rove.clearNotifications(context, id)
     return column(title, list, typing, errors(timeline), errors(composer), composer(composer))
+}
+
+/** Returns the line above a message that another person may have written, or above a warning. */
+fun caution(item: TimelineItem?, inEncrypted: Boolean): String = when {
+    item == null -> ""
+    item.notice?.isWarning == true -> "⚠ Warning\n"
+    item.isUnverified -> "⚠ Unverified keys\n"
+    inEncrypted && item.kind == ItemKind.MESSAGE && !item.isEncrypted -> "⚠ Not encrypted\n"
+    else -> ""
 }
 
 private fun describe(item: TimelineItem): String {
