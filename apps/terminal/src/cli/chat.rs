@@ -3,6 +3,8 @@
 use std::io::IsTerminal as _;
 use std::path::Path;
 
+use rove_client::EncryptionStatus;
+
 use super::args::OpenArgs;
 use super::error::Failure;
 use super::{profile, target};
@@ -14,6 +16,10 @@ pub async fn run(at: Option<&Path>, args: OpenArgs) -> Result<(), Failure> {
         return Err(Failure::usage("`rove open` needs a terminal; use `rove tail` or `rove send`"));
     }
     let client = profile::open(at).await?;
+    // This comes first, because posts of the last chat may still wait for an answer.
+    if client.device_keys() != EncryptionStatus::Unsupported {
+        client.ask_about_readers(true).await?;
+    }
     let first = match &args.target {
         Some(target) => Some(target::find(&client, target).await?),
         None => None,

@@ -13,6 +13,7 @@ use rove_protocol::message::Body as _;
 use serde_json::{Value, json};
 
 use super::error::Failure;
+use crate::caution::{Caution, protection_of, with_protection};
 use crate::files;
 use crate::wrap::{clean, clean_line};
 
@@ -57,11 +58,13 @@ pub async fn print_event(
         let mut value = event_json(conversation.id(), client.account(), &name, stored);
         if let Some((notice, text)) = notice {
             value["notice"] = notice_json(&notice, &text);
+            value["notice"]["warning"] = json!(notice.is_warning());
         }
-        print_json(&value)?;
-    } else if let Some((_, text)) = notice {
+        print_json(&with_protection(value, protection_of(conversation, event)))?;
+    } else if let Some((notice, text)) = notice {
+        let sign = if notice.is_warning() { '!' } else { '*' };
         let by = if event.kind == EventKind::Message { format!("{}: ", clean_line(&name)) } else { String::new() };
-        print_line(&format!("{} * {by}{}", local(event.time_ms, zone), clean_line(&text)))?;
+        print_line(&format!("{} {sign} {by}{}", local(event.time_ms, zone), clean_line(&text)))?;
     } else {
         print_line(&shown_text(conversation, &name, stored, zone))?;
     }
@@ -69,13 +72,13 @@ pub async fn print_event(
 }
 
 /// Returns the notice about encryption that an event stands for, and its text.
-async fn notice(client: &Client, stored: &StoredEvent) -> Option<(EncryptionNotice, String)> {
+pub async fn notice(client: &Client, stored: &StoredEvent) -> Option<(EncryptionNotice, String)> {
     let (kind, content_type, body) = (stored.event.kind, stored.event.content_type, stored.event.body.clone());
     let (notice, mut names) = (EncryptionNotice::of(&Content::Other { kind, content_type, body })?, BTreeMap::new());
     for account in notice.accounts() {
         names.insert(account, author(client, account).await);
     }
-    let text = notice.describe(&|account| names.get(&account).cloned().unwrap_or_default());
+    let text = crate::encryption::notice_text(&notice, &names);
     Some((notice, text))
 }
 
@@ -84,6 +87,12 @@ fn notice_json(notice: &EncryptionNotice, text: &str) -> Value {
     match notice {
         EncryptionNotice::Keys { entered, changed } => {
             json!({ "kind": "keys", "text": text, "entered": numbers(entered), "changed": numbers(changed) })
+        }
+        EncryptionNotice::Readers { accounts } => {
+            json!({ "kind": "keys", "text": text, "entered": numbers(accounts), "changed": [] })
+        }
+        EncryptionNotice::NoDevice { accounts } => {
+            json!({ "kind": "no_device", "text": text, "without_device": numbers(accounts) })
         }
         EncryptionNotice::BeforeDevice => json!({ "kind": "before_device", "text": text }),
         EncryptionNotice::Unreadable { .. } => json!({ "kind": "unreadable", "text": text }),
@@ -119,7 +128,6 @@ pub fn event_json(conversation: ConversationId, me: AccountId, author: &str, sto
         "formatted": event.extensions.is_formatted(),
         "automatic": event.extensions.has(PostExtension::Automatic),
         "expires_s": event.extensions.expires_s(),
-        "encrypted": event.crypto_epoch != 0,
         "content_type": event.content_type.to_string(),
     });
     match (event.content_type, message(stored)) {
@@ -173,12 +181,13 @@ pub fn unavailable_json(conversation: ConversationId, from: Seq, to: Seq) -> Val
 
 /// An event as text, without what a blocked account has written. JSON always has the whole log.
 fn shown_text(conversation: &Conversation, author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
-    if matches!(stored.event.content_type, ContentType::Text | ContentType::Files)
-        && conversation.hides(stored.event.author)
-    {
+    let has_text = matches!(stored.event.content_type, ContentType::Text | ContentType::Files);
+    if has_text && conversation.hides(stored.event.author) {
         return format!("{} * a message of a blocked account", local(stored.event.time_ms, zone));
     }
-    event_text(author, stored, zone)
+    let is_encrypted = || conversation.summary().is_some_and(|summary| summary.is_encrypted());
+    let caution = Caution::new(protection_of(conversation, &stored.event)).filter(|_| has_text && is_encrypted());
+    event_text(&(Caution::prefix(caution) + author), stored, zone)
 }
 
 fn event_text(author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {

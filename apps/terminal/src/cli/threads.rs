@@ -2,12 +2,14 @@
 
 use clap::Args;
 use jiff::tz::TimeZone;
+use rove_client::ids::ConversationId;
 use rove_client::{Client, FollowedThread, TimelineItem};
 use serde_json::{Value, json};
 
 use super::error::Failure;
 use super::output::{author, local, print_json, print_line};
 use super::{list, target};
+use crate::caution::with_protection;
 use crate::ui::view::thread_topic;
 use crate::wrap::clean_line;
 
@@ -48,20 +50,23 @@ pub async fn run(client: &Client, args: &ThreadsArgs) -> Result<(), Failure> {
                 "thread": root.0,
                 "time_ms": last_ms,
                 "unread": unread,
-                "message": to_json(client, thread.message.as_ref()).await,
-                "last_reply": to_json(client, thread.last_reply.as_ref()).await,
+                "message": to_json(client, conversation, thread.message.as_ref()).await,
+                "last_reply": to_json(client, conversation, thread.last_reply.as_ref()).await,
             }))?;
         } else {
             let unread = if unread > 0 { format!("[{unread} unread] ") } else { String::new() };
             let time = local(last_ms, &TimeZone::system());
-            print_line(&clean_line(&format!("{time} {name} {root} {unread}{}", thread_topic(thread))))?;
+            let (mark, topic) = thread_topic(client, thread);
+            print_line(&clean_line(&format!("{time} {name} {root} {unread}{mark}{topic}")))?;
         }
     }
     Ok(())
 }
 
-async fn to_json(client: &Client, item: Option<&TimelineItem>) -> Value {
+async fn to_json(client: &Client, id: ConversationId, item: Option<&TimelineItem>) -> Value {
     let Some(item) = item else { return Value::Null };
     let handle = author(client, item.author).await;
-    json!({ "seq": item.seq.map(|seq| seq.0), "author": item.author.0, "handle": handle, "text": item.text() })
+    let message =
+        json!({ "seq": item.seq.map(|seq| seq.0), "author": item.author.0, "handle": handle, "text": item.text() });
+    with_protection(message, client.protection(id, item))
 }

@@ -136,6 +136,8 @@ pub enum TimelineRow {
         nick: String,
         mine: bool,
         mentions_me: bool,
+        /// True in every row of a message with a caution: a long text must not hide it.
+        has_caution: bool,
         pieces: Vec<Piece>,
         /// Only on the last row of the text.
         mark: Option<Mark>,
@@ -146,6 +148,8 @@ pub enum TimelineRow {
     Replies { text: String, unread: bool },
     /// An event, or a note about the timeline.
     Notice(String),
+    /// A warning about keys, or the caution below a message. Its `!` is left of all texts.
+    Warning(String),
     /// Belongs to a message: its reactions, the message it replies to, or the reason why it was
     /// rejected.
     Aside {
@@ -255,6 +259,10 @@ fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: 
     if let Body::Notice(text) = &item.body {
         let lines = wrap(&clean_line(text), columns.saturating_sub(CLOCK + 2));
         out.extend(lines.into_iter().enumerate().map(|(index, line)| {
+            if item.is_warning {
+                let clock = pad(if index == 0 { &clock } else { "" }, CLOCK - 1);
+                return TimelineRow::Warning(format!("{clock}!! {line}"));
+            }
             let lead = if index == 0 { format!("{clock} * ") } else { " ".repeat(CLOCK + 2) };
             TimelineRow::Notice(format!("{lead}{line}"))
         }));
@@ -291,6 +299,7 @@ fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: 
             nick: pad(author, nick),
             mine: item.mine,
             mentions_me: item.mentions_me && index == 0,
+            has_caution: item.caution.is_some(),
             pieces,
             mark: (index == last && item.mark != Mark::None).then(|| item.mark.clone()),
         });
@@ -300,6 +309,7 @@ fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: 
     }
     let previews = item.files.iter().filter(|file| file.info.kind != FileKind::Link);
     preview_rows(state, &previews.collect::<Vec<_>>(), 3, (indent, room), out);
+    out.extend(item.caution.map(|caution| TimelineRow::Warning(format!("{:>CLOCK$} {}", "!", caution.words()))));
     asides(state, item, indent, room, out);
 }
 

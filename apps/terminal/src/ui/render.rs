@@ -127,6 +127,7 @@ fn list_lines(state: &State, columns: u16, rows: u16) -> Vec<Line<'static>> {
         if !row.last.is_empty() {
             let last = cut(&clean_line(&row.last), usize::from(columns).saturating_sub(4), layout::dots(state));
             lines.push(Line::styled(format!("   {last}"), dim(state)));
+            lines.extend(row.caution.map(|caution| Line::styled(format!(" ! {}", caution.words()), warning(state))));
         }
         if index == state.selected {
             up_to_selected = lines.len();
@@ -176,6 +177,11 @@ fn list_line(state: &State, row: &Row, columns: usize) -> String {
     let name = row.name.as_deref().map(clean_line).filter(|name| width(name) <= room);
     let title = pad(&name.unwrap_or_else(|| cut(&clean_line(&row.title), room, layout::dots(state))), room);
     format!(" {sign} {title}{right} ")
+}
+
+/// The style of a warning about encryption. No text of a message has it.
+fn warning(state: &State) -> Style {
+    colour(state, Color::Red).patch(bold())
 }
 
 fn presence_sign(state: &State, presence: Presence) -> &'static str {

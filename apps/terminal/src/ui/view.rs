@@ -7,12 +7,13 @@ use rove_client::registry::{
     ConversationKind, ErrorCode, EventKind, NotifyLevel, PresenceStatus, Role, UnavailableReason,
 };
 use rove_client::{
-    AccountInfo, ConnectionState, Content, ConversationSummary, Delivery, Person, PresenceInfo, PresenceMap,
+    AccountInfo, Client, ConnectionState, Content, ConversationSummary, Delivery, Person, PresenceInfo, PresenceMap,
     SettingChange, Standing, TimelineItem,
 };
 
 use super::rich;
 use super::state::{Body, Connection, Item, Mark, Presence, Row};
+use crate::caution::Caution;
 use crate::consent;
 use crate::wrap::{clean_line, cut};
 
@@ -25,6 +26,7 @@ const NAME_COLUMNS: usize = 24;
 #[derive(Debug, Clone, Default)]
 pub struct Names {
     known: BTreeMap<AccountId, String>,
+    with_handles: BTreeMap<AccountId, String>,
     requested: std::collections::BTreeSet<AccountId>,
     to_request: Vec<AccountId>,
 }
@@ -40,9 +42,19 @@ impl Names {
     /// Returns the name of an account. An unknown account gets its number as its name, and is added
     /// to [`Names::to_request`].
     pub fn get(&mut self, account: AccountId) -> String {
-        if let Some(name) = self.known.get(&account) {
-            return name.clone();
-        }
+        self.known.get(&account).cloned().unwrap_or_else(|| self.request(account))
+    }
+
+    pub fn learn_handle(&mut self, info: &AccountInfo) {
+        self.with_handles.insert(info.account, handle_and_name(info));
+    }
+
+    /// Like [`Names::get`], but begins with the handle. A new reader may have a member's name.
+    pub fn with_handle(&mut self, account: AccountId) -> String {
+        self.with_handles.get(&account).cloned().unwrap_or_else(|| self.request(account))
+    }
+
+    fn request(&mut self, account: AccountId) -> String {
         if account != AccountId(0) && self.requested.insert(account) {
             self.to_request.push(account);
         }
@@ -111,6 +123,7 @@ pub fn row(summary: &ConversationSummary, has_refused: bool, names: &mut Names, 
         title: title(summary, names),
         name: None,
         last: last_message(summary),
+        caution: None,
         group: is_group(summary),
         presence: peer_presence(summary, online),
         unread: summary.unread,
@@ -194,6 +207,7 @@ pub fn items(
     receipts: &[Person],
     others: Option<usize>,
     forbidden: &str,
+    caution: &dyn Fn(&TimelineItem) -> Option<Caution>,
 ) -> Vec<Item> {
     let texts: BTreeMap<Seq, &TimelineItem> = timeline.iter().filter_map(|item| Some((item.seq?, item))).collect();
     timeline
@@ -211,12 +225,16 @@ pub fn items(
             } else {
                 body(item, names)
             },
+            caution: caution(item),
+            is_warning: item.encryption_notice().is_some_and(|notice| notice.is_warning()),
             mark: match item.delivery {
                 Delivery::Refused(ErrorCode::Forbidden) => Mark::Failed(forbidden.to_owned()),
                 _ => mark(item, receipts, others),
             },
-            reply_to: (item.refers_to > Seq(0))
-                .then(|| (item.refers_to, reply_words(texts.get(&item.refers_to).copied(), names))),
+            reply_to: (item.refers_to > Seq(0)).then(|| {
+                let quoted = texts.get(&item.refers_to).copied();
+                (item.refers_to, Caution::prefix(quoted.and_then(caution)) + &reply_words(quoted, names))
+            }),
             spans: item.spans.clone(),
             files: item.files.clone(),
             upload: item.upload.map(|upload| (upload.sent, upload.total)),
@@ -238,10 +256,12 @@ pub fn words(item: &TimelineItem) -> String {
     item.summary().filter(|_| !item.files.is_empty()).unwrap_or_else(|| rich::text(&item.spans))
 }
 
-/// Describes a thread by its first message, or else by its last reply.
-pub fn thread_topic(thread: &rove_client::FollowedThread) -> String {
+/// Describes a thread by its first message, or else by its last reply. Returns the
+/// [`Caution::prefix`] of that message, and the description.
+pub fn thread_topic(client: &Client, thread: &rove_client::FollowedThread) -> (String, String) {
     let shown = [&thread.message, &thread.last_reply].into_iter().flatten().find(|item| item.text().is_some());
-    shown.map_or_else(|| "a message that is gone".to_owned(), |item| format!("{}: {}", item.author_name, words(item)))
+    let Some(item) = shown else { return (String::new(), "a message that is gone".to_owned()) };
+    (Caution::prefix(Caution::of(client, thread.conversation, item)), format!("{}: {}", item.author_name, words(item)))
 }
 
 fn reply_words(to: Option<&TimelineItem>, names: &mut Names) -> String {
@@ -267,8 +287,8 @@ fn body(item: &TimelineItem, names: &mut Names) -> Body {
     let author = if item.author == AccountId(0) { String::new() } else { names.get(item.author) };
     if let Some(notice) = item.encryption_notice() {
         let named: BTreeMap<_, _> =
-            notice.accounts().into_iter().map(|account| (account, names.get(account))).collect();
-        let text = notice.describe(&|account| named.get(&account).cloned().unwrap_or_default());
+            notice.accounts().into_iter().map(|account| (account, names.with_handle(account))).collect();
+        let text = crate::encryption::notice_text(&notice, &named);
         let is_message = matches!(item.content, Content::Other { kind: EventKind::Message, .. });
         return Body::Notice(if is_message { format!("{author}: {text}") } else { text });
     }
@@ -408,14 +428,14 @@ mod tests {
         assert_eq!(mark(&refused, &[], Some(1)), Mark::Failed("not a member, or no permission".into()));
         let mut names = Names::default();
         let cancelled = own(Delivery::Refused(ErrorCode::Cancelled), None);
-        assert_eq!(items(&[cancelled], AccountId(1), &mut names, &[], Some(1), ""), []);
+        assert_eq!(items(&[cancelled], AccountId(1), &mut names, &[], Some(1), "", &|_| None), []);
     }
 
     #[test]
     fn consecutive_messages_of_blocked_accounts_are_folded() {
         let blocked = |seq| TimelineItem { content: Content::Blocked, ..own(Delivery::Posted, Some(seq)) };
         let timeline = [blocked(1), blocked(2), own(Delivery::Posted, Some(3)), blocked(4)];
-        let items = items(&timeline, AccountId(1), &mut Names::default(), &[], None, "");
+        let items = items(&timeline, AccountId(1), &mut Names::default(), &[], None, "", &|_| None);
         assert_eq!((items.len(), &items[0].body), (3, &Body::Notice("2 messages of blocked accounts".into())));
     }
 

@@ -86,7 +86,8 @@ impl App {
             let first_unread = summary.unread_mentions.iter().find(|mention| mention.thread == thread.root).cloned();
             let all_read = UnreadMention { seq: Seq(u64::MAX), thread: thread.root, author: self.state.me };
             let open = Action::Mention(thread.conversation, first_unread.unwrap_or(all_read));
-            page.add(format!("{time:<12}{title}  {unread}{}", view::thread_topic(thread)), open);
+            let (mark, topic) = view::thread_topic(&self.client, thread);
+            page.add(format!("{time:<12}{mark}{title}  {unread}{topic}"), open);
         }
         page
     }

@@ -5,6 +5,7 @@ use rove_client::ids::{ConversationId, Seq};
 use rove_client::{Conversation, Error, Feed, PostHandle, TimelineItem, UnreadMention};
 
 use super::{App, Done, PAGE, UiError, apply};
+use crate::caution::Caution;
 use crate::explain;
 use crate::ui::state::{MoreItems, Overlay, Picker, Step};
 use crate::ui::{layout, view};
@@ -79,7 +80,8 @@ impl App {
             Ok(Loaded::Pins(items)) => {
                 let describe = |item: &TimelineItem| {
                     let (time, author) = (layout::when(&self.state, item.time_ms), &item.author_name);
-                    Some((item.seq?, format!("{time:<12}{author}: {}", view::words(item))))
+                    let mark = Caution::prefix(Caution::of(&self.client, self.state.pane.as_ref()?.id, item));
+                    Some((item.seq?, format!("{time:<12}{mark}{author}: {}", view::words(item))))
                 };
                 let pins = items.iter().rev().filter(|item| item.text().is_some()).filter_map(describe).collect();
                 self.state.overlay = Some(Overlay::Picker(Picker::pins(pins)));

@@ -7,6 +7,7 @@ use rove_client::ids::{AccountId, ConversationId};
 use rove_client::{Client, ConversationSummary, Error, Filter, Flag, Standing};
 
 use super::{App, Done, PAGE, UiError};
+use crate::caution::Caution;
 use crate::explain;
 use crate::mute::Mute;
 use crate::ui::state::{Focus, NOT_OPEN, Row};
@@ -97,6 +98,7 @@ impl App {
             .chain(list)
             .map(|summary| Row {
                 name: name_of_peer(&self.client, summary),
+                caution: Caution::of_last(&self.client, summary),
                 ..view::row(summary, self.client.refused_messages(summary.id) > 0, &mut self.names, &online)
             })
             .collect();

@@ -9,7 +9,7 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use rove_client::SpanKind;
 
-use super::{bold, colour, dim, reversed};
+use super::{bold, colour, dim, reversed, warning};
 use crate::ui::layout::{self, TimelineRow, mark_sign};
 use crate::ui::picture::{Cells, Picture};
 use crate::ui::rich::Piece;
@@ -39,6 +39,7 @@ fn render_row(state: &State, row: &TimelineRow, frame: &mut Frame<'_>, area: Rec
             Line::styled(format!("{}{text}{}", rule.repeat(left), rule.repeat(right)), dim(state))
         }
         TimelineRow::Notice(text) => Line::styled(text, dim(state)),
+        TimelineRow::Warning(text) => Line::styled(text, warning(state)),
         TimelineRow::Aside { text, bad } => {
             Line::styled(text, if *bad { colour(state, Color::Red) } else { dim(state) })
         }
@@ -57,9 +58,10 @@ fn render_row(state: &State, row: &TimelineRow, frame: &mut Frame<'_>, area: Rec
         TimelineRow::Replies { text, unread } => {
             Line::styled(text, if *unread { for_me(state) } else { colour(state, Color::Cyan) })
         }
-        TimelineRow::Text { clock, nick, mine, mentions_me, pieces, mark } => {
+        TimelineRow::Text { clock, nick, mine, mentions_me, has_caution, pieces, mark } => {
             let lead = vec![
-                Span::styled(format!("{clock} "), if *mentions_me { for_me(state) } else { dim(state) }),
+                Span::styled(clock, if *mentions_me { for_me(state) } else { dim(state) }),
+                if *has_caution { Span::styled("!", warning(state)) } else { Span::raw(" ") },
                 Span::styled(format!("{nick} "), colour(state, if *mine { Color::Cyan } else { nick_colour(nick) })),
             ];
             render_pieces(state, frame, area, lead, pieces);
