@@ -8,6 +8,7 @@ import { Avatar, IconButton, hueOf } from "../ui/basics.tsx";
 import { formatPercent, formatFull, formatMoment, formatTime } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
 import { plural, t } from "../ui/language.ts";
+import { Caution } from "./caution.tsx";
 import { type Pane, useChat } from "./model.ts";
 import { Quote } from "./quote.tsx";
 import { Reactions, pickReaction } from "./reactions.tsx";
@@ -36,7 +37,8 @@ function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
   const { id, kind, isMine, author, authorName, position } = item;
   if (!["message", "deleted", "blocked"].includes(kind)) {
     return (
-      <p class="event" data-item={id} tabIndex={-1}>
+      <p class={item.notice?.isWarning ? "event warning" : "event"} data-item={id} tabIndex={-1}>
+        {item.notice?.isWarning && <Icon name="alert" />}
         {summarize(item)}
       </p>
     );
@@ -85,6 +87,7 @@ function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
           {item.upload && <Upload item={item} />}
           {isText && <Tools item={item} pane={pane} openMenu={openMenu} />}
         </div>
+        <Caution item={item} inEncrypted={chat.isEncrypted.value} />
         {item.reactions.length > 0 && <Reactions item={item} />}
         {item.replies && !pane.root && <ThreadLink root={position!} replies={item.replies} />}
         {item.delivery === "refused" && <Refusal item={item} />}

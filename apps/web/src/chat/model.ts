@@ -19,6 +19,7 @@ export class Chat {
   readonly memberCount = signal(0);
   readonly isGroup: boolean;
 
+  readonly isEncrypted = computed(() => this.summary.value.isEncrypted);
   readonly canPost = computed(() => {
     const { can, standing, peer, isEncrypted } = this.summary.value;
     if (isEncrypted && !hasKeys.value) return false;

@@ -4,6 +4,7 @@ import { FirstThumbnail } from "../files/thumbnail.tsx";
 import { ignore } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { t } from "../ui/language.ts";
+import { Caution } from "./caution.tsx";
 import { useChat } from "./model.ts";
 import { summarize } from "./text.tsx";
 
@@ -33,13 +34,13 @@ export function Quote({ position, near }: { position: number; near?: TimelineIte
   const quoted = near ?? far;
   return (
     <button class="quote" onClick={() => chat.go({ at: position, thread: quoted?.thread })}>
-      <Excerpt item={quoted} />
+      <Excerpt item={quoted} inEncrypted={chat.isEncrypted.value} />
     </button>
   );
 }
 
 /** The author and the first line of a message. */
-export function Excerpt({ item }: { item?: TimelineItem }) {
+export function Excerpt({ item, inEncrypted }: { item?: TimelineItem; inEncrypted: boolean }) {
   return (
     <>
       {item && <FirstThumbnail files={item.files} />}
@@ -47,6 +48,7 @@ export function Excerpt({ item }: { item?: TimelineItem }) {
         <bdi>{item?.isMine ? t("You") : (item?.authorName ?? t("Reply to"))}</bdi>
         <span dir="auto">{item ? summarize(item) : t("An earlier message")}</span>
       </span>
+      <Caution item={item} inEncrypted={inEncrypted} />
     </>
   );
 }

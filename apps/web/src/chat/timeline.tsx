@@ -12,6 +12,7 @@ import { daysAgo, formatDay, listOf } from "../ui/format.ts";
 import { plural, t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
 import { announce } from "../ui/notices.tsx";
+import { withCaution } from "./caution.tsx";
 import { Message } from "./message.tsx";
 import { type Chat, type Pane, useChat } from "./model.ts";
 import { summarize } from "./text.tsx";
@@ -114,7 +115,12 @@ function useNews(chat: Chat, items: readonly TimelineItem[], isNewest: boolean):
     seen.current = isNewest ? items.at(-1)?.id : undefined;
     if (news.some(({ members }) => members.length > 0)) chat.reloadMembers();
     const last = news.findLast(({ isMine, kind }) => !isMine && kind === "message");
-    if (last) announce(t("{author}: {text}", { author: last.authorName, text: summarize(last) }));
+    const lines = news.filter(({ notice }) => notice?.isWarning).map(summarize);
+    if (last) {
+      const line = t("{author}: {text}", { author: last.authorName, text: summarize(last) });
+      lines.push(withCaution(line, last, chat.isEncrypted.value));
+    }
+    if (lines.length > 0) announce(lines.join(" · "));
   }, [items]);
 }
 

@@ -10,6 +10,7 @@ import { Dialog, FormDialog, show } from "../ui/dialog.tsx";
 import { listOf } from "../ui/format.ts";
 import { plural, t } from "../ui/language.ts";
 import { KeysButton, useStatus } from "./keys.tsx";
+import { fullNameOf } from "./notice.ts";
 import { showSafetyNumber } from "./safety.tsx";
 
 /** Returns the action of a direct conversation: to encrypt it, or to see its safety number. */
@@ -41,7 +42,7 @@ function EncryptDialog({ chat, account }: { chat: Chat; account: string }) {
   return (
     <FormDialog title={t("Encrypt this conversation?")} submit={t("Encrypt")} action={encrypt}>
       <p>
-        {t("Only your linked devices and those of {name} can read new messages. Earlier ones stay on the server.", {
+        {t("New messages are encrypted for your linked devices and those of {name}. Earlier ones stay on the server.", {
           name: nameOf(account),
         })}
       </p>
@@ -78,7 +79,8 @@ export async function namingKeyless<T>(call: Promise<T>, accounts: readonly stri
 /** The section of the details. A group that is not encrypted has none. */
 export function EncryptionDetails() {
   const chat = useChat();
-  const { isEncrypted } = chat.summary.value;
+  const { isEncrypted, readers } = chat.summary.value;
+  const others = readers?.accounts.filter((id) => id !== client.account) ?? [];
   const action = encryptionAction(chat);
   if (!isEncrypted && !action) return null;
   return (
@@ -87,9 +89,18 @@ export function EncryptionDetails() {
         <small class="hint">
           {chat.isGroup
             ? t(
-                "Only the members read the messages and files, from the time they join. The server sees who writes when, and the group's name, topic and picture. Choose a member to compare safety numbers.",
+                "Members read the messages and files from the time they join. The server could add a reader; a warning names each new one. It sees who writes when, and the group's name, topic and picture. Choose a member to compare safety numbers.",
               )
-            : t("Only the two of you read the encrypted messages and files. The server sees who writes when.")}
+            : t(
+                "Messages and files are encrypted for the two of you. Compare your safety number to be sure that nobody else reads them. The server sees who writes when.",
+              )}
+        </small>
+      )}
+      {chat.isGroup && others.length > 0 && (
+        <small class="hint">
+          {t("Other readers, according to the keys on this device: {names}", {
+            names: others.map(fullNameOf).join(", "),
+          })}
         </small>
       )}
       {action && <LineButton icon={action.icon} label={action.label} onClick={action.run} />}

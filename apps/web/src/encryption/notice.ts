@@ -1,18 +1,34 @@
 // The lines about encryption in a timeline.
 
 import type { EncryptionNotice, TimelineItem } from "rove-client";
-import { nameOf } from "../state/accounts.ts";
+import { accountOf, nameOf } from "../state/accounts.ts";
 import { listOf } from "../ui/format.ts";
 import { plural, t } from "../ui/language.ts";
 
-export function describeNotice({ kind, entered, changed, committer }: EncryptionNotice, item: TimelineItem): string {
+/** Returns a name with its handle, because a new reader may have the name of a member. */
+export function fullNameOf(id: string): string {
+  const { name, handle } = accountOf(id);
+  if (!handle) return t("an unknown account ({id})", { id });
+  return name === handle ? `@${handle}` : t("@{username} ({name})", { username: handle, name });
+}
+
+export function describeNotice(notice: EncryptionNotice, item: TimelineItem): string {
+  const text = textOf(notice, item);
+  return notice.isWarning ? t("Warning: {text}", { text }) : text;
+}
+
+function textOf(notice: EncryptionNotice, item: TimelineItem): string {
+  const { kind, entered, changed, committer, withoutDevice, isWarning } = notice;
   const author = nameOf(item.author);
-  const namesOf = (accounts: readonly string[]) => ({ names: listOf(accounts, (id) => nameOf(id)) });
+  const namesOf = (accounts: readonly string[]) => ({ names: listOf(accounts, fullNameOf) });
+  if (withoutDevice.length > 0) return t("No device of {names} can open new messages", namesOf(withoutDevice));
   switch (kind) {
     case "notOpened":
       return t("Encrypted message");
     case "beforeDevice":
-      return t("Earlier messages were sent before this device had keys");
+      return t(
+        "Messages are missing here: this device was not linked yet, or was away too long. To get them, link it from a device that has them, or enter your history code in the settings",
+      );
     case "unreadable":
       return committer
         ? t("A message from {author} cannot be read: the keys from {name} did not work on this device", {
@@ -23,7 +39,14 @@ export function describeNotice({ kind, entered, changed, committer }: Encryption
     case "keys":
       return [
         entered.length > 0 &&
-          plural(entered.length, "{names} can read new messages", "{names} can read new messages", namesOf(entered)),
+          (isWarning
+            ? plural(
+                entered.length,
+                "{names} is a new reader of this conversation",
+                "{names} are new readers of this conversation",
+                namesOf(entered),
+              )
+            : t("Messages are encrypted for you and {names}", namesOf(entered))),
         changed.length > 0 && t("Your safety number with {names} has changed", namesOf(changed)),
       ]
         .filter(Boolean)

@@ -10,6 +10,7 @@ import { client } from "../state/session.ts";
 import { Person } from "../ui/basics.tsx";
 import { Dialog, confirm, show } from "../ui/dialog.tsx";
 import { t } from "../ui/language.ts";
+import { fullNameOf } from "./notice.ts";
 
 export const showSafetyNumber = (account: string) => show(<SafetyDialog account={account} />);
 
@@ -79,7 +80,7 @@ export function ChangedIdentities() {
         <p key={id} class="banner warning changed" role="alert">
           <span class="grow">
             {t("Your safety number with {name} has changed. Your messages wait until you verify or accept it.", {
-              name: nameOf(id),
+              name: fullNameOf(id),
             })}
           </span>
           <span class="buttons">
@@ -101,7 +102,7 @@ function askToAccept(account: string): void {
     title: t("Accept the new safety number?"),
     text: t(
       "Perhaps {name} has reset their keys, but somebody else may have taken their place. Your waiting messages are sent, and the account is no longer verified.",
-      { name: nameOf(account) },
+      { name: fullNameOf(account) },
     ),
     submit: t("Accept"),
     action: () => client.acceptIdentity(account),

@@ -3,6 +3,7 @@
 import { useSignal } from "@preact/signals";
 import { useLayoutEffect, useState } from "preact/hooks";
 import type { FileInfo, TimelineItem } from "rove-client";
+import { Caution } from "../chat/caution.tsx";
 import { useChat } from "../chat/model.ts";
 import { attempt } from "../state/errors.ts";
 import { useFeed } from "../state/hooks.ts";
@@ -43,7 +44,9 @@ export function Gallery() {
     found.value = [...(items ?? []).filter(({ files }) => files.length > 0), ...newer];
   }, [items]);
 
-  const shown = found.value.flatMap((item) => item.files.filter(TABS[tab].has)).reverse();
+  const shown = found.value
+    .flatMap((item) => item.files.filter(TABS[tab].has).map((file) => ({ item, file })))
+    .reverse();
   const hasOlder = !!items?.length && !isComplete && items[0]!.kind !== "created";
   function entry(file: FileInfo) {
     if (isVisual(file)) return <Tile file={file} onOpen={() => showViewer(chat, found, file)} />;
@@ -59,8 +62,11 @@ export function Gallery() {
         ))}
       </div>
       <ul data-tab={tab}>
-        {shown.map((file) => (
-          <li key={file.id}>{entry(file)}</li>
+        {shown.map(({ item, file }) => (
+          <li key={file.id}>
+            {entry(file)}
+            <Caution item={item} inEncrypted={chat.isEncrypted.value} />
+          </li>
         ))}
       </ul>
       {items && shown.length === 0 && <Empty icon="picture" title={hasOlder ? TABS[tab].noRecent : TABS[tab].none} />}

@@ -3,6 +3,7 @@
 import type { ReadonlySignal } from "@preact/signals";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { FileInfo, TimelineItem } from "rove-client";
+import { Caution } from "../chat/caution.tsx";
 import type { Chat } from "../chat/model.ts";
 import { RichText } from "../chat/text.tsx";
 import { useBlobUrl } from "../state/hooks.ts";
@@ -54,6 +55,7 @@ function Viewer({ chat, items, first }: { chat: Chat; items: Items; first: strin
             {t("{done} of {total}", { done: index + 1, total: slides.length })} · {formatFull(item.timeMs)}
           </small>
         </span>
+        <Caution item={item} inEncrypted={chat.isEncrypted.value} />
         <IconButton icon="chat" label={t("Show in chat")} onClick={showInChat} />
         {share === undefined ? (
           <IconButton icon="download" label={t("file|Save")} onClick={() => saving.save(file)} />

@@ -1,4 +1,5 @@
 import type { ConversationSummary } from "rove-client";
+import { Caution } from "../chat/caution.tsx";
 import { summarize } from "../chat/text.tsx";
 import { withMenu } from "../later.tsx";
 import { isMuted, titleOf } from "../state/conversations.ts";
@@ -20,6 +21,7 @@ export function Row({ summary, isOnline, opensMention }: RowProps) {
   const { id, last, unread, isMarkedUnread, unreadMentions } = summary;
   const mention = unreadMentions[0];
   const isOpen = route.value.conversation === id;
+  const showsDraft = !!summary.draft && !isOpen;
   const title = titleOf(summary);
   const openMenu = (event: Event) => withMenu(event, (it) => it.showRowMenu(event, summary));
   return (
@@ -38,8 +40,9 @@ export function Row({ summary, isOnline, opensMention }: RowProps) {
             {last && <time>{formatMoment(last.timeMs)}</time>}
           </span>
           <span class="row-line">
-            <span class="grow last-message">
-              {summary.draft && !isOpen ? (
+            {!showsDraft && <Caution item={last} inEncrypted={summary.isEncrypted} />}
+            <span class="grow last-message" data-warning={!showsDraft && last?.notice?.isWarning}>
+              {showsDraft ? (
                 <>
                   <em>{t("Draft:")}</em> <bdi>{summary.draft}</bdi>
                 </>

@@ -2,6 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import type { ConversationSummary, FollowedThread, TimelineItem } from "rove-client";
+import { Caution } from "../chat/caution.tsx";
 import { summarize } from "../chat/text.tsx";
 import { titleOf } from "../state/conversations.ts";
 import { describe, ignore } from "../state/errors.ts";
@@ -76,9 +77,11 @@ function Thread({ thread, summary }: { thread: FollowedThread; summary?: Convers
             <time>{formatMoment(lastMs)}</time>
           </span>
           <span class="row-line">
+            <Caution item={message} inEncrypted={summary?.isEncrypted} />
             <bdi class="grow last-message topic">{message ? quote(message) : t("An earlier message")}</bdi>
           </span>
           <span class="row-line">
+            <Caution item={lastReply} inEncrypted={summary?.isEncrypted} />
             <bdi class="grow last-message">{lastReply ? quote(lastReply) : t("No replies yet")}</bdi>
             {unread > 0 && (
               <span class="badge unread">

@@ -1,5 +1,6 @@
 // The pinned messages of a conversation.
 
+import { Caution } from "../chat/caution.tsx";
 import { useChat } from "../chat/model.ts";
 import { summarize } from "../chat/text.tsx";
 import { attempt, describe } from "../state/errors.ts";
@@ -38,6 +39,7 @@ function Pin({ position }: { position: number }) {
       <button class="line found" onClick={() => chat.go({ at: position, thread: item?.thread })}>
         <span class="row-line">
           <bdi class="row-title">{item?.authorName}</bdi>
+          <Caution item={item} inEncrypted={chat.isEncrypted.value} />
           {item && <time>{formatMoment(item.timeMs)}</time>}
         </span>
         <span class="excerpt">{item ? summarize(item) : error ? describe(error) : "…"}</span>

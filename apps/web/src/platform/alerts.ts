@@ -2,6 +2,7 @@
 
 import { effect } from "@preact/signals";
 import type { ConversationSummary, TimelineItem } from "rove-client";
+import { withCaution } from "../chat/caution.tsx";
 import { summarize } from "../chat/summary.ts";
 import { use } from "../list/actions.tsx";
 import { titleOf } from "../state/conversations.ts";
@@ -107,7 +108,9 @@ async function notify(summary: ConversationSummary, item: TimelineItem, silent: 
   const { id: tag, kind } = summary;
   const text = summarize(item);
   const line = kind === "direct" ? text : t("{author}: {text}", { author: item.authorName, text });
-  const [title, body] = alerts.value.hasPreview ? [titleOf(summary), line] : ["Rove", t("New message")];
+  // The text of a message cannot reach the title.
+  const heading = withCaution(titleOf(summary), item, summary.isEncrypted);
+  const [title, body] = alerts.value.hasPreview ? [heading, line] : ["Rove", t("New message")];
   const options = { body, tag, silent, icon: ASSETS["icon-192.png"], renotify: true };
   // Android shows only the notifications of a service worker, and a private window has none.
   const registration = await navigator.serviceWorker?.getRegistration().catch(ignore);
