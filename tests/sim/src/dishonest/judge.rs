@@ -22,7 +22,7 @@ use super::device::{FEED, ITEMS, poll};
 use super::mls::Operation;
 use super::server::Loot;
 use super::world::World;
-use super::{Broken, Bug, Case, Checked, DAY_MS, NOBODY, direct, name};
+use super::{Broken, Bug, Case, Checked, DAY_MS, Fault, NOBODY, direct, name};
 
 /// The beginning of each text of a user who was told that the conversation is encrypted.
 pub(super) const SECRET: &str = "top-secret-";
@@ -91,9 +91,11 @@ impl World {
         let Some((summary, restores)) = self.look(at, look).flatten() else { return Ok(()) };
         let items = self.timeline(at, id)?;
         self.judge_notices(at, id, &items, restores)?;
+        // After a restore, a device forgets the recent tags of all its conversations.
+        let may_repeat = self.server.fired.of(Fault::ClaimedRestore) > 0;
         let mut texts = BTreeSet::new();
         for item in &items {
-            if self.judge_item(at, id, item)? && !texts.insert(item.text()) && restores == 0 {
+            if self.judge_item(at, id, item)? && !texts.insert(item.text()) && !may_repeat {
                 return broken("authentic", (at, id), &format!("{:?} is shown twice", item.content));
             }
         }
