@@ -1,4 +1,4 @@
-//! Passwords, recovery codes, invitations and suspensions, as users and operators meet them.
+//! Passwords, password reset codes, invitations and suspensions, as users and operators meet them.
 
 #![allow(
     clippy::expect_used,

@@ -5,6 +5,10 @@ use rove_client::registry::ErrorCode;
 
 /// Returns the message of a client library error, with advice on what to do.
 pub fn error(error: &Error) -> String {
+    if let Some(advice) = crate::encryption::code_advice(error) {
+        let cause = if let Error::Server { message, .. } = error { message.clone() } else { error.to_string() };
+        return format!("{cause}; {advice}");
+    }
     let advice = match error {
         // The library's own messages for these errors address developers.
         Error::NotLoggedIn => {

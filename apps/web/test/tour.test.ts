@@ -437,14 +437,14 @@ async function leave({ step, server, downloads, alice, bob }: World): Promise<vo
 
     await alice.click("Change password");
     await alice.submit("Change password", { "Current password": PASSWORD, "New password": "a second password" });
-    await alice.click("Recovery codes");
+    await alice.click("Password reset codes");
     await alice.fill({ Password: "a second password" });
     await alice.click("Create codes");
     const code = await (await alice.element(".codes li")).evaluate((it) => it.textContent!);
     await alice.click("Close", "Log out");
     await alice.element("form");
     await alice.click("Log out", "Forgot your password?");
-    await alice.fill({ "Recovery code": code, "New password": "a third password" });
+    await alice.fill({ "Password reset code": code, "New password": "a third password" });
     await alice.click("Set password");
     await alice.sees(GROUP, ".row");
 

@@ -291,6 +291,19 @@ pub struct DeviceInfo {
     pub name: String,
 }
 
+/// A device of the account, with the facts that tell it from others of the same name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DeviceDetails {
+    pub device: DeviceId,
+    pub name: String,
+    /// When the device logged in, in milliseconds of the Unix epoch.
+    pub created_ms: u64,
+    /// Whether the server lists keys of the device for encrypted conversations. An older server
+    /// does not say.
+    pub has_keys: Option<bool>,
+}
+
 /// Counters for tests, benchmarks and support.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ClientStats {

@@ -6,7 +6,7 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
 
 use super::{Client, Conversation};
-use crate::{EncryptionStatus, Error, SafetyNumber, Standing};
+use crate::{EncryptionStatus, Error, KeyWarning, Proof, Protection, Readers, SafetyNumber, Standing, TimelineItem};
 
 /// Returns whether the device has opened all known events of its encrypted conversations.
 fn has_read_all(core: &Core) -> bool {
@@ -56,9 +56,34 @@ impl Client {
     /// messages that it has opened.
     ///
     /// # Errors
-    /// [`Error::Timeout`] if there is no connection, and `Unsupported` from an old server.
+    /// - [`Error::Server`] with `Forbidden` if the server demands a proof. Nothing has changed
+    ///   then: call [`Client::reset_encryption_with`].
+    /// - The errors of the network, and `Unsupported` from an old server.
     pub async fn reset_encryption(&self) -> Result<(), Error> {
         self.api().reset_encryption().await
+    }
+
+    /// Like [`Client::reset_encryption`], with the password or a new ID token.
+    ///
+    /// # Errors
+    /// [`Error::Server`] with `Forbidden` if the proof is wrong, and the errors of the network.
+    pub async fn reset_encryption_with(&self, proof: Proof) -> Result<(), Error> {
+        self.api().reset_encryption_with(proof).await
+    }
+
+    /// Returns a change of the account's keys or its history code by another device. Show it to
+    /// the user. The client looks for one soon after its start, and then every 15 minutes.
+    /// [`Client::recovery_status`] looks at the code at once.
+    pub fn key_warning(&self) -> Option<KeyWarning> {
+        self.api().key_warning()
+    }
+
+    /// Ends a warning about the history code.
+    ///
+    /// # Errors
+    /// The errors of the store.
+    pub async fn dismiss_key_warning(&self) -> Result<(), Error> {
+        self.api().dismiss_key_warning().await
     }
 
     /// Like [`Client::create_group`], for a group that is encrypted end to end. New members never
@@ -102,6 +127,24 @@ impl Client {
         self.inner.client().changed_identities()
     }
 
+    /// Returns whether a message of this conversation was encrypted. In an encrypted conversation,
+    /// mark every other result than [`Protection::Encrypted`]: the server may have written it.
+    pub fn protection(&self, conversation: ConversationId, item: &TimelineItem) -> Protection {
+        self.inner.client().protection(conversation, item)
+    }
+
+    /// Returns who can open the messages that this device sends in an encrypted conversation. The
+    /// answer comes from the device's keys, and not from the server's list of members.
+    pub fn readers(&self, conversation: ConversationId) -> Readers {
+        self.inner.client().readers(conversation)
+    }
+
+    /// Sets whether posts wait for [`Readers::unaccepted`], until this client is closed. Turn it on
+    /// if the app can ask a person.
+    pub async fn ask_about_readers(&self, asks: bool) -> Result<(), Error> {
+        self.api().ask_about_readers(asks).await
+    }
+
     /// Waits like [`Client::synced`], and until this device has opened and stored all new messages
     /// of its encrypted conversations. The list and the search then have their texts. There is no
     /// time limit.
@@ -131,6 +174,12 @@ impl Client {
 }
 
 impl Conversation {
+    /// Agrees to the new readers that the user has seen. If these are all of
+    /// [`Readers::unaccepted`], the posts that have waited are sent.
+    pub async fn accept_readers(&self, accounts: &[AccountId]) -> Result<(), Error> {
+        self.api().accept_readers(self.id(), accounts).await
+    }
+
     /// Encrypts this direct conversation end to end, from now on and for ever. Earlier messages
     /// stay readable for the server. A group is encrypted only by
     /// [`Client::create_encrypted_group`].

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use rove_client_core::encryption::open_ahead;
+use rove_client_core::encryption::{Protection, open_ahead};
 use rove_client_core::search::shown;
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{Body as _, Event};
@@ -58,6 +58,8 @@ async fn open(peek: Peek, id: ConversationId, ahead: Vec<Event>, messages: &mut 
         let mls = Box::new(rove_mls::OpenMls::new());
         events.extend(in_time(end, move || open_ahead(mls, keys, me, id, ahead)).await.unwrap_or_default());
     }
+    // A notification has no room for a warning, so it shows no text that would need one.
+    events.retain(|event| !event.kind.is_encrypted() || Protection::of(event) == Protection::Encrypted);
     for message in messages {
         // A text from the server would be forged, and so would be another author.
         let is_it = |event: &&Event| event.seq == message.seq && [event.author, AccountId(0)].contains(&message.author);

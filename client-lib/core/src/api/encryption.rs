@@ -40,12 +40,6 @@ impl<S: Shell> Api<S> {
         self.run(Command::Keys(KeysCommand::Enable))
     }
 
-    /// Gives the account a new identity. Its other devices must be linked again, and its contacts
-    /// see that its safety number has changed.
-    pub fn reset_encryption(&self) -> Reply<S::Pending, ()> {
-        self.run(Command::Keys(KeysCommand::Reset))
-    }
-
     /// Encrypts a direct conversation from now on, for ever. Both accounts need keys.
     pub fn encrypt(&self, id: ConversationId) -> Reply<S::Pending, ()> {
         let change = ChangeSettings { conversation: id, changes: vec![Setting::Encrypted.to(&true)].into() };
@@ -94,6 +88,16 @@ impl<S: Shell> Api<S> {
     /// Ends the verification of an account. Posts that have waited for its new identity are sent.
     pub fn accept_identity(&self, account: AccountId) -> Reply<S::Pending, ()> {
         self.run(Command::Keys(KeysCommand::Verify(account, None)))
+    }
+
+    /// Sets whether posts wait for [`Readers::unaccepted`](crate::encryption::Readers::unaccepted).
+    pub fn ask_about_readers(&self, asks: bool) -> Reply<S::Pending, ()> {
+        self.run(Command::Keys(KeysCommand::AskAboutReaders(asks)))
+    }
+
+    /// Agrees to the new readers of a group. Nothing changes unless `accounts` has all of them.
+    pub fn accept_readers(&self, id: ConversationId, accounts: &[AccountId]) -> Reply<S::Pending, ()> {
+        self.run(Command::Keys(KeysCommand::AcceptReaders(id, accounts.to_vec())))
     }
 
     fn needs_keys(&self) -> Result<(), Error> {

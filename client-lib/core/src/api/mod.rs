@@ -17,7 +17,8 @@
 //! | `reports` | reports to the operators |
 //! | `conversations` | creating and joining, members, settings, preferences |
 //! | `encryption` | keys, encrypted conversations, safety numbers |
-//! | `linking` | linking a device, the recovery code |
+//! | `key_changes` | a reset of the keys, and warnings about other devices |
+//! | `linking` | linking a device, the history code |
 //! | `messages` | reading, feeds, threads, read positions |
 //! | `posts` | composing and cancelling posts |
 //! | `search` | the search in the whole history |
@@ -29,6 +30,7 @@ mod conversations;
 mod encryption;
 mod export;
 mod join_links;
+mod key_changes;
 mod linking;
 mod messages;
 mod opened;

@@ -2,11 +2,14 @@
 
 use clap::{Args, Subcommand};
 
+use crate::cli::password::ProofArgs;
+
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Turn on end-to-end encryption, and manage the keys of your account
     #[command(after_help = "Examples:
   rove encryption on                     both of you do this once
+  rove encryption recovery new           and this, to keep your messages if you lose the device
   rove encrypt bob                       then one of you encrypts the conversation
   rove new-group Family bob --encrypted
 
@@ -67,10 +70,16 @@ pub enum EncryptionCommand {
         #[arg(long)]
         yes: bool,
 
+        #[command(flatten)]
+        proof: ProofArgs,
+
         /// Print JSON
         #[arg(long)]
         json: bool,
     },
+
+    /// End the warning that another device has removed or replaced the history code
+    Dismiss,
 }
 
 #[derive(Debug, Args)]

@@ -80,7 +80,7 @@ impl Picker {
     pub fn key_warning(warning: KeyWarning) -> Self {
         let is_reset = warning == KeyWarning::KeysReset;
         let link = if is_reset { " If you did, link this device again: `rove encryption use-code`." } else { "" };
-        let mut page = Self::new("Warning", &format!("{warning}{link}"));
+        let mut page = Self::new("Warning", format!("{warning}{link}"));
         page.offer_to_close("Close");
         if is_reset {
             page.offer("Reset the keys", EncryptionAction::AskToReset);

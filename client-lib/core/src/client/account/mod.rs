@@ -25,7 +25,7 @@ use crate::error::Error;
 use crate::files::{Format, PREVIEW_PIXELS, check_picture};
 use crate::http::{AVATAR_PATH, Attempts, HttpFailure, HttpRequest, invalid_answer, parse};
 use crate::store::AccountRow;
-use crate::types::{DeviceInfo, ExportPage};
+use crate::types::{DeviceDetails, ExportPage};
 
 /// The purpose of a call. It decides how the answer is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -200,6 +200,9 @@ struct DeviceJson {
     device: u64,
     #[serde(default)]
     name: String,
+    #[serde(default)]
+    created_ms: u64,
+    has_keys: Option<bool>,
 }
 
 /// The last line of a page, if more pages follow.
@@ -251,6 +254,11 @@ impl Account {
     pub(super) fn delete_account(&mut self, io: &mut Io, call: CallId, proof: &Proof) {
         self.http(io, call, Purpose::DeleteAccount, "POST", "/v1/delete-account".to_owned(), json(proof));
         self.report_leaving(io);
+    }
+
+    pub(super) fn permit_key_reset(&mut self, io: &mut Io, call: CallId, proof: Option<&Proof>) {
+        let body = proof.map_or(Some(Bytes::from_static(b"{}")), json);
+        self.http(io, call, Purpose::Plain, "POST", "/v1/permit-key-reset".to_owned(), body);
     }
 
     pub(super) fn devices(&mut self, io: &mut Io, call: CallId) {
@@ -454,7 +462,12 @@ impl Account {
             }
             Purpose::Devices => {
                 let devices: DevicesJson = parse(body)?;
-                let info = |device: DeviceJson| DeviceInfo { device: DeviceId(device.device), name: device.name };
+                let info = |DeviceJson { device, name, created_ms, has_keys }| DeviceDetails {
+                    device: DeviceId(device),
+                    name,
+                    created_ms,
+                    has_keys,
+                };
                 Ok(Answer::Devices(devices.devices.into_iter().map(info).collect()))
             }
             Purpose::Reset => Ok(Answer::Handle(parse::<PasswordResetJson>(body)?.handle)),

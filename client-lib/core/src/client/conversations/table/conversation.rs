@@ -84,7 +84,7 @@ impl Conversation {
                 timeline::edit_event(last, change);
             }
             EventKind::Deletion if last.kind != EventKind::Commit => {
-                (last.kind, last.body) = (EventKind::Deletion, Bytes::new())
+                (last.kind, last.body) = (EventKind::Deletion, Bytes::new());
             }
             _ => return,
         }
