@@ -87,6 +87,8 @@ impl Client {
     }
 
     async fn search_filtered(&self, mut wanted: Wanted, filters: Filters) -> Result<Vec<Found>, Error> {
+        // A read of nothing ends when all that the app has seen is in the store.
+        _ = self.api().events_after(ConversationId::default(), Seq(0), 0).await;
         let (mut all, before) = (Vec::new(), wanted.before);
         // An app takes a short page for the last one, so older matches replace hidden ones.
         loop {
