@@ -19,7 +19,9 @@ const REASONS: Record<LossReason, string> = {
   tooLarge: t(
     "Your oldest encrypted messages do not fit into the saved history. They are lost for good, unless another linked device has them. Export your data first.",
   ),
-  disappearing: t("Disappearing messages are never saved. They are lost for good, unless another linked device has them."),
+  disappearing: t(
+    "Disappearing messages are never saved. They are lost for good, unless another linked device has them.",
+  ),
   loggedOut: t(
     "Its keys and its encrypted messages are lost for good, unless another linked device or its history code has them. To keep them, log in to that account.",
   ),
@@ -55,7 +57,7 @@ export function useSaving() {
   return {
     view: loss ? <LossWarning loss={loss} /> : <Progress />,
     /** Fails if something is lost, and the user has agreed before the warning was shown. */
-    async agreed() {
+    agreed: async () => {
       if (!loss && !(await saving).isEmpty) throw new Error(t("Read the warning, and confirm again."));
     },
   };

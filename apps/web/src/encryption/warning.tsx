@@ -18,7 +18,7 @@ export function KeyWarningBanner({ warning }: { warning: KeyWarning }) {
       <strong class="error">{CHANGES[warning]}</strong>
       <span>{t("If you did not do this, change your password, and log out the devices that you do not know.")}</span>
       {warning !== "keysReset" && (
-        <button class="button" onClick={() => attempt(client.dismissKeyWarning())}>
+        <button class="button" onClick={() => void attempt(client.dismissKeyWarning())}>
           {t("End this warning")}
         </button>
       )}
