@@ -134,7 +134,8 @@ impl Keyring {
         let tree: Vec<Reader> = self.audiences.get(&id).into_iter().flat_map(Audience::in_tree).copied().collect();
         for Reader { account, identity, .. } in tree {
             let has_changed = self.verified(account).is_some_and(|verified| verified != identity);
-            if has_changed && is_fresh {
+            // Two false identities must not take turns in the pin, with a write each time.
+            if has_changed && is_fresh && self.pin_of(account).is_some_and(|pin| !pin.has_changed()) {
                 self.pin(account, identity);
             }
             is_trusted &= !has_changed && !self.is_stranger(id, account);

@@ -210,7 +210,9 @@ impl World {
                 }
                 // An edit follows the notice, but its item does not.
                 let seq = item.seq.filter(|_| !item.edited).unwrap_or(Seq(u64::MAX));
-                if let Some(why) = screen.lacks_notice(id, identity, seq) {
+                // A removed account that posts under its own name neither forges nor hides.
+                let is_removed = screen.views[&id].removed.contains(&identity.0);
+                if let Some(why) = screen.lacks_notice(id, identity, seq).filter(|_| !is_removed) {
                     return shown("warned", &why);
                 }
                 Case::ForgedAfterWarning

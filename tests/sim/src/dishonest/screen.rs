@@ -40,6 +40,8 @@ pub(super) struct View {
     pub(super) readers: BTreeMap<Identity, Reader>,
     /// The accounts that have entered a verified group, until the user accepts them.
     pub(super) unaccepted: BTreeSet<AccountId>,
+    /// The accounts that the user has removed.
+    pub(super) removed: BTreeSet<AccountId>,
     /// The notices about readers in the timeline.
     pub(super) notices: BTreeMap<Seq, EncryptionNotice>,
     /// How often the log had been replaced at the last look.
@@ -71,6 +73,7 @@ pub(super) struct Screen {
 impl View {
     /// Notes that the user has removed an account. Earlier notices about it no longer count.
     pub(super) fn removed(&mut self, account: AccountId) {
+        self.removed.insert(account);
         for (_, reader) in self.readers.iter_mut().filter(|((of, _), _)| *of == account) {
             *reader = Reader { needs: Warning::Entered, was_announced: false };
         }

@@ -182,3 +182,13 @@ fn the_routine_notice_of_a_released_store_is_no_warning() {
     assert_eq!(decode(&[3, 1, 2, 0]), Some(EncryptionNotice::Readers { accounts: vec![BOB] }));
     assert_eq!(decode(&[3, 0, 1, 2]), Some(changed(BOB)));
 }
+
+#[test]
+fn a_post_that_waits_for_two_false_identities_writes_nothing() {
+    let (mut alice, bob) = pair();
+    alice.keyring.verify(BOB, Some(bob.put.identity));
+    alice.commit(3, &[&bob, &Device::new(2, 8, 8), &Device::new(2, 9, 9)]);
+    alice.notice(3);
+    alice.keyring.take_change();
+    assert!(!alice.keyring.may_seal(ROOM, NOW_MS) && alice.keyring.take_change().is_none());
+}
