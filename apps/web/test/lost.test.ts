@@ -50,6 +50,8 @@ test(
     await until("the lost message in Node", async () => (await bob.search("eight"))[0]?.isLost);
     assert.equal((await group.lostMessages())[0]?.text, "come at eight");
     await alice.page.reload();
+    // The reload may have cut off the write, and a search does not follow the second healing.
+    await alice.sees("The server has lost 1 message", ".banner");
     await alice.fill({ Search: "eight" });
     await alice.press(".found", "Lost by the server");
     await alice.sees("come at eight", ".lost article");

@@ -99,7 +99,8 @@ impl EncryptionNotice {
             Self::Readers { .. } => (4, self.accounts(), Vec::new()),
             Self::NoDevice { .. } => (5, self.accounts(), Vec::new()),
         };
-        [kind.to_bytes(), Many(first).to_bytes(), Many(second).to_bytes(), self.is_warning().to_bytes()].concat().into()
+        let flag = if matches!(self, Self::Keys { .. }) { true.to_bytes() } else { Bytes::new() };
+        [kind.to_bytes(), Many(first).to_bytes(), Many(second).to_bytes(), flag].concat().into()
     }
 
     pub(crate) fn decode(body: &Bytes) -> Option<Self> {
