@@ -15,7 +15,7 @@ pub const RESET_WARNING: &str = "A reset gives your account new keys. Your other
     Your contacts see that your safety number has changed. Your history code saves no more messages: create a \
     new one.";
 
-/// What the user must know before a text leaves an encrypted conversation.
+/// The warning before a text leaves an encrypted conversation.
 pub const FORWARD_WARNING: &str =
     "This message is encrypted, and the copy is not. The server can read the copy, with its files.";
 pub const REPORT_WARNING: &str =

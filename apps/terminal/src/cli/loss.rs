@@ -8,7 +8,7 @@ use super::encryption::{confirm, with_meter};
 use super::error::Failure;
 use crate::wrap::wrap;
 
-/// What is lost if a profile is emptied, and how to avoid that.
+/// The loss from emptying a profile, and the advice that avoids it.
 pub struct Warning {
     loss: Loss,
     advice: String,

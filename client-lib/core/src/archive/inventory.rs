@@ -52,7 +52,7 @@ pub(crate) struct Tally {
     ended: BTreeSet<(Reverse<u64>, Span)>,
     messages: u64,
     pub(crate) has_gaps: bool,
-    /// Whether a gap is due to the keys of this device, so that another one may not have it.
+    /// True if this device lacked the keys for a gap. Another device may have those messages.
     pub(crate) has_closed: bool,
 }
 

@@ -1,4 +1,4 @@
-//! What a device stores about vaults. None of it opens a later archive of the history code.
+//! The stored state of a device's vaults. No part opens a later archive of the history code.
 
 use bytes::Bytes;
 use rove_protocol::message::{Vault, VaultId};

@@ -101,7 +101,7 @@ pub(crate) struct Keyring {
     pub(super) audiences: BTreeMap<ConversationId, Audience>,
     /// The device's own clock. A server that stops its clock cannot keep old keys in use.
     pub(crate) wall_ms: u64,
-    /// Whether posts wait for the user's word about the new readers of a verified group.
+    /// True if posts wait until the user accepts the new readers of a verified group.
     pub(crate) asks_about_readers: bool,
     /// True if a tree has brought news, until the device asks for the shared verifications.
     pub(crate) lacks_verifications: bool,

@@ -172,7 +172,7 @@ pub enum KeysCommand {
     Seen(AccountId, PublicKey),
     /// Mark this identity of an account as verified, or with `None` end the verification.
     Verify(AccountId, Option<PublicKey>),
-    /// Whether posts wait for [`Readers::unaccepted`].
+    /// Set whether posts wait until the user accepts [`Readers::unaccepted`].
     AskAboutReaders(bool),
     AcceptReaders(ConversationId, Vec<AccountId>),
 }

@@ -93,7 +93,7 @@ impl<S: Shell> Api<S> {
             let (vault, key) = self.renewable().await?;
             self.read_to_confirmed_ends(turn).await?;
             let (inventory, renewed_at) = (self.inventory(&vault, &key), self.cursors());
-            // What a device lacks of an archive that it has written or imported, it has removed.
+            // If this device wrote or imported the archive, it has deleted the missing messages.
             let is_known = self.0.look(Client::known_vaults).imported == vault.archive;
             for span in inventory.as_ref().filter(|_| !is_known).map_or(&[][..], |inventory| &inventory.spans.0) {
                 if !self.has_span(span).await? {

@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::lost::{Kept, Lost, LostCommand, LostMessage, is_only_copy};
 use crate::timeline::{Content, event_content};
 
-/// What an archive has of a conversation beyond its log.
+/// The archived messages of a conversation that its log lacks.
 #[derive(Default)]
 pub(super) struct Rescue {
     title: String,

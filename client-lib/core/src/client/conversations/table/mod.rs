@@ -13,7 +13,7 @@
 //! | `outboxes` | queued posts, and the commands that wait for them |
 //! | `streams` | how a conversation's stream begins and ends |
 //! | `profiles`, `own` | the names and the presence of accounts; own messages by tag |
-//! | `witness` | what the device holds against the server in an encrypted conversation |
+//! | `witness` | the device's own record of plain and unverified messages, and of the timer |
 //! | `view`, `mentions` | items and summaries, as the app sees them |
 
 mod changed;

@@ -1,4 +1,4 @@
-//! What the device has seen for itself in an encrypted conversation, and holds against the server:
+//! The device's own record of an encrypted conversation, which overrides the server's answers:
 //! which messages were plain or unverified, and the timer.
 //!
 //! The released `TimelineItem` has no field for its [`Protection`], so this module finds it by the

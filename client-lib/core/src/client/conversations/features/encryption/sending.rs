@@ -65,7 +65,7 @@ pub(super) struct Target {
     known: Option<(ConversationId, Seq, Meant)>,
 }
 
-/// What a post takes from the message that it changes.
+/// The tag and the expiry of the message that a post changes.
 #[derive(Debug, Clone, Copy, Default)]
 struct Meant {
     tag: Option<PostTag>,
