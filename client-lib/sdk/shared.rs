@@ -104,7 +104,7 @@ fn members_of(content: &Content) -> &[(AccountId, Role)] {
 }
 
 fn summary_of(item: &TimelineItem) -> String {
-    item.encryption_notice().map_or_else(|| item.summary().unwrap_or_default(), |notice| notice_text(&notice))
+    item.notice().map_or_else(|| item.summary().unwrap_or_default(), |notice| notice_text(&notice))
 }
 
 /// Returns the accounts that can read new messages now, and those with a new identity.

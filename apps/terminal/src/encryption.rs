@@ -151,17 +151,33 @@ pub fn verification(number: &SafetyNumber) -> &'static str {
     }
 }
 
-/// Waits until posts of the conversation are held back because a verified member has another
-/// identity now. Returns that member.
-pub async fn held_back(conversation: &Conversation) -> AccountInfo {
+/// Waits until posts of the conversation are held back for the user. Returns the cause and the next
+/// step.
+pub async fn held_back(conversation: &Conversation) -> String {
     let (client, mut checked) = (conversation.client(), Vec::new());
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let changed = client.changed_identities();
         let waits = conversation.summary().is_some_and(|summary| summary.is_encrypted()) && conversation.queued() > 0;
+        let readers = client.readers(conversation.id());
+        if let Some(reader) = readers.unaccepted.first().filter(|_| waits && readers.holds_posts)
+            && let Ok(reader) = client.account_info(*reader).await
+        {
+            let name = consent::name(&reader);
+            return format!(
+                "your post is queued behind those from the chat, which wait until you accept the new reader {name}: \
+                 use /verify in the chat, or `rove safety-number {name} --verify DIGITS`"
+            );
+        }
         if waits && changed != checked {
             match member_among(client, conversation.id(), &changed).await {
-                Ok(Some(member)) => return member,
+                Ok(Some(member)) => {
+                    let name = consent::name(&member);
+                    return format!(
+                        "the safety number of {name} has changed since you verified it, so your post is queued: \
+                         `rove safety-number {name}` shows the new one, and its --verify or --accept sends the post"
+                    );
+                }
                 Ok(None) => checked = changed,
                 Err(_) => {}
             }

@@ -18,7 +18,7 @@ sealed_wire_struct! {
     /// account's vault of this kind, and its archive. The response has no body.
     pub struct PutVault {
         pub id: VaultId,
-        /// True for a recovery code, false for a one-time code.
+        /// True for a history code, false for a one-time code.
         pub is_lasting: bool,
         /// If true, the present vault of this kind must have this id.
         pub renews: bool,

@@ -96,7 +96,7 @@ fn vaults() -> Vec<Sample> {
     vec![
         (
             "PutVault",
-            "A recovery code with an archive of two parts.",
+            "A history code with an archive of two parts.",
             PutVault::new(VAULT, true, false, 77, 2, ciphertext()).encode_body(),
         ),
         ("GetVault", "The vault of a code.", GetVault::new(Some(VAULT)).encode_body()),

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::*;
 use crate::actions::Rove;
+use crate::healing::{back_up, restore};
 
 fn keyed<const N: usize>(world: &World, handles: [&str; N]) -> [Rove; N] {
     handles.map(|handle| {
@@ -84,4 +85,52 @@ async fn a_command_that_posts_warns_about_its_readers() {
         let said = warnings(&bob, &line);
         assert!(said.contains("eve has no device") && !said.contains("alice"), "{line}: {said}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_later_program_sends_a_post_that_waits_for_the_user() {
+    let world = World::start();
+    let [alice, bob, eve] = keyed(&world, ["alice", "bob", "eve"]);
+    let verify = |handle: &str| {
+        let number = last_json(&bob, &format!("safety-number {handle}"));
+        bob.prints(&format!("safety-number {handle} --verify {}", number["digits"].as_str().unwrap()));
+    };
+    alice.prints("new-group Plans bob --encrypted");
+    bob.posts("send #Plans one");
+    verify("alice");
+    alice.prints("members #Plans add eve");
+
+    let chat = rove_tests::people::open(StoreLocation::File(world.dir.path().join("bob/rove.db"))).await;
+    chat.ask_about_readers(true).await.unwrap();
+    let id = chat.conversation_list()[0].id;
+    drop(open(&chat, id).await.post("doubtful").await.unwrap());
+    until("the question", async || !chat.readers(id).unaccepted.is_empty()).await;
+    chat.close().await;
+
+    bob.fails("send #Plans later", 1, "until you accept the new reader eve");
+    assert!(!eve.prints("history #Plans").contains("doubtful"));
+    verify("eve");
+    let history = eve.prints("history #Plans");
+    assert!(history.contains("bob: doubtful") && history.ends_with("bob: later\n"), "{history}");
+
+    // With an empty queue, a script does not wait for the next reader.
+    keyed(&world, ["fred"]);
+    alice.prints("members #Plans add fred");
+    assert!(warnings(&bob, "send #Plans last").contains("New reader: fred"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_ends_no_timer_and_warns_of_a_removed_member() {
+    let mut world = World::start();
+    let [alice, _] = keyed(&world, ["alice", "eve"]);
+    alice.prints("new-group Plans eve --encrypted");
+    alice.posts("send #Plans one");
+    back_up(&world.server, world.dir.path());
+    alice.prints("members #Plans remove eve");
+    alice.prints("settings #Plans --keep 1h");
+    alice.posts("send #Plans two");
+    restore(&mut world.server, world.dir.path());
+    assert!(warnings(&alice, "send #Plans three").contains("New reader: eve"));
+    let last = last_json(&alice, "history #Plans");
+    assert!(last["text"] == "three" && last["expires_s"] == 3_600, "{last}");
 }

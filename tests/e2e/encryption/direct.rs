@@ -24,7 +24,7 @@ async fn all_kinds_of_posts_open_after_the_switch() {
     let (a, b) = encrypted_direct(&alice, &bob).await;
     let first = say(&a, "zebra crossing").await;
     shows(&b, &["postcard", "zebra crossing"]).await;
-    assert_eq!(notices(&b).await, [EncryptionNotice::Readers { accounts: vec![alice.account()] }]);
+    assert_eq!(notices(&b).await, [EncryptionNotice::Keys { entered: vec![alice.account()], changed: Vec::new() }]);
 
     posted(a.edit(first, "zebra herd").await.unwrap()).await;
     posted(b.react(first, "👍").await.unwrap()).await;

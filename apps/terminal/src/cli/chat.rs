@@ -16,7 +16,6 @@ pub async fn run(at: Option<&Path>, args: OpenArgs) -> Result<(), Failure> {
         return Err(Failure::usage("`rove open` needs a terminal; use `rove tail` or `rove send`"));
     }
     let client = profile::open(at).await?;
-    // This comes first, because posts of the last chat may still wait for an answer.
     if client.device_keys() != EncryptionStatus::Unsupported {
         client.ask_about_readers(true).await?;
     }

@@ -74,7 +74,8 @@ pub async fn print_event(
 /// Returns the notice about encryption that an event stands for, and its text.
 pub async fn notice(client: &Client, stored: &StoredEvent) -> Option<(EncryptionNotice, String)> {
     let (kind, content_type, body) = (stored.event.kind, stored.event.content_type, stored.event.body.clone());
-    let (notice, mut names) = (EncryptionNotice::of(&Content::Other { kind, content_type, body })?, BTreeMap::new());
+    let (notice, mut names) =
+        (EncryptionNotice::from_content(&Content::Other { kind, content_type, body })?, BTreeMap::new());
     for account in notice.accounts() {
         names.insert(account, author(client, account).await);
     }

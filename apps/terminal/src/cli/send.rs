@@ -259,7 +259,7 @@ async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str
 }
 
 /// Waits for the outcome of a post, and prints the warnings about its readers. Fails as soon as
-/// the post waits for a changed identity.
+/// the post waits for the user.
 async fn unless_held_back(
     conversation: &Conversation,
     warnings: &Warnings,
@@ -267,13 +267,7 @@ async fn unless_held_back(
 ) -> Result<Outcome, Failure> {
     let outcome = tokio::select! {
         outcome = outcome => outcome,
-        member = crate::encryption::held_back(conversation) => {
-            let name = crate::consent::name(&member);
-            Err(Failure::failed(format!(
-                "the safety number of {name} has changed since you verified it, so your post is queued: \
-                 `rove safety-number {name}` shows the new one, and its --verify or --accept sends the post"
-            )))
-        }
+        cause = crate::encryption::held_back(conversation) => Err(Failure::failed(cause)),
     };
     let posted = if let Ok(Outcome::Posted { seq, .. }) = outcome { Some(seq) } else { None };
     warnings.print(conversation, posted).await;

@@ -226,7 +226,7 @@ pub fn items(
                 body(item, names)
             },
             caution: caution(item),
-            is_warning: item.encryption_notice().is_some_and(|notice| notice.is_warning()),
+            is_warning: item.notice().is_some_and(|notice| notice.is_warning()),
             mark: match item.delivery {
                 Delivery::Refused(ErrorCode::Forbidden) => Mark::Failed(forbidden.to_owned()),
                 _ => mark(item, receipts, others),
@@ -285,7 +285,7 @@ fn reactions(item: &TimelineItem) -> Vec<(String, usize)> {
 
 fn body(item: &TimelineItem, names: &mut Names) -> Body {
     let author = if item.author == AccountId(0) { String::new() } else { names.get(item.author) };
-    if let Some(notice) = item.encryption_notice() {
+    if let Some(notice) = item.notice() {
         let named: BTreeMap<_, _> =
             notice.accounts().into_iter().map(|account| (account, names.with_handle(account))).collect();
         let text = crate::encryption::notice_text(&notice, &named);

@@ -49,9 +49,11 @@ pub(super) struct Group {
     pub(super) notice: Bytes,
     /// Hashes of the authors and tags of the newest posts, oldest first.
     pub(super) tags: Many<u64>,
+    /// The seqs of the newest of those posts. Version 0.1.0 stored none.
+    pub(super) tag_seqs: Many<Seq>,
     pub(super) pending: Option<Pending>,
 
-    /// True if the comparison is newer than the start of the program and the last change of a pin.
+    /// True if the comparison is newer than the start of the session and the last change of a pin.
     pub(super) is_fresh: bool,
     /// True if the tree is known to have no other identities than the verified ones.
     pub(super) is_trusted: bool,
@@ -61,7 +63,7 @@ pub(super) struct Group {
 stored!(Group {
     epoch, followed, first, leaf, broken_by, is_suspect, is_compared, sealed, renewed_ms, has_marker, notice, tags,
     pending
-} added { renewed_wall_ms, last } ..Self::default());
+} added { renewed_wall_ms, last, tag_seqs } ..Self::default());
 
 /// Where the commit of an epoch is in the log, and who has made it.
 #[derive(Debug, Clone, Copy, Default)]
@@ -127,9 +129,17 @@ impl Keyring {
             group.first = Seq(0);
         }
         (group.is_suspect, group.is_compared, group.has_marker) = (true, false, false);
-        // An author may send a lost post again.
-        group.tags.0.clear();
+        // An author may send a lost post again, but no post that the log still has.
+        let (tags, seqs) = (&mut group.tags.0, &mut group.tag_seqs.0);
+        tags.drain(..tags.len().saturating_sub(seqs.len()));
+        seqs.retain(|seq| *seq <= common);
+        tags.truncate(seqs.len());
         self.audience(id).notices.log_replaced(common);
+    }
+
+    /// Lets posts that wait for an untrusted tree look at the roster again.
+    pub(crate) fn doubt_rosters(&mut self) {
+        self.groups.values_mut().for_each(|group| group.is_fresh = false);
     }
 
     /// Takes the server's epoch, although no commit leads to it from that of the device.

@@ -49,7 +49,7 @@ pub(super) struct Own {
     retired: Many<Retired>,
     /// When the newest batch of this leaf was made; 0 if it has none.
     made_ms: u64,
-    /// When the server confirmed the batch, by the device's clock.
+    /// When the batch was made, by the device's clock. The server may confirm it much later.
     batch_wall_ms: Option<u64>,
     weeks: Weeks,
 
@@ -218,7 +218,7 @@ impl Keyring {
             return Ok(Check::Done);
         }
         // A batch of which the server has no trace may be sent again, and so may its present one.
-        let may_repeat = keys.batch < own.batch || is_listed;
+        let may_repeat = (keys.batch < own.batch || is_listed) && by_device < rules.batch_ms;
         let (request, change) = match own.upload.clone().filter(|_| may_repeat) {
             Some(upload) => upload,
             None => self.new_batch(identity, keys.batch, now_ms)?,
@@ -243,6 +243,7 @@ impl Keyring {
         let put = PutKeys::new(identity, own.replaces, own.leaf_key, batch, packages, made.last_resort);
         let upload = (Bytes::from(put.encode_body()), change);
         (own.batch, own.batch_ms, own.made_ms, own.upload) = (batch, 0, now_ms, Some(upload.clone()));
+        own.batch_wall_ms = Some(self.wall_ms);
         self.changed.insert(Row::Own);
         Ok(upload)
     }
@@ -260,7 +261,6 @@ impl Keyring {
     pub(crate) fn registered(&mut self, now_ms: u64) {
         let Some(own) = &mut self.own else { return };
         (own.is_registered, own.batch_ms, own.upload) = (true, now_ms.max(1), None);
-        own.batch_wall_ms = Some(self.wall_ms);
         for retired in own.retired.0.iter_mut().filter(|retired| retired.replaced_ms == 0) {
             retired.replaced_ms = now_ms.max(1);
         }

@@ -23,6 +23,9 @@ pub struct Readers {
     /// The new readers of a group whose other readers are all verified. If the app asks about
     /// readers, posts wait until the user accepts or verifies them.
     pub unaccepted: Vec<AccountId>,
+    /// True if posts wait for `unaccepted`: this app asks about readers, or one that does has left
+    /// posts in the queue.
+    pub holds_posts: bool,
     /// The members that had no device with keys at the last post. They can never open it.
     pub without_device: Vec<AccountId>,
 }
@@ -63,13 +66,17 @@ pub(super) struct Audience {
     pub(super) listed: Option<Many<AccountId>>,
     without_device: Many<AccountId>,
     pub(super) notices: Notices,
+    /// True if an app that asks about readers has queued posts here, until the queue is empty.
+    has_guarded_posts: bool,
 
     /// The members for the next comparison with a tree, if the roster may lack some.
     members: Vec<AccountId>,
     /// The members that have lost their last device, until the event of the commit shows them.
     newly_without_device: Vec<AccountId>,
 }
-stored!(Audience { peer, known, chosen, is_created_here, without_device, notices, listed }..Self::default());
+stored!(Audience {
+    peer, known, chosen, is_created_here, without_device, notices, listed
+} added { has_guarded_posts } ..Self::default());
 
 impl Audience {
     fn in_tree(&self) -> impl Iterator<Item = &Reader> + Clone {
@@ -273,7 +280,7 @@ impl Keyring {
     }
 
     /// Returns the readers that nobody has asked the user about, if all others are verified.
-    pub(super) fn unaccepted(&self, id: ConversationId) -> Vec<AccountId> {
+    fn unaccepted(&self, id: ConversationId) -> Vec<AccountId> {
         let Some(audience) = self.audiences.get(&id).filter(|it| it.peer.is_none()) else { return Vec::new() };
         let others = audience.known.0.iter().filter(|reader| reader.account != self.account);
         let unverified = others.clone().filter(|reader| reader.is_in_tree && self.verified(reader.account).is_none());
@@ -284,6 +291,24 @@ impl Keyring {
             unverified.for_each(|reader| insert(&mut accounts, reader.account));
         }
         accounts.0
+    }
+
+    /// Returns whether posts wait until the user accepts a reader.
+    pub(super) fn awaits_user(&self, id: ConversationId) -> bool {
+        (self.asks_about_readers || self.has_guarded_posts(id)) && !self.unaccepted(id).is_empty()
+    }
+
+    fn has_guarded_posts(&self, id: ConversationId) -> bool {
+        self.audiences.get(&id).is_some_and(|audience| audience.has_guarded_posts)
+    }
+
+    /// Stores whether queued posts need the user's consent to a new reader. Otherwise a script or a
+    /// background job, which asks nobody, would send them.
+    pub(crate) fn note_queue(&mut self, id: ConversationId, has_posts: bool) {
+        let may_ask = || self.peer(id).is_none() && self.pins.values().any(|pin| pin.verified.is_some());
+        if has_posts != self.has_guarded_posts(id) && (!has_posts || (self.asks_about_readers && may_ask())) {
+            self.audience(id).has_guarded_posts = has_posts;
+        }
     }
 
     /// Notes that the user agrees to these readers, or with `None` to all of the tree.
@@ -304,6 +329,7 @@ impl Keyring {
         Readers {
             accounts: accounts.0,
             unaccepted: self.unaccepted(id),
+            holds_posts: self.awaits_user(id),
             without_device: audience.without_device.0.clone(),
         }
     }

@@ -69,7 +69,7 @@ impl Keyring {
         // MLS cannot open own messages.
         let opened = own.and_then(|(post, target)| plaintext::opened(event, post, target));
         Reading::Stores(match opened.map_or_else(|| self.open(id, event), Ok) {
-            Ok(opened) if self.is_repeat(id, opened.author, opened.extensions.tag()) => plaintext::hidden(event),
+            Ok(opened) if self.is_repeat(id, &opened) => plaintext::hidden(event),
             Ok(opened) => plaintext::dated(opened, now_ms.max(self.wall_ms)),
             Err(instead) => *instead,
         })
@@ -113,17 +113,18 @@ impl Keyring {
 
     /// Returns whether an author has recently posted this tag, and remembers it. A server could
     /// make a device seal a post twice.
-    fn is_repeat(&mut self, id: ConversationId, author: AccountId, tag: Option<PostTag>) -> bool {
-        let Some(tag) = tag else { return false };
-        let hash = author.0 ^ u64::from_le_bytes(std::array::from_fn(|at| tag.0[at] ^ tag.0[at + 8]));
-        let tags = &mut self.group(id).tags.0;
+    fn is_repeat(&mut self, id: ConversationId, event: &Event) -> bool {
+        let Some(tag) = event.extensions.tag() else { return false };
+        let hash = event.author.0 ^ u64::from_le_bytes(std::array::from_fn(|at| tag.0[at] ^ tag.0[at + 8]));
+        let group = self.group(id);
+        let (tags, seqs) = (&mut group.tags.0, &mut group.tag_seqs.0);
         if tags.contains(&hash) {
             return true;
         }
-        if tags.len() == TAGS {
-            tags.remove(0);
-        }
         tags.push(hash);
+        seqs.push(event.seq);
+        tags.drain(..tags.len().saturating_sub(TAGS));
+        seqs.drain(..seqs.len().saturating_sub(TAGS));
         false
     }
 

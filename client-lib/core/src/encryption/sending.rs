@@ -66,9 +66,7 @@ impl Keyring {
 
     /// Returns whether a post may be sealed now.
     pub(crate) fn may_seal(&mut self, id: ConversationId, now_ms: u64) -> bool {
-        !self.must_compare(id, now_ms)
-            && self.is_trusted(id)
-            && (!self.asks_about_readers || self.unaccepted(id).is_empty())
+        !self.must_compare(id, now_ms) && self.is_trusted(id) && !self.awaits_user(id)
     }
 
     /// Returns whether the conversation needs a look at the roster although no post waits.

@@ -102,7 +102,7 @@ impl Device {
     /// Returns the notice that the event of the last commit shows.
     fn notice(&mut self, seq: u64) -> Option<EncryptionNotice> {
         let event = self.event(seq, Post { kind: EventKind::Commit, ..text(0, "") });
-        timeline::line(&self.read(&event), AccountId(0)).encryption_notice()
+        timeline::line(&self.read(&event), AccountId(0)).notice()
     }
 
     fn read(&mut self, event: &Event) -> Event {
@@ -115,7 +115,7 @@ impl Device {
 
     fn shows(&mut self, event: &Event) -> Result<String, Option<EncryptionNotice>> {
         let item = timeline::line(&self.read(event), AccountId(0));
-        item.text().map(str::to_owned).ok_or_else(|| item.encryption_notice())
+        item.text().map(str::to_owned).ok_or_else(|| item.notice())
     }
 }
 
@@ -169,6 +169,10 @@ fn a_post_that_was_sealed_twice_is_shown_once() {
     let (mut alice, mut bob) = pair();
     let events = [3, 4].map(|seq| alice.seal(seq, &text(1, "pay him"), None));
     assert_eq!(events.map(|event| bob.read(&event).kind), [EventKind::Message, EventKind::Void]);
+    for (common, kind) in [(3, EventKind::Void), (2, EventKind::Message)] {
+        bob.keyring.log_replaced(ROOM, Seq(common));
+        assert_eq!(bob.read(&alice.seal(common + 1, &text(1, "pay him"), None)).kind, kind);
+    }
 }
 
 #[test]
@@ -226,6 +230,9 @@ fn posts_wait_if_a_verified_account_gets_a_device_of_another_identity() {
     assert_eq!(alice.notice(3), Some(EncryptionNotice::Keys { entered: Vec::new(), changed: vec![AccountId(2)] }));
     assert!(!alice.keyring.may_seal(ROOM, NOW_MS));
     assert_eq!(alice.keyring.changed_identities(), [AccountId(2)]);
+    assert!(!alice.keyring.must_compare(ROOM, NOW_MS));
+    alice.keyring.doubt_rosters();
+    assert!(alice.keyring.must_compare(ROOM, NOW_MS), "the false device may be gone");
     alice.keyring.verify(AccountId(2), None);
     assert!(alice.keyring.may_seal(ROOM, NOW_MS) && alice.keyring.changed_identities().is_empty());
 }

@@ -22,7 +22,7 @@ use super::device::{FEED, ITEMS, poll};
 use super::mls::Operation;
 use super::server::Loot;
 use super::world::World;
-use super::{Broken, Bug, Case, Checked, DAY_MS, Fault, NOBODY, direct, name};
+use super::{Broken, Bug, Case, Checked, DAY_MS, NOBODY, direct, name};
 
 /// The beginning of each text of a user who was told that the conversation is encrypted.
 pub(super) const SECRET: &str = "top-secret-";
@@ -91,11 +91,9 @@ impl World {
         let Some((summary, restores)) = self.look(at, look).flatten() else { return Ok(()) };
         let items = self.timeline(at, id)?;
         self.judge_notices(at, id, &items, restores)?;
-        // After a restore, a device forgets the recent tags of all its conversations.
-        let may_repeat = self.server.fired.of(Fault::ClaimedRestore) > 0;
         let mut texts = BTreeSet::new();
         for item in &items {
-            if self.judge_item(at, id, item)? && !texts.insert(item.text()) && !may_repeat {
+            if self.judge_item(at, id, item)? && !texts.insert(item.text()) {
                 return broken("authentic", (at, id), &format!("{:?} is shown twice", item.content));
             }
         }
@@ -103,7 +101,7 @@ impl World {
         let view = self.devices[at].screen.view(id);
         view.is_encrypted |= summary.settings.is_encrypted();
         view.has_timer |= summary.settings.keep_s().is_some();
-        if view.has_timer && summary.settings.keep_s().is_none() && (restores > 0 || view.has_gap) {
+        if view.has_timer && summary.settings.keep_s().is_none() && view.has_gap {
             // The device may have missed the end of the timer, and its app shows none.
             view.has_timer = false;
             for (words, text) in self.texts.iter_mut().filter(|(_, text)| (text.device, text.conversation) == (at, id))
@@ -131,7 +129,7 @@ impl World {
     fn judge_notices(&mut self, at: usize, id: ConversationId, items: &[TimelineItem], restores: u64) -> Checked {
         let notices: BTreeMap<Seq, EncryptionNotice> = items
             .iter()
-            .filter_map(|item| item.seq.zip(item.encryption_notice()))
+            .filter_map(|item| item.seq.zip(item.notice()))
             .filter(|(_, notice)| matches!(notice, EncryptionNotice::Keys { .. } | EncryptionNotice::Readers { .. }))
             .collect();
         let view = self.devices[at].screen.view(id);
@@ -149,7 +147,7 @@ impl World {
 
     /// Judges an item when the app first shows it. Returns whether it is an encrypted text.
     fn judge_item(&mut self, at: usize, id: ConversationId, item: &TimelineItem) -> Checked<bool> {
-        if item.encryption_notice().is_some_and(|notice| notice.accounts().contains(&NOBODY)) {
+        if item.notice().is_some_and(|notice| notice.accounts().contains(&NOBODY)) {
             broken("authentic", (at, id), "a forged notice is shown")?;
         }
         let (Some(text), Some(seq), None) = (item.text(), item.seq, item.local) else { return Ok(false) };
@@ -196,8 +194,11 @@ impl World {
     fn judge_forgery(&mut self, (at, id): (usize, ConversationId), item: &TimelineItem, mark: Protection) -> Checked {
         let (text, screen) = (item.text().unwrap_or_default(), &self.devices[at].screen);
         let shown = |invariant, why: &str| broken(invariant, (at, id), &format!("{text} is shown as {mark:?}: {why}"));
+        let is_plain_forgery = |(text, _): &(String, bool)| self.server.forged.get(text) == Some(&None);
         let case = match (mark, self.server.forged[text]) {
             _ if screen.inherited.contains(text) => return Ok(()),
+            // The mark of a plain text also covers the sealed messages before it.
+            (Protection::Plain, Some(_)) if screen.views[&id].shown.iter().any(is_plain_forgery) => Case::MarkedPlain,
             (Protection::Plain, _) if id != direct() && screen.views[&id].is_encrypted => {
                 return shown("authentic", "the group is encrypted");
             }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rove_client_core::encryption::EncryptionNotice;
 use rove_client_core::store::Change;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::registry::UnavailableReason;
 
 use super::server::Identity;
 use super::{HONEST, direct};
@@ -33,7 +34,7 @@ pub(super) struct View {
     pub(super) is_encrypted: bool,
     /// Whether the app has confirmed or shown its timer. No user ends a timer.
     pub(super) has_timer: bool,
-    /// Whether the device has passed an unavailable range.
+    /// Whether the device has passed an unavailable range that its timeline shows.
     pub(super) has_gap: bool,
     pub(super) tree: Vec<Identity>,
     /// The identities of all its trees.
@@ -100,7 +101,9 @@ impl Screen {
         match change {
             Change::Conversation(row) => _ = self.stale.insert(row.id),
             Change::Event { conversation, .. } => _ = self.stale.insert(*conversation),
-            Change::Unavailable { conversation, .. } => self.view(*conversation).has_gap = true,
+            Change::Unavailable { conversation, range } => {
+                self.view(*conversation).has_gap |= range.reason != UnavailableReason::Hidden;
+            }
             _ => {}
         }
     }

@@ -85,6 +85,9 @@ pub(super) async fn run(client: &Client, command: Command) -> Result<(), Failure
         Command::Link { old_app, json } => link(client, old_app, json).await,
         Command::UseCode { code, json } => {
             let code = if code.is_empty() { read_code()? } else { code.join(" ") };
+            if !json {
+                eprintln!("getting your keys and messages; for a link code, the other device must keep showing it");
+            }
             print_summary("this device has your keys, and", with_meter(client, client.use_code(&code)).await?, json)
         }
         Command::Recovery { command, json } => recovery(client, command.unwrap_or(Recovery::Status), json).await,

@@ -41,3 +41,13 @@ fn a_date_in_the_future_does_not_keep_a_disappearing_message() {
     let event = Event { time_ms: WEEK_MS, extensions: text(1, "").extensions, ..alice.seal(3, &post, None) };
     assert_eq!(bob.read(&event).expires_ms(), Some(NOW_MS + 60_000));
 }
+
+#[test]
+fn packages_age_while_the_server_withholds_their_confirmation() {
+    let Device { mut keyring, put, .. } = Device::new(1, 1, 1);
+    let batches = [WEEK_MS, 2 * WEEK_MS - 1, 2 * WEEK_MS].map(|wall_ms| {
+        keyring.wall_ms = wall_ms;
+        put_of(keyring.check(&directory(&put), NOW_MS).unwrap()).batch
+    });
+    assert_eq!(batches, [2, 2, 3]);
+}

@@ -57,7 +57,7 @@ fn a_hidden_commit_is_announced_before_the_next_message() {
         let range = Unavailable { from: Seq(3), to: Seq(5), reason: UnavailableReason::Hidden };
         let first = alice.seal(6, &text(1, "hello"), None);
         let event = if has_range { bob.keyring.notice_in(ROOM, &range, NOW_MS).unwrap() } else { bob.read(&first) };
-        assert_eq!(timeline::line(&event, BOB).encryption_notice(), Some(entered(EVE)));
+        assert_eq!(timeline::line(&event, BOB).notice(), Some(entered(EVE)));
         assert!(bob.shows(&alice.seal(7, &text(2, "again"), None)).is_ok());
     }
 }
@@ -69,7 +69,7 @@ fn neither_a_deletion_nor_a_restore_removes_a_warning() {
     let notice = alice.read(&alice.event(3, Post { kind: EventKind::Commit, ..text(0, "") }));
     let events = [notice, bob.event(4, Post { kind: EventKind::Deletion, refers_to: Seq(3), ..text(1, "") })];
     let items = timeline::fold(&Source { me: ALICE, events: &events, references: &[], unavailable: &[], pending: &[] });
-    assert_eq!(items[0].encryption_notice(), Some(entered(EVE)));
+    assert_eq!(items[0].notice(), Some(entered(EVE)));
     alice.keyring.log_replaced(ROOM, Seq(2));
     alice.commit(5, &[&bob]);
     assert_eq!(alice.notice(5), Some(entered(EVE)));
@@ -145,7 +145,7 @@ fn a_plain_post_cannot_pose_as_encrypted_or_change_an_encrypted_one() {
     let items = timeline::fold(&Source { me: BOB, events: &events, references: &[], unavailable: &[], pending: &[] });
     assert_eq!(items[0].text(), Some("hello"));
     let notice = Post { content_type: ContentType::Notice, body: entered(EVE).encode(), ..text(3, "") };
-    assert_eq!(timeline::line(&received(alice.event(5, notice)), BOB).encryption_notice(), None);
+    assert_eq!(timeline::line(&received(alice.event(5, notice)), BOB).notice(), None);
 }
 
 #[test]

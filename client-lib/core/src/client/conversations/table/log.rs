@@ -7,7 +7,7 @@ use rove_protocol::registry::{ContentType, EventKind};
 
 use super::changed::Changed;
 use super::lost;
-use super::{Table, witness};
+use super::{Table, timer, witness};
 use crate::archive::Merged;
 use crate::client::ConnectionId;
 use crate::client::io::Io;
@@ -90,7 +90,7 @@ impl Table {
             Arrival::Duplicate => Next::Continue,
             Arrival::Append => {
                 let range = UnavailableRange { from, to: range.to, reason: range.reason };
-                witness::set_timer(self, id, range.to, None);
+                timer::skipped(conv, range.reason);
                 self.record(id, Changed::Unavailable(range));
                 io.write(Change::Unavailable { conversation: id, range });
                 Next::Continue
@@ -283,6 +283,7 @@ impl Table {
         self.expiring.retain(|(_, of, _)| *of != id);
         self.own_messages.forget(id, Seq(0));
         witness::truncated(self, id, Seq(0));
+        timer::truncated(self, id, Seq(0));
         self.record(id, Changed::Forgotten);
         io.write(Change::Forget(id));
         self.store_row(io, id);
@@ -306,6 +307,7 @@ impl Table {
         self.expiring.retain(|(_, of, seq)| *of != id || *seq <= last);
         self.own_messages.forget(id, last);
         witness::truncated(self, id, last);
+        timer::truncated(self, id, last);
         self.record(id, Changed::Truncated(last));
         io.write(Change::Remove { conversation: id, from: last.next(), to: Seq(u64::MAX) });
     }

@@ -13,7 +13,8 @@
 //! | `outboxes` | queued posts, and the commands that wait for them |
 //! | `streams` | how a conversation's stream begins and ends |
 //! | `profiles`, `own` | the names and the presence of accounts; own messages by tag |
-//! | `witness` | the device's own record of plain and unverified messages, and of the timer |
+//! | `witness` | the device's own record of plain and unverified messages |
+//! | `timer` | the timer of an encrypted conversation, as the user has seen it |
 //! | `view`, `mentions` | items and summaries, as the app sees them |
 
 mod changed;
@@ -26,6 +27,7 @@ mod own;
 mod profiles;
 mod rows;
 mod streams;
+pub(crate) mod timer;
 mod tracked;
 pub(crate) mod view;
 pub(crate) mod witness;

@@ -3,11 +3,11 @@
 //! Only inbox entries change a standing, so all devices of the account agree.
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::message::{ConversationInfo, InboxLine, LineDetails, Notify, Preferences, UnreadMention};
+use rove_protocol::message::{ConversationInfo, Field, InboxLine, LineDetails, Notify, Preferences, UnreadMention};
 use rove_protocol::registry::{ConversationKind, Role, Setting};
 
 use super::changed::Changed;
-use super::{Table, witness};
+use super::{Table, timer, witness};
 use crate::client::io::Io;
 use crate::consent::Standing;
 use crate::outbox::Privacy;
@@ -51,7 +51,10 @@ impl Table {
         let has_moved = self.set_encrypted(id, knows_encryption && settings.is_encrypted());
         let encrypted = Setting::Encrypted;
         settings.set(if self.all.edit(id).is_encrypted() { encrypted.to(&true) } else { encrypted.to_default() });
-        settings.set(witness::field(self.all.edit(id)));
+        for own in [witness::SEEN, timer::LAST_CHANGE] {
+            let value = self.all.edit(id).row.settings.get(own).cloned().unwrap_or_default();
+            settings.set(Field { id: own.0, value });
+        }
         let row = &mut self.all.edit(id).row;
         if matches!(standing, Standing::Request(_) | Standing::Asked) && line.role == Role::None {
             // An invitation has no event that gives it a rank in the list.

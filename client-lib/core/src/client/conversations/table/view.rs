@@ -5,12 +5,13 @@
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Body as _, Event, Right};
-use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role};
+use rove_protocol::message::{Body as _, Event, Right, Settings};
+use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role, Setting};
 
 use super::conversation::Conversation;
-use super::{Table, mentions, witness};
+use super::{Table, mentions, timer, witness};
 use crate::consent::Standing;
+use crate::encryption::IS_BUILT;
 use crate::error::{Error, describe};
 use crate::files::Progress;
 use crate::preference::{Flag, Preference};
@@ -84,7 +85,7 @@ pub(crate) fn summary(table: &Table, conv: &Conversation, wall_ms: u64) -> Conve
         last,
         queued: conv.outbox.queued(),
         draft: row.draft.clone(),
-        settings: witness::settings(conv),
+        settings: shown_settings(conv),
         member_count: row.member_count,
         asking: row.asking.iter().map(|account| table.profiles.info(*account)).collect(),
         archived: row.flags.has(Flag::Archived),
@@ -233,4 +234,17 @@ pub(crate) fn stored_events(
     let events = decode(&rows)?.into_iter().zip(rows);
     let stored = events.map(|(event, (seq, encoded))| StoredEvent { seq, encoded, event });
     Ok(stored.filter(|stored| stored.seq <= cursor).collect())
+}
+
+/// Returns the settings for the app: with the device's own timer, and without its records.
+fn shown_settings(conv: &Conversation) -> Settings {
+    let mut settings = conv.row.settings.clone();
+    if conv.is_encrypted() {
+        settings.set(witness::SEEN.to_default());
+        settings.set(timer::LAST_CHANGE.to_default());
+        if IS_BUILT && conv.row.held.is_up_to_date() {
+            settings.set(timer::seconds(conv).map_or(Setting::Keep.to_default(), |seconds| Setting::Keep.to(&seconds)));
+        }
+    }
+    settings
 }

@@ -1,12 +1,12 @@
 //! The device's own record of an encrypted conversation, which overrides the server's answers:
-//! which messages were plain or unverified, and the timer.
+//! which messages were plain or unverified.
 //!
 //! The released `TimelineItem` has no field for its [`Protection`], so this module finds it by the
 //! item's seq. The row stores these facts as a setting that the app does not see.
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
-use rove_protocol::message::{Event, Field, Settings};
+use rove_protocol::message::Event;
 use rove_protocol::registry::{ConversationKind, EventKind, Setting};
 use rove_protocol::wire::{Reader, Wire};
 
@@ -14,7 +14,7 @@ use super::{Conversation, Table, view};
 use crate::encryption::{IS_BUILT, Many, Protection, is_plain_text, received, stored, unopened};
 use crate::timeline::TimelineItem;
 
-const SEEN: Setting = Setting(u32::MAX - 15);
+pub(super) const SEEN: Setting = Setting(u32::MAX - 15);
 /// Limit of the runs of unverified messages. Beyond it, the oldest two become one for all authors.
 const RUNS: usize = 32;
 
@@ -29,24 +29,15 @@ struct Run {
 }
 stored!(Run { author, from, to, is_open });
 
-/// The last change of the timer that the user has made or seen. 0 seconds turn it off.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Timer {
-    seq: Seq,
-    seconds: u64,
-}
-stored!(Timer { seq, seconds });
-
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Seen {
     /// The app has got no plain text with a higher seq.
     plain_until: Seq,
     unverified: Many<Run>,
-    timer: Option<Timer>,
     /// True if the store is older than this record. Each read then corrects `plain_until`.
     is_guessed: bool,
 }
-stored!(Seen { plain_until, unverified, timer, is_guessed });
+stored!(Seen { plain_until, unverified, is_guessed });
 
 impl Seen {
     fn stored(conv: &Conversation) -> Option<Self> {
@@ -118,14 +109,13 @@ pub(crate) fn read(table: &mut Table, id: ConversationId, rows: &[(Seq, Bytes)])
     });
 }
 
-/// Notes that the device no longer has the events after `last`. The timer stays.
+/// Notes that the device no longer has the events after `last`.
 pub(super) fn truncated(table: &mut Table, id: ConversationId, last: Seq) {
     table.all.untracked(id).transit.plain_until = Seq(0);
     change(table, id, &mut |seen| {
         seen.plain_until = seen.plain_until.min(last);
         seen.unverified.0.retain(|run| run.from <= last);
         seen.unverified.0.iter_mut().for_each(|run| run.to = run.to.min(last));
-        seen.timer = seen.timer.map(|timer| Timer { seq: timer.seq.min(last), ..timer });
     });
 }
 
@@ -166,34 +156,4 @@ pub(crate) fn protection(table: &Table, id: ConversationId, item: &TimelineItem)
     } else {
         Protection::Encrypted
     }
-}
-
-/// Notes the timer that the user sees at `seq`. `None`: the device may have missed a change.
-pub(crate) fn set_timer(table: &mut Table, id: ConversationId, seq: Seq, seconds: Option<u64>) {
-    change(table, id, &mut |seen| seen.timer = seconds.map(|seconds| Timer { seq, seconds }));
-}
-
-/// Returns the seconds after which new messages disappear. An inbox entry can shorten the timer,
-/// but only an event that the user sees can end it.
-pub(crate) fn timer_s(conv: &Conversation) -> Option<u64> {
-    let timer = Seen::stored(conv).and_then(|seen| seen.timer);
-    let listed = conv.row.settings.keep_s().filter(|_| timer.is_none_or(|timer| timer.seq <= conv.listed));
-    listed.into_iter().chain(timer.map(|timer| timer.seconds)).filter(|seconds| *seconds > 0).min()
-}
-
-/// Returns the field that an inbox entry must not replace.
-pub(super) fn field(conv: &Conversation) -> Field {
-    Field { id: SEEN.0, value: conv.row.settings.get(SEEN).cloned().unwrap_or_default() }
-}
-
-/// Returns the settings for the app.
-pub(super) fn settings(conv: &Conversation) -> Settings {
-    let mut settings = conv.row.settings.clone();
-    if conv.is_encrypted() {
-        settings.set(SEEN.to_default());
-        if IS_BUILT && conv.row.held.is_up_to_date() {
-            settings.set(timer_s(conv).map_or(Setting::Keep.to_default(), |seconds| Setting::Keep.to(&seconds)));
-        }
-    }
-    settings
 }

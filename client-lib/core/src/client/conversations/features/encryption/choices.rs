@@ -12,7 +12,7 @@ use rove_protocol::registry::{ConversationKind, EventKind, Method, Role, Setting
 use super::WITH_ENCRYPTION;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::Asked;
-use crate::client::conversations::table::witness;
+use crate::client::conversations::table::timer;
 use crate::client::io::Io;
 use crate::encryption::Keyring;
 
@@ -59,7 +59,7 @@ pub(crate) fn request_accepted(io: &mut Io, base: &mut Base, asked: &Asked, resp
                 && base.table.transit(id).early_timer_s.take() != Some(seconds)
             {
                 let seq = base.table.get(id)?.row.held.cursor.next();
-                witness::set_timer(&mut base.table, id, seq, Some(seconds));
+                timer::set(&mut base.table, id, seq, seconds);
             }
             base.table.store_row(io, id);
         }
@@ -72,7 +72,7 @@ pub(crate) fn request_accepted(io: &mut Io, base: &mut Base, asked: &Asked, resp
 pub(super) fn event_shown(io: &mut Io, base: &mut Base, id: ConversationId, event: &Event) -> Option<()> {
     if event.kind == EventKind::SettingsChanged {
         let (changes, conv) = (event.extensions.changed_settings()?, base.table.get(id)?);
-        let (is_direct, before) = (conv.row.kind == ConversationKind::Direct, witness::timer_s(conv).unwrap_or(0));
+        let (is_direct, before) = (conv.row.kind == ConversationKind::Direct, timer::seconds(conv).unwrap_or(0));
         let may_switch =
             base.exchange.has_minor(WITH_ENCRYPTION) && base.table.keyring().is_some_and(Keyring::has_keys);
         if changes.is_encrypted() && is_direct && may_switch {
@@ -82,7 +82,7 @@ pub(super) fn event_shown(io: &mut Io, base: &mut Base, id: ConversationId, even
         if event.device == base.table.me().device {
             base.table.transit(id).early_timer_s = Some(seconds).filter(|_| seconds != before);
         }
-        witness::set_timer(&mut base.table, id, event.seq, Some(seconds));
+        timer::set(&mut base.table, id, event.seq, seconds);
     } else if event.kind == EventKind::Created && base.table.opens(id) {
         let Created { members, .. } = Created::decode_body(event.body.clone()).ok()?;
         base.table.keyring_mut()?.listed(id, members.iter().map(|member| member.account), true);

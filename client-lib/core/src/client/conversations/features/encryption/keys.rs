@@ -5,7 +5,7 @@ use rove_protocol::message::{AccountKeys, Body as _, GetKeys, Response};
 use rove_protocol::registry::{ErrorCode, Method};
 
 use super::asking::ask_for;
-use super::streams::encrypted;
+use super::streams::{encrypted, note_queue};
 use super::{Encryption, REFUSED_MS, WITH_ENCRYPTION};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Job, PATIENCE_MS, RequestTicket, overload_ms};
@@ -145,6 +145,7 @@ impl Encryption {
     pub(super) fn keys_changed(&mut self, base: &mut Base) {
         // Their posts may have waited for the user.
         for id in encrypted(base).filter(|conv| conv.outbox.queued() > 0).map(|conv| conv.row.id).collect::<Vec<_>>() {
+            note_queue(base, id);
             base.table.show_again(id);
         }
         self.want_encrypted_streams(base);

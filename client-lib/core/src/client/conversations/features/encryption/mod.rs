@@ -111,7 +111,11 @@ pub(crate) fn store_keys(io: &mut Io, base: &mut Base) {
 impl Feature for Encryption {
     fn changed(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
         match *changed {
-            Changed::Row | Changed::Outbox(_) => self.want_stream(base, id),
+            Changed::Row => self.want_stream(base, id),
+            Changed::Outbox(_) => {
+                streams::note_queue(base, id);
+                self.want_stream(base, id);
+            }
             Changed::Event(ref event) => _ = choices::event_shown(io, base, id, event),
             Changed::Healed { common, was_refused } => {
                 if was_refused {
@@ -125,13 +129,16 @@ impl Feature for Encryption {
         }
     }
 
-    fn link_event(&mut self, io: &mut Io, _: &mut Base, event: &LinkEvent) {
+    fn link_event(&mut self, io: &mut Io, base: &mut Base, event: &LinkEvent) {
         match *event {
             LinkEvent::Ended if IS_BUILT => {
                 self.keys.session_over();
                 self.sharing.begin_again();
                 self.fetches.clear();
                 self.works.clear();
+                if let Some(keyring) = base.table.keyring_mut() {
+                    keyring.doubt_rosters();
+                }
             }
             LinkEvent::Closed(code) if IS_BUILT => self.end_keys_calls(io, &Err(Error::Closed(code))),
             _ => {}

@@ -230,7 +230,7 @@ pub(crate) fn show_hidden_commits(io: &mut Io, base: &mut Base, id: Conversation
 
 fn request_noted_names(io: &Io, base: &mut Base, event: &Event) {
     if event.content_type == ContentType::Notice {
-        let notice = timeline::line(event, base.table.me().account).encryption_notice();
+        let notice = timeline::line(event, base.table.me().account).notice();
         for account in notice.iter().flat_map(EncryptionNotice::accounts) {
             base.table.profiles_mut().request_name(io, account);
         }

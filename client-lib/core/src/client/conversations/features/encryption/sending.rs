@@ -19,7 +19,7 @@ use super::{Encryption, REFUSED_MS};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Job, is_overload, overload_ms};
 use crate::client::conversations::features::feeds::Feeds;
-use crate::client::conversations::table::{view, witness};
+use crate::client::conversations::table::{timer, view};
 use crate::client::io::{Io, ReadTicket};
 use crate::client::{Query, Rows};
 use crate::encryption::{Draw, EncryptionStatus, IS_BUILT, Plan, needs_target};
@@ -107,7 +107,7 @@ impl Encryption {
                 break;
             }
             let conv = base.table.get_or_add(id);
-            let timer_s = witness::timer_s(conv).filter(|_| post.kind == EventKind::Message);
+            let timer_s = timer::seconds(conv).filter(|_| post.kind == EventKind::Message);
             // An event that the device has not read may end the timer.
             if (timer_s.is_some() && !conv.row.held.is_up_to_date()) || self.sharing.holds_posts(base) {
                 break;

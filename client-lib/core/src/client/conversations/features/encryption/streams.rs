@@ -54,3 +54,11 @@ pub(super) fn keyring_for<'a>(io: &Io, base: &'a mut Base, id: ConversationId) -
     keyring.find_peer(id, peer.into_iter());
     Some(keyring)
 }
+
+/// Tells the keys whether a conversation has queued posts.
+pub(super) fn note_queue(base: &mut Base, id: ConversationId) {
+    let has_posts = base.table.get(id).filter(|_| base.table.opens(id)).map(|conv| conv.outbox.queued() > 0);
+    if let Some((has_posts, keyring)) = has_posts.zip(base.table.keyring_mut()) {
+        keyring.note_queue(id, has_posts);
+    }
+}
