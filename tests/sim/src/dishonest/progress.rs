@@ -69,6 +69,8 @@ impl World {
         all.clone().try_for_each(|at| self.start(at))?;
         self.calm()?;
         all.clone().try_for_each(|at| self.check_timers(at).and_then(|()| self.check_keys(at)))?;
+        // A stopped clock would date new disappearing texts so early that they have expired.
+        self.server.stopped_ms = None;
         // A new session brings the verifications, and a stream shows a restore that had no name.
         self.cut_all()?;
         for id in self.conversations.clone() {
