@@ -52,6 +52,10 @@ test(
     await alice.page.reload();
     // The reload may have cut off the write, and a search does not follow the second healing.
     await alice.sees("The server has lost 1 message", ".banner");
+    await alice.page.goto(server.url);
+    await alice.enter("Club");
+    await alice.sees("The server has lost 1 message", ".banner");
+    assert.equal((await (await bob.conversation(group.id)).lostMessages()).length, 1);
     await alice.fill({ Search: "eight" });
     await alice.press(".found", "Lost by the server");
     await alice.sees("come at eight", ".lost article");
@@ -59,5 +63,14 @@ test(
     await alice.click("Delete all");
     await alice.submit("Delete");
     await alice.misses("The server has lost", ".banner");
+
+    // The server fails between the question and the answer.
+    await alice.click("Settings", "Create a history code", "Create code");
+    await alice.element(".secret");
+    await alice.click("Close", "Log out");
+    await alice.sees("Your encrypted messages are saved", "p");
+    await server.kill();
+    await alice.press("dialog button", "Log out");
+    await alice.sees("Your encrypted messages could not be saved", ".error");
   },
 );

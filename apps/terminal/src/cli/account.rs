@@ -166,7 +166,7 @@ pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
     let client = Client::open(profile::existing(at)?).await?;
     // After a suspension, the server accepts the device again, which can then save its history.
     client.is_logged_in().await;
-    if let Err(failure) = Warning::after_saving(&client).await?.confirm("Log out?", yes) {
+    if let Err(failure) = Warning::save_and_confirm(&client, "Log out?", yes).await {
         client.close().await;
         return Err(failure);
     }

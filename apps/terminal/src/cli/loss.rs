@@ -34,6 +34,18 @@ impl Warning {
         Ok(Self { loss, advice })
     }
 
+    /// Saves the history and asks about the rest. Messages may arrive during the question, so it
+    /// then saves again, and asks again if that loses something else.
+    pub async fn save_and_confirm(client: &Client, question: &str, yes: bool) -> Result<(), Failure> {
+        let shown = Self::after_saving(client).await?;
+        shown.confirm(question, yes)?;
+        if yes || !has_person() || shown.loss.is_empty() || shown.loss.reason == Some(LossReason::Failed) {
+            return Ok(());
+        }
+        let now = Self::after_saving(client).await?;
+        if now.loss.reason == shown.loss.reason { Ok(()) } else { now.confirm(question, yes) }
+    }
+
     pub fn print(&self) {
         if !self.loss.is_empty() {
             eprintln!("{}\n{}", wrap(&self.loss.to_string(), 80).join("\n"), self.advice);
@@ -43,10 +55,9 @@ impl Warning {
     /// Prints the warning, and fails unless the user agrees. A script needs `yes` only if it loses
     /// encrypted messages.
     pub fn confirm(&self, question: &str, yes: bool) -> Result<(), Failure> {
-        let has_person = stdin().is_terminal() && stderr().is_terminal();
         if self.loss.is_empty() {
             Ok(())
-        } else if yes || (!has_person && self.loss.conversations == 0) {
+        } else if yes || (!has_person() && self.loss.conversations == 0) {
             // Advice would come too late.
             eprintln!("rove: {}", self.loss);
             Ok(())
@@ -55,4 +66,8 @@ impl Warning {
             confirm("This cannot be undone.", question, false)
         }
     }
+}
+
+fn has_person() -> bool {
+    stdin().is_terminal() && stderr().is_terminal()
 }

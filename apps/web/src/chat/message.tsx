@@ -3,6 +3,7 @@ import { useMemo } from "preact/hooks";
 import type { Replies, TimelineItem } from "rove-client";
 import { Attachments, LinkCard, Upload, isLink } from "../files/attachments.tsx";
 import { showProfile, withMenu } from "../later.tsx";
+import { hasKeys } from "../state/encryption.ts";
 import { type Explanations, attempt, describe } from "../state/errors.ts";
 import { Avatar, IconButton, hueOf } from "../ui/basics.tsx";
 import { formatPercent, formatFull, formatMoment, formatTime } from "../ui/format.ts";
@@ -39,7 +40,9 @@ function Item({ item, pane, answered, continues, isTarget }: MessageProps) {
     return (
       <p class={item.notice?.isWarning ? "event warning" : "event"} data-item={id} tabIndex={-1}>
         {item.notice?.isWarning && <Icon name="alert" />}
-        {summarize(item)}
+        {item.notice?.kind === "notOpened" && hasKeys.value
+          ? t("Encrypted message from before this device had keys. Link a device that has it")
+          : summarize(item)}
       </p>
     );
   }

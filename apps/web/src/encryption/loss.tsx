@@ -1,7 +1,8 @@
 // The questions and warnings before this browser loses what only it has.
 
-import { useMemo } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import type { Loss, LossReason } from "rove-client";
+import { hasKeys } from "../state/encryption.ts";
 import type { Explanations } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { client, deleteKept, logOut } from "../state/session.ts";
@@ -52,13 +53,27 @@ function LossWarning({ loss }: { loss?: Loss }) {
 
 /** Begins to save the history, for a dialog whose action empties the store. */
 export function useSaving() {
-  const saving = useMemo(() => withProgress(t("Saving your messages…"), client.prepareLogOut()), []);
-  const { value: loss } = useLoad(() => saving, []);
+  const save = () => withProgress(t("Saving your messages…"), client.prepareLogOut());
+  const saving = useMemo(save, []);
+  const first = useLoad(() => saving, []).value;
+  const [later, setLater] = useState<Loss>();
+  const loss = later ?? first;
+  const isSaved = loss && !loss.reason && hasKeys.value;
   return {
-    view: loss ? <LossWarning loss={loss} /> : <Progress />,
-    /** Fails if something is lost, and the user has agreed before the warning was shown. */
+    view: (
+      <>
+        {isSaved && <p>{t("Your encrypted messages are saved. You need your history code to get them back.")}</p>}
+        <LossWarning loss={loss} />
+        <Progress />
+      </>
+    ),
+    /** Saves the messages that have arrived since. Fails if the dialog has not named the loss. */
     agreed: async () => {
-      if (!loss && !(await saving).isEmpty) throw new Error(t("Read the warning, and confirm again."));
+      if (loss?.reason === "failed") return;
+      const now = await (loss ? save() : saving);
+      setLater(now);
+      const isNamed = loss && now.reason === loss.reason && now.unsent <= loss.unsent;
+      if (!now.isEmpty && !isNamed) throw new Error(t("Read the warning, and confirm again."));
     },
   };
 }

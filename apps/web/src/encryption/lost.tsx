@@ -61,6 +61,7 @@ export function LostMessages() {
             <div class="row-line">
               <bdi class="row-title">{item.isMine ? t("You") : item.authorName || t("Somebody")}</bdi>
               <Caution item={item} inEncrypted />
+              {item.isEdited && <small>{t("edited")}</small>}
               <time>{formatMoment(item.timeMs)}</time>
               <IconButton icon="trash" label={t("Delete")} onClick={() => remove(conversation, item)} />
             </div>

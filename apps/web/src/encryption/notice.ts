@@ -2,6 +2,7 @@
 
 import type { EncryptionNotice, TimelineItem } from "rove-client";
 import { accountOf, nameOf } from "../state/accounts.ts";
+import { client } from "../state/session.ts";
 import { listOf } from "../ui/format.ts";
 import { plural, t } from "../ui/language.ts";
 
@@ -20,6 +21,7 @@ export function describeNotice(notice: EncryptionNotice, item: TimelineItem): st
 function textOf(notice: EncryptionNotice, item: TimelineItem): string {
   const { kind, entered, changed, committer, withoutDevice, isWarning } = notice;
   const author = nameOf(item.author);
+  const others = changed.filter((account) => account !== client.account);
   const namesOf = (accounts: readonly string[]) => ({ names: listOf(accounts, fullNameOf) });
   if (withoutDevice.length > 0) return t("No device of {names} can open new messages", namesOf(withoutDevice));
   switch (kind) {
@@ -47,7 +49,8 @@ function textOf(notice: EncryptionNotice, item: TimelineItem): string {
                 namesOf(entered),
               )
             : t("Messages are encrypted for you and {names}", namesOf(entered))),
-        changed.length > 0 && t("Your safety number with {names} has changed", namesOf(changed)),
+        others.length > 0 && t("Your safety number with {names} has changed", namesOf(others)),
+        others.length < changed.length && t("The keys of your own account have changed"),
       ]
         .filter(Boolean)
         .join(" · ");

@@ -69,7 +69,7 @@ const REASONS = {
     "If a device was stolen, replace your history code too. The old code stops working. The new one opens only the messages that this device has.",
   ),
   reset: t(
-    "Your history code was made for your old keys. A new code restores the new keys and the messages on this device. The old code stops working, and its copy of your messages is deleted.",
+    "Your history code was made for your old keys. A new code restores the new keys and the messages on this device. The old code stops working, and its copy of your messages is deleted. If you still have the old code, cancel, and first enter it under “Get older messages with a code”.",
   ),
 };
 

@@ -18,6 +18,9 @@ export function KeyWarningBanner({ warning }: { warning: KeyWarning }) {
       <strong class="error">{CHANGES[warning]}</strong>
       <span>{t("If you did not do this, change your password, and log out the devices that you do not know.")}</span>
       {warning !== "keysReset" && (
+        <span>{t("Unless you have a working history code, create one in the settings.")}</span>
+      )}
+      {warning !== "keysReset" && (
         <button class="button" onClick={() => void attempt(client.dismissKeyWarning())}>
           {t("End this warning")}
         </button>

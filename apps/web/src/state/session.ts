@@ -81,7 +81,7 @@ async function followConnection(): Promise<void> {
   // The store stays: it may have the only copy of messages, and a suspension may end.
   phase.value = "opening";
   await client.close().catch(console.error);
-  await restart(t("This device was logged out. Log in again to continue."), true);
+  await restart(t("This device was logged out, or the account is suspended. Log in again to continue."), true);
 }
 
 /** Empties the store of a device that was logged out. */
