@@ -146,3 +146,37 @@ async fn rove_13_6_3_an_import_keeps_what_the_log_no_longer_has() {
     }
     assert_eq!(phone.renew_recovery().await.unwrap().messages, 3);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_app_follows_a_restore_in_list_timeline_and_warning() {
+    let mut world = World::start();
+    let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));
+    let (a, b) = encrypted_direct(&alice, &bob).await;
+    let (mut feed, mut items) = (b.timeline(50).await.unwrap(), Vec::new());
+    let secret = say(&a, "secret").await;
+    posted(a.edit(say(&a, "at seven").await, "at eight").await.unwrap()).await;
+    back_up(&world.server, world.dir.path());
+    posted(a.delete(secret).await.unwrap()).await;
+    say(&a, "lost").await;
+    alice.close().await;
+    let mut until_last = async |text| {
+        while items.iter().rev().find_map(TimelineItem::text) != Some(text) {
+            for change in within_patience(text, feed.next()).await.unwrap() {
+                change.apply(&mut items);
+            }
+        }
+    };
+    until_last("lost").await;
+    bob.create_recovery_code().await.unwrap();
+
+    restore(&mut world.server, world.dir.path());
+    until_last("at eight").await;
+    assert!(items.iter().all(|item| item.text() != Some("secret")));
+    until("the preview", async || b.summary().unwrap().last.is_some_and(|last| last.text() == Some("at eight"))).await;
+    // The first warning may come from the look after the start.
+    until("the warning", async || bob.key_warning().is_some()).await;
+    bob.create_recovery_code().await.unwrap();
+    assert_eq!(bob.key_warning(), None);
+    restore(&mut world.server, world.dir.path());
+    until("the next warning", async || bob.key_warning().is_some()).await;
+}

@@ -65,8 +65,8 @@ async fn a_verification_and_its_end_reach_the_other_devices() {
     assert_eq!(on_laptop.items(1).await.unwrap().last().unwrap().delivery, Delivery::Queued);
 
     phone.accept_identity(bob.account()).await.unwrap();
-    assert!(!laptop.safety_number(bob.account()).await.unwrap().has_changed);
     posted(post).await;
+    assert!(!laptop.safety_number(bob.account()).await.unwrap().has_changed);
     phone.close().await;
     let again = protections(&open(&world.reopen("alice").await, a.id()).await).await;
     assert_eq!(again[..3], [Protection::Plain, Protection::Encrypted, Protection::Unverified]);

@@ -264,6 +264,11 @@ impl Client {
         self.io.wall_ms()
     }
 
+    /// Returns the time of the last restore that a server has named; 0 if none.
+    pub(crate) fn restored_ms(&self) -> u64 {
+        self.io.restored_ms
+    }
+
     /// Returns the open timelines and threads of a conversation.
     pub(crate) fn timelines(&self, id: ConversationId) -> Vec<FeedId> {
         self.conversations.feeds.timelines(id)

@@ -216,7 +216,13 @@ impl Timeline {
         let mut kept = BTreeMap::new();
         for line in self.lines.values().filter(|_| self.follows()) {
             let changes = line.references.values().cloned().map(Origin::Event);
-            kept.extend(changes.chain([line.origin.clone()]).map(|origin| (origin.first(), origin)));
+            // The store has erased the text, so it stays away if the server loses the deletion.
+            let deletes = |event: &Event| (event.kind, event.refers_to) == (EventKind::Deletion, line.origin.first());
+            let is_deleted = line.references.values().any(deletes);
+            for origin in changes.chain([line.origin.clone()]) {
+                let erased = origin.event().filter(|_| is_deleted).and_then(Event::erased);
+                kept.insert(origin.first(), erased.map_or(origin, Origin::Event));
+            }
         }
         self.restart();
         kept.into_values().take_while(|origin| origin.first() <= last).for_each(|origin| self.add(origin));

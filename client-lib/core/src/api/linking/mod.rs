@@ -36,6 +36,8 @@ const ASK_EVERY_MS: u64 = 500;
 /// The wait of the background work after the start or without a session, and between its rounds.
 const FIRST_ROUND_MS: u64 = 5_000;
 const ROUND_MS: u64 = 900_000;
+/// How soon a round follows a restore, which may have undone a change of the history code.
+const RESTORE_MS: u64 = 15_000;
 
 const WRONG: &str = "this account has no such code: it belongs to another account, or was replaced or removed";
 const USED: &str = "this code was already used; make a new one on the other device";
@@ -192,9 +194,16 @@ impl<S: Shell> Api<S> {
             // Overwrites the row of version 0.1.0, which opens the lasting vault.
             _ = if_built(|| self.keep(|_| {})).await;
         }
-        let mut wait_ms = FIRST_ROUND_MS;
+        let (mut wait_ms, mut restored_ms) = (FIRST_ROUND_MS, self.0.look(Client::restored_ms));
         while IS_BUILT && !self.0.look(Client::is_closed) {
-            self.0.sleep(std::mem::replace(&mut wait_ms, ROUND_MS)).await;
+            let step_ms = wait_ms.min(RESTORE_MS);
+            self.0.sleep(step_ms).await;
+            wait_ms -= step_ms;
+            let before_ms = std::mem::replace(&mut restored_ms, self.0.look(Client::restored_ms));
+            if wait_ms > 0 && before_ms == restored_ms {
+                continue;
+            }
+            wait_ms = ROUND_MS;
             let look = |core: &Client| (core.encryption_status().obstacle().is_none(), core.is_up_to_date());
             match self.0.look(look) {
                 // The next round repeats what has failed.

@@ -7,8 +7,8 @@ use rove_protocol::registry::ErrorCode;
 
 use super::Conversations;
 use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket};
-use super::features::healing;
 use super::features::pages::LoadedMessage;
+use super::features::{healing, last_messages};
 use super::table::{Changed, view, witness};
 use crate::client::io::{Io, Read, ReadTicket, Waiting};
 use crate::client::{Answer, CallId, Rows};
@@ -119,6 +119,7 @@ impl Conversations {
                 }
             }
             ReadTicket::Comparison => self.healing.read(io, &mut self.base, rows),
+            ReadTicket::LastMessage => last_messages::read(io, &mut self.base, read.conversation, rows),
             ReadTicket::Target => self.encryption.target_read(&mut self.base, rows),
         }
     }

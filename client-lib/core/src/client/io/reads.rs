@@ -16,6 +16,8 @@ pub(crate) enum ReadTicket {
     Comparison,
     /// The encryption of an edit or a reaction, which needs the tag of its message.
     Target,
+    /// The list, whose last message only the store has in readable form.
+    LastMessage,
 }
 
 impl ReadTicket {
@@ -25,6 +27,7 @@ impl ReadTicket {
             Self::Rows(call) | Self::Lines(call) => call,
             Self::Comparison => CallId(u64::MAX - 3),
             Self::Target => CallId(u64::MAX - 4),
+            Self::LastMessage => CallId(u64::MAX - 5),
         }
     }
 }

@@ -3,15 +3,24 @@
 //!
 //! The client waits for the stream, or fetches the event. Until then, the inbox cursor of the
 //! partition stays. So the next session gets the entry again if this one ends too early.
+//!
+//! After a restore or an expiry, an older encrypted message is the last one. Its key is used, so its
+//! text comes from the store.
+
+use std::collections::BTreeSet;
 
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::message::Event;
+use rove_protocol::registry::{ContentType, ErrorCode};
 
 use super::Feature;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{FetchTicket, events_from, is_overload};
-use crate::client::conversations::table::{Changed, Conversation};
-use crate::client::io::{Io, LinkEvent};
+use crate::client::conversations::table::{Changed, Conversation, view};
+use crate::client::io::{Io, LinkEvent, ReadTicket};
+use crate::client::{Query, Rows};
+use crate::encryption::{IS_BUILT, Protection};
+use crate::error::Error;
 
 /// Limit of the conversations that wait for events: the newest ones, about two screens. Each needs
 /// a round trip before the list of a new device is up to date.
@@ -19,6 +28,9 @@ const WANTED: usize = 32;
 /// The wait after a fetch, for entries that arrive later. Otherwise each long message in a large
 /// group would cause a fetch by every member who is online.
 const FETCH_EVERY_MS: u64 = 10_000;
+/// Limit of the stored events from a last message on. With more, the list shows no text: one of
+/// them may be an edit.
+const STORED_EVENTS: usize = 256;
 
 #[derive(Debug)]
 struct Wanted {
@@ -35,6 +47,8 @@ struct Wanted {
 pub(crate) struct LastMessages {
     /// The newest conversation first.
     wanted: Vec<Wanted>,
+    /// The conversations whose last message waits for a read of the store.
+    closed: BTreeSet<ConversationId>,
     /// True once the client has received, or failed to fetch, the first missing events of the
     /// session. `is_up_to_date` waits for it.
     is_done_once: bool,
@@ -46,6 +60,31 @@ pub(crate) struct LastMessages {
 fn lacks(conv: &Conversation, seq: Seq) -> bool {
     let held = conv.row.held;
     (seq > held.cursor || seq <= held.floor) && seq > conv.last.as_ref().map_or(Seq(0), |last| last.seq)
+}
+
+/// Returns the last message of the list if it is closed, although the device has read past it.
+fn closed_last(base: &Base, id: ConversationId) -> Option<&Event> {
+    let conv = base.table.get(id).filter(|_| base.table.opens(id))?;
+    conv.last.as_ref().filter(|last| last.content_type == ContentType::Mls && last.seq <= conv.row.held.cursor)
+}
+
+/// Takes the stored text of a closed last message, with its changes.
+pub(crate) fn read(io: &mut Io, base: &mut Base, id: ConversationId, rows: Result<Rows, Error>) {
+    let (Some(closed), Ok(Rows::Events(rows))) = (closed_last(base, id), rows) else { return };
+    let events = view::stored_events(&base.table, id, rows).unwrap_or_default();
+    let (Some(first), Some(newest)) = (events.first(), events.last()) else { return };
+    if first.seq == closed.seq
+        && Protection::of(&first.event).is_encrypted()
+        && base.table.get(id).is_some_and(|conv| conv.row.held.cursor == newest.seq)
+    {
+        let conv = base.table.edit(id);
+        (conv.row.last_event, conv.last) = (first.encoded.clone(), Some(first.event.clone()));
+        for stored in &events {
+            conv.change_last(&stored.event);
+        }
+        base.table.store_row(io, id);
+        base.table.show_list_again();
+    }
 }
 
 impl LastMessages {
@@ -72,6 +111,14 @@ impl LastMessages {
 
     /// Moves the inbox cursors that wait for nothing, and fetches the next event that is due.
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
+        while IS_BUILT
+            && !io.has_read(ReadTicket::LastMessage)
+            && let Some(id) = self.closed.pop_first()
+        {
+            if let Some(last) = closed_last(base, id) {
+                io.read(ReadTicket::LastMessage, id, Query::After(Seq(last.seq.0.saturating_sub(1)), STORED_EVENTS));
+            }
+        }
         if !base.exchange.inbox.is_synced() {
             return;
         }
@@ -123,6 +170,7 @@ impl Feature for LastMessages {
     fn changed(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
         if let Changed::Listed(listing) = changed {
             self.want(io, base, id, &listing.named);
+            self.closed.extend(closed_last(base, id).map(|_| id));
         }
     }
 

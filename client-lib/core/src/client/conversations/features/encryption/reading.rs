@@ -15,7 +15,9 @@ use super::streams::keyring_for;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Conversation, witness};
 use crate::client::io::Io;
-use crate::encryption::{Committed, EncryptionNotice, Keyring, Reading, is_plain_text, received, unreadable};
+use crate::encryption::{
+    Committed, EncryptionNotice, Keyring, Protection, Reading, is_plain_text, received, unreadable,
+};
 use crate::timeline;
 
 impl Encryption {
@@ -53,6 +55,9 @@ impl Encryption {
             Reading::Unchanged => Some(event),
             Reading::Stores(opened) => {
                 request_noted_names(io, base, &opened);
+                if Protection::of(&opened) == Protection::Unverified {
+                    self.sharing.ask_soon(io);
+                }
                 Some(opened)
             }
             Reading::Fetches => {

@@ -117,6 +117,7 @@ impl Encryption {
                 // An identity may have changed.
                 if !keyring.must_compare(id, now_ms) {
                     base.table.show_list_again();
+                    self.sharing.ask_soon(io);
                 }
                 break;
             }

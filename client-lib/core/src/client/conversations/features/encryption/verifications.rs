@@ -1,7 +1,8 @@
 //! Exchanges the verifications with the account's other devices, through a record at the server.
 //!
-//! The device reads the record in each session, every few hours, and when the user looks at a
-//! safety number. After its start and after news about readers, its posts wait for that.
+//! The device reads the record in each session, every few hours, when the user looks at a safety
+//! number, and while it doubts a reader. After its start and after news about readers, its posts
+//! wait for that.
 
 use bytes::Bytes;
 use rove_protocol::message::{Body as _, GetVerifications, PutVerifications, Response, Verifications};
@@ -19,6 +20,8 @@ const WITH_VERIFICATIONS: u16 = 4;
 /// How long a command waits for the exchange, so that a program may end after it. It succeeds
 /// anyway, because the store has the decision.
 const WAIT_MS: u64 = 5_000;
+/// The wait for the next exchange in a doubt. 30 s: about the time to compare a safety number.
+const DOUBT_MS: u64 = 30_000;
 
 #[derive(Debug, Default)]
 enum Step {
@@ -48,6 +51,12 @@ impl Sharing {
     pub(super) fn share(&mut self, io: &Io, call: CallId) {
         self.calls.push((call, io.now_ms() + WAIT_MS));
         self.begin_again();
+    }
+
+    /// Plans an exchange, because the user may settle a doubt on another device.
+    pub(super) fn ask_soon(&mut self, io: &mut Io) {
+        self.due_ms = self.due_ms.min(io.now_ms() + DOUBT_MS);
+        io.wake_at(io.now_ms() + DOUBT_MS);
     }
 
     pub(super) fn holds_posts(&self, base: &Base) -> bool {
