@@ -4,7 +4,7 @@ use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq};
 
 use super::keyring::{Many, stored};
-use super::{Keyring, PublicKey};
+use super::{Keyring, PublicKey, Rules};
 
 /// An own commit whose fate is not known yet. It stays until the log has a commit for its epoch, or
 /// until it can no longer succeed: the device could not follow it without its secrets.
@@ -79,6 +79,11 @@ impl Group {
     pub(super) fn key_age_ms(&self, server_ms: u64, wall_ms: u64) -> u64 {
         let by_device = self.renewed_wall_ms.map_or(wall_ms.saturating_sub(self.renewed_ms), |at| at.abs_diff(wall_ms));
         server_ms.saturating_sub(self.renewed_ms).max(by_device)
+    }
+
+    /// Returns whether the next post needs a new key for the own leaf.
+    pub(super) fn is_worn(&self, rules: &Rules, server_ms: u64, wall_ms: u64) -> bool {
+        self.sealed >= rules.posts_per_epoch || self.key_age_ms(server_ms, wall_ms) >= rules.sender_key_ms
     }
 
     pub(super) fn begin_epoch(&mut self, epoch: u64) {

@@ -295,18 +295,16 @@ impl Keyring {
 
     /// Returns whether posts wait until the user accepts a reader.
     pub(super) fn awaits_user(&self, id: ConversationId) -> bool {
-        (self.asks_about_readers || self.has_guarded_posts(id)) && !self.unaccepted(id).is_empty()
-    }
-
-    fn has_guarded_posts(&self, id: ConversationId) -> bool {
-        self.audiences.get(&id).is_some_and(|audience| audience.has_guarded_posts)
+        let asks = |audience: &Audience| self.asks_about_readers || audience.has_guarded_posts;
+        self.audiences.get(&id).is_some_and(asks) && !self.unaccepted(id).is_empty()
     }
 
     /// Stores whether queued posts need the user's consent to a new reader. Otherwise a script or a
     /// background job, which asks nobody, would send them.
     pub(crate) fn note_queue(&mut self, id: ConversationId, has_posts: bool) {
         let may_ask = || self.peer(id).is_none() && self.pins.values().any(|pin| pin.verified.is_some());
-        if has_posts != self.has_guarded_posts(id) && (!has_posts || (self.asks_about_readers && may_ask())) {
+        let had_posts = self.audiences.get(&id).is_some_and(|audience| audience.has_guarded_posts);
+        if has_posts != had_posts && (!has_posts || (self.asks_about_readers && may_ask())) {
             self.audience(id).has_guarded_posts = has_posts;
         }
     }

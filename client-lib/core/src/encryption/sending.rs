@@ -48,10 +48,6 @@ impl Keyring {
         self.groups.get(&id).filter(|group| group.leaf.is_some() && group.leaf == self.leaf_key())
     }
 
-    fn is_worn(&self, group: &Group, now_ms: u64) -> bool {
-        group.sealed >= self.rules.posts_per_epoch || group.key_age_ms(now_ms, self.wall_ms) >= self.rules.sender_key_ms
-    }
-
     /// Returns whether a post needs a look at the roster first.
     pub(crate) fn must_compare(&mut self, id: ConversationId, now_ms: u64) -> bool {
         let Some(group) = self.joined(id) else { return true };
@@ -59,7 +55,7 @@ impl Keyring {
         let is_fresh = group.is_fresh;
         !group.is_compared
             || group.pending.is_some()
-            || self.is_worn(group, now_ms)
+            || group.is_worn(&self.rules, now_ms, self.wall_ms)
             || self.owes_notice(id)
             || !(is_fresh || self.is_trusted(id))
     }
@@ -136,7 +132,7 @@ impl Keyring {
         if !posts && !is_due {
             return Plan::Nothing;
         }
-        let (is_worn, must_restart) = (is_due || self.is_worn(group, now_ms), group.must_restart);
+        let (is_worn, must_restart) = (is_due || group.is_worn(&self.rules, now_ms, self.wall_ms), group.must_restart);
         let Some(tree) = self.mls.tree(id).ok().filter(|_| !must_restart) else { return Plan::Claim(restart) };
         // The server cannot give this account a device with another identity.
         let identity = self.identity();

@@ -4,8 +4,8 @@
 //! The client waits for the stream, or fetches the event. Until then, the inbox cursor of the
 //! partition stays. So the next session gets the entry again if this one ends too early.
 //!
-//! After a restore or an expiry, an older encrypted message is the last one. Its key is used, so its
-//! text comes from the store.
+//! After a restore or an expiry, an older encrypted message is the last one. Its key is used, so
+//! its text comes from the store.
 
 use std::collections::BTreeSet;
 
