@@ -105,7 +105,7 @@ impl Starting {
     /// # Panics
     /// If it does not end.
     pub fn ended(mut self) -> ExitStatus {
-        end_of(&mut self.child.0)
+        end_of(&mut self.child.0, &self.dir)
     }
 
     /// Waits until the server listens. It listens after it has replayed its log, or after
@@ -346,17 +346,18 @@ impl Server {
     /// # Panics
     /// If it does not end.
     pub fn ended(&mut self) -> ExitStatus {
-        end_of(&mut self.child.0)
+        end_of(&mut self.child.0, &self.dir)
     }
 }
 
-fn end_of(child: &mut Child) -> ExitStatus {
+fn end_of(child: &mut Child, dir: &Path) -> ExitStatus {
+    let log = || std::fs::read_to_string(dir.join("log")).unwrap_or_default();
     let deadline = Instant::now() + PATIENCE;
     loop {
         if let Some(status) = child.try_wait().expect("the process is ours") {
             return status;
         }
-        assert!(Instant::now() < deadline, "the server did not end within {PATIENCE:?}");
+        assert!(Instant::now() < deadline, "the server did not end within {PATIENCE:?}:\n{}", log());
         // Another process cannot be awaited here, so its status is checked regularly.
         std::thread::sleep(Duration::from_millis(10));
     }

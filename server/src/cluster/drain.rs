@@ -92,6 +92,8 @@ pub struct Drainer {
     running: Mutex<Option<CancellationToken>>,
     phase: Arc<Mutex<DrainPhase>>,
     tasks: TaskTracker,
+    /// Ends every drain, also one that starts later.
+    stopped: CancellationToken,
 }
 
 impl Drainer {
@@ -105,6 +107,7 @@ impl Drainer {
             running: Mutex::new(None),
             phase: Arc::new(Mutex::new(DrainPhase::Serving)),
             tasks: TaskTracker::new(),
+            stopped: CancellationToken::new(),
         }
     }
 
@@ -157,7 +160,7 @@ impl Drainer {
         if running.is_some() {
             return;
         }
-        let stop = CancellationToken::new();
+        let stop = self.stopped.child_token();
         *running = Some(stop.clone());
         *self.phase.lock() = DrainPhase::Leaders;
         self.nodes.leaving().set_draining(true);
@@ -187,9 +190,7 @@ impl Drainer {
 
     /// Stops the drain task, and waits for its end.
     pub async fn stop(&self) {
-        if let Some(running) = self.running.lock().take() {
-            running.cancel();
-        }
+        self.stopped.cancel();
         self.tasks.close();
         self.tasks.wait().await;
     }
@@ -240,5 +241,19 @@ mod tests {
         assert_eq!(drainer.progress().phase, DrainPhase::Serving);
         drainer.stop().await;
         runner.stop().await.unwrap();
+    }
+
+    /// A node that leaves its cluster starts a drain at every check, also while it stops.
+    #[tokio::test]
+    async fn a_drain_that_starts_during_the_stop_does_not_hold_it_up() {
+        let dir = tempfile::tempdir().unwrap();
+        let (node, _runner) = Node::start(NodeConfig::new(dir.path(), NodeId(1)), Sinks::none()).unwrap();
+        let nodes = Nodes::new(node, About::default(), Arc::new(|| 0), Arc::default(), None);
+        let drainer = Drainer::new(nodes, Duration::from_secs(1));
+        drainer.start();
+        let mut stopping = std::pin::pin!(drainer.stop());
+        assert!(futures::poll!(&mut stopping).is_pending(), "the first drain has not ended yet");
+        drainer.start();
+        assert!(tokio::time::timeout(Duration::from_secs(60), stopping).await.is_ok());
     }
 }
