@@ -2,15 +2,15 @@
 
 use rove_client_core::client::{Answer, Command, Event as Input, Shows};
 use rove_client_core::feed::timeline::End;
-use rove_client_core::store::{Change, Loaded};
+use rove_client_core::store::{Change, ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{Event, Welcome};
-use rove_protocol::registry::{EventKind, PostExtension};
+use rove_protocol::registry::{EventKind, PostExtension, Setting, StreamType};
 
 use super::ROOM;
 use super::jumps::World;
-use super::shell::{Shell, event, welcome};
+use super::shell::{Shell, event, opened, welcome};
 
 /// Returns a message for everyone that expires at 1,100 ms. The shell's clock begins at 1,000 ms.
 fn brief(seq: u64, thread: Option<Seq>) -> Event {
@@ -73,6 +73,22 @@ fn a_device_whose_clock_is_ahead_uses_the_time_of_the_server() {
     let mut world = World::with(Vec::new(), 0, &Welcome { server_time_ms: 900, ..welcome(&[]) });
     world.say(brief(1, None));
     assert_eq!([1_199, 1_200].map(|now_ms| erases_at(&mut world.shell, now_ms)), [false, true]);
+}
+
+#[test]
+#[cfg_attr(not(feature = "encryption"), ignore = "needs the feature `encryption`")]
+fn an_early_welcome_delays_no_timer_of_an_encrypted_conversation() {
+    let mut row = ConversationRow::new(ROOM);
+    row.settings.set(Setting::Encrypted.to(&true));
+    let mut shell = Shell::with_encryption(Loaded { conversations: vec![row], ..Loaded::default() });
+    shell.command(0, Command::Start);
+    shell.command(0, Command::Open(ROOM));
+    shell.handle(Input::Connected { connection: shell.connections[0].0, early: None });
+    shell.down(StreamType::Control, &Welcome { server_time_ms: 1, ..welcome(&[]) });
+    shell.down(StreamType::Conversation, &opened(0));
+    shell.down(StreamType::Conversation, &Event { time_ms: 1_000, ..brief(1, None) });
+    shell.store();
+    assert_eq!([1_999, 2_000].map(|now_ms| erases_at(&mut shell, now_ms)), [false, true]);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use rove_client_core::carriers::{Carriers, QUIC_RETRY_MS};
 use rove_client_core::client::{
     Action, Answer, CallId, Client, Command, ConnectionId, Event, Now, Options, Query, Rows, StreamId,
 };
+use rove_client_core::encryption::Rules;
 use rove_client_core::error::Error;
 use rove_client_core::http::{HttpFailure, HttpRequest};
 use rove_client_core::outbox::Draft;
@@ -61,6 +62,22 @@ impl Shell {
     }
 
     pub(crate) fn with_carriers(nodes: &[&str], loaded: Loaded, carriers: Carriers) -> Self {
+        Self::around(Client::new, nodes, loaded, carriers)
+    }
+
+    /// Creates a client that can encrypt.
+    pub(crate) fn with_encryption(loaded: Loaded) -> Self {
+        let mls = Box::new(rove_mls::OpenMls::new());
+        let client = |options, loaded| Client::with_encryption(options, loaded, mls, Rules::default()).unwrap();
+        Self::around(client, &["a"], loaded, Carriers::Only(Carrier::Quic))
+    }
+
+    fn around(
+        client: impl FnOnce(Options, Loaded) -> Client,
+        nodes: &[&str],
+        loaded: Loaded,
+        carriers: Carriers,
+    ) -> Self {
         let options = Options {
             name: "test".to_owned(),
             nodes: nodes.iter().map(|node| (*node).to_owned()).collect(),
@@ -82,7 +99,7 @@ impl Shell {
         };
         let loaded = Loaded { account: loaded.account.clone().or(Some(account)), writer: WriterId([1; 16]), ..loaded };
         Self {
-            client: Client::new(options, loaded),
+            client: client(options, loaded),
             now_ms: 1_000,
             actions: Vec::new(),
             connections: Vec::new(),
