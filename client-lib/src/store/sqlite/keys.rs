@@ -80,6 +80,7 @@ pub(super) fn load(connection: &Connection) -> rusqlite::Result<Vec<(Bytes, Byte
 }
 
 /// Returns the rows without the lost messages. The process of a notification has little memory.
+#[cfg(feature = "encryption")]
 pub(super) fn load_without_lost(connection: &Connection) -> rusqlite::Result<Vec<(Bytes, Bytes)>> {
     select(connection, &[rove_client_core::lost::ROW])
 }
