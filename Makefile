@@ -95,6 +95,7 @@ sdk-encryption:
 
 test-rest:
 	@scripts/test.sh --rest
+	@scripts/test.sh --long
 
 test-package:
 	@packaging/test/run.sh $(ARGS)

@@ -3,6 +3,7 @@
 #
 #   scripts/test.sh                  all tests
 #   scripts/test.sh --quick          the quick tier of tests/tiers.txt, which needs no optional tool
+#   scripts/test.sh --long           its long tier
 #   scripts/test.sh --rest [PART…]   all others, or only these parts: rust, interfaces, web
 #   scripts/test.sh NAME… [FLAG…]    the Rust tests whose names contain NAME. It builds only their
 #                                    programs. Flags go to nextest, or else to `cargo test`
@@ -18,7 +19,8 @@ case ${1:-} in
     -h | --help) usage && exit ;;
     "") tier=all what="all tests" ;;
     --quick) tier=quick what="the quick tests" ;;
-    --rest) tier=rest what="the tests outside the quick tier" ;;
+    --long) tier=long what="the long tests" ;;
+    --rest) tier=rest what="the tests that are neither quick nor long" ;;
     *) tier=named what="the selected tests" ;;
 esac
 parts="rust interfaces web"
@@ -82,7 +84,12 @@ prepare_sdks() {
 filter=()
 select_tier() {
     local slow name
-    slow=$(scripts/tiers.sh) || conclude "" "" "tests/tiers.txt"
+    case $tier in
+        quick) set -- all long ;;
+        rest) set -- all ;;
+        long) set -- long ;;
+    esac
+    slow=$(scripts/tiers.sh "$@") || conclude "" "" "tests/tiers.txt"
     filter=(-- --exact)
     for name in $slow; do
         if [ "$tier" = quick ]; then filter+=(--skip "$name"); else filter+=("$name"); fi
@@ -94,9 +101,11 @@ select_tier() {
 }
 
 # No retries: a test that fails sometimes is a bug. 1.5 tests per core run in parallel, because most
-# tests with servers wait for them.
+# tests with servers wait for them. The quick ones wait more, so there are 2.
 run_rust() {
-    local threads=$(($(getconf _NPROCESSORS_ONLN) * 3 / 2))
+    local cores threads
+    cores=$(getconf _NPROCESSORS_ONLN)
+    if [ "$tier" = quick ]; then threads=$((cores * 2)); else threads=$((cores * 3 / 2)); fi
     set -- "$@" ${filter[@]+"${filter[@]}"}
     if command -v cargo-nextest >/dev/null; then
         nice -n "${niceness:-0}" cargo nextest run "${programs[@]}" --locked --no-fail-fast --test-threads "$threads" \
@@ -158,7 +167,7 @@ case $tier in
         prepare_server --debug || failed+=("RocksDB or the web chat")
         if [[ $parts == *rust* ]]; then started_by_tests+=(--tests); fi
         build --workspace "${started_by_tests[@]}"
-        [ "$parts" = web ] || prepare_sdks
+        [[ $parts == web || $tier == long ]] || prepare_sdks
         ;;
 esac
 built=$SECONDS
@@ -169,6 +178,10 @@ case $tier in
     quick)
         select_tier
         check "tests" run_rust
+        ;;
+    long)
+        select_tier
+        check "tests" run_rust_and_simulations
         ;;
     *) for part in $parts; do "${part}_tests"; done ;;
 esac

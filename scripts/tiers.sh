@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Prints the names of the Rust tests that only `make test-all` runs, by the rules of
+# `scripts/tiers.sh TIER…` prints the names of the Rust tests in these tiers, by the rules of
 # tests/tiers.txt. Fails if a rule matches no test.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 # cargo names each test program on standard error, before the program lists its tests.
-CARGO_TERM_COLOR=never CARGO_TERM_QUIET=false cargo test --workspace --tests --locked -- --list --format terse 2>&1 | awk '
+CARGO_TERM_COLOR=never CARGO_TERM_QUIET=false cargo test --workspace --tests --locked -- --list --format terse 2>&1 | awk -v wanted=" $* " '
     NR == FNR {
         if (NF && $1 !~ /^#/) { tier[++rules] = $1; program[rules] = $2; prefix[rules] = $3 }
         next
@@ -18,7 +18,7 @@ CARGO_TERM_COLOR=never CARGO_TERM_QUIET=false cargo test --workspace --tests --l
         for (i = 1; i <= rules; i++) {
             if (program[i] == running && substr(name, 1, length(prefix[i])) == prefix[i]) { found = tier[i]; used[i] = 1 }
         }
-        if (found != "quick") print name
+        if (index(wanted, " " found " ")) print name
     }
     END {
         for (i = 1; i <= rules; i++) {
