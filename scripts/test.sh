@@ -101,11 +101,9 @@ select_tier() {
 }
 
 # No retries: a test that fails sometimes is a bug. 1.5 tests per core run in parallel, because most
-# tests with servers wait for them. The quick ones wait more, so there are 2.
+# tests with servers wait for them.
 run_rust() {
-    local cores threads
-    cores=$(getconf _NPROCESSORS_ONLN)
-    if [ "$tier" = quick ]; then threads=$((cores * 2)); else threads=$((cores * 3 / 2)); fi
+    local threads=$(($(getconf _NPROCESSORS_ONLN) * 3 / 2))
     set -- "$@" ${filter[@]+"${filter[@]}"}
     if command -v cargo-nextest >/dev/null; then
         nice -n "${niceness:-0}" cargo nextest run "${programs[@]}" --locked --no-fail-fast --test-threads "$threads" \

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `scripts/tiers.sh TIER…` prints the names of the Rust tests in these tiers, by the rules of
-# tests/tiers.txt. Fails if a rule matches no test.
+# tests/tiers.txt. Fails if a rule matches no test, or has an unknown tier.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -22,6 +22,10 @@ CARGO_TERM_COLOR=never CARGO_TERM_QUIET=false cargo test --workspace --tests --l
     }
     END {
         for (i = 1; i <= rules; i++) {
+            if (tier[i] !~ /^(quick|all|long)$/) {
+                printf "tests/tiers.txt: the tier \"%s\" is not quick, all or long\n", tier[i] > "/dev/stderr"
+                stale = 1
+            }
             if (used[i]) continue
             printf "tests/tiers.txt: no test matches \"%s %s\"\n", program[i], prefix[i] > "/dev/stderr"
             stale = 1
