@@ -49,6 +49,17 @@ impl EventKind {
         self.has(RIGHT_TO_POST)
     }
 
+    /// Returns whether a post of this kind with this body only takes something back: a deletion,
+    /// or an empty reaction.
+    pub fn retracts(self, body: &[u8]) -> bool {
+        self == Self::Deletion || (self == Self::Reaction && body.is_empty())
+    }
+
+    /// Returns whether it has a text that is visible only with its message.
+    pub const fn adds_text(self) -> bool {
+        self.has(BELONGS) && self.has(ENCRYPTED)
+    }
+
     /// Returns whether it changes the event that it refers to, and is no item of its own.
     pub const fn belongs_to_message(self) -> bool {
         self.has(BELONGS)

@@ -9,6 +9,7 @@
 //! - [`wire`], [`extension`] and [`frame`]: strict encoding and decoding.
 //! - [`message`]: the messages, and the streams that carry them.
 //! - [`file`](mod@file): how messages describe files, and how files are encrypted.
+//! - [`reaction`]: which reactions need the right to post.
 //! - [`session`]: state machines that check when a frame is allowed, for both ends.
 //! - [`transport`]: the traits that a transport such as QUIC implements.
 //! - [`address`]: the IP addresses that a URL from a stranger may lead to.
@@ -24,7 +25,9 @@ pub mod ids;
 mod kinds;
 pub mod limits;
 pub mod message;
+pub mod reaction;
 pub mod registry;
+mod remains;
 pub mod session;
 pub mod transport;
 pub mod wire;

@@ -125,6 +125,10 @@ pub const SEARCH_HITS: u32 = 100;
 pub const FOUND_PEOPLE: u32 = 50;
 /// Conversations in one report of deliveries: about 3 KB.
 pub const DELIVERIES: usize = 128;
+/// Conversations in one request for erasures: about 2 KB.
+pub const JOURNALS: usize = 64;
+/// Length of a reaction. The longest emoji has 35 bytes, and the name of a custom one up to 102.
+pub const REACTION: usize = 128;
 /// Largest body of an encrypted post: the whole post, its padding and the fields of MLS.
 pub const SEALED_BODY: usize = BODY + 4 * 1024;
 /// Accounts in an encrypted conversation.

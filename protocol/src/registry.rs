@@ -206,6 +206,8 @@ registry! {
         PreviewLink = 0x1d,
         /// Returns the threads that the account follows.
         GetThreads = 0x1e,
+        /// Returns the invitations to a group that the account may withdraw.
+        GetInvitations = 0x1f,
         /// Registers the leaf of the device for encryption, and replaces its key packages.
         PutKeys = 0x20,
         /// Returns the identity key of an account, and the state of the own leaf.
@@ -238,6 +240,22 @@ registry! {
         PutVerifications = 0x2e,
         /// Like `FetchCommit`, but returns the Welcome also if it is for another device.
         FetchWelcome = 0x2f,
+        /// Returns which texts were erased in some conversations.
+        GetErasures = 0x30,
+    }
+}
+
+registry! {
+    /// Why a text was erased. A client skips an erasure of an unknown kind.
+    ErasureKind(u16) {
+        /// The message or the reaction is deleted.
+        Deleted = 0x01,
+        /// An edit that the account may see has replaced the text.
+        Edited = 0x02,
+        /// An edit that the account may not see has replaced the text.
+        EditedUnseen = 0x03,
+        /// All messages up to this one are purged.
+        Purged = 0x04,
     }
 }
 
@@ -394,6 +412,8 @@ registry! {
         RolesChanged = 0x12,
         /// Only in `Edit`: its mentions and `Everyone` replace those of the message. Empty.
         Mentions = 0x14,
+        /// Only in `Message`: an edit has replaced the text, which is gone. Empty.
+        Replaced = 0x16,
     }
 }
 
@@ -412,6 +432,10 @@ registry! {
     WelcomeExtension(u32) {
         /// The last restore of the cluster from a backup: a `Restore`.
         Restore = 0x02,
+        /// The longest ciphertext of a file: a `u64`.
+        FileBytes = 0x04,
+        /// The most ciphertext in the files of one message: a `u64`.
+        MessageFileBytes = 0x06,
     }
 }
 
@@ -423,6 +447,8 @@ registry! {
         KnownEvent = 0x02,
         /// The newest fence that the client has received: a `Fence`.
         Fence = 0x04,
+        /// The stream stays open although the account has left, for deletions. Empty.
+        Retracts = 0x06,
     }
 }
 
@@ -460,6 +486,8 @@ registry! {
         LastEdit = 0x10,
         /// Only for the members of a group: the number of its members, as a varint.
         Members = 0x20,
+        /// The end of the journal of erased texts: a `JournalHead`.
+        Erasures = 0x22,
     }
 }
 

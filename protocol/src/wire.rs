@@ -174,6 +174,7 @@ wire_registries! {
     HelloExtension
     LineExtension Standing RequestAnswer Audience ReportReason Preference Setting NotifyLevel PushService ContentType
     FileKind ConversationKind Role StreamMode UnavailableReason PresenceStatus ClientState Anchor VaultStage
+    ErasureKind
 }
 
 impl Wire for bool {

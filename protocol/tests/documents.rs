@@ -75,7 +75,8 @@ fn field_tables_match_the_code() {
         .map(|(heading, table)| (heading.split(' ').next().unwrap().to_owned(), table))
         .collect();
     let mut of_code = tables_of_code();
-    // This method has the body of `FetchCommit`.
+    // These methods have the bodies of `GetConversation` and `FetchCommit`.
+    of_code.insert("GetInvitations".to_owned(), Table::new());
     of_code.insert("FetchWelcome".to_owned(), Table::new());
     assert_eq!(of_document, of_code);
 }

@@ -59,6 +59,7 @@ fn registries_of_code() -> BTreeMap<String, Entries> {
         RequestAnswer,
         Audience,
         ReportReason,
+        ErasureKind,
         VaultStage
     )
 }
@@ -165,6 +166,8 @@ fn limits_of_code() -> BTreeMap<String, u64> {
         AVATAR,
         FOUND_PEOPLE,
         DELIVERIES,
+        JOURNALS,
+        REACTION,
         SEARCH_TEXT,
         SEARCH_HITS,
         REPORTED_COPIES,

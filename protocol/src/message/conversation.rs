@@ -54,6 +54,17 @@ impl Open {
         Self { extensions: self.extensions.with(OpenExtension::Fence.0, value), ..self }
     }
 
+    /// Asks the server to keep the stream open, although the account has left.
+    #[must_use]
+    pub fn retracting(self) -> Self {
+        Self { extensions: self.extensions.with(OpenExtension::Retracts.0, bytes::Bytes::new()), ..self }
+    }
+
+    /// Returns whether the stream is to stay open, although the account has left.
+    pub fn retracts(&self) -> bool {
+        self.extensions.get(OpenExtension::Retracts.0).is_some()
+    }
+
     /// Returns the fence of the stream's first posts. `None` if the client does not use fences.
     pub fn fence(&self) -> Option<u64> {
         let fence = Fence::decode_body(self.extensions.get(OpenExtension::Fence.0)?.clone());

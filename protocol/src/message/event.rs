@@ -10,7 +10,7 @@ use crate::registry::{ContentType, ConversationKind, EventKind, Role};
 use crate::wire::{List, wire_struct};
 
 wire_struct! {
-    /// One entry of a conversation's log. Its bytes are the same for every reader and never change.
+    /// One entry of a conversation's log. It changes only when it loses its text.
     pub struct Event {
         pub seq: Seq,
         pub message_id: MessageId,

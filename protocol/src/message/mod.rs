@@ -7,8 +7,10 @@ mod commit;
 mod conversation;
 mod datagram;
 mod delivery;
+mod erasures;
 mod event;
 mod fetch;
+mod file_limits;
 mod find_people;
 mod hello;
 mod inbox;
@@ -40,8 +42,10 @@ pub use commit::{
 pub use conversation::{Closed, Confirm, Confirmed, Fence, KnownEvent, Mark, Open, Opened, Receipt, Unavailable};
 pub use datagram::{Heartbeat, HeartbeatAck, Presence, PresenceItem, Typing};
 pub use delivery::{Delivered, MarkDelivered};
+pub use erasures::{Erasure, Erasures, GetErasures, JournalCursor, JournalHead, JournalPage};
 pub use event::{Created, Event, MemberChange, MembersChanged, SettingsChanged};
 pub use fetch::{Fetch, FetchRelated, Page};
+pub use file_limits::FileLimits;
 pub use find_people::{FindPeople, FoundPeople, FoundPerson};
 pub use hello::{Alternative, GoAway, Hello, Limits, Suspend, Welcome};
 pub use inbox::{
@@ -88,7 +92,7 @@ macro_rules! for_each_message {
                 AnswerRequest Block Report SetPrivacy GetPrivacy LineStanding SetProfile GetProfiles
                 Profiles ChangeSettings Settings JoinLink Join Joined Asking MarkThread ThreadState
                 CreateGroupWith PreviewLink LinkPreview GetThreads Threads
-                FindPeople FoundPeople MarkDelivered
+                FindPeople FoundPeople MarkDelivered JournalHead GetErasures Erasures
                 PostFiles Attachments GroupPicture Restore DeviceTimes NewTokens Tokens
                 Search SearchPage ReportWith
                 PutKeys GetKeys AccountKeys ClaimKeys ClaimedKeys GetRoster Roster Commit CommitInfo
@@ -99,7 +103,7 @@ macro_rules! for_each_message {
             // Items of lists.
             items {
                 Alternative PartitionCursor MemberChange MemberInfo AccountRef HandleRef
-                FoundPerson Delivered EventCopy
+                FoundPerson Delivered EventCopy JournalCursor JournalPage Erasure
                 AccountInfo PresenceItem UnreadMention Field EventRef Profile FileRef FileInfo ThreadInfo
                 SearchHit KeyPackage LeafInfo DeviceRef ClaimedKey
             }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{Body, Hello, Message, Welcome, body};
+use super::{Body, FileLimits, Hello, Message, Welcome, body};
 use crate::extension::Extensions;
 use crate::frame::put_frame;
 use crate::registry::{HelloExtension, WelcomeExtension};
@@ -84,9 +84,19 @@ impl Hello {
 impl Welcome {
     /// Encodes the frame, with the last restore of the cluster if there was one.
     pub fn to_frame_with(&self, restore: Option<Restore>) -> Vec<u8> {
+        self.to_frame_with_limits(restore, FileLimits::default())
+    }
+
+    /// Like [`Welcome::to_frame_with`], and announces the limits of files.
+    pub fn to_frame_with_limits(&self, restore: Option<Restore>, files: FileLimits) -> Vec<u8> {
+        let mut extensions = Extensions::default();
         let (mut body, mut frame) = (self.encode_body(), Vec::new());
         if let Some(restore) = restore {
-            Extensions::default().with(WelcomeExtension::Restore.0, restore.encode_body().into()).put(&mut body);
+            extensions = extensions.with(WelcomeExtension::Restore.0, restore.encode_body().into());
+        }
+        extensions = files.add_to(extensions);
+        if extensions != Extensions::default() {
+            extensions.put(&mut body);
         }
         put_frame(Self::TYPE, &body, &mut frame);
         frame

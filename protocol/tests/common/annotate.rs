@@ -9,9 +9,9 @@ use rove_protocol::ids::{
 };
 use rove_protocol::message::{CommitInfo, CommitRecord, Limits, QuietHours, Status};
 use rove_protocol::registry::{
-    Anchor, Audience, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, NotifyLevel,
-    PresenceStatus, PushService, ReportReason, RequestAnswer, Role, Standing, StreamMode, UnavailableReason,
-    VaultStage,
+    Anchor, Audience, ClientState, ContentType, ConversationKind, ErasureKind, ErrorCode, EventKind, Method,
+    NotifyLevel, PresenceStatus, PushService, ReportReason, RequestAnswer, Role, Standing, StreamMode,
+    UnavailableReason, VaultStage,
 };
 use rove_protocol::wire::{List, Wire};
 use serde_json::{Value, json};
@@ -91,7 +91,7 @@ macro_rules! named {
 }
 named!(Anchor, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, PresenceStatus, Role);
 named!(NotifyLevel, PushService, StreamMode, UnavailableReason);
-named!(Audience, FileKind, ReportReason, RequestAnswer, Standing, VaultStage);
+named!(Audience, FileKind, ReportReason, RequestAnswer, Standing, VaultStage, ErasureKind);
 
 impl<T: Annotate> Annotate for Option<T> {
     fn value(&self) -> Value {

@@ -15,9 +15,9 @@ use rove_protocol::ids::{
 use rove_protocol::limits;
 use rove_protocol::message::*;
 use rove_protocol::registry::{
-    Anchor, Audience, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, NotifyLevel,
-    PresenceStatus, PushService, ReportReason, RequestAnswer, Role, Standing, StreamMode, UnavailableReason,
-    VaultStage,
+    Anchor, Audience, ClientState, ContentType, ConversationKind, ErasureKind, ErrorCode, EventKind, Method,
+    NotifyLevel, PresenceStatus, PushService, ReportReason, RequestAnswer, Role, Standing, StreamMode,
+    UnavailableReason, VaultStage,
 };
 use rove_protocol::wire::{List, Wire};
 
@@ -150,7 +150,7 @@ make_newtype!(AccountId, DeviceId, SessionId, NodeId, Seq, PostNo, PartitionId, 
 make_newtype!(ConversationId, WriterId, FileHash, FileKey, PostTag);
 make_newtype!(Anchor, ClientState, ContentType, ConversationKind, ErrorCode, EventKind, Method, PresenceStatus, Role);
 make_newtype!(NotifyLevel, PushService, StreamMode, UnavailableReason);
-make_newtype!(Audience, FileKind, ReportReason, RequestAnswer, Standing, VaultStage);
+make_newtype!(Audience, FileKind, ReportReason, RequestAnswer, Standing, VaultStage, ErasureKind);
 
 macro_rules! fields {
     ($type:ident { $($field:ident),* }) => {
@@ -214,6 +214,12 @@ make_with_new! {
         avatar = |e| e.option(), role,
     }
     FoundPeople { people = |e| e.list(6), total, complete }
+    JournalHead { newest, unannounced }
+    JournalCursor { conversation, after }
+    GetErasures { cursors = |e| e.list(limits::JOURNALS) }
+    Erasure { kind, seq, before }
+    JournalPage { conversation, until, erasures = |e| e.list(8) }
+    Erasures { pages = |e| e.list(4) }
     Delivered { conversation, delivered }
     MarkDelivered { conversations = |e| e.list(limits::DELIVERIES) }
     EventCopy { seq, content_type, body = |e| e.bytes(0, 300) }

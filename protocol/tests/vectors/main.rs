@@ -15,6 +15,7 @@ mod carrier;
 #[path = "../common/mod.rs"]
 mod common;
 mod encryption;
+mod erasures;
 mod samples;
 mod wrong;
 
@@ -87,7 +88,7 @@ fn of_samples() -> Vec<(&'static str, Vec<Value>)> {
         let place = json!({ "stream": "datagram", "direction": direction });
         files[4].1.push(vector(name, why, &place, &bytes));
     }
-    let bodies = samples::bodies().into_iter().chain(encryption::bodies());
+    let bodies = samples::bodies().into_iter().chain(encryption::bodies()).chain(erasures::bodies());
     let bodies = bodies.map(|(name, why, bytes)| vector(name, why, &json!({ "stream": "body", "body": name }), &bytes));
     files.push(("bodies", bodies.collect()));
     files

@@ -96,6 +96,13 @@ pub const WITH_VERIFICATIONS: u16 = 10;
 /// be a text, and a report has the last edits of its messages.
 pub const WITH_READABLE_POSTS: u16 = 10;
 
+/// The first apply version in which every member can withdraw its own invitations.
+pub const WITH_WITHDRAWAL: u16 = 10;
+
+/// The first apply version with a journal of erasures. An edit erases the first text, reactions
+/// follow the rules for messages, and authors delete without the right to post.
+pub const WITH_JOURNAL: u16 = 10;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.

@@ -94,6 +94,7 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
         Method::CreateGroupWith => create_group(session, Body::decode_body(body).map_err(code)?).await,
         Method::ChangeMembers => change_members(session, ChangeMembers::decode_body(body).map_err(code)?).await,
         Method::GetConversation => get_conversation(session, GetConversation::decode_body(body).map_err(code)?).await,
+        Method::GetInvitations => people::invitations(session, Body::decode_body(body).map_err(code)?).await,
         Method::FindAccounts => find_accounts(session, FindAccounts::decode_body(body).map_err(code)?).await,
         Method::GetAccounts => get_accounts(session, GetAccounts::decode_body(body).map_err(code)?).await,
         Method::Watch => watch(session, Watch::decode_body(body).map_err(code)?).await,
@@ -110,6 +111,7 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
         Method::Join => groups::join(session, Body::decode_body(body).map_err(code)?).await,
         Method::PreviewLink => groups::preview_link(session, Body::decode_body(body).map_err(code)?).await,
         Method::GetThreads => groups::get_threads(session, Body::decode_body(body).map_err(code)?).await,
+        Method::GetErasures => groups::get_erasures(session, Body::decode_body(body).map_err(code)?).await,
         Method::MarkThread => groups::mark_thread(session, Body::decode_body(body).map_err(code)?).await,
         Method::FindPeople => find_people::find(session, Body::decode_body(body).map_err(code)?).await,
         Method::MarkDelivered => deliveries::mark(session, Body::decode_body(body).map_err(code)?).await,
@@ -314,7 +316,7 @@ pub(super) async fn search(
     Ok(found)
 }
 
-fn accounts(found: Vec<AccountRow>) -> Vec<u8> {
+pub(super) fn accounts(found: Vec<AccountRow>) -> Vec<u8> {
     let info = |row: AccountRow| AccountInfo { account: row.id, handle: row.handle, name: row.name };
     Accounts { accounts: found.into_iter().map(info).collect() }.encode_body()
 }

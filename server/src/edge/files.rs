@@ -11,7 +11,7 @@ use rove_core::command::FileCheck;
 use rove_core::conversation::read;
 use rove_protocol::file::{FileRef, GroupPicture, segments};
 use rove_protocol::ids::{AccountId, ConversationId};
-use rove_protocol::message::{Body as _, Field};
+use rove_protocol::message::{Body as _, Field, FileLimits};
 use rove_protocol::registry::{ErrorCode, Setting};
 use rove_protocol::wire::List;
 
@@ -32,6 +32,9 @@ pub trait Uploads: Debug + Send + Sync {
 
     /// Returns the whole ciphertext of a small file. `None` if it cannot be read.
     fn ciphertext(&self, conversation: ConversationId, file: FileRef) -> BoxFuture<'_, Option<Vec<u8>>>;
+
+    /// Returns the sizes above which every upload is refused.
+    fn limits(&self) -> FileLimits;
 }
 
 impl Uploads for Media {
@@ -44,6 +47,13 @@ impl Uploads for Media {
             let chunks = self.read(Scope::Conversation(id), file, 0..file.size).await.ok()?;
             Some(chunks.try_collect::<Vec<Bytes>>().await.ok()?.concat())
         })
+    }
+
+    fn limits(&self) -> FileLimits {
+        let config = self.config();
+        // All files of a message are unposted at the same time.
+        let file_mib = config.max_file_mib.min(config.unposted_mib).min(config.account_mib);
+        FileLimits::new(file_mib << 20, config.unposted_mib << 20)
     }
 }
 

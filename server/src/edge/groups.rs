@@ -1,4 +1,4 @@
-//! Answers the requests about settings, join links and threads.
+//! Answers the requests about settings, join links, threads and erasures.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use rove_core::versioned::RowField;
 use rove_protocol::ids::{PartitionId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{
-    Body as _, ChangeSettings, GetThreads, Join, Joined, MarkThread, PreviewLink, ThreadState, Threads,
+    Body as _, ChangeSettings, GetErasures, GetThreads, Join, Joined, MarkThread, PreviewLink, ThreadState, Threads,
 };
 use rove_protocol::registry::{ErrorCode, Setting};
 
@@ -112,6 +112,13 @@ pub(super) async fn get_threads(session: &Session, GetThreads { limit, cursor, .
     // The work is done, so only later requests wait.
     _ = hub.limits().call(account, ((THREAD_ROWS - search.budget()) / ROWS_PER_CALL) as u64, node.now_ms());
     Ok(Threads::new(search.newest(limit as usize).into(), cursor.into()).encode_body())
+}
+
+pub(super) async fn get_erasures(session: &Session, GetErasures { cursors, .. }: GetErasures) -> Reply {
+    let (node, account) = (session.node.clone(), session.account());
+    let read =
+        session.node.read(move |state| read::erasures(state, |id| node.partition_of(id), account, &cursors.into_vec()));
+    Ok(control::state(read.await)?.encode_body())
 }
 
 pub(super) async fn mark_thread(session: &Session, mark: MarkThread) -> Reply {

@@ -1,10 +1,10 @@
 //! Answers the requests about consent: requests and invitations, blocks, reports and privacy.
 
-use rove_core::apply_version::WITH_CONSENT;
+use rove_core::apply_version::{WITH_CONSENT, WITH_WITHDRAWAL};
 use rove_core::command::{ConversationCommand, privacy_home};
 use rove_core::conversation::{ReadError, Standing, read};
 use rove_protocol::ids::{AccountId, ConversationId};
-use rove_protocol::message::{AnswerRequest, Block, Body as _, Report, ReportWith, SetPrivacy};
+use rove_protocol::message::{AnswerRequest, Block, Body as _, GetConversation, Report, ReportWith, SetPrivacy};
 use rove_protocol::registry::{Audience, ErrorCode, RequestAnswer};
 
 use super::control::{self, Refusal, Reply};
@@ -70,6 +70,21 @@ pub(super) async fn asking(
         session.edge.hub.limits().ask(account, newly_asked, session.node.now_ms())?;
     }
     Ok(ConversationCommand::Ask { strangers, command: Box::new(command) })
+}
+
+pub(super) async fn invitations(session: &Session, get: GetConversation) -> Reply {
+    if session.node.apply_version() < WITH_WITHDRAWAL {
+        return Err(ErrorCode::Unsupported.into());
+    }
+    let (id, after, account) = (get.conversation, get.after, session.account());
+    let partition = session.node.partition_of(id);
+    // An old list would make a client report a wrong result.
+    let is_doubted = |_: &Result<Result<Vec<AccountId>, ErrorCode>, ReadError>| true;
+    let read = session.node.read_linearizable(partition, is_doubted, move |state| {
+        read::invitations(state, (partition, id), account, after)
+    });
+    let ids = control::state(read.await)??;
+    Ok(control::accounts(control::search(session, ids.len(), move |directory| directory.accounts(&ids)).await?))
 }
 
 pub(super) async fn answer_request(session: &Session, answer: AnswerRequest) -> Reply {

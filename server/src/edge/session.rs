@@ -226,7 +226,8 @@ async fn greet(
     connection.set_receive_window(rove_quic::config::SERVER_WINDOW);
     let mut outgoing = Outgoing::new(send);
     outgoing.set_priority(priority::CONTROL);
-    outgoing.answer(welcome(edge, &subscriber, minor, &limits).to_frame_with(authenticated.restore));
+    let files = edge.config.uploads.as_ref().map(|uploads| uploads.limits()).unwrap_or_default();
+    outgoing.answer(welcome(edge, &subscriber, minor, &limits).to_frame_with_limits(authenticated.restore, files));
     let node = edge.node.for_account(account, edge.stats().refusals.clone());
     let session = Session {
         edge: edge.clone(),

@@ -168,7 +168,8 @@ fn sealed(
     if after < found.row.head {
         let last = found.row.head.min(Seq(after.0 + AHEAD));
         for stored in read::events(state, partition, id, after.next(), last, AHEAD_BYTES)? {
-            if found.member.may_see(stored.seq) && crate::readable::is_sealed(&stored.decode()?) {
+            let is_visible = found.member.may_see(stored.seq) && !read::is_withheld(&found.member, &stored.body);
+            if is_visible && crate::readable::is_sealed(&stored.decode()?) {
                 sealed.push(stored.body);
             }
         }

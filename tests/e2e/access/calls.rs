@@ -8,10 +8,10 @@ use rove_protocol::message::{
     AccountRef, AnswerRequest, Block, Body as _, ChangeMembers, ChangeSettings, ClaimKeys, Commit, CommitInfo,
     CommitPart, CommitRecord, Confirm, ConversationDown, CreateDirect, CreateGroup, CreateGroupWith, Delivered, Fence,
     Fetch, FetchCommit, FetchDown, FetchRelated, FindAccounts, FindPeople, FindWelcome, GetAccounts, GetArchive,
-    GetConversation, GetKeys, GetPrivacy, GetProfiles, GetRoster, GetThreads, GetVault, GetVerifications, HandleRef,
-    Join, Mark, MarkDelivered, MarkThread, MarkVault, MemberChange, Message as _, NewTokens, Open, PreviewLink,
-    PutArchive, PutKeys, PutVault, PutVerifications, RegisterPush, Report, ReportWith, Request, Search, SetPreferences,
-    SetPrivacy, SetProfile, Watch,
+    GetConversation, GetErasures, GetKeys, GetPrivacy, GetProfiles, GetRoster, GetThreads, GetVault, GetVerifications,
+    HandleRef, Join, JournalCursor, Mark, MarkDelivered, MarkThread, MarkVault, MemberChange, Message as _, NewTokens,
+    Open, PreviewLink, PutArchive, PutKeys, PutVault, PutVerifications, RegisterPush, Report, ReportWith, Request,
+    Search, SetPreferences, SetPrivacy, SetProfile, Watch,
 };
 use rove_protocol::registry::{
     Anchor, ErrorCode, FrameType, Method, PushService, ReportReason, RequestAnswer, Role, Setting, StreamType,
@@ -81,7 +81,12 @@ impl Call {
             Self::Method(Method::GetRoster | Method::ClaimKeys | Method::Commit) => Needs::Encryption,
             Self::Method(Method::ChangeMembers | Method::ChangeSettings) | Self::Frame(FrameType::Post) => Needs::Role,
             Self::Method(
-                Method::Join | Method::PreviewLink | Method::MarkThread | Method::AnswerRequest | Method::FindPeople,
+                Method::Join
+                | Method::PreviewLink
+                | Method::MarkThread
+                | Method::AnswerRequest
+                | Method::FindPeople
+                | Method::GetInvitations,
             )
             | Self::Frame(_) => Needs::Membership,
             Self::Method(Method::PutVerifications) => Needs::Keys,
@@ -201,7 +206,9 @@ impl Cast {
                 let changes = vec![MemberChange { account: caller, role: Role::Owner }].into();
                 ChangeMembers { conversation, changes }.encode_body()
             }
-            Method::GetConversation => GetConversation { conversation, after: caller }.encode_body(),
+            Method::GetConversation | Method::GetInvitations => {
+                GetConversation { conversation, after: caller }.encode_body()
+            }
             Method::FindAccounts => {
                 FindAccounts { handles: vec![HandleRef { handle: "alice".to_owned() }].into() }.encode_body()
             }
@@ -243,6 +250,10 @@ impl Cast {
             Method::MarkVault => MarkVault::new(Some([2; 16]), VaultStage::Ended).encode_body(),
             Method::PutArchive => PutArchive::new(false, 1, 0, "part".into()).encode_body(),
             Method::GetArchive => GetArchive::new(1, 0).encode_body(),
+            Method::GetErasures => {
+                GetErasures::new(vec![JournalCursor::new(conversation, rove_protocol::ids::MessageId(0))].into())
+                    .encode_body()
+            }
             Method::GetVerifications => GetVerifications::new().encode_body(),
             Method::PutVerifications => PutVerifications::new(0, "record".into()).encode_body(),
             Method::PutKeys => PutKeys::new([1; 32], None, [2; 32], 1, Vec::new().into(), "key".into()).encode_body(),

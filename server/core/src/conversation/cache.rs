@@ -161,6 +161,11 @@ impl<K: CacheKey> Cache<K> {
         }
     }
 
+    /// Returns the keys in a range whose rows are not written yet, ascending.
+    pub(super) fn unwritten(&self, from: K, to: K) -> impl Iterator<Item = K> {
+        self.young.range(from..to).filter(|(_, slot)| slot.dirty).map(|(key, _)| *key)
+    }
+
     pub(super) fn dirty(&self) -> usize {
         self.dirty.len()
     }

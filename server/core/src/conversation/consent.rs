@@ -11,9 +11,9 @@ use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Role};
 
 use super::machine::{Applier, End, failed};
 use super::members::Change;
-use super::rows::{BlockRow, Row, Standing};
+use super::rows::{BlockRow, Departure, Row, Standing};
 use super::{Consent, ConversationRow, MemberRow, ReadError, keys};
-use crate::apply_version::WITH_VISIBLE_UNREAD;
+use crate::apply_version::{WITH_VISIBLE_UNREAD, WITH_WITHDRAWAL};
 use crate::command::{Actor, ConversationOutcome, Effect};
 use crate::store::StateRead;
 
@@ -169,6 +169,13 @@ impl<S: StateRead> Applier<'_, S> {
     ) -> Result<(), ReadError> {
         let key = (id, account);
         match self.rows.members.get(self.store, self.rows.partition, key)?.map(|member| member.standing) {
+            // The invitation is listed again. Otherwise its author would learn of the answer.
+            Some(Standing::Declined { by: earlier, role: Role::None })
+                if earlier == by && self.row.apply_version >= WITH_WITHDRAWAL =>
+            {
+                let declined = Standing::Declined { by, role };
+                return self.own_change(id, account, |member| member.standing = declined).map(drop);
+            }
             Some(Standing::Invited { by: earlier, .. } | Standing::Declined { by: earlier, .. }) if earlier == by => {
                 return Ok(());
             }
@@ -189,6 +196,29 @@ impl<S: StateRead> Applier<'_, S> {
                 _ => return Ok(()),
             };
         self.own_change(id, account, |member| member.standing = standing).map(drop)
+    }
+
+    /// Withdraws the invitation of an account if `by` has made it. Unlike a removal by an admin,
+    /// this does not keep the account from joining in another way.
+    pub(super) fn withdraw_own(
+        &mut self,
+        id: ConversationId,
+        by: AccountId,
+        account: AccountId,
+    ) -> Result<(), ReadError> {
+        if self.row.apply_version < WITH_WITHDRAWAL {
+            return Ok(());
+        }
+        let Some(member) = self.find_member(id, account)?.filter(|member| member.inviter() == Some(by)) else {
+            return Ok(());
+        };
+        // The account must not see later titles. The role keeps the result of `needs_admin`.
+        if member.departure().is_none() {
+            let role = if member.left > Some(Seq(0)) { Role::None } else { Role::Member };
+            let departure = Departure { role, title: self.conversation(id)?.title.clone() };
+            self.own_change(id, account, |member| member.set_departure(Some(&departure)))?;
+        }
+        self.withdraw(id, account)
     }
 
     /// Returns whether the account has left the group by itself.
@@ -265,6 +295,14 @@ impl MemberRow {
     /// Returns the row of an account that was never a member, and sees no events.
     pub(super) fn outside() -> Self {
         Self { left: Some(Seq(0)), ..Self::new(Role::None, Seq(1), Seq(0), 0) }
+    }
+
+    /// Returns the author of the account's invitation, also if the account has declined it.
+    pub(super) fn inviter(&self) -> Option<AccountId> {
+        match self.standing {
+            Standing::Invited { by, role } | Standing::Declined { by, role } if role != Role::None => Some(by),
+            _ => None,
+        }
     }
 
     /// Hides all events from `first` on.

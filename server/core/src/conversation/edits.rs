@@ -1,7 +1,6 @@
 //! Applies the mentions of edits.
 //!
-//! An edit with the extension `Mentions` replaces the mentions of its message. The event of the
-//! message does not change. An unread mention always names the message and never the edit, so an
+//! An edit with the extension `Mentions` replaces the mentions of its message. An unread mention always names the message and never the edit, so an
 //! account is mentioned once, and only until it has read the message.
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
@@ -46,6 +45,10 @@ impl<S: StateRead> Applier<'_, S> {
         let extensions = std::mem::take(&mut post.extensions).with_flag(PostExtension::Mentions, true);
         post.extensions = extensions.with_flag(PostExtension::Everyone, everyone);
         Ok(())
+    }
+
+    pub(super) fn is_edited(&self, id: ConversationId, message: Seq) -> Result<bool, ReadError> {
+        Ok(self.appended_row(&keys::edited(self.rows.partition, id, message))?.is_some())
     }
 
     /// Returns the last edit of a message, if it has replaced the mentions.

@@ -1,30 +1,79 @@
-//! Removes the text of deleted messages from the log, and releases their files.
+//! Removes deleted and replaced texts from the log, and releases their files.
 //!
 //! The event stays, without its text ([`Event::erased`]): its seq must not be missing, and a repeat
 //! of the post gets the same answer. Each message has at most one edit with a text, the last one.
 //! So a deletion changes two events, however often the message was edited. Edits from before
 //! [`WITH_ERASURE`] are not found this way, and keep their text.
+//!
+//! An edited message keeps its files ([`Event::replaced`]). An encrypted one stays whole: a device
+//! that has not read it yet needs it to show the edit.
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{ContentType, EventKind};
+use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
+use super::files::files_of;
 use super::machine::Applier;
 use super::rows::event::EventRow;
-use super::rows::{EditedRow, Row};
-use super::{ReadError, keys};
+use super::rows::{EditedRow, Erased, Row};
+use super::{ReadError, content, keys};
 use crate::apply_version::{WITH_ERASURE, WITH_THREADS};
 use crate::command::Effect;
 use crate::store::StateRead;
 
 impl<S: StateRead> Applier<'_, S> {
-    /// Removes the text of an edit whose message was deleted before.
+    /// Removes from a new event the text that no reader may get: that of a change to a deleted
+    /// message, and the previews that an edit repeats.
     pub(super) fn without_lost_text(&self, id: ConversationId, event: Event) -> Result<Event, ReadError> {
-        if self.row.apply_version < WITH_ERASURE || event.kind != EventKind::Edit {
+        if self.row.apply_version < WITH_ERASURE || !event.kind.adds_text() {
             return Ok(event);
         }
-        let is_deleted = decoded(&self.event(id, event.refers_to)?)?.content_type == ContentType::Erased;
-        Ok(self.stub(&event).filter(|_| is_deleted).unwrap_or(event))
+        let rest = if decoded(&self.event(id, event.refers_to)?)?.content_type == ContentType::Erased {
+            self.stub(&event)
+        } else {
+            event.without_previews().filter(|_| self.has_journal() && event.kind == EventKind::Edit)
+        };
+        Ok(rest.unwrap_or(event))
+    }
+
+    /// Erases what the new event at `seq` replaces or takes back, and records that.
+    pub(super) fn erase_for(&mut self, id: ConversationId, seq: Seq) -> Result<(), ReadError> {
+        let event = decoded(&self.event(id, seq)?)?;
+        let target = event.refers_to;
+        let is_news = self.has_journal() && decoded(&self.event(id, target)?)?.content_type != ContentType::Erased;
+        self.erase(id, event.kind, target, seq)?;
+        let erased = match event.kind {
+            EventKind::Edit if is_news => {
+                self.replace_text(id, &event)?;
+                vec![Erased::Edited { message: target, edit: seq }]
+            }
+            EventKind::Deletion if is_news => {
+                self.erase_reactions(id, target, None)?;
+                vec![Erased::Deleted(target)]
+            }
+            _ if is_news && event.body.is_empty() => self.erase_reactions(id, target, Some(event.author))?,
+            _ => Vec::new(),
+        };
+        self.record_event(id, erased)
+    }
+
+    /// Removes the text of an edit's message, and the previews and mentions that went with it.
+    fn replace_text(&mut self, id: ConversationId, edit: &Event) -> Result<(), ReadError> {
+        let row = self.event(id, edit.refers_to)?;
+        let (message, text) = (decoded(&row)?, content::text(edit).unwrap_or_default());
+        let Some(mut rest) = message.replaced(&|link| text.is_empty() || text.contains(link)) else { return Ok(()) };
+        if edit.extensions.has(PostExtension::Mentions) {
+            // Clients keep the mentions that are not in a message's text when they edit it again.
+            rest.mentions =
+                rest.mentions.iter().filter(|one| edit.mentions.iter().any(|new| new == *one)).cloned().collect();
+        }
+        if rest == message {
+            return Ok(());
+        }
+        self.replace_event(id, &row, &rest);
+        let (mut dropped, kept) = (files_of(&message), files_of(&rest));
+        dropped.retain(|file| !kept.contains(file));
+        self.detach(id, &Event { extensions: rest.extensions.with_files(&dropped), ..message })
     }
 
     /// Removes the texts that an edit or a deletion at `seq` of the message at `target` replaces.
@@ -53,7 +102,7 @@ impl<S: StateRead> Applier<'_, S> {
 
     /// Returns the event without its text. Earlier apply versions keep only its tag.
     fn stub(&self, event: &Event) -> Option<Event> {
-        let mut stub = event.erased()?;
+        let mut stub = if self.has_journal() { event.without_text() } else { event.erased() }?;
         if self.row.apply_version < WITH_THREADS {
             stub.extensions = stub.extensions.with_thread(None).with_expiry(None);
         }

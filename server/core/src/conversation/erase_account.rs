@@ -12,8 +12,9 @@ use rove_protocol::registry::{ErrorCode, EventKind, PostExtension, Role};
 use super::erase::decoded;
 use super::machine::{Applier, End, failed};
 use super::members::Change;
+use super::rows::Erased;
 use super::{EARLIER_STAYS, MemberRow, ReadError, read};
-use crate::apply_version::WITH_FILES;
+use crate::apply_version::{WITH_FILES, WITH_JOURNAL};
 use crate::command::{ConversationCommand, ConversationOutcome};
 use crate::store::StateRead;
 
@@ -47,8 +48,10 @@ pub fn erasure_step(
     let end = member.left.unwrap_or(row.head);
     let to = end.min(Seq(from.0 + STEP_EVENTS - 1));
     let events = read::events(store, partition, conversation, from, to, STEP_BYTES)?;
+    let has_journal = read::partition(store, partition)?.is_some_and(|row| row.apply_version >= WITH_JOURNAL);
+    let stub = if has_journal { Event::without_text } else { Event::erased };
     let has_text = |stored: &&read::StoredEvent| {
-        Event::decode_body(stored.body.clone()).is_ok_and(|event| event.author == account && event.erased().is_some())
+        Event::decode_body(stored.body.clone()).is_ok_and(|event| event.author == account && stub(&event).is_some())
     };
     let seqs: Vec<Seq> = events.iter().filter(has_text).map(|stored| stored.seq).collect();
     if let Some(last) = events.last().filter(|last| last.seq < end || !seqs.is_empty()) {
@@ -89,8 +92,12 @@ impl<S: StateRead> Applier<'_, S> {
         seqs: &[Seq],
     ) -> Result<ConversationOutcome, ReadError> {
         let head = self.rows.conversations.get(self.store, self.rows.partition, id)?.map_or(Seq(0), |row| row.head);
+        let mut erased = Vec::new();
         for seq in seqs.iter().copied().filter(|seq| (Seq(1)..=head).contains(seq)) {
-            if decoded(&self.event(id, seq)?)?.author == account {
+            let event = decoded(&self.event(id, seq)?)?;
+            if event.author == account {
+                erased.extend(event.without_text().map(|_| Erased::Deleted(seq)));
+                self.erase_reactions(id, seq, None)?;
                 self.retract(id, seq)?;
                 if self.row.apply_version < WITH_FILES {
                     self.erase_one(id, seq)?;
@@ -100,6 +107,7 @@ impl<S: StateRead> Applier<'_, S> {
                 }
             }
         }
+        self.record(id, None, erased)?;
         Ok(ConversationOutcome::Done)
     }
 

@@ -41,6 +41,7 @@ mod table {
     pub(super) const VAULT_END: u8 = 29;
     pub(super) const ARCHIVE: u8 = 30;
     pub(super) const VERIFICATIONS: u8 = 31;
+    pub(super) const JOURNAL: u8 = 32;
 }
 
 fn key(partition: PartitionId, table: u8, parts: &[&[u8]]) -> Vec<u8> {
@@ -176,6 +177,11 @@ pub(crate) fn guests(partition: PartitionId, id: ConversationId, root: Seq) -> V
 /// Returns the key of the page of erased messages that begins at `first`.
 pub(crate) fn erased(partition: PartitionId, id: ConversationId, first: Seq) -> Vec<u8> {
     key(partition, table::ERASED, &[&id.0, &first.0.to_be_bytes()])
+}
+
+/// Returns the key of the erasures of the change with this message id.
+pub(crate) fn journal(partition: PartitionId, id: ConversationId, change: MessageId) -> Vec<u8> {
+    key(partition, table::JOURNAL, &[&id.0, &change.0.to_be_bytes()])
 }
 
 pub(crate) fn expiry(partition: PartitionId, Expiry { time_ms, conversation, seq }: Expiry) -> Vec<u8> {

@@ -5,7 +5,7 @@
 //! - Admins add and remove ordinary and read-only members, and change these two roles.
 //! - A setting decides which roles add members ([`Right::Add`]).
 //! - Owners may give and take every role.
-//! - Every member may lower their own role or leave.
+//! - Every member may lower their own role, leave, and withdraw their own invitations.
 //! - A group with members has an owner. The last owner cannot leave or step down while there are
 //!   other members, unless the same request makes another member an owner.
 //! - When the only member leaves, the group stays empty.
@@ -231,7 +231,7 @@ impl<S: StateRead> Applier<'_, S> {
             let old = self.rows.members.get(self.store, partition, (id, account))?.map_or(Role::None, |row| row.role);
             let change = Change { account, old, new };
             if old == new {
-                withdrawn.extend((new == Role::None && own.may_manage()).then_some(account));
+                withdrawn.extend((new == Role::None).then_some(account));
                 continue;
             }
             if !self.may_change(id, (actor.account, own), change)? {
@@ -264,9 +264,13 @@ impl<S: StateRead> Applier<'_, S> {
             self.invite(id, actor.account, member)?;
         }
         for account in withdrawn {
-            self.withdraw(id, account)?;
-            self.end_asking(id, account)?;
-            self.exclude(id, account)?;
+            if own.may_manage() {
+                self.withdraw(id, account)?;
+                self.end_asking(id, account)?;
+                self.exclude(id, account)?;
+            } else {
+                self.withdraw_own(id, actor.account, account)?;
+            }
         }
         if !effective.is_empty() {
             self.commit_changes(actor.account, id, end, &effective, (members, owners), Extensions::default())?;
@@ -327,6 +331,9 @@ impl<S: StateRead> Applier<'_, S> {
         self.append(id, draft);
         for change in changes {
             self.commit_change(id, seq, end.messages, change)?;
+        }
+        if changes.iter().any(|change| change.new == Role::None) {
+            self.note_departure(id, seq)?;
         }
         self.change_roster(id, changes)?;
         self.effects.push(Effect::Members { conversation: id, changes: roles });

@@ -4,12 +4,13 @@ use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Event, Post, Right};
+use rove_protocol::reaction::is_wordless;
 use rove_protocol::registry::{ErrorCode, EventKind, PostExtension, Role};
 
 use super::erase::decoded;
 use super::files::files_of;
 use super::machine::{Applier, failed};
-use super::rows::{ExpiryRow, Row};
+use super::rows::{Erased, ExpiryRow, Row, SweepRow};
 use super::{ConversationRow, MemberRow, Mention, ReadError, keys};
 use crate::apply_version::{WITH_RETENTION, WITH_THREADS};
 use crate::command::{ConversationOutcome, Expiry};
@@ -63,10 +64,11 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(None);
         }
         let keep_s = self.keep_s;
+        let has_words = self.has_journal() && post.kind == EventKind::Reaction && !is_wordless(&post.body);
         let (row, is_message) = (self.conversation(id)?, post.kind == EventKind::Message);
         let settings = row.settings();
         let allows = |right| settings.allows(right, role, row.kind, row.member_count);
-        if post.kind.needs_right_to_post() && !allows(Right::Post) {
+        if (post.kind.needs_right_to_post() || (has_words && !row.is_encrypted())) && !allows(Right::Post) {
             return Ok(Some(ErrorCode::Forbidden));
         }
         let asked = std::mem::take(&mut post.extensions);
@@ -156,19 +158,38 @@ impl<S: StateRead> Applier<'_, S> {
         self.unmention(id, seq, &mentioned)
     }
 
+    /// Continues postponed work.
+    fn sweep(&mut self, id: ConversationId, work: SweepRow) -> Result<(), ReadError> {
+        match work {
+            SweepRow::Absent { seqs, after } => self.tell_absent(id, seqs, after),
+            SweepRow::Reactions { message, author, within } => {
+                let erased = self.sweep_reactions(id, message, author, within)?;
+                self.record(id, None, erased)
+            }
+        }
+    }
+
     pub(super) fn expire(&mut self, due: &[Expiry]) -> Result<ConversationOutcome, ReadError> {
         if due.iter().any(|expiry| expiry.time_ms > self.row.last_time_ms) {
             return Ok(failed(ErrorCode::Unavailable));
         }
         for expiry @ Expiry { conversation, seq, .. } in due.iter().copied() {
             let key = keys::expiry(self.rows.partition, expiry);
-            if self.appended_row(&key)?.is_none() {
+            let Some(value) = self.appended_row(&key)? else { continue };
+            self.delete_row(key);
+            if seq > self.conversation(conversation)?.head {
+                self.sweep(conversation, SweepRow::decode(&value)?)?;
                 continue;
             }
-            self.delete_row(key);
             let row = self.event(conversation, seq)?;
             let event = decoded(&row)?;
             if event.kind == EventKind::Reaction {
+                // A device that lacks the message does not know when the reaction expires.
+                self.record(
+                    conversation,
+                    None,
+                    event.without_text().map(|_| Erased::Deleted(seq)).into_iter().collect(),
+                )?;
                 self.erase_reaction(conversation, &row, event);
             } else if event.kind == EventKind::Commit {
                 self.prune_commit(conversation, seq)?;

@@ -13,6 +13,7 @@
 //! - posts whose files must be checked again
 
 use bytes::Bytes;
+use rove_protocol::extension::Extensions;
 use rove_protocol::file::text_of;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
@@ -25,7 +26,9 @@ use super::machine::{Applier, End, advance};
 use super::messages::Extras;
 use super::rows::{Digest, Encryption, PAGE, Recorded, RecordedPost, ReferenceRow, Row, WriterPageRow, WriterRow};
 use super::{MemberRow, ReadError, content, keys, read};
-use crate::apply_version::{WITH_CHECKED_CONTENT, WITH_ENCRYPTION, WITH_FILES, WITH_READABLE_POSTS, WITH_THREADS};
+use crate::apply_version::{
+    WITH_CHECKED_CONTENT, WITH_ENCRYPTION, WITH_FILES, WITH_JOURNAL, WITH_READABLE_POSTS, WITH_THREADS,
+};
 use crate::command::{Actor, ConversationOutcome, FileCheck, PostedOutcome, RefusedOutcome};
 use crate::store::StateRead;
 
@@ -97,7 +100,10 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(ConversationOutcome::Fenced(raised));
         }
 
-        let refusal = if lacks_consent {
+        let takes_back = self.takes_back(conversation, actor.account, &mut post, encryption.is_some())?;
+        let refusal = if takes_back {
+            None
+        } else if lacks_consent {
             Some(ErrorCode::Forbidden)
         } else if let Some(code) = self.refusal(conversation, end.head, actor, &mut post, encryption)? {
             Some(code)
@@ -143,6 +149,31 @@ impl<S: StateRead> Applier<'_, S> {
         Ok(ConversationOutcome::Posted(PostedOutcome { post_no: no, seq, message_id, time_ms, read }))
     }
 
+    /// Returns whether a post takes back a text of its author, which needs no right. A deletion and
+    /// an empty reaction keep only their tag, so that they cannot carry a text.
+    fn takes_back(
+        &self,
+        id: ConversationId,
+        author: AccountId,
+        post: &mut Post,
+        must_be_sealed: bool,
+    ) -> Result<bool, ReadError> {
+        let is_plain = [ContentType::None, ContentType::Text].contains(&post.content_type) && post.crypto_epoch == 0;
+        if !self.has_journal() || !post.kind.retracts(&post.body) || post.extensions.refuse_critical(&[]).is_err() {
+            return Ok(false);
+        }
+        (post.body, post.mentions) = (Bytes::new(), Vec::new().into());
+        post.extensions = Extensions::with_tag(post.extensions.tag());
+        let Some(target) = self.find_event(id, post.refers_to)?.filter(|_| is_plain && !must_be_sealed) else {
+            return Ok(false);
+        };
+        if post.kind == EventKind::Reaction {
+            return self.has_reacted(id, post.refers_to, author);
+        }
+        let target = decoded(&target)?;
+        Ok(target.author == author && target.kind != EventKind::Edit && target.without_text().is_some())
+    }
+
     pub(super) fn raise_fence(
         &mut self,
         id: ConversationId,
@@ -171,7 +202,7 @@ impl<S: StateRead> Applier<'_, S> {
         } else if kind == EventKind::Edit {
             self.mention_anew(id, seq)?;
         }
-        self.erase(id, kind, target, seq)
+        self.erase_for(id, seq)
     }
 
     /// Returns the message of a reaction, or the root of a reply.
@@ -224,14 +255,16 @@ impl<S: StateRead> Applier<'_, S> {
         if must_be_readable && let Some(code) = claim_of_encryption(post) {
             return Ok(Some(code));
         }
-        if post.body.len() > if encryption.is_some() { limits::SEALED_BODY } else { limits::BODY } {
+        let is_short = post.kind == EventKind::Reaction && self.row.apply_version >= WITH_JOURNAL;
+        let plain_limit = if is_short { limits::REACTION } else { limits::BODY };
+        if post.body.len() > if encryption.is_some() { limits::SEALED_BODY } else { plain_limit } {
             return Ok(Some(ErrorCode::BodyTooLarge));
         }
         // The author of a reply need not see the root, which `admit` checks.
         let names_root = self.row.apply_version >= WITH_THREADS
             && post.kind == EventKind::Message
             && post.extensions.thread() == Some(post.refers_to);
-        let refers = if names_root { Refers::ToNothing } else { reference(head, member, post) };
+        let refers = if names_root { Refers::ToNothing } else { reference(head, member, post, self.row.apply_version) };
         let role = member.role;
         if let Some(code) = self.admit(conversation, (actor.account, role), post)? {
             return Ok(Some(code));
@@ -363,10 +396,11 @@ enum Refers {
     Wrongly(ErrorCode),
 }
 
-fn reference(head: Seq, member: &MemberRow, post: &Post) -> Refers {
+fn reference(head: Seq, member: &MemberRow, post: &Post, apply: u16) -> Refers {
     let must_be_read = match post.kind {
         kind if kind.is_posted() => kind.belongs_to_message(),
         // Only the server creates these events.
+        EventKind::Commit if apply >= WITH_JOURNAL => return Refers::Wrongly(ErrorCode::InvalidArgument),
         EventKind::Created | EventKind::MembersChanged | EventKind::SettingsChanged => {
             return Refers::Wrongly(ErrorCode::InvalidArgument);
         }

@@ -4,7 +4,7 @@
 //! returns commands of a limited size. Each of them can be repeated. A search finds nothing that an
 //! earlier purge has erased, so an interrupted purge simply begins again.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, PartitionId, Seq};
@@ -16,6 +16,7 @@ use super::erase::decoded;
 use super::erase_account::{STEP_BYTES, STEP_EVENTS};
 use super::files::{files_of, total_size};
 use super::machine::{Applier, failed};
+use super::rows::Erased;
 use super::rows::event::EventRow;
 use super::{ReadError, keys, read};
 use crate::command::{ConversationCommand, ConversationOutcome, Effect};
@@ -134,14 +135,14 @@ impl<S: StateRead> Applier<'_, S> {
         if before_ms > self.row.last_time_ms {
             return Ok(failed(ErrorCode::Unavailable));
         }
-        let mut changed = BTreeSet::new();
+        let mut changed = BTreeMap::<_, Vec<Seq>>::new();
         for (id, seq) in events.iter().copied() {
             let Some(row) = self.find_event(id, seq)? else { continue };
             let event = decoded(&row)?;
             if !is_due(&event, before_ms, |target| Ok(self.find_event(id, target)?.map(|row| row.body())))? {
                 continue;
             }
-            changed.insert(id);
+            changed.entry(id).or_default().extend((event.kind == EventKind::Message).then_some(seq));
             match event.kind {
                 EventKind::Message => self.purge_message(id, seq)?,
                 EventKind::Edit => self.erase_one(id, seq)?,
@@ -149,7 +150,12 @@ impl<S: StateRead> Applier<'_, S> {
             }
         }
         self.effects.extend((!changed.is_empty()).then_some(Effect::Purged));
-        changed.into_iter().try_for_each(|id| self.shared_change(id, |_| {}))?;
+        for (id, messages) in changed {
+            match messages.first().zip(messages.last()).filter(|_| self.has_journal()) {
+                Some((first, last)) => self.record(id, None, vec![Erased::Purged(*first, *last)])?,
+                None => self.shared_change(id, |_| {})?,
+            }
+        }
         Ok(ConversationOutcome::Done)
     }
 

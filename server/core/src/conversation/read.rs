@@ -4,17 +4,19 @@
 mod backup;
 mod encryption;
 mod files;
+mod journal;
 mod links;
 mod related;
 mod threads;
 mod unread;
 mod unsettled;
+mod withheld;
 
 use bytes::Bytes;
 use rove_protocol::error::DecodeError;
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event};
-use rove_protocol::registry::{Anchor, EventKind};
+use rove_protocol::registry::{Anchor, ErrorCode, EventKind};
 use rove_protocol::wire::{Reader, Wire};
 
 use super::rows::event::EventRow;
@@ -26,11 +28,15 @@ pub(crate) use backup::{Age, age, events_first, gates};
 pub(crate) use encryption::leaf_gates;
 pub use encryption::{fetch_commit, fetch_welcome, find_welcome, roster};
 pub use files::{HeldFile, file, files, may_upload, used, visible_file};
+pub use journal::erasures;
+pub(crate) use journal::journal_head;
 pub use links::link_preview;
 pub use related::{edited, expired, follows, last_edit, related, thread_of, wanted_mentions};
 pub use threads::{ThreadCursor, ThreadSearch};
 pub use unread::unread;
 pub use unsettled::{Unsettled, UnsettledPage, unsettled, unsettled_among};
+pub use withheld::is_withheld;
+pub(crate) use withheld::{message_of, shown_to};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredEvent {
@@ -81,6 +87,32 @@ pub fn members(
     after: AccountId,
     limit: usize,
 ) -> Result<Vec<(AccountId, MemberRow)>, ReadError> {
+    member_rows(store, (partition, id), after, limit, MemberRow::is_member)
+}
+
+/// Returns a page of the accounts whose invitations the member `account` may withdraw, ascending.
+pub fn invitations(
+    store: &impl StateRead,
+    (partition, id): (PartitionId, ConversationId),
+    account: AccountId,
+    after: AccountId,
+) -> Result<Result<Vec<AccountId>, ErrorCode>, ReadError> {
+    let Some(own) = member(store, partition, id, account)? else { return Ok(Err(ErrorCode::NotFound)) };
+    if !own.is_member() {
+        return Ok(Err(ErrorCode::Forbidden));
+    }
+    let is_listed = |row: &MemberRow| row.inviter().is_some_and(|by| by == account || own.role.may_manage());
+    let rows = member_rows(store, (partition, id), after, rove_protocol::limits::ACCOUNTS_PER_REQUEST, is_listed)?;
+    Ok(Ok(rows.into_iter().map(|(invited, _)| invited).collect()))
+}
+
+fn member_rows(
+    store: &impl StateRead,
+    (partition, id): (PartitionId, ConversationId),
+    after: AccountId,
+    limit: usize,
+    is_wanted: impl Fn(&MemberRow) -> bool,
+) -> Result<Vec<(AccountId, MemberRow)>, ReadError> {
     let mut found = Vec::new();
     let mut failed = None;
     let (from, to) =
@@ -94,7 +126,7 @@ pub fn members(
             .and_then(|account| MemberRow::decode(value).map(|row| (account, row)));
         match decoded {
             Ok((account, row)) => {
-                if row.is_member() {
+                if is_wanted(&row) {
                     found.push((account, row));
                 }
                 found.len() < limit
@@ -145,6 +177,15 @@ pub fn memberships_after(
         ids.len() < limit
     })?;
     ids.into_iter().collect::<Option<_>>().ok_or(ReadError::Inconsistent("a membership's key is too short"))
+}
+
+/// Returns the key of the import that has created a conversation.
+pub fn import_key(
+    store: &impl StateRead,
+    partition: PartitionId,
+    id: ConversationId,
+) -> Result<Option<[u8; 16]>, ReadError> {
+    Ok(row::<super::rows::ImportRow>(store, &keys::import(partition, id))?.map(|row| row.key))
 }
 
 /// Returns the last post number of a writer in a conversation, or 0.

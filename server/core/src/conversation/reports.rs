@@ -11,7 +11,7 @@ use super::erase::decoded;
 use super::files::{files_of, total_size};
 use super::machine::{Applier, failed};
 use super::rows::{EditedRow, PrivacyRow, ReportRow, Row};
-use super::{MemberRow, ReadError, content, keys};
+use super::{MemberRow, ReadError, content, keys, read};
 use crate::apply_version::WITH_READABLE_POSTS;
 use crate::command::{Actor, ConversationOutcome, Effect};
 use crate::store::StateRead;
@@ -69,7 +69,7 @@ impl<S: StateRead> Applier<'_, S> {
         if seqs.len() > limits::REPORTED_EVENTS || comment.len() > limits::REPORT_COMMENT || !seqs.iter().all(exists) {
             return Ok(failed(ErrorCode::InvalidArgument));
         }
-        let events = seqs.iter().map(|seq| self.evidence(id, *seq, copies));
+        let events = seqs.iter().map(|seq| self.evidence(id, &member, *seq, copies));
         let mut events = events.collect::<Result<Vec<_>, ReadError>>()?;
         if events.iter().map(Vec::len).sum::<usize>() > REPORTED_BYTES {
             return Ok(failed(ErrorCode::LimitExceeded));
@@ -95,8 +95,17 @@ impl<S: StateRead> Applier<'_, S> {
     }
 
     /// Returns an event for a report. A copy replaces only content that the server cannot read.
-    fn evidence(&self, id: ConversationId, seq: Seq, copies: &[Copied]) -> Result<Vec<u8>, ReadError> {
+    fn evidence(
+        &self,
+        id: ConversationId,
+        reporter: &MemberRow,
+        seq: Seq,
+        copies: &[Copied],
+    ) -> Result<Vec<u8>, ReadError> {
         let row = self.event(id, seq)?;
+        if self.has_journal() && read::message_of(&row.body()).is_some_and(|message| !reporter.was_present(message)) {
+            return Ok(read::shown_to(reporter, row.body()).to_vec());
+        }
         if let Some((_, content_type, body)) = copies.iter().find(|copy| copy.0 == seq).cloned() {
             let event = decoded(&row)?;
             if event.content_type == ContentType::Mls {

@@ -12,6 +12,7 @@ mod erased;
 pub(crate) mod event;
 mod files;
 mod first;
+mod journal;
 
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq};
 use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
@@ -24,6 +25,7 @@ pub(crate) use self::erased::ErasedRow;
 pub use self::files::FileRow;
 pub(crate) use self::files::{FreedRow, UsedRow};
 use self::first::{FirstConversationRow, FirstMemberRow};
+pub(crate) use self::journal::{Erased, Journal, JournalRow, SweepRow};
 use super::ReadError;
 use crate::apply_version::WITH_MESSAGE_COUNTS;
 pub use crate::command::{Consent, PrivacyRow};
@@ -353,6 +355,11 @@ impl MemberRow {
         self.left.unwrap_or(head).min(visible).min(head)
     }
 
+    /// Returns whether new events reach the account.
+    pub(crate) fn gets_events(&self) -> bool {
+        self.end(Self::OPEN) == Self::OPEN
+    }
+
     /// Returns whether the account was a member at this event.
     pub fn was_present(&self, seq: Seq) -> bool {
         (seq >= self.joined && self.left.is_none_or(|left| seq <= left))
@@ -522,6 +529,8 @@ rows! {
     CommitRow: "commit",
     CommitPartRow: "commit part",
     WelcomeRow: "welcome",
+    JournalRow: "journal",
+    SweepRow: "sweep",
 }
 
 macro_rules! rows_with_a_second_version {

@@ -40,6 +40,8 @@ pub struct ConversationStream<T> {
     raises_fence: bool,
     /// `member.left`, once a linearizable read has confirmed it.
     left: Option<Seq>,
+    /// Whether the stream stays open after that, so that the account can delete its messages.
+    retracts: bool,
     posts: Posts<T>,
     /// Whether the client gets the receipts of other members, and the newest version that it got.
     receipts: bool,
@@ -79,6 +81,7 @@ impl<T> ConversationStream<T> {
             is_confirming: false,
             raises_fence: false,
             left: None,
+            retracts: open.retracts(),
             posts: Posts::new(actor, open),
             receipts,
             receipts_version: 0,
@@ -170,7 +173,7 @@ impl<T> ConversationStream<T> {
         match result {
             Ok(events) => {
                 self.cursor = events.last;
-                host.send(events.frames);
+                host.send(events.frames(&self.member));
             }
             Err(code) => self.close(code, host),
         }
@@ -303,7 +306,7 @@ impl<T> ConversationStream<T> {
     /// Queues events from the ring, or starts a read from the store.
     fn send_events(&mut self, to: Seq, host: &mut impl Host) {
         let max_bytes = host.room();
-        let mut frames = host.live().tail(self.cursor, max_bytes).frames;
+        let mut frames = host.live().tail_for(self.cursor, max_bytes, |message| self.member.may_see(message)).frames;
         if frames.is_empty() {
             self.is_reading = true;
             return host.read_events(EventRange { conversation: self.id, from: self.cursor.next(), to, max_bytes });
@@ -327,7 +330,7 @@ impl<T> ConversationStream<T> {
     /// member again. The client would then discard its queued posts, so a linearizable read comes
     /// first.
     fn check_left(&mut self, host: &mut impl Host) {
-        if self.member.left.is_none() {
+        if self.member.left.is_none() || self.retracts {
             return;
         }
         if self.left == self.member.left {

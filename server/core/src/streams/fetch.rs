@@ -134,11 +134,11 @@ impl FetchStream {
 
     /// Handles the result of [`FetchStep::Read`].
     pub fn events_read(&mut self, result: Result<Events, ErrorCode>) {
-        let range = self.page.as_deref_mut().and_then(|(_, plan)| plan.ranges.front_mut());
-        if let (Ok(events), Some((after, _))) = (&result, range) {
+        let Some((member, plan)) = self.page.as_deref_mut() else { return };
+        if let (Ok(events), Some((after, _))) = (&result, plan.ranges.front_mut()) {
             *after = events.last;
         }
-        self.result = Some(result.map(|events| events.frames));
+        self.result = Some(result.map(|events| events.frames(member)));
     }
 }
 

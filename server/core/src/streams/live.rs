@@ -18,6 +18,7 @@ use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::registry::{FrameType, Role};
 
 use crate::command::Effect;
+use crate::conversation::read;
 
 /// Limit of events in the ring: several writes of a very busy conversation. Slower streams read
 /// from the store, which still has these events in memory.
@@ -45,9 +46,9 @@ pub(super) struct Removals {
 
 #[derive(Debug)]
 struct Inner<T> {
-    /// Encoded `Event` frames, each with the time of its publication. The last one is that of
-    /// `head`.
-    ring: VecDeque<(Bytes, T)>,
+    /// Encoded `Event` frames, each with the time of its publication, and with its message if it is
+    /// an edit or a reaction. The last one is that of `head`.
+    ring: VecDeque<(Bytes, T, Option<Seq>)>,
     ring_bytes: usize,
     /// The last seq published since the conversation was opened here; 0 if there is none.
     head: Seq,
@@ -110,7 +111,7 @@ impl<T: Copy> Live<T> {
         self.ended.load(Ordering::Acquire)
     }
 
-    fn push(&self, seq: Seq, frame: Bytes, now: T) {
+    fn push(&self, seq: Seq, frame: Bytes, now: T, message: Option<Seq>) {
         let inner = &mut *self.lock();
         if !inner.ring.is_empty() && seq != inner.head.next() {
             // Not expected, because events arrive in order. The store still has every event.
@@ -119,9 +120,9 @@ impl<T: Copy> Live<T> {
         }
         inner.head = seq;
         inner.ring_bytes += frame.len();
-        inner.ring.push_back((frame, now));
+        inner.ring.push_back((frame, now, message));
         while inner.ring.len() > RING_EVENTS || (inner.ring_bytes > RING_BYTES && inner.ring.len() > 1) {
-            if let Some((oldest, _)) = inner.ring.pop_front() {
+            if let Some((oldest, ..)) = inner.ring.pop_front() {
                 inner.ring_bytes -= oldest.len();
             }
         }
@@ -136,6 +137,11 @@ impl<T: Copy> Live<T> {
 
     /// Returns the events after `after`: at most `max_bytes`, but at least one if there is any.
     pub fn tail(&self, after: Seq, max_bytes: usize) -> Tail<T> {
+        self.tail_for(after, max_bytes, |_| true)
+    }
+
+    /// Like [`Live::tail`], but stops before a change of a message that the reader may not see.
+    pub(super) fn tail_for(&self, after: Seq, max_bytes: usize, may_see: impl Fn(Seq) -> bool) -> Tail<T> {
         let inner = self.lock();
         if inner.head <= after {
             return Tail { frames: Vec::new(), head: inner.head, missed: false };
@@ -146,12 +152,16 @@ impl<T: Copy> Live<T> {
         }
         let mut bytes = 0;
         let skip = usize::try_from(after.0 + 1 - first).unwrap_or(usize::MAX);
-        let frames = inner.ring.iter().skip(skip).take_while(|(frame, _)| {
+        let frames = inner.ring.iter().skip(skip).take_while(|(frame, _, message)| {
             let fits = bytes == 0 || bytes + frame.len() <= max_bytes;
             bytes += frame.len();
-            fits
+            fits && message.is_none_or(&may_see)
         });
-        Tail { frames: frames.cloned().collect(), head: inner.head, missed: false }
+        Tail {
+            frames: frames.map(|(frame, time, _)| (frame.clone(), *time)).collect(),
+            head: inner.head,
+            missed: false,
+        }
     }
 
     pub fn head(&self) -> Seq {
@@ -284,7 +294,7 @@ impl<L: Deref<Target: Borrow<Live<T>>>, T: Copy> Publication<L, T> {
             Effect::Event { seq, body, .. } => {
                 let mut frame = Vec::with_capacity(body.len() + 8);
                 put_frame(FrameType::Event, body, &mut frame);
-                live.push(*seq, frame.into(), self.now);
+                live.push(*seq, frame.into(), self.now, read::message_of(body));
             }
             Effect::Members { changes, .. } => live.members(self.seqs.get(&id).copied().unwrap_or_default(), changes),
             Effect::Erased { .. } => live.forget(),
@@ -313,7 +323,7 @@ mod tests {
     fn a_stream_gets_the_next_events_that_it_has_room_for() {
         let (live, now) = (Live::<u64>::default(), 0);
         for seq in 5..=9u8 {
-            live.push(Seq(seq.into()), frame(seq, 10), now);
+            live.push(Seq(seq.into()), frame(seq, 10), now, None);
         }
         let tail = live.tail(Seq(6), 25);
         assert_eq!(tail, Tail { frames: vec![(frame(7, 10), now), (frame(8, 10), now)], head: Seq(9), missed: false });
@@ -324,7 +334,7 @@ mod tests {
     #[test]
     fn a_cursor_older_than_the_ring_is_reported() {
         let live = Live::<u64>::default();
-        live.push(Seq(5), frame(5, 10), 0);
+        live.push(Seq(5), frame(5, 10), 0, None);
         assert!(live.tail(Seq(3), 100).missed);
         assert!(!live.tail(Seq(4), 100).missed);
         assert!(!Live::<u64>::default().tail(Seq(3), 100).missed);
@@ -334,15 +344,15 @@ mod tests {
     fn the_ring_is_bounded_in_events_and_in_bytes() {
         let live = Live::<u64>::default();
         for seq in 1..=1_000 {
-            live.push(Seq(seq), frame(1, 1), 0);
+            live.push(Seq(seq), frame(1, 1), 0, None);
         }
         assert_eq!(live.lock().ring.len(), RING_EVENTS);
         for seq in 1_001..=1_010 {
-            live.push(Seq(seq), frame(1, 30_000), 0);
+            live.push(Seq(seq), frame(1, 30_000), 0, None);
         }
         let inner = live.lock();
         assert!(inner.ring_bytes <= RING_BYTES);
-        assert_eq!(inner.ring_bytes, inner.ring.iter().map(|(frame, _)| frame.len()).sum::<usize>());
+        assert_eq!(inner.ring_bytes, inner.ring.iter().map(|(frame, ..)| frame.len()).sum::<usize>());
     }
 
     #[test]

@@ -87,10 +87,10 @@ pub struct EventRange {
     pub(super) max_bytes: usize,
 }
 
-/// The first events of an [`EventRange`], encoded.
+/// The first events of an [`EventRange`].
 #[derive(Debug)]
 pub struct Events {
-    pub(super) frames: Bytes,
+    stored: Vec<read::StoredEvent>,
     pub(super) last: Seq,
     pub count: u64,
 }
@@ -100,11 +100,18 @@ impl EventRange {
     pub fn read(&self, store: &impl StateRead, partition: PartitionId) -> Result<Result<Events, ErrorCode>, ReadError> {
         let events = read::events(store, partition, self.conversation, self.from, self.to, self.max_bytes)?;
         let Some(last) = events.last() else { return Ok(Err(ErrorCode::Internal)) };
-        let mut frames = Vec::with_capacity(events.iter().map(|event| event.body.len() + 8).sum());
-        for event in &events {
-            put_frame(FrameType::Event, &event.body, &mut frames);
+        Ok(Ok(Events { last: last.seq, count: events.len() as u64, stored: events }))
+    }
+}
+
+impl Events {
+    /// Encodes the events as the member gets them.
+    pub(super) fn frames(self, member: &MemberRow) -> Bytes {
+        let mut frames = Vec::with_capacity(self.stored.iter().map(|event| event.body.len() + 8).sum());
+        for event in self.stored {
+            put_frame(FrameType::Event, &read::shown_to(member, event.body), &mut frames);
         }
-        Ok(Ok(Events { frames: frames.into(), last: last.seq, count: events.len() as u64 }))
+        frames.into()
     }
 }
 

@@ -112,7 +112,8 @@ fn notice(
     let prefix = read::EventPrefix::of(&event)?;
     let is_shown = wants.previews
         && blocked.binary_search(&prefix.author).is_err()
-        && read::member(store, line.partition, line.conversation, account)?.is_some_and(|row| row.may_see(line.head));
+        && read::member(store, line.partition, line.conversation, account)?
+            .is_some_and(|row| row.may_see(line.head) && !read::is_withheld(&row, &event));
     Ok(Notice {
         counts: Counts::of(&line, wants.now_ms),
         from: prefix.author,

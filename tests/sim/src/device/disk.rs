@@ -44,9 +44,9 @@ impl Rows {
             Change::Unavailable { conversation, range } => {
                 self.unavailable.insert((conversation, range.from), range);
             }
-            Change::Erase { conversation, .. } | Change::EraseAuthor { conversation, .. } => {
+            Change::Erase { conversation, ref erasure } => {
                 for (_, (_, event)) in self.events.range_mut((conversation, Seq(0))..=(conversation, END)) {
-                    if let Some(erased) = change.erased(event) {
+                    if let Some(erased) = erasure.apply_to_row(event) {
                         *event = erased;
                     }
                 }

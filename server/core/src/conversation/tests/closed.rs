@@ -202,7 +202,7 @@ fn the_behaviour_of_each_apply_version_is_pinned() {
     let ninth = eventful(World::raised_to(9)).machine.state_hash();
     assert_eq!(ninth, 0x216b_4ee8_3033_1761, "the state hash is {ninth:#x}");
     let tenth = eventful(World::raised_to(10)).machine.state_hash();
-    assert_eq!(tenth, 0x38b5_c648_e5c7_f0d9, "the state hash is {tenth:#x}");
+    assert_eq!(tenth, 0xe07d_c752_3c4b_768e, "the state hash is {tenth:#x}");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The commits of encrypted conversations, and their records.
 
 use bytes::Bytes;
-use rove_protocol::ids::{ConversationId, DeviceId, PostNo, Seq};
+use rove_protocol::ids::{ConversationId, DeviceId, MessageId, PostNo, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Commit, CommitInfo, CommitRecord, DeviceRef, FetchCommit, FoundWelcome};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Role};
@@ -10,7 +10,7 @@ use super::encryption::{DONE, asking};
 use super::support::*;
 use crate::command::{Actor, ConversationCommand, Gate};
 use crate::conversation::commits::{KEPT_MS, REQUEST_COMMITS};
-use crate::conversation::{erasure_step, keys, partition_range, purge_step, read};
+use crate::conversation::{erasure_step, keys, purge_step, read};
 use crate::store::StateRead as _;
 
 impl World {
@@ -202,7 +202,7 @@ fn records_outlast_purges_and_their_author_and_go_after_every_leaf() {
     let (events, due) = (world.events(id), read::expired(&world.store, PARTITION, due_ms, 9).unwrap());
     assert_eq!(world.run(ConversationCommand::Expire { due }), DONE);
     assert_eq!((world.events(id), world.welcome(id, alice())), (events, Ok((0, 0, 4))));
-    let (from, to) = (keys::commit(PARTITION, id, Seq(0)), partition_range(PARTITION).1);
+    let (from, to) = (keys::commit(PARTITION, id, Seq(0)), keys::journal(PARTITION, id, MessageId(0)));
     world.store.scan(&from, &to, false, &mut |key, _| panic!("a row is left: {key:?}")).unwrap();
     assert_eq!(world.commit(id, alice(), &[]), DONE, "the epoch is still known");
 }

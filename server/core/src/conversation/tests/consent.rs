@@ -2,7 +2,7 @@
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::registry::{Audience, ErrorCode, EventKind, ReportReason, Role};
+use rove_protocol::registry::{Audience, ErrorCode, EventKind, ReportReason, Role, Setting};
 
 use super::support::*;
 use crate::command::{Actor, ConversationCommand, ConversationOutcome, Effect};
@@ -49,11 +49,12 @@ fn rove_6_11_2_a_request_has_a_limited_number_of_events() {
         posted(world.post(id, alice(), &about(no, EventKind::Deletion, 2)));
     }
     let last = deletions.last().unwrap() + 1;
-    let refused = world.post(id, alice(), &about(last, EventKind::Deletion, 3));
+    let refused = world.post(id, alice(), &about(last, EventKind::Deletion, 2));
     assert_eq!(refused, refused_permanently(last, ErrorCode::Forbidden));
+    posted(world.post(id, alice(), &about(last + 1, EventKind::Deletion, 3)));
     assert_eq!(answer(&mut world, alice(), id, true), failed(ErrorCode::InvalidArgument), "not her own request");
     assert_eq!(answer(&mut world, bob(), id, true), DONE);
-    world.say(id, alice(), last + 1, "thanks");
+    world.say(id, alice(), last + 2, "thanks");
 }
 
 #[test]
@@ -218,4 +219,54 @@ fn a_declined_invitation_ends_when_withdrawn_or_its_author_is_removed() {
         world.run(asking(change_command(alice(), id, &[(carol(), Role::Member)]), &[carol()]));
         assert_eq!(answer(&mut world, carol(), id, true), DONE);
     }
+}
+
+/// Returns a group of alice, in which the members bob and dave may invite.
+fn open_group(world: &mut World) -> ConversationId {
+    let id = world.group(alice(), &[(bob(), Role::Member), (dave(), Role::Member)]);
+    world.set(alice(), id, &[Setting::MayAdd.to(&Role::Member)]);
+    id
+}
+
+fn invite_carol(world: &mut World, by: Actor, id: ConversationId) {
+    found(&world.run(asking(change_command(by, id, &[(carol(), Role::Member)]), &[carol()])));
+}
+
+#[test]
+fn rove_6_11_11_invitations_look_the_same_after_a_decline_or_a_block() {
+    for (declines, blocks) in [(false, false), (true, false), (false, true)] {
+        let mut world = World::raised();
+        let id = open_group(&mut world);
+        let listed = |world: &World| {
+            let list = |by: Actor| read::invitations(&world.store, (PARTITION, id), by.account, AccountId(0));
+            [alice(), bob(), dave()].map(|by| list(by).unwrap().unwrap() == [carol().account])
+        };
+        block(&mut world, carol(), bob(), blocks);
+        for round in 0..2 {
+            invite_carol(&mut world, bob(), id);
+            if declines && round == 0 {
+                assert_eq!(answer(&mut world, carol(), id, false), DONE);
+            }
+            assert_eq!(matches!(world.member(id, carol()).unwrap().standing, Standing::Declined { .. }), declines);
+            world.change(dave(), id, &[(carol(), Role::None)]);
+            assert_eq!(listed(&world), [true, true, false]);
+            world.change(bob(), id, &[(carol(), Role::None)]);
+            assert_eq!(listed(&world), [false; 3]);
+            assert_eq!(answer(&mut world, carol(), id, true), failed(ErrorCode::Forbidden));
+        }
+        world.set(alice(), id, &[Setting::Title.to_text("secret")]);
+        assert_ne!(world.conversation(id).title_for(&world.member(id, carol()).unwrap()), "secret");
+        invite_carol(&mut world, dave(), id);
+        assert_eq!(answer(&mut world, carol(), id, true), DONE, "a withdrawal is no removal");
+        assert_eq!(world.replay(3).1.state_hash(), world.machine.state_hash());
+    }
+}
+
+#[test]
+fn apply_version_9_ignores_the_withdrawal_of_a_member() {
+    let mut world = World::raised_to(9);
+    let id = open_group(&mut world);
+    invite_carol(&mut world, bob(), id);
+    world.change(bob(), id, &[(carol(), Role::None)]);
+    assert_eq!(answer(&mut world, carol(), id, true), DONE);
 }

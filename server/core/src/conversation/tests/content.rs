@@ -61,7 +61,7 @@ fn rove_6_11_10_a_report_has_the_last_edit_that_its_reporter_may_see() {
         let (_, row) = read::reports(&world.store, PARTITION, &|_| true, 9).unwrap().pop().unwrap();
         row.events.into_iter().filter_map(|body| content::text(&Event::decode_body(body.into()).unwrap())).collect()
     };
-    assert_eq!(reported(bob(), &[seq]), ["hello", "insult"]);
-    assert_eq!(reported(bob(), &[seq, edit]), ["hello", "insult"]);
-    assert_eq!(reported(carol(), &[seq]), ["hello"]);
+    assert_eq!(reported(bob(), &[seq]), ["", "insult"]);
+    assert_eq!(reported(bob(), &[seq, edit]), ["", "insult"]);
+    assert_eq!(reported(carol(), &[seq]), [""]);
 }

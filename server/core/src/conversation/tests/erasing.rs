@@ -9,12 +9,12 @@ use crate::apply_version::{WITH_CHECKED_CONTENT, WITH_ERASURE};
 use crate::command::{ConversationOutcome, Effect};
 use crate::conversation::erasure_step;
 
-fn text(post: Post, text: &str) -> Post {
+pub(super) fn text(post: Post, text: &str) -> Post {
     Post { body: text.as_bytes().to_vec().into(), ..post }
 }
 
 /// Returns the texts of all events. `-` stands for an erased one.
-fn texts(world: &World, id: ConversationId) -> Vec<String> {
+pub(super) fn texts(world: &World, id: ConversationId) -> Vec<String> {
     let text = |event: &Event| match event.content_type {
         ContentType::Erased => {
             assert!(event.body.is_empty() && event.mentions.is_empty());
@@ -36,17 +36,17 @@ fn rove_6_8_5_a_deletion_erases_the_message_and_its_edits() {
     world.say(id, bob(), 1, "other");
     world.post(id, bob(), &text(about(2, EventKind::Reaction, seq), "+1"));
     world.post(id, alice(), &text(about(2, EventKind::Edit, seq), "an edit"));
-    assert_eq!(texts(&world, id)[1..], ["a secret", "other", "+1", "an edit"]);
+    assert_eq!(texts(&world, id)[1..], ["", "other", "+1", "an edit"]);
     world.post(id, alice(), &text(about(3, EventKind::Edit, seq), "a later edit"));
-    assert_eq!(texts(&world, id)[1..], ["a secret", "other", "+1", "-", "a later edit"]);
+    assert_eq!(texts(&world, id)[1..], ["", "other", "+1", "-", "a later edit"]);
     let before = world.events(id);
 
     world.post(id, alice(), &text(about(4, EventKind::Deletion, seq), ""));
-    assert_eq!(texts(&world, id)[1..], ["-", "other", "+1", "-", "-", ""]);
+    assert_eq!(texts(&world, id)[1..], ["-", "other", "-", "-", "-", ""]);
     assert!(world.effects.contains(&Effect::Erased { conversation: id }));
     // Another device may edit the message before it receives the deletion.
     world.post(id, alice(), &text(about(5, EventKind::Edit, seq), "too late"));
-    assert_eq!(texts(&world, id)[1..], ["-", "other", "+1", "-", "-", "", "-"]);
+    assert_eq!(texts(&world, id)[1..], ["-", "other", "-", "-", "-", "", "-"]);
 
     let fixed = |event: &Event| (event.seq, event.message_id, event.author, event.kind, event.refers_to, event.post_no);
     let after = world.events(id);
@@ -74,7 +74,7 @@ fn a_deleted_reaction_erases_no_message() {
     let seq = world.say(id, alice(), 1, "stays").seq.0;
     let reaction = posted(world.post(id, bob(), &text(about(1, EventKind::Reaction, seq), "+1"))).seq.0;
     world.post(id, bob(), &text(about(2, EventKind::Deletion, reaction), ""));
-    assert_eq!(texts(&world, id)[1..], ["stays", "+1", ""]);
+    assert_eq!(texts(&world, id)[1..], ["stays", "-", ""]);
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn older_apply_versions_erase_nothing() {
 }
 
 /// Erases Alice's account in a conversation.
-fn erase_alice(world: &mut World, id: ConversationId) {
+pub(super) fn erase_alice(world: &mut World, id: ConversationId) {
     let mut next = Some(Seq(1));
     while let Some(from) = next {
         let step = erasure_step(&world.store, PARTITION, id, alice().account, from).unwrap();

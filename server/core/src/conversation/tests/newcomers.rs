@@ -76,7 +76,7 @@ fn rove_8_8_3_shared_messages_are_neither_unread_nor_news_for_a_bot() {
     assert_eq!(ranges(&world, id, bob()), [(1, 3)]);
     assert_eq!(world.unread(id, bob()), 0);
     assert_eq!(world.conversation(id).mentions(bob().account, &world.member(id, bob()).unwrap()), []);
-    assert_eq!(bots::is_wanted(&world.store, PARTITION, id, bob().account, Seq(2)), Ok(false));
+    assert_eq!(bots::newest(&world.store, PARTITION, id, bob().account, Seq(2)), Ok(None));
     posted(world.post(id, bob(), &about(1, EventKind::Reaction, 2)));
     posted(world.post(id, bob(), &reply(2, 2)));
 }

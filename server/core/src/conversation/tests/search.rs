@@ -224,13 +224,14 @@ impl Story {
         request
     }
 
-    /// Returns the text that an account reads. An edit erases the edit before it, unless that one
-    /// is from the first apply version.
+    /// Returns the text that an account reads. An edit erases the text before it, unless either is
+    /// an edit of the first apply version.
     fn text(said: &Said, who: u64) -> Option<&str> {
         let (first, last) = (said.versions.first()?, said.versions.len() - 1);
         let mut kept = said.versions.iter().enumerate().filter(|(at, version)| *at == 0 || *at == last || !version.2);
-        let (_, newest) = kept.rfind(|(_, version)| version.1.contains(&who))?;
-        first.1.contains(&who).then_some(newest.0.as_str())
+        let (at, newest) = kept.rfind(|(_, version)| version.1.contains(&who))?;
+        let is_replaced = at == 0 && last > 0 && said.versions[last].2;
+        first.1.contains(&who).then_some(if is_replaced { "" } else { newest.0.as_str() })
     }
 
     fn expected(&self, who: u64, request: &Search) -> Vec<Hit> {

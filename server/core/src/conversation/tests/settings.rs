@@ -59,7 +59,7 @@ fn rove_8_1_2_each_post_is_decided_at_its_place_in_the_log() {
     assert_eq!(world.say(id, carol(), 1, "in time").seq, Seq(2));
     assert_eq!(world.post(id, carol(), &message(2, "too late")), refused_permanently(2, ErrorCode::Forbidden));
     assert_eq!(world.post(id, carol(), &about(3, EventKind::Edit, 2)), refused_permanently(3, ErrorCode::Forbidden));
-    posted(world.post(id, carol(), &about(4, EventKind::Reaction, 2)));
+    posted(world.post(id, carol(), &super::retracting::reaction(4, 2, "👍")));
     posted(world.post(id, carol(), &about(5, EventKind::Deletion, 2)));
     world.say(id, bob(), 1, "an announcement");
 }

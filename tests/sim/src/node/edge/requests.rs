@@ -140,6 +140,16 @@ impl Running {
                     call.answer(read::find_welcome(&node.store, (partition, id), actor)?, context)
                 });
             }
+            Method::GetErasures => {
+                let wire::GetErasures { cursors, .. } = Body::decode_body(body)?;
+                let found = read::erasures(
+                    &self.store,
+                    |id| self.shards.of_conversation(id),
+                    actor.account,
+                    &cursors.into_vec(),
+                )?;
+                call.answer(Ok(found), context)?;
+            }
             Method::GetVerifications => {
                 let home = self.shards.of_conversation(privacy_home(actor.account));
                 self.newest(call, home, move |node, partition, context| {
