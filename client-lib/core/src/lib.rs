@@ -34,7 +34,7 @@
 //! | [`mod@format`] | the styles, links and mentions of a text |
 //! | [`receipts`], [`presence`], [`preference`] | small states of which the newest value wins |
 //! | [`http`], [`event_stream`] | the HTTP API, and server-sent events for notifications |
-//! | [`store`] | the rows on disk |
+//! | [`store`], [`erasure`] | the rows on disk, and the texts that leave them |
 //! | [`handover`], [`loss`] | when a log-in keeps a store, and what is lost if it is emptied |
 //! | [`types`], [`error`] | types that an app receives |
 
@@ -48,6 +48,7 @@ pub mod compose;
 pub mod consent;
 pub mod download;
 pub mod encryption;
+pub mod erasure;
 pub mod error;
 pub mod event_stream;
 pub mod failover;
@@ -75,6 +76,7 @@ pub mod presence;
 pub mod push;
 pub mod receipts;
 pub mod reconnect;
+mod revisions;
 pub mod search;
 pub mod settings;
 mod small;

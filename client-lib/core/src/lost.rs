@@ -16,6 +16,7 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind};
 use rove_protocol::wire::{Reader, Wire};
 
 use crate::encryption::{RowChange, TARGET, unverified};
+use crate::erasure::Erasure;
 use crate::store::Change;
 use crate::timeline::{self, Delivery, ItemId, Protection, TimelineItem};
 use crate::unread::erases_author;
@@ -221,7 +222,12 @@ impl Lost {
 
     /// Handles the deletion or the expiry of a message of the log.
     pub(crate) fn erase(&mut self, seq: Seq) {
-        self.take_all(&|one| seq > Seq(0) && one.place == seq);
+        self.follow(&Erasure::Deleted(seq));
+    }
+
+    /// Handles an entry of the server's journal.
+    pub(crate) fn follow(&mut self, erasure: &Erasure) {
+        self.take_all(&|one| one.place > Seq(0) && erasure.removes(one.place));
     }
 
     pub(crate) fn erase_author(&mut self, author: AccountId) {

@@ -8,6 +8,7 @@ use std::fmt;
 
 use crate::consent::Standing;
 use crate::encryption::RowChange;
+use crate::erasure::Erasure;
 use crate::outbox::{self, Item};
 use crate::preference::{Flags, Preference};
 use crate::sync::Held;
@@ -15,8 +16,8 @@ use crate::timeline::UnavailableRange;
 use crate::unread::{ServerCount, Unread};
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
-use rove_protocol::message::{Body as _, Event, Settings};
-use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Role};
+use rove_protocol::message::Settings;
+use rove_protocol::registry::{ConversationKind, ErrorCode, Role};
 
 use crate::types::AccountInfo;
 
@@ -162,10 +163,10 @@ pub enum Change {
         conversation: ConversationId,
         range: UnavailableRange,
     },
-    /// Removes the texts of a message that was deleted or has expired, and of its edits.
+    /// Removes texts from the stored events. They must not stay readable on the disk.
     Erase {
         conversation: ConversationId,
-        seq: Seq,
+        erasure: Erasure,
     },
     /// Adds a message to [`Loaded::expiring`].
     Expires {
@@ -177,11 +178,6 @@ pub enum Change {
     Expired {
         conversation: ConversationId,
         seq: Seq,
-    },
-    /// Removes the texts of all messages and edits of an account that was erased.
-    EraseAuthor {
-        conversation: ConversationId,
-        author: AccountId,
     },
     /// Deletes the events and ranges of a conversation, because its log was replaced.
     Forget(ConversationId),
@@ -213,22 +209,6 @@ pub enum Change {
 }
 
 impl Change {
-    /// Returns whether this change removes the text of an event of its conversation.
-    pub fn erases(&self, event: &Event) -> bool {
-        match self {
-            // Replies refer to the message too, and keep their texts.
-            Self::Erase { seq, .. } => event.seq == *seq || (event.kind == EventKind::Edit && event.refers_to == *seq),
-            Self::EraseAuthor { author, .. } => event.author == *author,
-            _ => false,
-        }
-    }
-
-    /// Returns a stored event without its text, or `None` if this change leaves the event as it is.
-    pub fn erased(&self, event: &Bytes) -> Option<Bytes> {
-        let event = Event::decode_body(event.clone()).ok().filter(|event| self.erases(event))?;
-        Some(event.erased()?.encode_body().into())
-    }
-
     pub fn is_durable(&self) -> bool {
         match self {
             // These are rare, and still useful when the server that sent them is gone.

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file;
 use rove_protocol::ids::{AccountId, MessageId, PostTag, Seq};
+use rove_protocol::limits;
 use rove_protocol::message::{Body, Created, Event, MemberChange, MembersChanged, SettingsChanged};
 use rove_protocol::registry::{ContentType, EventKind, FileKind, PostExtension, Role, UnavailableReason};
 use rove_protocol::wire::List;
@@ -142,6 +143,8 @@ pub struct TimelineItem {
     /// The event that it replies to; 0 if none.
     pub refers_to: Seq,
     pub content: Content,
+    /// The text is empty if the account may not see the last edit: it had left, or blocked the
+    /// author.
     pub edited: bool,
     /// True for a forwarded message.
     pub forwarded: bool,
@@ -430,6 +433,7 @@ pub fn line(event: &Event, me: AccountId) -> TimelineItem {
         time_ms: event.time_ms,
         mine: event.author == me,
         refers_to: event.refers_to,
+        edited: event.extensions.has(PostExtension::Replaced) && has_text(event),
         forwarded: event.kind == EventKind::Message && event.extensions.is_forwarded(),
         ..TimelineItem::new(id, Some(event.seq), event.author, content)
     };
@@ -503,10 +507,24 @@ pub(crate) fn edited_text(content_type: ContentType, body: &Bytes) -> Option<Str
     file::text_of(if content_type == ContentType::Files { content_type } else { ContentType::Text }, body)
 }
 
+fn has_text(event: &Event) -> bool {
+    [ContentType::Text, ContentType::Files].contains(&event.content_type)
+}
+
+/// Returns a message with the text and the mentions of its last edit among `references`.
+pub(crate) fn newest<'a>(message: &Event, references: impl Iterator<Item = &'a Event>) -> Event {
+    let is_edit = |edit: &&Event| (edit.kind, edit.refers_to) == (EventKind::Edit, message.seq) && has_text(edit);
+    let mut newest = message.clone();
+    if let Some(edit) = references.filter(is_edit).max_by_key(|edit| edit.seq) {
+        edit_event(&mut newest, edit);
+    }
+    newest
+}
+
 /// Gives the event of a message the text and the mentions of an edit, if both have a text.
 pub(crate) fn edit_event(message: &mut Event, edit: &Event) {
-    let has_text = [ContentType::Text, ContentType::Files].contains(&message.content_type);
-    let Some(text) = edited_text(edit.content_type, &edit.body).filter(|_| has_text) else { return };
+    let Some(text) = edited_text(edit.content_type, &edit.body).filter(|_| has_text(message)) else { return };
+    message.extensions = message.extensions.clone().with_flag(PostExtension::Replaced, false);
     (message.content_type, message.body) = files::with_text(message.content_type, &message.body, text);
     if edit.extensions.has(PostExtension::Mentions) {
         let everyone = edit.extensions.has(PostExtension::Everyone);
@@ -530,7 +548,8 @@ fn apply(target: &mut TimelineItem, kind: EventKind, author: AccountId, content_
         }
         // The server has checked that the author or an admin deletes it.
         EventKind::Deletion => target.clear(Content::Deleted),
-        EventKind::Reaction => {
+        // Older servers accept longer ones.
+        EventKind::Reaction if body.len() <= limits::REACTION => {
             if let Ok(text) = std::str::from_utf8(body).map(rove_text::emoji) {
                 // An empty reaction removes all reactions of its author.
                 if text.is_empty() {

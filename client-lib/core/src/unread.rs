@@ -116,6 +116,13 @@ impl Unread {
         self.recount();
     }
 
+    /// Removes the messages up to `until`.
+    pub(crate) fn purge(&mut self, until: Seq) {
+        // This splits the run that goes beyond.
+        self.remove(until);
+        self.read(until);
+    }
+
     /// Hides the present messages of the blocked accounts, and shows all others.
     pub fn hide(&mut self, is_blocked: &dyn Fn(AccountId) -> bool) {
         self.runs.iter_mut().for_each(|run| run.is_hidden = is_blocked(run.author));

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rove_client_core::client::Event;
+use rove_client_core::outbox;
 use rove_client_core::store::Change;
 
 use super::Inner;
@@ -14,7 +15,10 @@ use super::Inner;
 const SCRUB_AFTER: Duration = Duration::from_secs(2);
 
 fn destroys(change: &Change) -> bool {
-    matches!(change, Change::Keys { .. } | Change::Erase { .. } | Change::EraseAuthor { .. })
+    matches!(
+        change,
+        Change::Keys { .. } | Change::Erase { .. } | Change::Outbox { change: outbox::Change::Cancel(_), .. }
+    )
 }
 
 impl Inner {

@@ -37,22 +37,18 @@ impl MemoryStore {
                 Change::Unavailable { conversation, range } => {
                     logs.entry(*conversation).or_default().unavailable.insert(range.from, *range);
                 }
-                Change::Erase { conversation, seq } => {
+                Change::Erase { conversation, erasure } => {
                     let log = logs.entry(*conversation).or_default();
-                    let edits = log.references.range((*seq, Seq(0))..=(*seq, Seq(u64::MAX))).map(|(_, edit)| *edit);
-                    for seq in edits.chain([*seq]) {
-                        let event = log.events.get_mut(&seq);
-                        if let Some((event, stub)) =
-                            event.and_then(|event| change.erased(event).map(|stub| (event, stub)))
-                        {
-                            *event = stub;
+                    let seqs: Vec<Seq> = match erasure.message() {
+                        Some(seq) => {
+                            let changes = log.references.range((seq, Seq(0))..=(seq, Seq(u64::MAX)));
+                            changes.map(|(_, change)| *change).chain([seq]).collect()
                         }
-                    }
-                }
-                Change::EraseAuthor { conversation, .. } => {
-                    for event in logs.entry(*conversation).or_default().events.values_mut() {
-                        if let Some(stub) = change.erased(event) {
-                            *event = stub;
+                        None => log.events.keys().copied().collect(),
+                    };
+                    for seq in seqs {
+                        if let Some(rest) = log.events.get(&seq).and_then(|event| erasure.apply_to_row(event)) {
+                            log.events.insert(seq, rest);
                         }
                     }
                 }

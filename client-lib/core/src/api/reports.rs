@@ -75,15 +75,18 @@ impl<S: Shell> Api<S> {
             copies.extend(event.map(|event| EventCopy::new(seq, event.content_type, event.body)));
         }
         let mut bytes = copies.iter().map(|copy| copy.body.len()).sum::<usize>();
+        let edits = last_edits(self, id, events).await?;
+        for (count, (message, edit)) in (events.len()..).zip(edits) {
+            bytes += edit.body.len();
+            if count < limits::REPORTED_EVENTS {
+                copies.push(edit);
+            } else if let Some(copy) = copies.iter_mut().find(|copy| copy.seq == message) {
+                // The message has no text of its own any more.
+                *copy = EventCopy::new(message, edit.content_type, edit.body);
+            }
+        }
         if bytes > COPIED_BYTES {
             return Err(Error::TooLong { what: "the text of the reported messages", limit: COPIED_BYTES });
-        }
-        let edits = last_edits(self, id, events).await?;
-        for edit in edits.into_iter().take(limits::REPORTED_EVENTS.saturating_sub(events.len())) {
-            if bytes + edit.body.len() <= COPIED_BYTES {
-                bytes += edit.body.len();
-                copies.push(edit);
-            }
         }
         Ok(copies)
     }
@@ -95,7 +98,7 @@ async fn last_edits<S: Shell>(
     api: &Api<S>,
     id: ConversationId,
     events: &List<EventRef>,
-) -> Result<Vec<EventCopy>, Error> {
+) -> Result<Vec<(Seq, EventCopy)>, Error> {
     let is_named = |seq| events.iter().any(|event| event.seq == seq);
     let (mut edits, mut after) = (BTreeMap::new(), events.iter().map(|event| event.seq).min());
     while let Some(seq) = after {
@@ -107,5 +110,5 @@ async fn last_edits<S: Shell>(
             }
         }
     }
-    Ok(edits.into_values().filter(|edit| !is_named(edit.seq)).collect())
+    Ok(edits.into_iter().filter(|(_, edit)| !is_named(edit.seq)).collect())
 }

@@ -4,16 +4,16 @@
 //! open or has received in plain. So an import can be repeated, and never changes what the device
 //! has opened itself.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
 
 use super::Chunk;
 use crate::encryption::{EncryptionNotice, Protection, closed, is_plain_text};
+use crate::erasure::Erasure;
 use crate::timeline::UnavailableRange;
-use crate::unread::erases_author;
 
 /// Returns whether an event stands for a post that the device could not open.
 pub(super) fn is_closed(event: &Event) -> bool {
@@ -41,8 +41,8 @@ fn warns(event: &Event) -> bool {
 pub(crate) struct Later {
     /// The last seq that was looked at.
     pub(crate) checked: Seq,
-    deleted: BTreeSet<Seq>,
-    erased: BTreeSet<AccountId>,
+    /// By the message that they concern.
+    erasures: BTreeMap<Option<Seq>, Vec<Erasure>>,
     /// The first post that the device lacks after the import. The old marker is before it.
     pub(crate) unmarked: Option<Event>,
     has_post: bool,
@@ -56,18 +56,19 @@ impl Later {
     /// Looks at the next event of the store.
     pub(crate) fn event(&mut self, event: &Event) {
         self.checked = event.seq;
-        if event.kind == EventKind::Deletion {
-            self.deleted.insert(event.refers_to);
-        } else if erases_author(event) {
-            self.erased.insert(event.author);
-        } else if event.crypto_epoch != 0 && event.post_no.0 > 0 && !std::mem::replace(&mut self.has_post, true) {
+        if let Some(erasure) = Erasure::of(event) {
+            self.erasures.entry(erasure.message()).or_default().push(erasure);
+        }
+        if event.crypto_epoch != 0 && event.post_no.0 > 0 && !std::mem::replace(&mut self.has_post, true) {
             self.unmarked = is_hidden(event).then(|| closed(event, true));
         }
     }
 
-    fn erases(&self, event: &Event) -> bool {
-        let message = if event.kind == EventKind::Edit { event.refers_to } else { event.seq };
-        self.deleted.contains(&message) || self.erased.contains(&event.author)
+    /// Returns what remains of an event of the archive.
+    fn rest(&self, event: &Event) -> Event {
+        let messages = [None, Some(event.seq), Some(event.refers_to)];
+        let erasures = messages.iter().filter_map(|message| self.erasures.get(message)).flatten();
+        erasures.fold(event.clone(), |rest, erasure| erasure.apply(&rest).unwrap_or(rest))
     }
 }
 
@@ -113,8 +114,7 @@ pub(crate) fn merge(chunk: &Chunk, own: &Chunk, later: &Later, epoch: u64) -> Me
             is_forged || (is_same && ((is_closed(own) && tells_more) || (own.kind == EventKind::Void && warns(event))))
         };
         if stored.get(&event.seq).is_none_or(is_better) {
-            let erased = if later.erases(event) { event.erased() } else { None };
-            events.insert(event.seq, erased.unwrap_or_else(|| event.clone()));
+            events.insert(event.seq, later.rest(event));
         }
     }
     let (mut dropped, mut unavailable) = (Vec::new(), Vec::new());
@@ -140,7 +140,7 @@ pub(crate) fn merge(chunk: &Chunk, own: &Chunk, later: &Later, epoch: u64) -> Me
 
 #[cfg(test)]
 mod tests {
-    use rove_protocol::ids::MessageId;
+    use rove_protocol::ids::{AccountId, MessageId};
 
     use super::*;
     use crate::lost::Kept;

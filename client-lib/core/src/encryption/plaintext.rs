@@ -54,7 +54,7 @@ pub(super) fn opened(event: &Event, post: Post, target: Option<PostTag>) -> Opti
     let is_valid = post.kind == event.kind
         && inner.tag() == outer.tag()
         && !not_of_members.contains(&post.content_type)
-        && post.body.len() <= limits::BODY
+        && post.body.len() <= if post.kind == EventKind::Reaction { limits::REACTION } else { limits::BODY }
         // The expiry, the target and the mark need room. The highest ids are those of the store.
         && inner.iter().count() + 3 <= limits::EXTENSIONS
         && inner.iter().all(|extension| extension.id < UNVERIFIED.0);

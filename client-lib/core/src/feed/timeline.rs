@@ -9,6 +9,7 @@
 //! A thread has its own [`Timeline`]. In that of the conversation, the root counts its replies.
 //! If the root has expired or is not visible, an unavailable seq stands in for it.
 
+mod erasing;
 mod line;
 
 use std::collections::BTreeMap;
@@ -20,9 +21,10 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
 
 use super::{Change, Feed};
+use crate::erasure::Erasure;
 use crate::outbox::{Delivery, LocalId, Pending};
 use crate::small;
-use crate::timeline::{ItemId, Source, TimelineItem, UnavailableRange, fold, is_line, thread_of};
+use crate::timeline::{ItemId, Source, TimelineItem, UnavailableRange, fold, is_line, newest, thread_of};
 pub(crate) use line::size;
 use line::{Line, Origin};
 
@@ -92,6 +94,7 @@ pub struct Timeline {
     loading: u32,
     /// Events that have arrived since a page is being read. They may be missing in it.
     since: Vec<Origin>,
+    erased_since: Vec<Erasure>,
     /// The posts of the outbox that the app has.
     pending: BTreeMap<LocalId, (ItemId, Delivery, Bytes)>,
     changing: BTreeMap<Seq, Vec<LocalId>>,
@@ -113,6 +116,7 @@ impl Timeline {
             restarts: 0,
             loading: 0,
             since: Vec::new(),
+            erased_since: Vec::new(),
             pending: BTreeMap::new(),
             changing: BTreeMap::new(),
             feed: Feed::default(),
@@ -142,6 +146,11 @@ impl Timeline {
     /// Returns the event of a line.
     pub fn event_at(&self, seq: Seq) -> Option<&Event> {
         self.lines.get(&seq)?.origin.event()
+    }
+
+    /// Like [`Timeline::event_at`], with the text of the last edit.
+    pub(crate) fn newest_at(&self, seq: Seq) -> Option<Event> {
+        Some(newest(self.event_at(seq)?, self.lines.get(&seq)?.references.values()))
     }
 
     /// Returns whether the conversation is known to have no line after `seq`.
@@ -259,6 +268,9 @@ impl Timeline {
         for origin in self.since.clone() {
             self.follow(origin);
         }
+        for erasure in std::mem::take(&mut self.erased_since) {
+            self.erase(&erasure);
+        }
         self.not_loaded(loading);
         self.trim(if end == End::Older && !is_first { End::Newer } else { End::Older });
     }
@@ -268,7 +280,7 @@ impl Timeline {
             self.loading -= 1;
         }
         if self.loading == 0 {
-            self.since = Vec::new();
+            (self.since, self.erased_since) = Default::default();
         }
     }
 

@@ -140,10 +140,19 @@ impl Outbox {
     /// client has every event that the server accepted. Assigned numbers are still used up, in case
     /// the server accepts posts again.
     pub fn refuse_all(&mut self, code: ErrorCode, effects: &mut Effects) {
+        self.refuse(code, false, effects);
+    }
+
+    /// Like [`Outbox::refuse_all`]. With `retracts`, retractions stay queued.
+    pub(crate) fn refuse(&mut self, code: ErrorCode, retracts: bool, effects: &mut Effects) {
         self.entries.extend(self.waiting.drain(..));
         let mut index = 0;
         while index < self.entries.len() {
             let entry = &self.entries[index];
+            if retracts && self.is_retraction(&entry.item.draft) {
+                index += 1;
+                continue;
+            }
             if entry.item.number.is_none() {
                 self.resolve(index, Outcome::Refused(code), effects);
                 continue;

@@ -66,6 +66,7 @@ impl Outbox {
         let Some(entry) = self.entries.iter_mut().chain(&mut self.waiting).find(is_open) else { return false };
         let (old, everyone) = (&mut entry.item.draft, PostExtension::Everyone);
         old.extensions = old.extensions.clone().with_flag(everyone, draft.extensions.has(everyone) && !old.forwarded);
+        old.set_unresolved(draft.unresolved());
         (old.body, old.mentions) = (draft.body, draft.mentions);
         effects.changes.push(Change::Put(entry.item.clone()));
         true

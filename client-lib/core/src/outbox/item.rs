@@ -17,6 +17,8 @@ const SOURCE: u32 = u32::MAX;
 pub(super) const ACKNOWLEDGED: PostExtension = PostExtension(u32::MAX - 1);
 /// An extension of drafts that is stored and never sent: the epoch and the encrypted body.
 const SEALED: PostExtension = PostExtension(u32::MAX - 2);
+/// An extension of drafts that is stored and never sent: the mentions are not complete.
+pub(super) const UNRESOLVED: PostExtension = PostExtension(u32::MAX - 3);
 
 /// The id of a post in the local store, assigned when the post is queued. Later posts have higher
 /// ids.
@@ -120,7 +122,7 @@ impl Draft {
 
     /// Returns the extensions without those that only the store has.
     pub(crate) fn sent_extensions(&self) -> Extensions {
-        let stored = [PostExtension(SOURCE), ACKNOWLEDGED, SEALED];
+        let stored = [PostExtension(SOURCE), ACKNOWLEDGED, SEALED, UNRESOLVED];
         stored.into_iter().fold(self.extensions.clone(), |extensions, id| extensions.with_flag(id, false))
     }
 

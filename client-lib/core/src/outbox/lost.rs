@@ -33,7 +33,7 @@ impl Draft {
         }
     }
 
-    pub(super) fn is_acknowledged(&self) -> bool {
+    pub(crate) fn is_acknowledged(&self) -> bool {
         self.extensions.has(ACKNOWLEDGED)
     }
 

@@ -23,7 +23,8 @@
 //! uses up the number and appends nothing.
 //!
 //! A post with files gets its number only when the server has them. Later posts overtake it. In
-//! an encrypted conversation, a post is sealed when it gets its number (`sealing`).
+//! an encrypted conversation, a post is sealed when it gets its number (`sealing`). A post with
+//! unknown handles gets its number when they are looked up (`unresolved`).
 //!
 //! # When the store is an old copy
 //!
@@ -93,9 +94,11 @@ mod commands;
 mod item;
 mod lost;
 mod outcomes;
+mod retracting;
 mod sealing;
 mod sending;
 mod settling;
+mod unresolved;
 mod waiting;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -106,6 +109,7 @@ use rove_protocol::registry::ErrorCode;
 
 pub use item::{Change, Delivery, Draft, Effects, Item, LocalId, Outcome};
 pub use sealing::Privacy;
+pub(crate) use unresolved::Unresolved;
 
 /// Limit of refused posts that are kept until the user dismisses them. The oldest go first. A
 /// larger outbox keeps as many as it can queue, because a group that closes refuses them all.
@@ -196,6 +200,8 @@ struct Stream {
     confirmed: Option<(PostNo, Seq)>,
     /// Whether the client has every event up to the confirmed head.
     seen_all: bool,
+    /// The server keeps the stream open, although the account has left.
+    retracts: bool,
     /// Lower numbers were sent on this stream.
     next: PostNo,
     /// Sent and unanswered, in order.

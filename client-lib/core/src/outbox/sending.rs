@@ -24,6 +24,7 @@ impl Outbox {
             confirming: false,
             confirmed: None,
             seen_all: false,
+            retracts: false,
             next: PostNo(0),
             in_flight: VecDeque::new(),
             rewinding: false,
@@ -50,9 +51,12 @@ impl Outbox {
         self.stream = None;
     }
 
-    /// Returns whether the stream has to be closed, and opened again for another writer.
+    /// Returns whether the stream has to be closed, and opened again: for another writer, or because
+    /// it was only for retractions.
     pub fn wants_reopen(&self) -> bool {
-        self.stream.as_ref().is_some_and(|stream| stream.in_flight.is_empty() && stream.writer != self.open_writer())
+        let is_outdated =
+            |stream: &Stream| stream.writer != self.open_writer() || (stream.retracts && !self.only_retracts());
+        self.stream.as_ref().is_some_and(|stream| stream.in_flight.is_empty() && is_outdated(stream))
     }
 
     /// Assigns numbers to as many posts as may be in flight. A post may be sent after its
@@ -76,7 +80,8 @@ impl Outbox {
         let is_in_order = |entry: &&Entry| entry.item.writer == self.writer && !entry.disputed && !entry.is_stale;
         let mut entries = self.entries.iter().take(self.window).take_while(is_in_order);
         let index = entries.position(|entry| entry.item.number.is_none())?;
-        (!self.entries[index].unchecked && !self.could_overtake(index)).then_some(index)
+        let entry = &self.entries[index];
+        (!entry.unchecked && entry.item.draft.unresolved().is_none() && !self.could_overtake(index)).then_some(index)
     }
 
     /// Returns the last assigned number, for [`Outbox::stored`]. The caller reads it before it

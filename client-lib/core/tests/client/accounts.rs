@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use rove_client_core::client::{Action, Answer, CallId, Command, Event, IdTokenLogIn, Proof};
 use rove_client_core::consent::Standing;
+use rove_client_core::erasure::Erasure;
 use rove_client_core::store::Change;
 use rove_client_core::types::ConnectionState;
 use rove_protocol::extension::Extensions;
@@ -70,7 +71,7 @@ fn erasure(seq: u64, kind: EventKind) -> LogEvent {
 
 fn erases_bob(shell: &Shell) -> bool {
     let mut changes = shell.writes.iter().flat_map(|changes| changes.iter());
-    changes.any(|change| matches!(change, Change::EraseAuthor { conversation: ROOM, author: BOB }))
+    changes.any(|change| matches!(change, Change::Erase { conversation: ROOM, erasure: Erasure::Author(BOB) }))
 }
 
 #[test]

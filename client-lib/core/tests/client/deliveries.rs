@@ -17,13 +17,13 @@ use super::{BOB, ROOM};
 
 const OTHER: ConversationId = ConversationId([0xee; 16]);
 
-fn session(shell: &mut Shell, minor: u16) {
+pub(super) fn session(shell: &mut Shell, minor: u16) {
     shell.handle(Input::Connected { connection: shell.connections.last().unwrap().0, early: None });
     shell.down(StreamType::Control, &Welcome { minor, ..welcome(&[]) });
     shell.down(StreamType::Inbox, &InboxSynced { version: 1 });
 }
 
-fn synced(minor: u16) -> Shell {
+pub(super) fn synced(minor: u16) -> Shell {
     let mut shell = Shell::new(&["a"]);
     shell.command(0, Command::Start);
     session(&mut shell, minor);
@@ -31,7 +31,7 @@ fn synced(minor: u16) -> Shell {
 }
 
 /// Returns the entry of a group in which all events are unread.
-fn line(conversation: ConversationId, members: u32, standing: Standing, last: &Event) -> InboxLine {
+pub(super) fn line(conversation: ConversationId, members: u32, standing: Standing, last: &Event) -> InboxLine {
     let unread = Some(Unread { messages: last.seq.0, mentions: Vec::new().into() });
     let extensions = LineDetails { unread, standing: standing.to_line(), ..LineDetails::default() }.extensions();
     InboxLine {
@@ -49,7 +49,7 @@ fn tell(shell: &mut Shell, conversation: ConversationId, members: u32, seq: u64)
     shell.down(StreamType::Inbox, &line(conversation, members, Standing::Normal, &event(seq, 1)));
 }
 
-fn wait(shell: &mut Shell, ms: u64) {
+pub(super) fn wait(shell: &mut Shell, ms: u64) {
     shell.now_ms += ms;
     shell.handle(Input::Woke);
 }

@@ -36,9 +36,9 @@ impl Disk {
                 conversations.push(*row);
             }
             Change::Event { conversation, seq, encoded, .. } => _ = self.events.insert((conversation, seq), encoded),
-            Change::Erase { .. } => {
+            Change::Erase { erasure, .. } => {
                 for event in self.events.values_mut() {
-                    *event = change.erased(event).unwrap_or_else(|| event.clone());
+                    *event = erasure.apply_to_row(event).unwrap_or_else(|| event.clone());
                 }
             }
             Change::Forget(id) => self.events.retain(|(of, _), _| *of != id),

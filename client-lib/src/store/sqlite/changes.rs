@@ -2,10 +2,11 @@
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::wire::Wire as _;
-use rusqlite::{OptionalExtension, Rows, Transaction, params};
+use rusqlite::{OptionalExtension, Transaction, params};
 
 use super::values::{blob, int, numbers_blob, uint};
 use super::{keys, outbox, search};
+use rove_client_core::erasure::Erasure;
 use rove_client_core::store::{Change, ConversationRow};
 
 pub(super) fn change_conversation(change: &Change) -> Option<ConversationId> {
@@ -14,7 +15,6 @@ pub(super) fn change_conversation(change: &Change) -> Option<ConversationId> {
         Change::Event { conversation, .. }
         | Change::Unavailable { conversation, .. }
         | Change::Erase { conversation, .. }
-        | Change::EraseAuthor { conversation, .. }
         | Change::Expires { conversation, .. }
         | Change::Expired { conversation, .. }
         | Change::Forget(conversation)
@@ -86,18 +86,7 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
                 .prepare_cached("INSERT OR REPLACE INTO unavailable VALUES (?1, ?2, ?3, ?4)")?
                 .execute(params![key, int(range.from.0), int(range.to.0), range.reason.0])?;
         }
-        Change::Erase { seq, .. } => {
-            let mut select = transaction.prepare_cached(
-                "SELECT seq, event FROM events WHERE conversation = ?1 AND seq = ?2 UNION ALL
-                 SELECT seq, event FROM events INDEXED BY referring
-                 WHERE conversation = ?1 AND refers_to > 0 AND refers_to = ?2",
-            )?;
-            erase(transaction, key, select.query([key, int(seq.0)])?, change)?;
-        }
-        Change::EraseAuthor { .. } => {
-            let mut select = transaction.prepare_cached("SELECT seq, event FROM events WHERE conversation = ?1")?;
-            erase(transaction, key, select.query([key])?, change)?;
-        }
+        Change::Erase { erasure, .. } => erase(transaction, key, erasure)?,
         Change::Expires { seq, at_ms, .. } => {
             transaction.prepare_cached("INSERT OR REPLACE INTO expiring VALUES (?1, ?2, ?3)")?.execute([
                 key,
@@ -155,20 +144,29 @@ fn remove(transaction: &Transaction<'_>, key: i64, from: Seq, to: Seq) -> rusqli
     changed.into_iter().try_for_each(|seq| search::index_again(transaction, key, Seq(seq)))
 }
 
-/// Removes the texts that `change` erases among these events, also from the index.
-fn erase(transaction: &Transaction<'_>, key: i64, mut events: Rows<'_>, change: &Change) -> rusqlite::Result<()> {
-    let mut stubs = Vec::new();
+/// Removes texts from the events and from the index.
+fn erase(transaction: &Transaction<'_>, key: i64, erasure: &Erasure) -> rusqlite::Result<()> {
+    let message = erasure.message();
+    let mut select = transaction.prepare_cached(if message.is_some() {
+        "SELECT seq, event FROM events WHERE conversation = ?1 AND seq = ?2 UNION ALL
+         SELECT seq, event FROM events INDEXED BY referring
+         WHERE conversation = ?1 AND refers_to > 0 AND refers_to = ?2"
+    } else {
+        "SELECT seq, event FROM events WHERE conversation = ?1 AND seq > ?2"
+    })?;
+    let (mut events, mut stubs) = (select.query([key, int(message.unwrap_or_default().0)])?, Vec::new());
     while let Some(row) = events.next()? {
-        if let Some(stub) = change.erased(&blob(row, 1)?) {
+        if let Some(stub) = erasure.apply_to_row(&blob(row, 1)?) {
             stubs.push((Seq(uint(row, 0)?), stub));
         }
     }
     let mut update = transaction.prepare_cached("UPDATE events SET event = ?3 WHERE conversation = ?1 AND seq = ?2")?;
-    for (seq, stub) in stubs {
+    for (seq, stub) in &stubs {
         update.execute(params![key, int(seq.0), &stub[..]])?;
-        search::remove(transaction, key, seq)?;
+        search::remove(transaction, key, *seq)?;
     }
-    Ok(())
+    // An edited message stays in the index, with its newest text.
+    message.filter(|_| !stubs.is_empty()).map_or(Ok(()), |seq| search::index_again(transaction, key, seq))
 }
 
 fn write_conversation(transaction: &Transaction<'_>, key: i64, row: &ConversationRow) -> rusqlite::Result<()> {

@@ -288,7 +288,7 @@ impl Inner {
                     }
                 },
             };
-            if matches!(change, Change::Erase { .. } | Change::EraseAuthor { .. } | Change::Remove { .. }) {
+            if matches!(change, Change::Erase { .. } | Change::Remove { .. }) {
                 // Otherwise the end of the transaction would add erased texts to the index.
                 std::mem::take(&mut texts).index(&transaction)?;
             }

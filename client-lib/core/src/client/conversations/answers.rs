@@ -8,7 +8,7 @@ use rove_protocol::registry::ErrorCode;
 use super::Conversations;
 use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket};
 use super::features::pages::LoadedMessage;
-use super::features::{healing, last_messages};
+use super::features::{erasures, healing, last_messages};
 use super::table::{Changed, view, witness};
 use crate::client::io::{Io, Read, ReadTicket, Waiting};
 use crate::client::{Answer, CallId, Rows};
@@ -26,6 +26,11 @@ impl Conversations {
                 self.names.answered(io, &mut self.base, &asked, response)?;
             }
             RequestTicket::Delivered => {}
+            RequestTicket::Erasures => {
+                self.erasures.answered(io, &mut self.base, &response);
+                self.react(io);
+            }
+            RequestTicket::Mentions(id) => self.resolving.answered(io, &mut self.base, id, asked.method, response),
             RequestTicket::Preference(id) => self.preferences.answered(io, &mut self.base, id, response.code),
             RequestTicket::Size(id) => self.flags.size_answered(io, &mut self.base, id, info()),
             RequestTicket::Create(id) => healing::created_again(io, &mut self.base, id, info()),
@@ -44,7 +49,10 @@ impl Conversations {
                 let events = std::mem::take(&mut page.events).into_iter();
                 page.events = events.map(|event| witness::without_keys(&mut self.base.table, id, event)).collect();
             }
-            (FetchTicket::Count | FetchTicket::Deliver | FetchTicket::LastMessage(_), Err(code)) => {
+            (
+                FetchTicket::Count | FetchTicket::Deliver | FetchTicket::Edits | FetchTicket::LastMessage(_),
+                Err(code),
+            ) => {
                 self.base.exchange.doubts.refused(&self.base.table, id, *code);
             }
             _ => {}
@@ -56,6 +64,7 @@ impl Conversations {
                     self.message_loaded(io, call, message);
                 }
             }
+            FetchTicket::Target => self.resolving.fetched(io, &mut self.base, id, page),
             FetchTicket::Compare => self.healing.fetched(io, &mut self.base, page),
             FetchTicket::Pull => {
                 let failure = match page {
@@ -76,6 +85,15 @@ impl Conversations {
                     && !self.base.exchange.doubts.has(id)
                 {
                     self.append_missing(io, id, page);
+                }
+            }
+            FetchTicket::Edits => {
+                self.erasures.fetched();
+                if let Ok(page) = page
+                    && !self.base.exchange.doubts.has(id)
+                    && !self.base.exchange.is_streamed(&self.base.table, id)
+                {
+                    self.append(io, id, page);
                 }
             }
             FetchTicket::LastMessage(seq) => {
@@ -134,7 +152,8 @@ impl Conversations {
     /// Continues the posts and marks that have waited for the disk.
     pub(crate) fn stored(&mut self, io: &mut Io, changes: &[Change]) {
         for change in changes {
-            self.files.stored(io, &mut self.base, change);
+            self.files.stored(io, change);
+            erasures::stored(io, &mut self.base, change);
             if let Some(id) = self.base.table.stored(change) {
                 self.base.exchange.subscriptions.touch(id);
             }

@@ -42,6 +42,7 @@ impl Conversations {
         // The entry may end a comparison, which changes the keys.
         self.react(io);
         let id = line.conversation;
+        let journal = line.journal();
         let knows_encryption = self.base.exchange.has_minor(WITH_ENCRYPTION);
         if self.base.table.take_line(io, &line, &details, knows_encryption) {
             self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
@@ -62,7 +63,7 @@ impl Conversations {
             self.base.table.edit(id).change_last(&edit);
         }
         self.base.table.caught_up(io, id);
-        self.base.table.record(id, Changed::Listed(Box::new(Listing { head: line.head, named, details })));
+        self.base.table.record(id, Changed::Listed(Box::new(Listing { head: line.head, named, details, journal })));
         self.react(io);
     }
 
@@ -127,8 +128,9 @@ impl Conversations {
             }
             ConversationDown::Unavailable(range) => (self.unavailable(io, id, &range), true),
             ConversationDown::Posted(posted) => {
-                self.base.table.edit(id).outbox.posted(&posted, &mut effects);
-                (Next::Continue, false)
+                let conv = self.base.table.edit(id);
+                conv.outbox.posted(&posted, &mut effects);
+                (Next::Continue, !conv.gets_events())
             }
             ConversationDown::Refused(refused) => {
                 self.base.table.edit(id).outbox.refused(&refused, now_ms, random, &mut effects);

@@ -54,11 +54,13 @@ pub(super) struct Conversations {
     pub(super) linking: features::linking::Linking,
     healing: features::healing::Healing,
     calls: features::calls::Calls,
+    resolving: features::resolving::Resolving,
     names: features::names::Names,
     flags: features::flags::Flags,
     preferences: features::preferences::Preferences,
     counting: features::counting::Counting,
     deliveries: features::deliveries::Deliveries,
+    erasures: features::erasures::Erasures,
     last_messages: features::last_messages::LastMessages,
 }
 
@@ -72,7 +74,7 @@ impl Conversations {
     }
 
     /// Returns the features that react to changes, and what they work with.
-    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 13]) {
+    fn features(&mut self) -> (&mut Base, [&mut dyn Feature; 15]) {
         (
             &mut self.base,
             [
@@ -83,11 +85,13 @@ impl Conversations {
                 &mut self.linking,
                 &mut self.healing,
                 &mut self.calls,
+                &mut self.resolving,
                 &mut self.names,
                 &mut self.flags,
                 &mut self.preferences,
                 &mut self.counting,
                 &mut self.deliveries,
+                &mut self.erasures,
                 &mut self.last_messages,
             ],
         )
@@ -106,7 +110,10 @@ impl Conversations {
     }
 
     pub(super) fn is_up_to_date(&self) -> bool {
-        self.counting.is_done_once() && self.last_messages.is_done_once() && self.base.exchange.doubts.is_empty()
+        self.counting.is_done_once()
+            && self.erasures.is_done_once()
+            && self.last_messages.is_done_once()
+            && self.base.exchange.doubts.is_empty()
     }
 
     /// Handles the restore that a `Welcome` names. Returns whether the session must begin again.

@@ -23,9 +23,11 @@ impl Conversations {
         }
         self.react(io);
         self.encryption.advance(io, &mut self.base);
+        self.resolving.advance(io, &mut self.base);
         self.react(io);
         for id in self.base.exchange.due_streams(io, &mut self.base.table, |id| self.encryption.holds_stream(id)) {
             self.base.exchange.prepare_stream(io, &mut self.base.table, id);
+            self.resolving.look_up(io, &mut self.base, id);
             self.encryption.commit_and_seal(io, &mut self.base, &self.feeds, id);
             self.base.exchange.send_posts(io, &mut self.base.table, id);
         }
@@ -35,6 +37,7 @@ impl Conversations {
         // The rest queues no changes.
         self.preferences.advance(io, &mut self.base);
         self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
+        self.erasures.advance(io, &mut self.base);
         self.last_messages.advance(io, &mut self.base);
         self.pages.advance(io, &mut self.base, &mut self.feeds);
         self.posts.advance(io, &self.pages);

@@ -7,6 +7,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{EventKind, UnavailableReason};
 
 use super::{CHANGES, LINES};
+use crate::erasure::Erasure;
 use crate::outbox::Pending;
 use crate::timeline::{ItemId, Replies, Source, TimelineItem, UnavailableRange, fold};
 
@@ -83,6 +84,21 @@ impl Line {
         let before = self.replies.len();
         self.replies.retain(|_, reply| now_ms < reply.expires_ms);
         self.replies.len() < before
+    }
+
+    /// Removes texts from this line, and erased replies. Returns whether it has changed.
+    pub(super) fn erase(&mut self, erasure: &Erasure) -> bool {
+        let before = self.replies.len();
+        self.replies.retain(|seq, _| !erasure.removes(*seq));
+        let mut has_changed = self.replies.len() < before;
+        let own = if let Origin::Event(event) = &mut self.origin { Some(event) } else { None };
+        for event in own.into_iter().chain(self.references.values_mut()) {
+            if let Some(rest) = erasure.apply(event) {
+                (*event, has_changed) = (rest, true);
+            }
+        }
+        self.bytes = self.references.values().map(size).sum();
+        has_changed
     }
 
     /// Applies a change to this line. Returns the changes that are dropped: those without an

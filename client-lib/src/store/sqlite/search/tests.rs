@@ -1,6 +1,7 @@
 //! Tests of the index.
 
 use proptest::prelude::*;
+use rove_client_core::erasure::Erasure;
 use rove_client_core::search::Part;
 use rove_client_core::store::Change;
 use rove_client_core::types::AccountInfo;
@@ -125,7 +126,7 @@ fn a_reply_to_a_deleted_message_keeps_its_text() {
         event(1, 1, EventKind::Message, 0, "secret"),
         event(1, 2, EventKind::Edit, 1, "secrets"),
         event(1, 3, EventKind::Message, 1, "reply"),
-        Change::Erase { conversation: id(1), seq: Seq(1) },
+        Change::Erase { conversation: id(1), erasure: Erasure::Deleted(Seq(1)) },
     ];
     store.write(&changes).unwrap();
     assert_eq!(bodies(&store, 1), ["", "", "reply"]);
@@ -135,7 +136,7 @@ fn a_reply_to_a_deleted_message_keeps_its_text() {
 #[test]
 fn the_texts_of_an_erased_account_leave_the_log_and_the_index() {
     let (_folder, store) = store();
-    let erase = |room, author| Change::EraseAuthor { conversation: id(room), author: AccountId(author) };
+    let erase = |room, author| Change::Erase { conversation: id(room), erasure: Erasure::Author(AccountId(author)) };
     store.write(&[1, 2].map(|room| event(room, 1, EventKind::Message, 0, "boat"))).unwrap();
     let (edit, new) = (event(1, 2, EventKind::Edit, 1, "boats"), event(1, 3, EventKind::Message, 0, "boat"));
     store.write(&[edit, new, erase(1, 1), erase(2, 9)]).unwrap();
@@ -214,7 +215,7 @@ fn files_are_found_by_caption_and_name_until_their_key_is_erased() {
         (find(&store, &Wanted::new("signed lease")), find(&store, &Wanted::new("draft"))),
         (vec![(1, 1)], vec![])
     );
-    store.write(&[Change::Erase { conversation: id(1), seq: Seq(1) }]).unwrap();
+    store.write(&[Change::Erase { conversation: id(1), erasure: Erasure::Deleted(Seq(1)) }]).unwrap();
     assert_eq!((find(&store, &Wanted::new("lease")), bodies(&store, 1)), (vec![], vec![Bytes::new(); 2]));
 }
 
@@ -303,7 +304,7 @@ fn the_index_of_version_13_is_built_again_by_the_first_search() {
     drop(store);
     let store = open();
     assert_eq!(entries(&store), BATCH);
-    let erase = Change::Erase { conversation: id(2), seq: Seq(2) };
+    let erase = Change::Erase { conversation: id(2), erasure: Erasure::Deleted(Seq(2)) };
     store.write(&[event(2, 4, EventKind::Edit, 1, "休み"), erase, message(2, 5)]).unwrap();
     let wanted = Wanted { limit: usize::MAX, ..Wanted::new("会議") };
     assert_eq!(find(&store, &Wanted { conversation: Some(id(2)), ..wanted.clone() }), [(2, 5), (2, 3)]);

@@ -1,5 +1,6 @@
 use rove_client_core::client::{Query, Rows};
 use rove_client_core::consent::Standing;
+use rove_client_core::erasure::Erasure;
 use rove_client_core::outbox::{self, Draft, Item, LocalId};
 use rove_client_core::preference::Flag;
 use rove_client_core::search::{Part, Wanted};
@@ -187,7 +188,7 @@ fn an_erased_text_is_nowhere_in_the_store() {
         let mut host = new_store();
         let mut changes: Vec<_> = events.iter().map(|event| stored(ROOM, event)).collect();
         host.write(changes.drain(..earlier).collect());
-        changes.push(Change::Erase { conversation: ROOM, seq: Seq(2) });
+        changes.push(Change::Erase { conversation: ROOM, erasure: Erasure::Deleted(Seq(2)) });
         host.write(changes);
         assert_eq!(["secret", "first", "a reply"].map(|text| has_text(&host, text)), [false, true, true]);
         assert_eq!(seqs(&mut host, ROOM, Query::After(Seq(0), 9)), [1, 2, 3, 4]);
@@ -202,7 +203,7 @@ fn an_erased_author_loses_all_texts() {
     );
     host.write(vec![
         stored(ROOM, &Event { author: ME, ..event(999, EventKind::Message, 0, "mine") }),
-        Change::EraseAuthor { conversation: ROOM, author: AccountId(2) },
+        Change::Erase { conversation: ROOM, erasure: Erasure::Author(AccountId(2)) },
     ]);
     assert_eq!((has_text(&host, "secret"), has_text(&host, "mine")), (false, true));
 }
@@ -214,7 +215,7 @@ fn a_forgotten_log_does_not_come_back_with_an_erasure() {
     host.write(vec![
         stored(ROOM, &event(3, EventKind::Edit, 2, "old")),
         Change::Forget(ROOM),
-        Change::Erase { conversation: ROOM, seq: Seq(2) },
+        Change::Erase { conversation: ROOM, erasure: Erasure::Deleted(Seq(2)) },
     ]);
     for (id, expected) in [(ROOM, Vec::<u64>::new()), (OTHER, vec![2])] {
         assert_eq!(seqs(&mut host, id, Query::After(Seq(0), 9)), expected);
@@ -308,7 +309,7 @@ fn a_removed_run_leaves_no_reference_range_or_expiry() {
         stored(ROOM, &event(5, EventKind::Edit, 1, "same transaction")),
         Change::Remove { conversation: ROOM, from: Seq(3), to: Seq(5) },
         // It finds the removed edits in the store.
-        Change::Erase { conversation: ROOM, seq: Seq(1) },
+        Change::Erase { conversation: ROOM, erasure: Erasure::Deleted(Seq(1)) },
     ]);
     assert_eq!(seqs(&mut host, ROOM, Query::After(Seq(0), 9)), [1, 2, 6]);
     assert_eq!(seqs(&mut host, ROOM, Query::Referring(Seq(0), Seq(9))), [2, 6]);

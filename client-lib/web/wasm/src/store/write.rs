@@ -1,6 +1,7 @@
 //! Turns the changes of the core into one transaction of puts and deletes.
 
 use bytes::Bytes;
+use rove_client_core::erasure::Erasure;
 use rove_client_core::error::Error;
 use rove_client_core::outbox;
 use rove_client_core::store::Change;
@@ -22,8 +23,8 @@ pub(crate) async fn write(io: &Io, changes: &[Change]) -> Result<()> {
     let mut transaction = Transaction::default();
     for (index, change) in changes.iter().enumerate() {
         match change {
-            Change::Erase { conversation, .. } | Change::EraseAuthor { conversation, .. } => {
-                transaction.erase(io, *conversation, change, &changes[..index]).await?;
+            Change::Erase { conversation, erasure } => {
+                transaction.erase(io, *conversation, erasure, &changes[..index]).await?;
             }
             Change::Remove { conversation, from, to } => {
                 transaction.remove(io, *conversation, (*from, *to), &changes[..index]).await?;
@@ -115,7 +116,7 @@ impl Transaction {
                 }
             }
             // These have to read first.
-            Change::Erase { .. } | Change::EraseAuthor { .. } | Change::Remove { .. } => {}
+            Change::Erase { .. } | Change::Remove { .. } => {}
         }
     }
 
@@ -185,9 +186,9 @@ impl Transaction {
 
     /// Removes the texts that `erasure` names: from the store, and from the `earlier` changes of
     /// this transaction.
-    async fn erase(&mut self, io: &Io, id: ConversationId, erasure: &Change, earlier: &[Change]) -> Result<()> {
+    async fn erase(&mut self, io: &Io, id: ConversationId, erasure: &Erasure, earlier: &[Change]) -> Result<()> {
         let forgotten = earlier.iter().rposition(|change| matches!(change, Change::Forget(of) if *of == id));
-        let message = if let Change::Erase { seq, .. } = erasure { Some(*seq) } else { None };
+        let message = erasure.message();
         let prefixes = match message {
             // The stored events are gone, and must not come back.
             _ if forgotten.is_some() => Vec::new(),
@@ -213,17 +214,24 @@ impl Transaction {
         Ok(())
     }
 
-    /// An event that one of the changes `since` has removed must not come back.
-    fn erase_event(&mut self, id: ConversationId, erasure: &Change, encoded: &Bytes, since: &[Change]) {
-        if let Some(stub) = erasure.erased(encoded)
-            && let Ok(event) = Event::decode_body(encoded.clone())
-            && !since.iter().any(|change| removes(change, id, event.seq))
-        {
-            self.put_event(id, event.seq, target(&event), &stub);
+    /// What one of the changes `since` has erased or removed must not come back.
+    fn erase_event(&mut self, id: ConversationId, erasure: &Erasure, encoded: &Bytes, since: &[Change]) {
+        let Some(mut rest) = Event::decode_body(encoded.clone()).ok().and_then(|event| erasure.apply(&event)) else {
+            return;
+        };
+        for change in since {
+            match change {
+                Change::Erase { conversation, erasure } if *conversation == id => {
+                    rest = erasure.apply(&rest).unwrap_or(rest);
+                }
+                Change::Remove { conversation, from, to }
+                    if *conversation == id && (*from..=*to).contains(&rest.seq) =>
+                {
+                    return;
+                }
+                _ => {}
+            }
         }
+        self.put_event(id, rest.seq, target(&rest), &rest.encode_body().into());
     }
-}
-
-fn removes(change: &Change, id: ConversationId, seq: Seq) -> bool {
-    matches!(change, Change::Remove { conversation, from, to } if *conversation == id && (*from..=*to).contains(&seq))
 }

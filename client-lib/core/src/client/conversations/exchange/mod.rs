@@ -249,11 +249,13 @@ impl Exchange {
         let unseen = table.transit(id).pulls && code == ErrorCode::Forbidden;
         let is_shut_out =
             [ErrorCode::Forbidden, ErrorCode::NotFound].contains(&code) && !unseen && !self.is_healing(id);
-        if let Some(stream) = self.subscriptions.stream_lost(io, table, id, is_shut_out.then_some(SHUT_OUT_MS)) {
+        let retracts = code == ErrorCode::Forbidden && table.outbox(id).may_retract();
+        let wait_ms = is_shut_out.then_some(if retracts { 0 } else { SHUT_OUT_MS });
+        if let Some(stream) = self.subscriptions.stream_lost(io, table, id, wait_ms) {
             io.end_stream(stream, Action::Finish);
         }
         if is_shut_out {
-            table.refuse_posts(io, id, code);
+            table.refuse_posts(io, id, code, retracts);
         }
         if code == ErrorCode::WriterTaken {
             // The writer belongs to another device, whose store was copied to this one or from it.
@@ -261,16 +263,24 @@ impl Exchange {
         }
     }
 
-    /// Returns the request for the events after the cursor. `None` if the device has all or has
-    /// read all, if a stream brings them, or if they are more than a page.
-    pub(crate) fn missing(&self, table: &Table, id: ConversationId) -> Option<Fetch> {
-        let conv = table.get(id)?;
-        let held = conv.row.held;
+    /// Returns whether a stream brings the events of a conversation. An encrypted one gets a stream
+    /// whenever it is behind.
+    pub(crate) fn is_streamed(&self, table: &Table, id: ConversationId) -> bool {
+        self.subscriptions.has_stream(id)
+            || (table.keyring().is_some_and(Keyring::has_keys) && table.get(id).is_some_and(Conversation::is_encrypted))
+    }
+
+    /// Returns the request for the events after the cursor. `None` if the device has all, if a
+    /// stream brings them, or if they are more than a page.
+    pub(crate) fn rest(&self, table: &Table, id: ConversationId) -> Option<Fetch> {
+        let held = table.get(id)?.row.held;
         let limit = u32::try_from(held.head.0.saturating_sub(held.cursor.0)).ok()?;
-        // An encrypted conversation gets a stream whenever it is behind.
-        let has_stream = self.subscriptions.has_stream(id)
-            || (table.keyring().is_some_and(Keyring::has_keys) && conv.is_encrypted());
-        let is_wanted = !has_stream && held.head > conv.row.read && (1..=limits::PAGE_EVENTS).contains(&limit);
+        let is_wanted = !self.is_streamed(table, id) && (1..=limits::PAGE_EVENTS).contains(&limit);
         is_wanted.then(|| events_from(id, held.cursor.next(), limit, held.head))
+    }
+
+    /// Like [`Exchange::rest`], unless the account has read all.
+    pub(crate) fn missing(&self, table: &Table, id: ConversationId) -> Option<Fetch> {
+        table.get(id).filter(|conv| conv.row.held.head > conv.row.read).and_then(|_| self.rest(table, id))
     }
 }

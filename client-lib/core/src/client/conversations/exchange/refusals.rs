@@ -12,6 +12,7 @@ fn activity(method: Method) -> &'static str {
         Method::CreateGroup | Method::CreateGroupWith => "creating the group",
         Method::PreviewLink => "loading the group of the link",
         Method::GetThreads => "loading the threads",
+        Method::GetInvitations => "loading the invitations",
         Method::ChangeMembers => "changing the members",
         Method::ChangeSettings => "changing the settings",
         Method::Join => "joining the group",
@@ -64,7 +65,9 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (Method::PutVault | Method::MarkVault | Method::GetArchive, ErrorCode::NotFound) => {
             "the code has ended, or was replaced"
         }
-        (Method::Join | Method::GetThreads, ErrorCode::Unsupported) => "the server is too old for this",
+        (Method::Join | Method::GetThreads | Method::GetInvitations, ErrorCode::Unsupported) => {
+            "the server is too old for this"
+        }
         (Method::CreateDirect, ErrorCode::InvalidArgument) => {
             "an account cannot chat with itself; use a group for notes"
         }
@@ -95,7 +98,9 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (Method::GetConversation, ErrorCode::NotFound) => {
             "there is no conversation with this id, or this account was never a member"
         }
-        (Method::FindPeople, ErrorCode::NotFound | ErrorCode::Forbidden) => "this account is not a member",
+        (Method::FindPeople | Method::GetInvitations, ErrorCode::NotFound | ErrorCode::Forbidden) => {
+            "this account is not a member"
+        }
         (Method::FindPeople, ErrorCode::Unsupported) => "the server is too old; it finds only whole handles",
         (Method::MarkThread, ErrorCode::InvalidArgument) => "no thread can begin at this position",
         (Method::MarkThread, ErrorCode::LimitExceeded) => "the thread has too many followers",

@@ -13,11 +13,14 @@ pub(crate) enum RequestTicket {
     Profiles,
     Watch,
     Delivered,
+    Erasures,
     Preference(ConversationId),
     /// The number of members of an archived group.
     Size(ConversationId),
     /// A lost conversation that has queued posts.
     Create(ConversationId),
+    /// The unknown handles of queued posts.
+    Mentions(ConversationId),
     Encryption(Job),
 }
 
@@ -33,7 +36,9 @@ impl RequestTicket {
             Self::Call(..) | Self::Profiles | Self::Delivered | Self::Size(_) | Self::Create(_) => true,
             // The parts of a commit are repeated together.
             Self::Encryption(_) => method != Method::Commit,
-            Self::Names | Self::Watch | Self::Preference(_) => false,
+            // The limit of unknown handles can last for hours.
+            Self::Mentions(_) => method != Method::FindAccounts,
+            Self::Names | Self::Watch | Self::Erasures | Self::Preference(_) => false,
         }
     }
 }
@@ -59,8 +64,12 @@ pub(crate) enum FetchTicket {
     Count,
     /// Unread messages are missing, and their authors wait for a receipt.
     Deliver,
+    /// A stored text was replaced, and the device lacks the edit.
+    Edits,
     /// The list needs this event, and the inbox entry does not contain it.
     LastMessage(Seq),
     /// The cluster was restored from a backup, and the client compares its events with the log.
     Compare,
+    /// A queued post answers or edits a message that the device does not have.
+    Target,
 }

@@ -226,7 +226,7 @@ fn take_answer(io: &mut Io, base: &mut Base, asked: &Asked, body: &Bytes) {
                 base.table.profiles_mut().store_name(io, person.info);
             }
         }
-        Method::FindAccounts | Method::GetAccounts => {
+        Method::FindAccounts | Method::GetAccounts | Method::GetInvitations => {
             if let Ok(accounts) = Accounts::decode_body(body.clone()) {
                 base.table.profiles_mut().take_accounts(io, accounts, has_profiles);
             }

@@ -201,6 +201,11 @@ impl Feeds {
         timelines.find_map(|(_, timeline)| timeline.event_at(seq))
     }
 
+    /// Like [`Feeds::shown_event`], with the text of the last edit.
+    pub(crate) fn newest_event(&self, id: ConversationId, seq: Seq) -> Option<Event> {
+        self.timelines.values().filter(|(of, _)| *of == id).find_map(|(_, timeline)| timeline.newest_at(seq))
+    }
+
     pub(crate) fn timelines(&self, id: ConversationId) -> Vec<FeedId> {
         self.timelines.iter().filter(|(_, (of, _))| *of == id).map(|(feed, _)| *feed).collect()
     }
@@ -231,6 +236,7 @@ impl Feature for Feeds {
             match changed {
                 Changed::Event(event) => timeline.event(event),
                 Changed::Unavailable(range) => timeline.unavailable(*range),
+                Changed::Erased(erasure) => timeline.erase(erasure),
                 Changed::Forgotten => timeline.restart(),
                 Changed::Truncated(last) => timeline.truncate(*last),
                 Changed::Thread(root) => timeline.line_changed(*root),

@@ -7,18 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::file::{FileHash, FileRef};
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::registry::{ContentType, EventKind};
 
 use super::Feature;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::Changed;
 use crate::client::io::{ConversationsEvent, Io, LinkEvent, Output};
 use crate::client::{Action, Answer, CallId, ConnectionId, TraceEvent};
+use crate::erasure::Erasure;
 use crate::error::Error;
 use crate::files::upload::{self, ALMOST_DONE, Owner, Step, Uploads};
 use crate::files::{FileAction, TransferAnswer, TransferFailure, TransferId};
 use crate::nodes::Nodes;
-use crate::outbox::{self, Item, LocalId, Outcome, Pending};
+use crate::outbox::{self, Item, LocalId, Outcome};
 use crate::small;
 use crate::store::{Change, Loaded};
 use crate::timeline::ItemId;
@@ -114,7 +114,7 @@ impl Files {
     }
 
     /// Handles a change that is in the store now.
-    pub(crate) fn stored(&mut self, io: &mut Io, base: &mut Base, change: &Change) {
+    pub(crate) fn stored(&mut self, io: &mut Io, change: &Change) {
         let (conversation, seq) = match *change {
             Change::Outbox { conversation, change: outbox::Change::Put(ref item) } => {
                 self.changed.insert(conversation);
@@ -123,11 +123,9 @@ impl Files {
             Change::Outbox { change: outbox::Change::Cancel(local) | outbox::Change::Remove(local), .. } => {
                 return self.release_files(io, local);
             }
-            Change::Erase { conversation, seq } => {
-                cancel_captions(io, base, conversation, seq);
-                (conversation, Some(seq))
-            }
-            Change::EraseAuthor { conversation, .. } | Change::Forget(conversation) => (conversation, None),
+            Change::Erase { conversation, erasure: Erasure::Deleted(seq) } => (conversation, Some(seq)),
+            Change::Erase { conversation, erasure: Erasure::Author(_) | Erasure::Purged { .. } }
+            | Change::Forget(conversation) => (conversation, None),
             _ => return,
         };
         io.act(Action::File(FileAction::Evict { conversation, seq }));
@@ -325,17 +323,6 @@ impl Files {
                 base.table.set_uploaded(post.conversation, (local, post.item), progress.sent);
             }
         }
-    }
-}
-
-/// Cancels the queued edits of a message that is gone, because they repeat its keys.
-fn cancel_captions(io: &mut Io, base: &mut Base, id: ConversationId, seq: Seq) {
-    let is_caption = |post: &&Pending<'_>| {
-        (post.draft.kind, post.draft.content_type, post.draft.refers_to) == (EventKind::Edit, ContentType::Files, seq)
-    };
-    let pending = base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
-    for local in pending.iter().filter(is_caption).map(|post| post.local).collect::<Vec<_>>() {
-        base.table.cancel_post(io, id, local);
     }
 }
 

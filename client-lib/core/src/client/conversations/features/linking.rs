@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::registry::EventKind;
 
 use super::Feature;
 use super::feeds::Feeds;
@@ -14,8 +13,8 @@ use crate::client::conversations::table::Changed;
 use crate::client::io::{Io, ReadTicket};
 use crate::client::{Answer, CallId, Query};
 use crate::encryption::EncryptionStatus;
+use crate::erasure::Erasure;
 use crate::feed::timeline::End;
-use crate::unread::erases_author;
 
 /// The items that an open timeline has after an import: several screens.
 const RELOADED_ITEMS: usize = 200;
@@ -102,7 +101,7 @@ impl Feature for Linking {
         // The event may erase a text which an import is about to write.
         if let Changed::Event(event) = changed
             && self.progress(base).is_some()
-            && (event.kind == EventKind::Deletion || erases_author(event))
+            && Erasure::of(event).is_some()
         {
             self.erased_at.insert(id, event.seq);
         }

@@ -6,6 +6,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `posts` | posts, edits, deletions and reactions, also before a message is posted |
+//! | `resolving` | the mentions of queued posts |
 //! | `feeds` | lists that the app receives as changes |
 //! | `pages` | older messages, jumps and threads, from the store or the server |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
@@ -19,6 +20,7 @@
 //! | `counting` | missing events that may be unread messages |
 //! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `last_messages` | last messages that inbox entries name and do not contain |
+//! | `erasures` | texts that were erased without an event for this device |
 //! | `expiry` | disappearing messages |
 //! | `typing` | who is typing |
 
@@ -26,6 +28,7 @@ pub(crate) mod calls;
 pub(crate) mod counting;
 pub(crate) mod deliveries;
 pub(crate) mod encryption;
+pub(crate) mod erasures;
 pub(crate) mod expiry;
 pub(crate) mod feeds;
 pub(crate) mod files;
@@ -37,6 +40,7 @@ pub(crate) mod names;
 pub(crate) mod pages;
 pub(crate) mod posts;
 pub(crate) mod preferences;
+pub(crate) mod resolving;
 pub(crate) mod typing;
 
 use rove_protocol::ids::ConversationId;

@@ -16,7 +16,7 @@ use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::error::{Error, not_empty};
 use crate::files;
-use crate::outbox::{Cancel, Delivery, Draft};
+use crate::outbox::{Cancel, Delivery, Draft, Unresolved};
 use crate::preference::Flag;
 use crate::timeline::{ItemId, LocalId};
 
@@ -130,11 +130,11 @@ impl Posts {
             return post_if_valid(io, base, origin, id, edit);
         }
         let last = conv.and_then(|conv| conv.last.as_ref()).filter(|last| last.seq == seq);
-        let message = last.or(feeds.shown_event(id, seq)).cloned();
+        let message = last.cloned().or_else(|| feeds.newest_event(id, seq));
         let is_stored = conv.is_some_and(|conv| conv.row.held.floor < seq && seq <= conv.row.held.cursor);
         if message.is_none() && (is_stored || has_related(base)) {
             self.edits.push((origin, draft));
-            // The files of a message never change, so a store that is behind is good enough.
+            // A message never gains a file, so a store that is behind is good enough.
             if is_stored {
                 return pages.read_message(io, origin.call, id, seq);
             }
@@ -154,7 +154,7 @@ impl Posts {
     ) -> bool {
         let Some(at) = self.edits.iter().position(|(origin, _)| origin.call == call) else { return false };
         let (origin, draft) = self.edits.swap_remove(at);
-        post_edit(io, base, Origin { expects_keys, ..origin }, message.conversation, draft, message.event.as_ref());
+        post_edit(io, base, Origin { expects_keys, ..origin }, message.conversation, draft, message.newest().as_ref());
         true
     }
 
@@ -174,10 +174,15 @@ fn try_post(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, dr
     if let Some(code) = base.exchange.closed() {
         return Err(Error::Closed(code));
     }
+    if draft.kind == EventKind::Reaction {
+        view::check_reaction(&base.table, id, &draft.body)?;
+    }
     if draft.body.len() > limits::BODY {
         return Err(Error::TooLong { what: "the message", limit: limits::BODY });
     }
-    view::check_consent(&base.table, id)?;
+    if !base.table.get(id).is_some_and(|conv| conv.outbox.is_retraction(&draft)) {
+        view::check_consent(&base.table, id)?;
+    }
     // An unknown kind may have a text.
     let needs_keys = (draft.kind.is_encrypted() || !draft.kind.is_posted())
         && base.table.get(id).is_some_and(Conversation::is_encrypted);
@@ -219,7 +224,17 @@ pub(crate) fn mark_read(io: &mut Io, base: &mut Base, call: CallId, id: Conversa
     io.done_when_stored(call, Answer::Done);
 }
 
-fn post_edit(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, draft: Draft, message: Option<&Event>) {
+fn post_edit(
+    io: &mut Io,
+    base: &mut Base,
+    origin: Origin,
+    id: ConversationId,
+    mut draft: Draft,
+    message: Option<&Event>,
+) {
+    if message.is_none() && base.exchange.session().is_none() {
+        draft.set_unresolved(Some(Unresolved { lacks_target: true, ..Unresolved::default() }));
+    }
     let edit = match message {
         Some(message) => edit_of(base, &Draft::of(message.clone()), draft),
         None => edited(draft, ContentType::Text, &Bytes::new()),
@@ -262,7 +277,7 @@ fn rewrite(
 ) {
     let pending = base.table.get(id).map(|conv| conv.outbox.pending()).unwrap_or_default();
     if let Some(old) = pending.iter().find(|pending| pending.local == local) {
-        draft.mentions = mentions::after_edit(&base.table, old.draft, &draft);
+        draft = mentions::rewritten(&base.table, old.draft, draft);
         draft = match edited(draft, old.draft.content_type, &old.draft.body) {
             Ok(draft) => draft,
             Err(error) => return io.done(call, Err(error)),

@@ -1,8 +1,9 @@
 //! The changes of a conversation to which the upper layers react.
 
 use rove_protocol::ids::Seq;
-use rove_protocol::message::{Event, LineDetails};
+use rove_protocol::message::{Event, JournalHead, LineDetails};
 
+use crate::erasure::Erasure;
 use crate::outbox::Outcome;
 use crate::timeline::{ItemId, LocalId, UnavailableRange};
 
@@ -14,6 +15,10 @@ pub(crate) enum Changed {
     Event(Event),
     /// The log has seqs whose events the account may not see.
     Unavailable(UnavailableRange),
+    /// Texts were erased without an event.
+    Erased(Erasure),
+    /// The device may have texts that the server's journal names.
+    Journal,
     /// An inbox entry and its events were taken.
     Listed(Box<Listing>),
     /// The last message was fetched, because its inbox entry did not contain it.
@@ -55,4 +60,5 @@ pub(crate) struct Listing {
     /// The seqs that the list may show, ascending, each with whether the entry contains its event.
     pub(crate) named: Vec<(Seq, bool)>,
     pub(crate) details: LineDetails,
+    pub(crate) journal: Option<JournalHead>,
 }

@@ -6,11 +6,13 @@ use bytes::Bytes;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, KnownEvent, Mark};
-use rove_protocol::registry::{ContentType, EventKind, Role};
+use rove_protocol::registry::{ContentType, EventKind, PostExtension, Role};
+use rove_protocol::wire::Wire as _;
 
 use crate::client::{CallId, ConnectionId};
 use crate::consent::Standing;
 use crate::encryption::is_meant_for;
+use crate::erasure::Erasure;
 use crate::outbox::{Outbox, Privacy};
 use crate::preference::Flag;
 use crate::receipts::Receipts;
@@ -21,6 +23,8 @@ use crate::unread::{self, Unread};
 /// The shortest time between two `Mark`s of a conversation. Each is forwarded to every other
 /// member, so a fast reader sends a few per second and not one per event.
 const MARK_EVERY_MS: u64 = 300;
+/// An extension of the last event that is never sent: the seq of the edit whose text it has.
+const EDIT: PostExtension = PostExtension(u32::MAX - 11);
 
 #[derive(Debug)]
 pub struct Conversation {
@@ -71,6 +75,8 @@ pub(crate) struct Transit {
     pub(super) plain_until: Seq,
     /// The timer of an own event that has overtaken the answer to its request.
     pub(crate) early_timer_s: Option<u64>,
+    /// The last erasures below the range. A page that is on its way may still have their texts.
+    pub(super) erased_below: Vec<Erasure>,
 }
 
 impl Conversation {
@@ -81,7 +87,14 @@ impl Conversation {
             EventKind::Edit if !timeline::is_understood(change) => return,
             EventKind::Edit if change.author != last.author || !is_meant_for(change, last) => return,
             EventKind::Edit if last.kind != EventKind::Deletion && change.content_type != ContentType::Erased => {
+                if let Some(rest) = Erasure::of(change).and_then(|erasure| erasure.apply(last)) {
+                    *last = rest;
+                }
                 timeline::edit_event(last, change);
+                last.extensions = last.extensions.clone().with_flag(EDIT, false);
+                if last.extensions.iter().count() < limits::EXTENSIONS {
+                    last.extensions = last.extensions.clone().with(EDIT.0, change.seq.to_bytes());
+                }
             }
             EventKind::Deletion if last.kind != EventKind::Commit => {
                 (last.kind, last.body) = (EventKind::Deletion, Bytes::new());
@@ -89,6 +102,27 @@ impl Conversation {
             _ => return,
         }
         self.row.last_event = last.encode_body().into();
+    }
+
+    /// Removes the text of the last event, unless it is newer than the erasure.
+    pub(super) fn erase_last(&mut self, erasure: &Erasure) {
+        let Some(last) = &self.last else { return };
+        let edit = last.extensions.get(EDIT.0).and_then(Seq::from_bytes);
+        self.last = match *erasure {
+            Erasure::Edited { before, is_visible, .. }
+                if edit >= Some(before) || (is_visible && before <= self.row.held.cursor) =>
+            {
+                return;
+            }
+            Erasure::Purged { hides: true, .. } if last.kind.is_posted() && erasure.removes(last.seq) => None,
+            _ => erasure.apply(last).or(self.last.take()),
+        };
+        self.row.last_event = self.last.as_ref().map(|last| last.encode_body().into()).unwrap_or_default();
+    }
+
+    /// Returns false if the account has left, or blocks the other one.
+    pub(crate) fn gets_events(&self) -> bool {
+        self.row.role != Role::None && !matches!(self.row.standing, Standing::Blocked(_))
     }
 
     pub(super) fn new(mut row: ConversationRow, mut outbox: Outbox) -> Self {

@@ -3,14 +3,15 @@
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, MessageId, PostNo, Seq};
 use rove_protocol::message::{self, Body as _, Event, KnownEvent, Unavailable};
-use rove_protocol::registry::{ContentType, EventKind};
+use rove_protocol::registry::ContentType;
 
 use super::changed::Changed;
 use super::lost;
-use super::{Table, timer, witness};
+use super::{Table, erasing, timer, witness};
 use crate::archive::Merged;
 use crate::client::ConnectionId;
 use crate::client::io::Io;
+use crate::erasure::Erasure;
 use crate::outbox::Effects;
 use crate::store::Change;
 use crate::sync::{Arrival, Held};
@@ -64,10 +65,10 @@ impl Table {
             conv.row.read = event.seq;
         }
         let encoded = self.store_event(io, id, &event);
-        if event.kind == EventKind::Deletion {
-            io.write(Change::Erase { conversation: id, seq: event.refers_to });
-        }
         let conv = self.all.edit(id);
+        if let Some(erasure) = Erasure::of(&event).filter(|_| event.kind.belongs_to_message()) {
+            erasing::in_store(conv, io, erasure);
+        }
         if !timeline::is_in_timeline(&event) {
             conv.change_last(&event);
         } else if conv.last.as_ref().is_none_or(|last| last.seq <= event.seq) {
@@ -120,6 +121,7 @@ impl Table {
         for event in events {
             self.store_event(io, id, event);
         }
+        erasing::prepended(self.all.edit(id), io);
         // A range must not cover an event that the device has, such as a warning.
         for range in unavailable.iter().filter(|range| range.from <= floor) {
             let range = UnavailableRange { from: range.from, to: range.to.min(floor), reason: range.reason };
@@ -188,6 +190,7 @@ impl Table {
             conv.unread.hide(&|author| self.blocked.contains(&author));
             conv.row.server_count.received(before, conv.unread.count(conv.row.read));
         }
+        erasing::imported(self, conversation);
         self.request_last_author(io, conversation);
         self.store_row(io, conversation);
         true
@@ -226,7 +229,7 @@ impl Table {
     /// Erases the author's name and texts, if the event reports that its account was erased.
     fn erase_author(&mut self, io: &mut Io, id: ConversationId, event: &Event) {
         if unread::erases_author(event) {
-            io.write(Change::EraseAuthor { conversation: id, author: event.author });
+            io.write(Change::Erase { conversation: id, erasure: Erasure::Author(event.author) });
             self.profiles.store_name(io, AccountInfo::deleted(event.author));
         }
     }
@@ -262,7 +265,7 @@ impl Table {
         conv.unread.remove(seq);
         conv.row.server_count.expired(seq);
         self.threads_changed(conversation, &threads);
-        io.write(Change::Erase { conversation, seq });
+        io.write(Change::Erase { conversation, erasure: Erasure::Deleted(seq) });
         io.write(Change::Expired { conversation, seq });
         lost::change(self, io, conversation, |lost| lost.erase(seq));
         self.store_row(io, conversation);
@@ -280,6 +283,7 @@ impl Table {
         conv.last = None;
         (conv.unread, conv.listed) = (Unread::default(), Seq(0));
         conv.receipts.clear();
+        conv.transit.erased_below.clear();
         self.expiring.retain(|(_, of, _)| *of != id);
         self.own_messages.forget(id, Seq(0));
         witness::truncated(self, id, Seq(0));
@@ -304,6 +308,7 @@ impl Table {
         }
         conv.unread.truncate(last);
         conv.receipts.clear();
+        conv.transit.erased_below.clear();
         self.expiring.retain(|(_, of, seq)| *of != id || *seq <= last);
         self.own_messages.forget(id, last);
         witness::truncated(self, id, last);

@@ -1,15 +1,13 @@
 //! Mentions and unread threads, as the app sees them.
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::limits;
 use rove_protocol::message::UnreadMention;
 use rove_protocol::registry::PostExtension;
 
 use super::Table;
 use super::conversation::Conversation;
-use crate::format::SpanKind;
 use crate::mention;
-use crate::outbox::Draft;
+use crate::outbox::{Draft, Unresolved};
 use crate::small;
 use crate::timeline::TimelineItem;
 
@@ -63,12 +61,28 @@ pub(crate) fn with_spans(table: &Table, id: ConversationId, mut item: TimelineIt
     item
 }
 
-/// Returns the mentions of a message after an edit. A reply keeps the author that it
-/// answers, who is not in its text.
-pub(crate) fn after_edit(table: &Table, old: &Draft, new: &Draft) -> Vec<AccountId> {
-    let named = mention::named(&old.caption(), old.extensions.is_formatted(), &with_handles(table, &old.mentions));
-    let stays = |account: &&AccountId| !new.mentions.contains(account) && !named.contains(account);
-    new.mentions.iter().chain(old.mentions.iter().filter(stays)).copied().take(limits::MENTIONS).collect()
+/// Returns the mentions that do not come from the text, such as the author that a reply answers.
+fn beside_text(table: &Table, message: &Draft) -> Vec<AccountId> {
+    let accounts = with_handles(table, &message.mentions);
+    let named = mention::named(&message.caption(), message.extensions.is_formatted(), &accounts);
+    message.mentions.iter().copied().filter(|account| !named.contains(account)).collect()
+}
+
+/// Gives a draft the mentions of its text, with the handles that the device knows now.
+pub(crate) fn resolved(table: &Table, mut draft: Draft, open: Unresolved) -> Draft {
+    let handles = handles_for(table, &draft.caption());
+    mention::apply(&mut draft, open, &handles);
+    draft
+}
+
+/// Gives the new text of a queued post its mentions. A forwarded text mentions nobody.
+pub(crate) fn rewritten(table: &Table, old: &Draft, mut new: Draft) -> Draft {
+    if old.forwarded {
+        new.set_unresolved(None);
+        return Draft { mentions: Vec::new(), ..new };
+    }
+    let (formatted, kept) = (old.extensions.is_formatted(), beside_text(table, old));
+    resolved(table, new, old.unresolved().unwrap_or(Unresolved { formatted, kept, ..Unresolved::default() }))
 }
 
 /// Gives an edit of a posted message the mentions of its text, read in the format of the
@@ -77,18 +91,13 @@ pub(crate) fn with_mentions(table: &Table, message: &Draft, mut edit: Draft) -> 
     if message.forwarded {
         return edit;
     }
-    let (text, formatted) = (edit.caption(), message.extensions.is_formatted());
-    let handles = handles_for(table, &text);
-    let spans = mention::spans(&text, formatted, &handles, true);
-    edit.mentions = mention::mentioned(&spans);
-    edit.mentions = after_edit(table, message, &edit);
-    if message.caption().contains(rove_text::AT) && mention::unknown(&text, formatted, &handles).is_empty() {
-        // Another device has named accounts that this one does not know, and the edit has only
-        // known handles. The last mention of a reply is the author that it answers.
+    let mut kept = beside_text(table, message);
+    if message.caption().contains(rove_text::AT) {
+        // Another device has named accounts that this one does not know. The new text decides about
+        // them. The last mention of a reply is the author that it answers.
         let answered = message.mentions.last().filter(|_| message.refers_to > Seq(0));
-        edit.mentions.retain(|account| Some(account) == answered || !handle_of(table, *account).is_empty());
+        kept.retain(|account| Some(account) == answered || !handle_of(table, *account).is_empty());
     }
-    let everyone = spans.iter().any(|span| span.kind == SpanKind::Everyone);
-    let extensions = edit.extensions.with_flag(PostExtension::Mentions, true);
-    Draft { extensions: extensions.with_flag(PostExtension::Everyone, everyone), ..edit }
+    edit.extensions = edit.extensions.with_flag(PostExtension::Mentions, true);
+    resolved(table, edit, Unresolved { formatted: message.extensions.is_formatted(), kept, ..Unresolved::default() })
 }

@@ -9,6 +9,7 @@
 //! | `conversation`, `tracked` | one conversation; all of them, and which have changed |
 //! | `rows` | how inbox entries and answers change a row |
 //! | `log` | how events enter and leave the device's range |
+//! | `erasing` | how texts leave the store and the list |
 //! | `lost` | the encrypted messages that the server has lost |
 //! | `outboxes` | queued posts, and the commands that wait for them |
 //! | `streams` | how a conversation's stream begins and ends |
@@ -19,6 +20,7 @@
 
 mod changed;
 mod conversation;
+pub(crate) mod erasing;
 mod log;
 pub(crate) mod lost;
 pub(crate) mod mentions;
@@ -106,6 +108,9 @@ impl Table {
             }
             if row.notify.is_unsent() || row.flags.is_unsent() {
                 new.record(row.id, Changed::Preference);
+            }
+            if erasing::Progress::of(&row).is_behind() {
+                new.record(row.id, Changed::Journal);
             }
             if let Standing::Blocked(account) = row.standing {
                 new.blocked.insert(account);

@@ -7,7 +7,7 @@ use rove_protocol::message::{ConversationInfo, Field, InboxLine, LineDetails, No
 use rove_protocol::registry::{ConversationKind, Role, Setting};
 
 use super::changed::Changed;
-use super::{Table, timer, witness};
+use super::{Table, erasing, timer, witness};
 use crate::client::io::Io;
 use crate::consent::Standing;
 use crate::outbox::Privacy;
@@ -51,7 +51,7 @@ impl Table {
         let has_moved = self.set_encrypted(id, knows_encryption && settings.is_encrypted());
         let encrypted = Setting::Encrypted;
         settings.set(if self.all.edit(id).is_encrypted() { encrypted.to(&true) } else { encrypted.to_default() });
-        for own in [witness::SEEN, timer::LAST_CHANGE] {
+        for own in [witness::SEEN, timer::LAST_CHANGE, erasing::PROGRESS] {
             let value = self.all.edit(id).row.settings.get(own).cloned().unwrap_or_default();
             settings.set(Field { id: own.0, value });
         }
@@ -70,6 +70,7 @@ impl Table {
         row.last_message_id = row.last_message_id.max(line.last_message_id);
         row.read = row.read.max(line.read);
         row.held.raise_head(line.head);
+        erasing::listed(self.all.edit(id), line.journal().unwrap_or_default().newest);
         if is_new {
             self.choose_start(id);
         }

@@ -4,9 +4,9 @@ use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Confirmed, Mark, Open, Opened};
 use rove_protocol::registry::{ErrorCode, Role, StreamMode};
 
-use super::Table;
 use super::conversation::Conversation;
 use super::log::Next;
+use super::{Table, erasing};
 use crate::client::ConnectionId;
 use crate::client::io::Io;
 use crate::outbox::{self, Effects};
@@ -21,7 +21,10 @@ impl Table {
         // The server does not remember the last `Mark` of another stream.
         (transit.marked, transit.limited_until_ms, transit.pulls) = (None, 0, false);
         let held = row.held;
-        Open::new(id, held.cursor, held.head, outbox.open_writer()).with_known(held.known).with_fence(transit.fence)
+        let open = Open::new(id, held.cursor, held.head, outbox.open_writer())
+            .with_known(held.known)
+            .with_fence(transit.fence);
+        if row.role == Role::None && outbox.begin_retracting() { open.retracting() } else { open }
     }
 
     /// Takes the server's answer to `Open` in this session.
@@ -69,18 +72,24 @@ impl Table {
         let Some(conv) = self.all.edit_known(id) else { return };
         let mut effects = Effects::default();
         conv.outbox.caught_up(conv.row.held.cursor, &mut effects);
+        let taken_back =
+            if conv.gets_events() { Vec::new() } else { conv.outbox.end_retractions(self.me.account, &mut effects) };
         self.outbox_effects(io, id, effects);
+        for erasure in taken_back {
+            erasing::without_event(self, io, id, erasure);
+        }
         self.store_row(io, id);
     }
 
     /// Refuses the queued posts, because the server has ended the stream: the account is not a
     /// member, or the conversation does not exist. The client already has every event that the
-    /// account may see, including its own posts.
-    pub(crate) fn refuse_posts(&mut self, io: &mut Io, id: ConversationId, code: ErrorCode) {
+    /// account may see, including its own posts. With `retracts`, deletions wait for the next
+    /// stream.
+    pub(crate) fn refuse_posts(&mut self, io: &mut Io, id: ConversationId, code: ErrorCode, retracts: bool) {
         let Some(conv) = self.all.edit_known(id) else { return };
         conv.row.role = Role::None;
         let mut effects = Effects::default();
-        conv.outbox.refuse_all(code, &mut effects);
+        conv.outbox.refuse(code, retracts, &mut effects);
         self.outbox_effects(io, id, effects);
         self.store_row(io, id);
     }

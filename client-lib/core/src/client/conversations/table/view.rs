@@ -6,10 +6,11 @@ use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, Right, Settings};
+use rove_protocol::reaction::is_wordless;
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role, Setting};
 
 use super::conversation::Conversation;
-use super::{Table, mentions, timer, witness};
+use super::{Table, erasing, mentions, timer, witness};
 use crate::consent::Standing;
 use crate::encryption::IS_BUILT;
 use crate::error::{Error, describe};
@@ -171,6 +172,25 @@ pub(crate) fn check_consent(table: &Table, id: ConversationId) -> Result<(), Err
     }
 }
 
+/// Returns an error for a reaction that is too long. In an encrypted group, the server cannot check
+/// that words need the right to post.
+pub(crate) fn check_reaction(table: &Table, id: ConversationId, body: &[u8]) -> Result<(), Error> {
+    if body.len() > limits::REACTION {
+        return Err(Error::TooLong { what: "the reaction", limit: limits::REACTION });
+    }
+    let Some(Conversation { row, .. }) = table.get(id).filter(|conv| IS_BUILT && conv.is_encrypted()) else {
+        return Ok(());
+    };
+    if row.role.may_post()
+        && !row.settings.allows(Right::Post, row.role, row.kind, row.member_count)
+        && !is_wordless(body)
+    {
+        let message = "you cannot post in this group: react with an emoji".to_owned();
+        return Err(Error::Server { code: ErrorCode::Forbidden, message, retry_after_ms: 0 });
+    }
+    Ok(())
+}
+
 pub(crate) fn explain_refusal(table: &Table, id: ConversationId, code: ErrorCode) -> String {
     if code == ErrorCode::LimitExceeded {
         return "this account has no room for more files: delete some messages with files".to_owned();
@@ -239,6 +259,7 @@ pub(crate) fn stored_events(
 /// Returns the settings for the app: with the device's own timer, and without its records.
 fn shown_settings(conv: &Conversation) -> Settings {
     let mut settings = conv.row.settings.clone();
+    settings.set(erasing::PROGRESS.to_default());
     if conv.is_encrypted() {
         settings.set(witness::SEEN.to_default());
         settings.set(timer::LAST_CHANGE.to_default());

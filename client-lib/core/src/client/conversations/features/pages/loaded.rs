@@ -46,6 +46,11 @@ impl LoadedMessage {
         Self { conversation, event: events.into_iter().find(|event| event.seq == seq), references }
     }
 
+    /// Returns the message with the text of its last edit.
+    pub(crate) fn newest(&self) -> Option<Event> {
+        self.event.as_ref().map(|event| timeline::newest(event, self.references.iter()))
+    }
+
     /// Answers a command with the message's item.
     pub(crate) fn answer(self, io: &mut Io, base: &mut Base, call: CallId) {
         let Self { conversation: id, event, mut references } = self;

@@ -1,0 +1,187 @@
+//! Follows the server's journals of erased texts, also in conversations that are closed, left or
+//! blocked (spec, section 6.14).
+//!
+//! Only an inbox entry makes a conversation due, so unchanged ones cost nothing. A device that has
+//! the events of all new erasures asks nothing either.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rove_protocol::ids::{ConversationId, MessageId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{self, Body as _, GetErasures, JournalCursor, JournalPage, Response};
+use rove_protocol::registry::{ErrorCode, Method};
+
+use super::Feature;
+use crate::client::conversations::base::Base;
+use crate::client::conversations::exchange::{FetchTicket, RequestTicket};
+use crate::client::conversations::table::Changed;
+use crate::client::conversations::table::erasing::{self, Progress};
+use crate::client::io::{Io, LinkEvent};
+use crate::erasure::Erasure;
+use crate::outbox::Pending;
+use crate::store::Change;
+
+/// The first minor version of the protocol with `GetErasures`.
+const WITH_JOURNAL: u16 = 4;
+/// The wait after a refusal, or an answer of a node that lags.
+const RETRY_MS: u64 = 5_000;
+/// The longest wait for each member during a session: 50 s in the largest group. So its devices
+/// together send about 400 requests a second, however often its members edit.
+const MEMBER_MS: u64 = 5;
+
+/// A conversation whose journal is ahead of the device.
+#[derive(Debug, Clone, Copy)]
+struct Due {
+    at_ms: u64,
+    /// A stream must have brought the events up to here.
+    head: Seq,
+    /// These events tell of all erasures after this one.
+    unannounced: MessageId,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Erasures {
+    due: BTreeMap<ConversationId, Due>,
+    /// The cursors of the unanswered request.
+    asked: Vec<JournalCursor>,
+    /// The conversations in which a text was erased for an edit that the device lacks.
+    edited: BTreeSet<ConversationId>,
+    is_fetching: bool,
+    /// True once the first erasures of the session are done. `is_up_to_date` waits for it.
+    is_done_once: bool,
+}
+
+impl Erasures {
+    pub(crate) fn is_done_once(&self) -> bool {
+        self.is_done_once
+    }
+
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
+        if !self.asked.is_empty() || !base.exchange.has_all_lines() {
+            return;
+        }
+        if base.exchange.has_minor(WITH_JOURNAL) {
+            self.ask(io, base);
+        }
+        while !self.is_fetching
+            && let Some(id) = self.edited.pop_first()
+        {
+            if let Some(fetch) = base.exchange.rest(&base.table, id) {
+                base.exchange.fetches.fetch(FetchTicket::Edits, fetch);
+                self.is_fetching = true;
+            }
+        }
+        // The inbox may have overtaken `Welcome`.
+        let is_idle =
+            self.asked.is_empty() && !self.is_fetching && (self.due.is_empty() || base.exchange.session().is_some());
+        if is_idle && !std::mem::replace(&mut self.is_done_once, true) {
+            base.table.show_list_again();
+        }
+    }
+
+    fn ask(&mut self, io: &mut Io, base: &mut Base) {
+        self.due.retain(|id, due| {
+            let Some(row) = base.table.get(*id).map(|conv| &conv.row) else { return false };
+            let (progress, has_events) = (Progress::of(row), row.held.cursor >= due.head);
+            // An earlier release has stored events, and has not erased all that they replace.
+            if progress.is_behind() && has_events && progress.done >= due.unannounced.max(MessageId(1)) {
+                erasing::followed(&mut base.table, io, *id, progress.newest);
+                return false;
+            }
+            if progress.is_behind() && (has_events || !base.exchange.is_streamed(&base.table, *id)) {
+                if io.now_ms() < due.at_ms {
+                    io.wake_at(due.at_ms);
+                } else if self.asked.len() < limits::JOURNALS {
+                    self.asked.push(JournalCursor::new(*id, progress.done));
+                }
+            }
+            progress.is_behind()
+        });
+        if !self.asked.is_empty() {
+            let body = GetErasures::new(self.asked.clone().into()).encode_body();
+            base.exchange.requests.ask(RequestTicket::Erasures, Method::GetErasures, body.into());
+        }
+    }
+
+    pub(crate) fn answered(&mut self, io: &mut Io, base: &mut Base, response: &Response) {
+        let found =
+            message::Erasures::decode_body(response.body.clone()).ok().filter(|_| response.code == ErrorCode::None);
+        let pages = found.map(|found| found.pages.into_vec()).unwrap_or_default();
+        for (at, JournalCursor { conversation: id, after, .. }) in
+            std::mem::take(&mut self.asked).into_iter().enumerate()
+        {
+            match (pages.get(at), self.due.get_mut(&id)) {
+                (Some(page), _) if page.conversation == id && page.until > after => self.take(io, base, after, page),
+                (page, Some(due)) if page.is_some() || pages.is_empty() => {
+                    due.at_ms = io.now_ms() + RETRY_MS.max(response.retry_after_ms.into());
+                }
+                // The response was full.
+                _ => {}
+            }
+        }
+    }
+
+    fn take(&mut self, io: &mut Io, base: &mut Base, after: MessageId, page: &JournalPage) {
+        let id = page.conversation;
+        // After a restore, the same seqs may be other events.
+        let Some(conv) = base.table.get(id).filter(|_| !base.exchange.doubts.has(id)) else { return };
+        let (cursor, is_encrypted, is_next) =
+            (conv.row.held.cursor, conv.is_encrypted(), Progress::of(&conv.row).done == after);
+        let mut highest = Seq(0);
+        for entry in page.erasures.iter() {
+            let Some(erasure) = Erasure::of_journal(*entry, is_encrypted) else { continue };
+            highest = highest.max(entry.seq);
+            if matches!(erasure, Erasure::Edited { message, before, is_visible: true } if message <= cursor && cursor < before)
+            {
+                self.edited.insert(id);
+            }
+            erasing::without_event(&mut base.table, io, id, erasure);
+        }
+        match self.due.get_mut(&id) {
+            // The text may be on its way.
+            Some(due) if highest > cursor && base.exchange.is_streamed(&base.table, id) => due.head = highest,
+            _ if is_next => erasing::followed(&mut base.table, io, id, page.until),
+            _ => {}
+        }
+        base.table.store_row(io, id);
+    }
+
+    /// Handles the end of the fetch for missing edits.
+    pub(crate) fn fetched(&mut self) {
+        self.is_fetching = false;
+    }
+}
+
+/// Cancels the queued edits and reactions of messages that have left the store.
+pub(crate) fn stored(io: &mut Io, base: &mut Base, change: &Change) {
+    let Change::Erase { conversation, erasure } = change else { return };
+    let is_void = |post: &&Pending<'_>| post.draft.kind.adds_text() && erasure.removes(post.draft.refers_to);
+    let pending = base.table.get(*conversation).map(|conv| conv.outbox.pending()).unwrap_or_default();
+    for local in pending.iter().filter(is_void).map(|post| post.local).collect::<Vec<_>>() {
+        base.table.cancel_post(io, *conversation, local);
+    }
+}
+
+impl Feature for Erasures {
+    fn changed(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
+        let unannounced = match changed {
+            Changed::Listed(listing) => listing.journal.unwrap_or_default().unannounced,
+            Changed::Journal => MessageId(u64::MAX),
+            _ => return,
+        };
+        let Some(row) = base.table.get(id).map(|conv| &conv.row).filter(|row| Progress::of(row).is_behind()) else {
+            return;
+        };
+        let waits = self.is_done_once && row.member_count > limits::RECEIPT_MEMBERS;
+        let at_ms = if waits { io.now_ms() + io.random() % (u64::from(row.member_count) * MEMBER_MS) } else { 0 };
+        let at_ms = self.due.get(&id).map_or(at_ms, |due| due.at_ms);
+        self.due.insert(id, Due { at_ms, head: row.held.head, unannounced });
+    }
+
+    fn link_event(&mut self, _: &mut Io, _: &mut Base, event: &LinkEvent) {
+        if let LinkEvent::Ended = event {
+            (self.asked, self.is_fetching, self.is_done_once) = (Vec::new(), false, false);
+            self.due.values_mut().for_each(|due| due.at_ms = 0);
+        }
+    }
+}

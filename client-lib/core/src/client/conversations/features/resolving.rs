@@ -1,0 +1,220 @@
+//! Completes the mentions of queued posts, just before they are sent.
+//!
+//! 1. If the device lacks the message that a post answers or edits, it fetches that message.
+//! 2. In a plain conversation, it asks the server for the unknown handles.
+//! 3. In an encrypted conversation, the words after an `@` must not reach the server. So it loads
+//!    the members instead. It also does so if the server refuses the second step.
+
+use std::collections::BTreeMap;
+
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{Body, Event, FindAccounts, HandleRef, Response};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, PostExtension};
+
+use super::Feature;
+use crate::client::conversations::base::Base;
+use crate::client::conversations::exchange::{
+    FetchTicket, FetchedPage, RequestTicket, WITH_PROFILES, events_from, is_overload, overload_ms,
+};
+use crate::client::conversations::table::{Table, mentions};
+use crate::client::io::{Io, LinkEvent};
+use crate::outbox::{Draft, Effects, Item, LocalId, Privacy, Unresolved};
+use crate::people::{FoundPeople, PeopleOptions};
+use crate::timeline::thread_of;
+use crate::{files, mention};
+
+const PAGE: usize = limits::FOUND_PEOPLE as usize;
+/// Limit of the pages of members for one look-up. 10 pages are five passes through the largest
+/// encrypted group, or the 500 most active members of a plain one.
+const PAGES: usize = 10;
+
+#[derive(Debug)]
+enum Step {
+    /// The message at this seq is being fetched.
+    Target(Seq),
+    /// The server is overloaded. The fetch is repeated at this time.
+    Resting(u64),
+    Handles(LookUp),
+}
+
+#[derive(Debug, Default)]
+struct LookUp {
+    /// The posts that the answer resolves, unless the user edits them in the meantime.
+    posts: Vec<Item>,
+    /// The members so far. A new message changes their order, so a pass can miss some.
+    members: Vec<AccountId>,
+    pages: usize,
+}
+
+/// The conversations that wait for the server.
+#[derive(Debug, Default)]
+pub(crate) struct Resolving(BTreeMap<ConversationId, Step>);
+
+impl Resolving {
+    /// Ends the rests that are over.
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
+        self.0.retain(|id, step| {
+            let Step::Resting(until_ms) = *step else { return true };
+            let rests = io.now_ms() < until_ms;
+            if rests {
+                io.wake_at(until_ms);
+            } else {
+                base.exchange.subscriptions.touch(*id);
+            }
+            rests
+        });
+    }
+
+    /// Asks for what the next posts of a conversation lack.
+    pub(crate) fn look_up(&mut self, io: &mut Io, base: &mut Base, id: ConversationId) {
+        if self.0.contains_key(&id) {
+            return;
+        }
+        let (mut posts, mut handles) = (Vec::new(), Vec::new());
+        for (post, open) in base.table.outbox(id).to_resolve() {
+            if open.lacks_target {
+                let (seq, head) = (post.draft.refers_to, base.table.get_or_add(id).row.held.head);
+                base.exchange.fetches.fetch(FetchTicket::Target, events_from(id, seq, 1, seq.min(head)));
+                self.0.insert(id, Step::Target(seq));
+                return;
+            }
+            let text = post.draft.caption();
+            let mut unknown = mention::unknown(&text, open.formatted, &mentions::handles_for(&base.table, &text));
+            // The server rejects requests with a longer handle.
+            unknown.retain(|handle| handle.len() <= limits::HANDLE);
+            if unknown.is_empty() {
+                finish(io, &mut base.table, id, post, open);
+                continue;
+            }
+            unknown.retain(|handle| !handles.contains(handle));
+            if handles.len() + unknown.len() > limits::ACCOUNTS_PER_REQUEST {
+                break;
+            }
+            handles.append(&mut unknown);
+            posts.push(post);
+        }
+        if posts.is_empty() {
+            return;
+        }
+        if base.table.outbox(id).privacy() == Privacy::Plain {
+            let find = FindAccounts { handles: handles.into_iter().map(|handle| HandleRef { handle }).collect() };
+            base.exchange.requests.ask(RequestTicket::Mentions(id), Method::FindAccounts, find.encode_body().into());
+        } else {
+            ask_for_members(base, id, 0);
+        }
+        self.0.insert(id, Step::Handles(LookUp { posts, ..LookUp::default() }));
+    }
+
+    pub(crate) fn answered(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        id: ConversationId,
+        method: Method,
+        response: Response,
+    ) {
+        let Some(Step::Handles(look_up)) = self.0.get_mut(&id) else { return };
+        let body = (response.code == ErrorCode::None).then_some(response.body);
+        if method == Method::FindAccounts {
+            let Some(Ok(accounts)) = body.map(Body::decode_body) else { return ask_for_members(base, id, 0) };
+            base.table.profiles_mut().take_accounts(io, accounts, base.exchange.has_minor(WITH_PROFILES));
+        } else if let Some(Ok(found)) = body.map(Body::decode_body) {
+            let FoundPeople { people, total, .. } = FoundPeople::of(found);
+            for person in people {
+                if !look_up.members.contains(&person.info.account) {
+                    look_up.members.push(person.info.account);
+                }
+                base.table.profiles_mut().store_name(io, person.info);
+            }
+            look_up.pages += 1;
+            if look_up.members.len() < total as usize && look_up.pages < PAGES {
+                return ask_for_members(base, id, look_up.pages % (total as usize).div_ceil(PAGE));
+            }
+        }
+        for (post, open) in base.table.outbox(id).to_resolve() {
+            if look_up.posts.contains(&post) {
+                finish(io, &mut base.table, id, post, open);
+            }
+        }
+        self.0.remove(&id);
+        base.exchange.subscriptions.touch(id);
+    }
+
+    pub(crate) fn fetched(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        id: ConversationId,
+        page: Result<FetchedPage, ErrorCode>,
+    ) {
+        let Some(Step::Target(seq)) = self.0.remove(&id) else { return };
+        if page.as_ref().is_err_and(|code| is_overload(*code)) {
+            self.0.insert(id, Step::Resting(io.now_ms() + overload_ms(io, 0)));
+            return;
+        }
+        let target = page.ok().and_then(|page| page.events.into_iter().find(|event| event.seq == seq));
+        let is_plain = base.table.outbox(id).privacy() == Privacy::Plain;
+        for (Item { local, mut draft, .. }, mut open) in base.table.outbox(id).to_resolve() {
+            if !std::mem::take(&mut open.lacks_target) || draft.refers_to != seq {
+                continue;
+            }
+            if draft.kind == EventKind::Edit {
+                draft.set_unresolved(None);
+                if let Some(message) = &target {
+                    draft = edit_of(&base.table, message, is_plain, draft);
+                }
+            } else {
+                if let Some(message) = &target {
+                    open.answers(&mut draft, (message.author, thread_of(message)), base.table.me().account);
+                }
+                draft = mentions::resolved(&base.table, draft, open);
+            }
+            store(io, &mut base.table, id, local, draft);
+        }
+        base.exchange.subscriptions.touch(id);
+    }
+}
+
+/// Gives an edit its mentions, and the files of its message. An encrypted edit takes no files from
+/// the server, which could have made them up.
+fn edit_of(table: &Table, message: &Event, is_plain: bool, edit: Draft) -> Draft {
+    let mut message = Draft::of(message.clone());
+    if !is_plain || message.extensions.has(PostExtension::Replaced) {
+        // Without the old text, only the author that a reply answers can be told from the others.
+        let is_reply = message.refers_to > message.extensions.thread().unwrap_or_default();
+        message.mentions = Vec::from_iter(message.mentions.pop().filter(|_| is_reply));
+    }
+    let edit = mentions::with_mentions(table, &message, edit);
+    let (content_type, body) = files::with_text(message.content_type, &message.body, edit.caption());
+    if !is_plain || content_type != ContentType::Files || body.len() > limits::BODY {
+        return edit;
+    }
+    Draft { content_type, body, extensions: edit.extensions.with_files(&message.files()), ..edit }
+}
+
+fn ask_for_members(base: &mut Base, id: ConversationId, page: usize) {
+    let find = PeopleOptions::new(Some(id), page * PAGE, PAGE).request("");
+    base.exchange.requests.ask(RequestTicket::Mentions(id), Method::FindPeople, find.encode_body().into());
+}
+
+/// Releases a post. Handles that are still unknown mention nobody.
+fn finish(io: &mut Io, table: &mut Table, id: ConversationId, post: Item, open: Unresolved) {
+    let mut draft = mentions::resolved(table, post.draft, open);
+    draft.set_unresolved(None);
+    store(io, table, id, post.local, draft);
+}
+
+fn store(io: &mut Io, table: &mut Table, id: ConversationId, local: LocalId, draft: Draft) {
+    let mut effects = Effects::default();
+    table.outbox(id).complete(local, draft, &mut effects);
+    table.outbox_effects(io, id, effects);
+}
+
+impl Feature for Resolving {
+    fn link_event(&mut self, _: &mut Io, _: &mut Base, event: &LinkEvent) {
+        if matches!(event, LinkEvent::Ended) {
+            self.0.clear();
+        }
+    }
+}

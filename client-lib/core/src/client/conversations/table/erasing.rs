@@ -1,0 +1,98 @@
+//! How texts leave the store and the list, and how far the device has followed the server's journal
+//! of erasures. The row stores that as a setting that the app does not see.
+
+use rove_protocol::ids::{ConversationId, MessageId, Seq};
+use rove_protocol::registry::Setting;
+use rove_protocol::wire::Wire as _;
+
+use super::{Changed, Conversation, Table, lost};
+use crate::client::io::Io;
+use crate::encryption::stored;
+use crate::erasure::Erasure;
+use crate::store::{Change, ConversationRow};
+
+pub(super) const PROGRESS: Setting = Setting(u32::MAX - 11);
+/// Limit of the erasures that wait for an older page: more than arrive in its round trip.
+const BELOW: usize = 32;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Progress {
+    /// The device has no text that the journal names up to here.
+    pub(crate) done: MessageId,
+    pub(crate) newest: MessageId,
+}
+stored!(Progress { done, newest });
+
+impl Progress {
+    pub(crate) fn of(row: &ConversationRow) -> Self {
+        row.settings.get(PROGRESS).and_then(Self::from_bytes).unwrap_or_default()
+    }
+
+    pub(crate) fn is_behind(self) -> bool {
+        self.done < self.newest
+    }
+
+    fn store(self, row: &mut ConversationRow) {
+        row.settings.set(if self == Self::default() { PROGRESS.to_default() } else { PROGRESS.to(&self) });
+    }
+}
+
+/// Takes the end of the journal from an inbox entry, before its events. A device without texts has
+/// nothing to erase. But the server keeps the first ciphertext of an edited message.
+pub(super) fn listed(conv: &mut Conversation, newest: MessageId) {
+    let is_clean = conv.row.held.is_empty() && conv.last.is_none() && !conv.is_encrypted();
+    let done = if is_clean { newest } else { Progress::of(&conv.row).done.min(newest) };
+    Progress { done, newest }.store(&mut conv.row);
+}
+
+/// Notes that the device has followed the journal up to `done`.
+pub(crate) fn followed(table: &mut Table, io: &mut Io, id: ConversationId, done: MessageId) {
+    let row = &mut table.all.untracked(id).row;
+    Progress { done, ..Progress::of(row) }.store(row);
+    io.write_row(id);
+}
+
+/// Follows the journal again from its beginning, because an archive has brought old texts.
+pub(super) fn imported(table: &mut Table, id: ConversationId) {
+    let row = &mut table.all.untracked(id).row;
+    Progress { done: MessageId(0), ..Progress::of(row) }.store(row);
+    table.record(id, Changed::Journal);
+}
+
+pub(super) fn in_store(conv: &mut Conversation, io: &mut Io, erasure: Erasure) {
+    if erasure.message().unwrap_or(Seq(1)) <= conv.row.held.floor {
+        let below = &mut conv.transit.erased_below;
+        below.push(erasure.clone());
+        below.drain(..below.len().saturating_sub(BELOW));
+    }
+    io.write(Change::Erase { conversation: conv.row.id, erasure });
+}
+
+/// Repeats the erasures that may have overtaken the older page which the store has just got.
+pub(super) fn prepended(conv: &mut Conversation, io: &mut Io) {
+    for erasure in std::mem::take(&mut conv.transit.erased_below) {
+        io.write(Change::Erase { conversation: conv.row.id, erasure });
+    }
+}
+
+/// Erases texts in the store, the list and the feeds, although the device has no event for that.
+/// The server's number of unread messages is without them already.
+pub(crate) fn without_event(table: &mut Table, io: &mut Io, id: ConversationId, erasure: Erasure) {
+    let Some(conv) = table.all.edit_known(id) else { return };
+    let before = conv.unread.count(conv.row.read);
+    match erasure {
+        Erasure::Deleted(seq) => conv.unread.remove(seq),
+        Erasure::Purged { until, .. } => conv.unread.purge(until),
+        _ => {}
+    }
+    conv.row.server_count.received(before, conv.unread.count(conv.row.read));
+    if let Some(unheld) =
+        conv.row.server_count.unheld.as_mut().filter(|_| conv.row.held.missing_after(conv.row.read) == 0)
+    {
+        *unheld = 0;
+    }
+    conv.erase_last(&erasure);
+    in_store(conv, io, erasure.clone());
+    lost::change(table, io, id, |lost| lost.follow(&erasure));
+    table.record(id, Changed::Erased(erasure));
+}

@@ -1,0 +1,60 @@
+//! Posts that take a text back: deletions, and empty reactions. An author needs no right for them.
+//!
+//! The server closes the stream of an account that has left, and the client refuses its queued
+//! posts. Retractions get one more stream, which stays open. Their events never arrive.
+
+use rove_protocol::ids::AccountId;
+use rove_protocol::registry::EventKind;
+
+use super::{Change, Draft, Effects, Outbox, Outcome, Privacy};
+use crate::erasure::Erasure;
+
+impl Outbox {
+    /// Returns whether the server can see that a post only takes a text back.
+    pub(crate) fn is_retraction(&self, draft: &Draft) -> bool {
+        draft.kind.retracts(&draft.body) && !(self.privacy == Privacy::Encrypted && draft.kind.is_encrypted())
+    }
+
+    fn retractions(&self) -> usize {
+        self.entries.iter().filter(|entry| !entry.reported && self.is_retraction(&entry.item.draft)).count()
+    }
+
+    pub(super) fn only_retracts(&self) -> bool {
+        self.queued() > 0 && self.retractions() == self.queued()
+    }
+
+    /// Returns whether retractions are queued that have not had their own stream yet.
+    pub(crate) fn may_retract(&self) -> bool {
+        self.retractions() > 0 && self.stream.as_ref().is_none_or(|stream| !stream.retracts)
+    }
+
+    /// Returns whether the new stream is one for retractions.
+    pub(crate) fn begin_retracting(&mut self) -> bool {
+        let retracts = self.only_retracts();
+        if let Some(stream) = &mut self.stream {
+            stream.retracts = retracts;
+        }
+        retracts
+    }
+
+    /// Removes the retractions that are in the log, and returns what they erase.
+    pub(crate) fn end_retractions(&mut self, author: AccountId, effects: &mut Effects) -> Vec<Erasure> {
+        let mut erasures = Vec::new();
+        for (local, kept) in std::mem::take(&mut self.kept) {
+            let (draft, message) = (&kept.item.draft, kept.item.draft.refers_to);
+            match kept.outcome {
+                Outcome::Posted { seq: before, .. } if self.is_retraction(draft) => {
+                    let deletes = draft.kind == EventKind::Deletion;
+                    erasures.push(if deletes {
+                        Erasure::Deleted(message)
+                    } else {
+                        Erasure::Unreacted { message, before, author }
+                    });
+                    effects.changes.push(Change::Remove(local));
+                }
+                _ => _ = self.kept.insert(local, kept),
+            }
+        }
+        erasures
+    }
+}
