@@ -3,7 +3,7 @@
 #
 #   scripts/test.sh                  all tests
 #   scripts/test.sh --quick          the quick tier of tests/tiers.txt, which needs no optional tool
-#   scripts/test.sh --long           its long tier
+#   scripts/test.sh --long           its long tier, and the web chat in Firefox
 #   scripts/test.sh --rest [PART…]   all others, or only these parts: rust, interfaces, web
 #   scripts/test.sh NAME… [FLAG…]    the Rust tests whose names contain NAME. It builds only their
 #                                    programs. Flags go to nextest, or else to `cargo test`
@@ -138,8 +138,10 @@ web_tests() {
     fi
     check "tests in Node" web_npm test
     check "tests in browsers" web_npm run test:browser
-    check "tests of the web chat" chat_npm test
+    if [ "$tier" = rest ]; then chat_tests_in chromium; else check "tests of the web chat" chat_npm test; fi
 }
+
+chat_tests_in() { ROVE_BROWSER=${ROVE_BROWSER:-$1} check "tests of the web chat" chat_npm test; }
 
 interfaces_tests() {
     check "released interfaces" scripts/interfaces.sh
@@ -180,6 +182,7 @@ case $tier in
     long)
         select_tier
         check "tests" run_rust_and_simulations
+        if reason=$(web_tools_missing); then skipped "tests of apps/web: $reason"; else chat_tests_in firefox; fi
         ;;
     *) for part in $parts; do "${part}_tests"; done ;;
 esac
