@@ -27,6 +27,26 @@ PICTURES = [
 ]
 
 
+def containers():
+    """Returns a movie, a HEIF, a TIFF and a WebM with places for a location."""
+
+    def box(path, content):
+        for name in reversed(path.split()):
+            content = (8 + len(content)).to_bytes(4, "big") + name.encode() + content
+        return content
+
+    track = box("hdlr", bytes(8) + b"meta") + box("minf stbl stsd", bytes(8) + box("mebx", b"location"))
+    tags = box("keys", bytes(8) + box("mdta", b"gps")) + box("ilst covr data", bytes(8) + JPEG)
+    items = box("iinf", bytes(6) + box("infe", b"\2\0\0\0\0\1\0\0Exif")) + box("idat", bytes(4) + EXIF)
+    places = box("iloc", b"\1\0\0\0\x44\0\0\1\0\1\0\1\0\0\0\1\0\0\0\0\0\0\0\x1e")
+    return [
+        box("moov", box("trak mdia", track) + box("meta", tags) + box("udta loci", b"+48.85+002.29/")),
+        box("ftyp", b"heic") + box("meta", bytes(4) + items + places),
+        b"MM\0*\0\0\0\x08\0\1\x88\x25\0\4\0\0\0\1\0\0\0\x1a\0\0\0\0\0\1\0\2\0\5\0\0\0\1\0\0\0\x28" + bytes(8),
+        b"\x1a\x45\xdf\xa3\x80\x18\x53\x80\x67\xff\x12\x54\xc3\x67\x8aLOCATION..",
+    ]
+
+
 def seed(target, data):
     folder = FUZZ / "corpus" / target
     folder.mkdir(parents=True, exist_ok=True)
@@ -53,6 +73,8 @@ def main():
     seed("import_zip", packed.getvalue())
     for picture in PICTURES:
         seed("pictures", picture)
+    for container in containers():
+        seed("location", container)
     texts = json.loads((VECTORS.parent / "text.json").read_text())
     for text, _ in texts["marks"] + texts["links"] + texts["mentions"] + texts["reactions"] + texts["folded"]:
         seed("text", f"otto\n{text}".encode())

@@ -7,6 +7,7 @@ pub mod chats;
 pub mod encryption;
 pub mod exports;
 pub mod frames;
+pub mod location;
 pub mod messages;
 pub mod pictures;
 pub mod sessions;

@@ -6,12 +6,15 @@
 //!
 //! All that a message says about its files is a claim of its sender. [`attachments`] checks the
 //! claims, and [`Format`] and [`check_picture`] check the decrypted bytes. [`OutgoingPicture`]
-//! decides whether a picture is encoded anew before it is sealed.
+//! decides whether a picture is encoded anew before it is sealed. [`LocationScan`] removes the
+//! location from all other pictures, and from videos.
 
 mod format;
+mod location;
 mod name;
 mod pace;
 mod picture;
+mod sizes;
 pub mod upload;
 
 use std::ops::Range;
@@ -25,8 +28,11 @@ use rove_protocol::message::Body as _;
 use rove_protocol::registry::ContentType;
 
 pub use format::{Format, PICTURE_PIXELS, PREVIEW_PIXELS, check_picture, dimensions};
+pub use location::{LocationScan, Patch, Removal};
 pub use name::clean_name;
 pub use picture::{OutgoingPicture, PHOTO_SIDE, PICTURE_BYTES, Treatment};
+pub use sizes::check_sizes;
+pub(crate) use sizes::describe_limit;
 pub use upload::{Piece, Progress, TransferAnswer, TransferFailure, TransferId, TransferRequest};
 
 /// 1 TiB: more than any server accepts. Sums of such sizes are exact even in JavaScript.

@@ -6,6 +6,7 @@
 
 mod metadata;
 
+pub(super) use self::metadata::only_orientation;
 use super::format::{Format, PICTURE_PIXELS, dimensions};
 
 /// The largest file of a picture, which must fit into memory: twice a PNG of a large camera.

@@ -54,7 +54,7 @@ fn part(bytes: &[u8], start: usize, length: usize) -> &[u8] {
 }
 
 /// Returns EXIF data that has only the orientation of `exif`. `None` if the picture is upright.
-fn only_orientation(exif: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn only_orientation(exif: &[u8]) -> Option<Vec<u8>> {
     let tiff = exif.strip_prefix(EXIF).unwrap_or(exif);
     let number = if tiff.starts_with(b"II") { little } else { big };
     let directory = tiff.get(number(tiff, 4, 4)? as usize..)?;
