@@ -22,7 +22,7 @@ pub fn needs_as_file(why: &str) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Chosen {
     pub path: PathBuf,
-    /// If true, a picture is sent unchanged and without a preview.
+    /// If true, a picture or a video is sent unchanged and without a preview.
     pub as_file: bool,
 }
 
@@ -30,6 +30,11 @@ impl Chosen {
     pub fn attachment(&self) -> Attachment {
         let attachment = Attachment::from_path(&self.path);
         if self.as_file { attachment.as_file() } else { attachment }
+    }
+
+    /// Says why the file may keep its location. Sending reports a file that cannot be read.
+    pub fn location_warning(&self) -> Option<String> {
+        self.attachment().location_warning().ok().flatten().map(|warning| clean_line(&warning))
     }
 
     pub fn name(&self) -> String {

@@ -126,16 +126,13 @@ async function refuse({ step, alice }: World): Promise<void> {
     await alice.misses("all of them", ".message");
   });
 
-  await step("a file that is too large is explained, tried again and discarded", async () => {
+  await step("a file that is too large is refused at once, and stays in the tray", async () => {
     await choose(alice, [fileOf("large.bin", Buffer.alloc(5 << 20))], "Attach", "Files");
     await alice.sees("large.bin", ".tray li");
     await alice.click("Send");
-    await alice.sees("larger than this server allows", ".refusal");
+    await alice.wasTold("large.bin is larger than this server allows: 4 MiB");
     await alice.screenshot("too-large");
-    await alice.page.$eval(".refusal", (it) => void (it.id = "first"));
-    await alice.click("Try again");
-    await alice.sees("larger than this server allows", ".refusal:not(#first)");
-    await alice.click("Discard");
+    await alice.click("Remove large.bin");
     await alice.misses("large.bin", ".message");
   });
 }

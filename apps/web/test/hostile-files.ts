@@ -65,8 +65,11 @@ export async function resist({ step, alice, bob, saved }: World): Promise<void> 
 
   await step("the user's own traps are sent as files, and are no avatars", async () => {
     await hand(alice, "textarea", "paste", traps);
-    await alice.sees("with any location data: script.svg, page.png", ".tray p");
+    await alice.sees("location data that may be in: page.png", ".tray p");
     await alice.click("Send");
+    await alice.sees("page.png", "dialog p");
+    await alice.sees("page.png", ".tray li");
+    await alice.click("Send anyway");
     for (const trap of traps) await alice.sees(trap.name, ".mine[data-delivery=posted] .file");
     await alice.click("Settings");
     await choose(alice, [fileOf("bomb.png", bomb())], "Change your picture", "Choose a picture");

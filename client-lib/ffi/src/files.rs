@@ -74,7 +74,9 @@ fn unsigned<T: TryFrom<i64>>(number: impl Into<i64>) -> Result<T, RoveError> {
 
 /// A file for `Conversation::send_files`. It is not read before that call.
 ///
-/// In the packages for desktops, a picture loses its location and gets a preview, and a photo is
+/// A picture or a video loses its location, unless it is sent with `as_file`.
+///
+/// In the packages for desktops, a picture gets a preview, and a photo is
 /// scaled down. On phones, the app does that with `original_picture`, and calls `with_details`.
 #[derive(uniffi::Object)]
 pub struct Attachment(RustAttachment);
@@ -105,14 +107,25 @@ impl Attachment {
         Self(self.0.clone().named(&name))
     }
 
-    /// Returns a copy that is sent unchanged, as a file to save.
+    /// Returns a copy that is sent unchanged, as a file to save. It keeps any location.
     pub fn as_file(&self) -> Self {
         Self(self.0.clone().as_file())
     }
 
-    /// Returns a copy that is sent unchanged, with the details and the preview of the app.
+    /// Returns a copy with the details and the preview of the app. It is not encoded anew.
     pub fn with_details(&self, details: MediaDetails) -> Result<Self, RoveError> {
         Ok(Self(self.0.clone().with_details(details.try_into()?)))
+    }
+
+    /// Returns a sentence for the user if the file may keep its location: because it is damaged,
+    /// has a GPS track, or has an unknown format. Ask the user before you send such a file.
+    pub async fn location_warning(&self) -> Result<Option<String>, RoveError> {
+        let attachment = self.0.clone();
+        wait(async move {
+            let scan = tokio::task::spawn_blocking(move || attachment.location_warning());
+            Ok(scan.await.map_err(|error| rove_client::Error::Store(error.to_string()))??)
+        })
+        .await
     }
 
     /// Returns the name of the file, or the title of the web page.
@@ -181,6 +194,8 @@ impl Conversation {
     /// When this returns, the files are encrypted on this device, and the app may delete the
     /// originals. The client uploads them by itself, also after a restart. `upload` of the item
     /// shows the progress. `cancel`, `retry` and `edit` work as for a text.
+    ///
+    /// A file above the limit of the server fails at once, with `ErrorCode::BodyTooLarge`.
     #[uniffi::method(default(
         caption = "", reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false,
         keep_seconds = None

@@ -1,16 +1,17 @@
 //! A file that the app wants to send, and how it becomes ciphertext.
 
 use std::fs::File;
-use std::io::{self, Cursor, Read};
+use std::io::{self, Cursor, Read, Seek};
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use rove_client_core::files::{Format, OutgoingPicture, Treatment, clean_name};
+use rove_client_core::files::{Format, OutgoingPicture, Removal, Treatment, clean_name};
 use rove_protocol::file::{FileInfo, FileKind, segments};
 use rove_protocol::limits;
 use tokio_util::sync::CancellationToken;
 
 use super::folder::Folder;
+use super::location::{self, Patched};
 use super::{AttachedFile, Preview, cut};
 use crate::Error;
 
@@ -21,13 +22,16 @@ const UNKNOWN_TYPE: &str = "application/octet-stream";
 
 /// A file for [`Conversation::send_files`](crate::Conversation::send_files), which reads it.
 ///
+/// A picture or a video loses its location, unless it is sent [as a file](Attachment::as_file).
+/// [`Attachment::location_warning`] tells in advance where that may fail.
+///
 /// The first bytes of the file decide its kind, never its name. With the feature `previews`, a
-/// picture loses its location and gets a preview. An ordinary photo becomes a smaller JPEG, and any
+/// JPEG, PNG, WebP or GIF gets a preview. An ordinary photo becomes a smaller JPEG, and any
 /// other picture keeps its pixels. Above 50 million pixels, it is sent as a file without a preview.
 ///
 /// Without this feature, the app does that with [`original_picture`] and the decoders of the
 /// system, and gives [details](Attachment::with_details). A picture without details is then
-/// sent [as a file](Attachment::as_file).
+/// shown as a file.
 #[derive(Debug, Clone)]
 pub struct Attachment {
     source: Source,
@@ -41,6 +45,17 @@ pub struct Attachment {
 enum Source {
     Path(PathBuf),
     Bytes(Bytes),
+}
+
+trait Seekable: Read + Seek {}
+
+impl<T: Read + Seek> Seekable for T {}
+
+/// The size of an attachment with its preview, before any work on it.
+pub(crate) struct Size {
+    pub(crate) given: u64,
+    /// 0 for a picture that may still become smaller.
+    pub(crate) least: u64,
 }
 
 /// The details of a picture, a video or a sound. Zero or empty means unknown.
@@ -98,13 +113,14 @@ impl Attachment {
         Self { name: clean_name(name), ..self }
     }
 
-    /// Sends the bytes unchanged, and without a preview. A photo keeps its location.
+    /// Sends the bytes unchanged, and without a preview. A photo or a video keeps its location.
     #[must_use]
     pub fn as_file(self) -> Self {
         self.with_details(MediaDetails { kind: Some(FileKind::File), ..MediaDetails::default() })
     }
 
-    /// Sends the bytes unchanged, with details that the app has found itself.
+    /// Adds details that the app has found itself. The file is not encoded anew. It loses its
+    /// location, unless the kind is [`FileKind::File`].
     #[must_use]
     pub fn with_details(self, details: MediaDetails) -> Self {
         Self { details: Some(details), ..self }
@@ -125,6 +141,37 @@ impl Attachment {
         Preview::checked(self.details.as_ref()?.preview.clone())
     }
 
+    /// Returns a sentence for the user if the file may keep its location: because it is damaged,
+    /// has a GPS track, or has an unknown format. Ask the user before you send such a file.
+    ///
+    /// This blocks while it reads the metadata. It returns `None` after [`Attachment::as_file`].
+    ///
+    /// # Errors
+    /// [`Error::InvalidArgument`] if the file cannot be read.
+    pub fn location_warning(&self) -> Result<Option<String>, Error> {
+        let (mut source, size, _) = self.open().map_err(|error| self.unreadable(&error))?;
+        Ok(self.removal(&mut source, size)?.warning)
+    }
+
+    fn is_unchanged(&self) -> bool {
+        self.details.as_ref().is_some_and(|details| details.kind == Some(FileKind::File))
+    }
+
+    fn removal(&self, source: &mut impl Seekable, size: u64) -> Result<Removal, Error> {
+        if self.is_unchanged() {
+            return Ok(Removal::default());
+        }
+        location::scan(source, &self.name, size).map_err(|error| self.unreadable(&error))
+    }
+
+    /// Blocks while it opens the file.
+    pub(crate) fn size(&self) -> Result<Size, Error> {
+        let (_, size, format) = self.open().map_err(|error| self.unreadable(&error))?;
+        let given = size + u64::from(self.info(format)?.preview_size);
+        let may_shrink = !self.is_unchanged() && format.is_some_and(Format::is_picture);
+        Ok(Size { given, least: if may_shrink { 0 } else { given } })
+    }
+
     fn unreadable(&self, error: &io::Error) -> Error {
         let name = match &self.source {
             Source::Path(path) => path.display().to_string(),
@@ -133,18 +180,18 @@ impl Attachment {
         Error::InvalidArgument(format!("{name} cannot be read: {error}"))
     }
 
-    /// Opens the source, and recognises its format.
-    fn open(&self) -> io::Result<(Box<dyn Read>, Option<Format>)> {
-        let mut source: Box<dyn Read> = match &self.source {
-            Source::Bytes(bytes) => Box::new(Cursor::new(bytes.clone())),
+    /// Opens the source, and returns it with its size and its format.
+    fn open(&self) -> io::Result<(Box<dyn Seekable>, u64, Option<Format>)> {
+        let (mut source, size): (Box<dyn Seekable>, _) = match &self.source {
+            Source::Bytes(bytes) => (Box::new(Cursor::new(bytes.clone())), bytes.len() as u64),
             // A device or a pipe may block or never end.
             Source::Path(path) if !path.metadata()?.is_file() => return Err(io::Error::other("it is not a file")),
-            Source::Path(path) => Box::new(File::open(path)?),
+            Source::Path(path) => (Box::new(File::open(path)?), path.metadata()?.len()),
         };
         let mut first = Vec::new();
         source.by_ref().take(FIRST_BYTES).read_to_end(&mut first)?;
-        let format = Format::of(&first);
-        Ok((Box::new(Cursor::new(first).chain(source)), format))
+        source.rewind()?;
+        Ok((source, size, Format::of(&first)))
     }
 
     /// Replaces a picture by the bytes that are sent, and adds their details.
@@ -152,7 +199,7 @@ impl Attachment {
     fn prepared(self) -> Result<Self, Error> {
         use rove_client_core::files::PICTURE_BYTES;
 
-        let (source, format) = self.open().map_err(|error| self.unreadable(&error))?;
+        let (source, _, format) = self.open().map_err(|error| self.unreadable(&error))?;
         let (None, Some(format)) = (&self.details, format.filter(|format| format.is_picture())) else {
             return Ok(self);
         };
@@ -168,13 +215,26 @@ impl Attachment {
     }
 
     /// Encrypts the file into the folder. Blocks, and fails soon after `stop` is cancelled.
-    pub(crate) fn seal(self, folder: &Folder, stop: &CancellationToken) -> Result<AttachedFile, Error> {
+    /// `check` gets the final size with the preview, before anything is written.
+    pub(crate) fn seal(
+        self,
+        folder: &Folder,
+        stop: &CancellationToken,
+        check: impl FnOnce(u64) -> Result<(), Error>,
+    ) -> Result<AttachedFile, Error> {
         #[cfg(feature = "previews")]
         let this = self.prepared()?;
         #[cfg(not(feature = "previews"))]
         let this = self;
-        let (source, format) = this.open().map_err(|error| this.unreadable(&error))?;
+        let (mut source, size, format) = this.open().map_err(|error| this.unreadable(&error))?;
         let mut info = this.info(format)?;
+        let Removal { patches, warning } = this.removal(&mut source, size)?;
+        let (source, size) = Patched::new(source, size, patches);
+        check(size + u64::from(info.preview_size))?;
+        if warning.is_some() {
+            // The warning has the name of the file, which does not belong in a log.
+            tracing::warn!("a file may keep its location; call `location_warning` before sending, and ask the user");
+        }
         let preview = this.details.map(|details| details.preview).unwrap_or_default();
         let plain = Stoppable { source: preview.as_ref().chain(source), stop };
         let (file, key) = folder
@@ -245,7 +305,7 @@ mod tests {
     /// Returns the description of a file, and its plaintext.
     fn sealed(attachment: Attachment) -> Result<(FileInfo, Vec<u8>), Error> {
         let folder = Folder::new(&StoreLocation::Memory, 0);
-        let AttachedFile { file, info } = attachment.seal(&folder, &CancellationToken::new())?;
+        let AttachedFile { file, info } = attachment.seal(&folder, &CancellationToken::new(), |_| Ok(()))?;
         let bytes = folder.read_outgoing(file.sha256, 0..file.size).unwrap();
         let plain = cipher::open(&info.key, file.size, 0, &bytes).unwrap();
         assert_eq!(plain.len() as u64, info.plain_size());
@@ -275,7 +335,7 @@ mod tests {
     fn the_encryption_ends_when_nobody_waits_for_it() {
         let (folder, stop) = (Folder::new(&StoreLocation::Memory, 0), CancellationToken::new());
         stop.cancel();
-        assert!(Attachment::from_bytes("a", "text").seal(&folder, &stop).is_err());
+        assert!(Attachment::from_bytes("a", "text").seal(&folder, &stop, |_| Ok(())).is_err());
     }
 
     #[cfg(feature = "previews")]
@@ -285,6 +345,15 @@ mod tests {
         let (_, sent) = sealed(Attachment::from_bytes("wide.jpg", photo(96, 16))).unwrap();
         assert!(sent.ends_with(&original_picture(&photo(96, 16)).unwrap()));
         assert_eq!([original_picture(&photo(32, 16)), original_picture(b"<svg/>")], [None, None]);
+    }
+
+    #[test]
+    fn a_video_with_the_details_of_an_app_loses_its_location() {
+        let video = |index: &[u8]| [b"\0\0\0\x1cmoov", index, b"\0\0\0\0mdat frames"].concat();
+        let (located, clean) = (video(b"\0\0\0\x0aloci48\0\0\0\x0aXMP_02"), video(&b"\0\0\0\x0afree\0\0".repeat(2)));
+        let attachment = Attachment::from_bytes("a.mov", located.clone()).with_details(MediaDetails::default());
+        assert_eq!((attachment.location_warning().unwrap(), sealed(attachment.clone()).unwrap().1), (None, clean));
+        assert_eq!(sealed(attachment.as_file()).unwrap().1, located);
     }
 
     #[test]

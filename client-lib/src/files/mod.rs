@@ -6,6 +6,7 @@
 mod attachment;
 pub(crate) mod cipher;
 pub(crate) mod folder;
+mod location;
 #[cfg(feature = "previews")]
 mod page;
 #[cfg(feature = "previews")]
@@ -14,6 +15,7 @@ mod preview;
 
 use bytes::Bytes;
 
+pub(crate) use attachment::Size;
 pub use attachment::{Attachment, MediaDetails, original_picture};
 pub(crate) use folder::Folder;
 #[cfg(feature = "previews")]
@@ -53,6 +55,8 @@ pub(crate) async fn profile_picture(picture: Bytes) -> Result<Bytes, Error> {
     let make = move || {
         let limit = rove_protocol::limits::AVATAR;
         let rule = format!("the picture must be a JPEG of at most {limit} bytes and a million pixels");
+        let picture =
+            rove_client_core::files::OutgoingPicture::examine(&picture).map_or(picture, |it| it.stripped.into());
         let checked = Preview::checked(picture).filter(|checked| checked.jpeg.len() <= limit);
         checked.map(|checked| checked.jpeg).ok_or(Error::InvalidArgument(rule))
     };

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use rove_client_core::files::FileAction;
+use rove_client_core::files::{FileAction, check_sizes};
+use rove_protocol::message::FileLimits;
 use rove_protocol::registry::ErrorCode;
 
 use super::Inner;
+use crate::files::Size;
 use crate::{AttachedFile, Attachment, Error};
 
 /// Runs `work` on the folder of a client, which waits for it before it closes or logs out.
@@ -43,13 +45,25 @@ pub(crate) struct Sealed {
 
 impl Sealed {
     /// Encrypts the files. The work stops if the future is dropped, or the client closes.
-    pub(crate) async fn new(inner: &Arc<Inner>, attachments: Vec<Attachment>) -> Result<Self, Error> {
+    /// Fails before it writes a file that breaks the limits.
+    pub(crate) async fn new(
+        inner: &Arc<Inner>,
+        attachments: Vec<(Attachment, Size)>,
+        limits: FileLimits,
+    ) -> Result<Self, Error> {
+        let (names, mut sizes): (Vec<_>, Vec<_>) =
+            attachments.iter().map(|(file, size)| (file.name().to_owned(), size.least)).unzip();
+        check_sizes(limits, &names, &sizes)?;
         let stop = inner.stop.child_token();
         let _stop_on_drop = stop.clone().drop_guard();
         let seal = move |inner: &Arc<Inner>| {
             let mut sealed = Self { inner: inner.clone(), files: Vec::new() };
-            for attachment in attachments {
-                sealed.files.push(attachment.seal(&inner.folder, &stop)?);
+            for (index, (attachment, _)) in attachments.into_iter().enumerate() {
+                let check = |size| {
+                    sizes[index] = size;
+                    check_sizes(limits, &names, &sizes)
+                };
+                sealed.files.push(attachment.seal(&inner.folder, &stop, check)?);
             }
             Ok(sealed)
         };

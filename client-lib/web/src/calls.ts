@@ -9,6 +9,7 @@ export interface Calls {
   "followedThreads": { args: { limit?: number }; result: T.FollowedThread[] };
   "setNotify": { args: { conversation: string; level: T.NotifyLevel; untilMs?: number }; result: void };
   "setFlag": { args: { conversation: string; flag: T.Flag; isSet: boolean }; result: void };
+  "revisions": { args: { conversation: string; positions: readonly number[] }; result: number[] };
   "refusedMessages": { args: { conversation: string }; result: number };
   "isLoggedIn": { args: Record<never, never>; result: boolean };
   "prepareLogOut": { args: Record<never, never>; result: T.Loss };
@@ -88,6 +89,8 @@ export interface Calls {
   "createLink": { args: T.LinkOptions & { conversation: string }; result: string };
   "link": { args: { conversation: string }; result: string | undefined };
   "revokeLink": { args: { conversation: string }; result: void };
+  "invitations": { args: { conversation: string }; result: T.Account[] };
+  "withdrawInvitation": { args: { account: string } & { conversation: string }; result: void };
   "approve": { args: { account: string } & { conversation: string }; result: void };
   "declineAsking": { args: { account: string } & { conversation: string }; result: void };
   "encrypt": { args: { conversation: string }; result: void };
@@ -127,6 +130,8 @@ export interface Calls {
   "next": { args: { handle: number }; result: Changes };
   "older": { args: { handle: number; count: number }; result: boolean };
   "newer": { args: { handle: number; count: number }; result: boolean };
+  /** Fails if a message with these files would break a known limit. */
+  "checkFiles": { args: { caption: string; names: readonly string[]; sizes: readonly number[] }; result: void };
   /** Returns nothing if the file must not be shown. */
   "formatOf": { args: { bytes: Uint8Array }; result: Format | undefined };
   "isSmallJpeg": { args: { bytes: Uint8Array }; result: boolean };

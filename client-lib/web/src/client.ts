@@ -238,10 +238,11 @@ export class Client {
   /**
    * Scales a picture and makes a preview, as `Conversation.sendFiles` does. An app can show the
    * preview while the user writes a caption, and then send the result without a delay.
+   * Ask the user first if the result has a `locationWarning`.
    */
   async prepare(file: Blob | T.OutgoingFile): Promise<T.OutgoingFile> {
-    const { data, name, ...described } = await prepare(this.#caller, file);
-    return { data, name, described };
+    const [{ data, name, ...described }, locationWarning] = await prepare(this.#caller, file);
+    return { data, name, described, locationWarning };
   }
 
   /**
@@ -329,8 +330,8 @@ export class Client {
    * Logs this device out in all tabs, empties the store and closes the client. Returns whether the
    * server has logged the device out. Without a connection, it returns false after at most 5 s.
    *
-   * With a history code, it first saves the encrypted messages, and waits 5 s longer for a
-   * connection. It goes on if that fails, so call `prepareLogOut` before.
+   * It first sends queued posts, and saves the encrypted messages for a history code. For that it
+   * waits 5 s longer for a connection. It goes on if that fails, so call `prepareLogOut` before.
    */
   logOut(): Promise<boolean> {
     return this.#caller.call("logOut", {}).finally(() => this.close());
@@ -404,6 +405,15 @@ export class Client {
   }
 
   /**
+   * Returns a number for each message, which changes when the message may have been edited or
+   * removed. It starts at 0. An app that holds a message outside of a feed, such as a search
+   * result, then loads it again. The call reads only memory, so it may be made every second.
+   */
+  async revisions(conversation: string, positions: readonly number[]): Promise<number[]> {
+    return this.#caller.call("revisions", { conversation, positions });
+  }
+
+  /**
    * Returns the number of own messages in a conversation that the server has refused, or has lost
    * in a restore from a backup. They stay in the timeline until `retry` or `cancel`.
    */
@@ -421,8 +431,9 @@ export class Client {
   }
 
   /**
-   * Saves the encrypted messages if the account has a history code, and returns what `logOut` would
-   * still lose. Ask the user unless that is nothing. `historyProgress` has the progress.
+   * Sends the queued posts, saves the encrypted messages if the account has a history code, and
+   * returns what `logOut` would still lose. Ask the user unless that is nothing. `historyProgress`
+   * has the progress.
    */
   async prepareLogOut(): Promise<T.Loss> {
     return this.#caller.call("prepareLogOut", {});
@@ -595,7 +606,8 @@ export class Client {
   /**
    * Returns a part of everything that the server has about the account: its devices, its
    * conversations and its messages. Begin without `after`, and continue with `next` of the previous
-   * page. The device adds the texts of the encrypted messages that it has opened.
+   * page. The device adds the texts of the encrypted messages that it has opened, its unsent posts
+   * and its drafts.
    */
   async exportAccount(after?: string): Promise<T.ExportPage> {
     return this.#caller.call("exportAccount", { after });

@@ -3,7 +3,7 @@ import type { Posting } from "./calls.ts";
 import { closed } from "./error.ts";
 import { Feed, type Shows, only } from "./feed.ts";
 import { readPicture } from "./files/reader.ts";
-import { callWithFiles, prepare, prepareAvatar } from "./files/sender.ts";
+import { callWithFiles, prepareAll, prepareAvatar } from "./files/sender.ts";
 import type * as T from "./types.ts";
 
 /** A message that is stored on this device, and is sent as soon as there is a connection. */
@@ -76,17 +76,14 @@ export class Conversation {
    * Sends a message with 1 to 16 files. When this returns, they are encrypted and stored on this
    * device, and the item is in the timeline. It shows the upload, which later messages overtake.
    *
-   * A browser removes the location of pictures, scales photos down, and makes previews.
+   * Pictures and videos lose their location; `Client.prepare` tells where that may fail. A browser
+   * also scales photos down, and makes previews. A file above the limit of the server fails at
+   * once, with the code `bodyTooLarge`.
    */
   async sendFiles(files: readonly (Blob | T.OutgoingFile)[], options: T.SendFilesOptions = {}): Promise<Post> {
     const { caption = "", signal, onProgress, ...rest } = options;
     const args = { ...rest, text: caption, ...this.#posting() };
-    const prepared = [];
-    // One at a time, because a decoded picture needs up to 200 MB.
-    for (const file of files) {
-      signal?.throwIfAborted();
-      prepared.push(await prepare(this.#caller, file));
-    }
+    const prepared = await prepareAll(this.#caller, files, caption, signal);
     return this.#queued(await callWithFiles(this.#caller, ["send", args], prepared, { signal, onProgress }), true);
   }
 
@@ -345,6 +342,19 @@ export class Conversation {
   /** Revokes the join link. Members who joined with it stay. Needs an admin. */
   async revokeLink(): Promise<void> {
     return this.#caller.call("revokeLink", { conversation: this.#openId() });
+  }
+
+  /**
+   * Returns the accounts that this account has invited to the group. Admins get all invited
+   * accounts. The list does not show who has declined.
+   */
+  async invitations(): Promise<T.Account[]> {
+    return this.#caller.call("invitations", { conversation: this.#openId() });
+  }
+
+  /** Withdraws the invitation of an account. Fails if it is not among the `invitations`. */
+  async withdrawInvitation(account: string): Promise<void> {
+    return this.#caller.call("withdrawInvitation", { account, conversation: this.#openId() });
   }
 
   /** Admits an account that is in `asking` of the summary. */

@@ -4,8 +4,8 @@
 // keeps the timer itself, and gives all other actions to the host.
 
 import type { Target } from "./calls.ts";
-import { type Failure, RoveError, closed, toFailure } from "./error.ts";
-import type { Args, Examined } from "./port.ts";
+import { type Failure, RoveError, closed, toFailure, unreadable } from "./error.ts";
+import type { Args, Examined, Removal } from "./port.ts";
 import type { Carrier } from "./types.ts";
 import { decode, encode } from "./values.ts";
 
@@ -168,6 +168,8 @@ interface Exports {
   rove_digest(): number;
   /** Examines the picture in the input, and returns the length of the output. */
   rove_picture(): number;
+  /** Takes a step of the search for a location, and returns the length of the output. */
+  rove_location(): number;
 }
 
 /** The limit of one call of `crypto.getRandomValues`. */
@@ -200,6 +202,30 @@ export async function examinePicture(module: WebAssembly.Module, picture: Blob):
   const wasm = await instantiate(module);
   putInput(wasm, [new Uint8Array(await picture.arrayBuffer())]);
   return decode(outputOf(wasm, wasm.rove_picture())) as Examined | undefined;
+}
+
+/** 256 KiB: a read of a blob is slow, and a recording has a header every few kilobytes. */
+const READ_AHEAD = 256 << 10;
+
+/** Gives a new instance the parts of a file that it wants, until it has found all locations. */
+export async function findLocation(module: WebAssembly.Module, data: Blob, name: string): Promise<Removal> {
+  const wasm = await instantiate(module);
+  let [at, read] = [0, new Uint8Array()];
+  putInput(wasm, encode({ name, size: data.size }));
+  for (;;) {
+    const step = decode(outputOf(wasm, wasm.rove_location())) as Removal | { start: number; end: number };
+    if ("patches" in step) return step;
+    if (step.start < at || step.end > at + read.length) {
+      at = step.start;
+      read = new Uint8Array(
+        await data
+          .slice(at, Math.max(step.end, at + READ_AHEAD))
+          .arrayBuffer()
+          .catch(unreadable),
+      );
+    }
+    putInput(wasm, [read.subarray(step.start - at, step.end - at)]);
+  }
 }
 
 /** Hashes a file in pieces, which WebCrypto cannot. Each hash has its own instance of the wasm. */

@@ -74,3 +74,8 @@ export function damaged(message: string): RoveError {
 export function closed(what: string): RoveError {
   return new RoveError({ kind: "closed", message: `${what} is closed; open it again` });
 }
+
+/** Throws the error for a blob whose file has changed or is gone. */
+export function unreadable(cause: unknown): never {
+  throw new RoveError({ kind: "invalidInput", message: `the file cannot be read; choose it again: ${cause}` });
+}

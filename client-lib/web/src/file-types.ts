@@ -11,8 +11,13 @@ export interface OutgoingFile {
   readonly asFile?: boolean;
   /** Marks a voice message. The waveform has a byte for each bar; a long one is shortened. */
   readonly voice?: { readonly durationMs: number; readonly waveform?: Uint8Array };
-  /** If present, the file is sent as it is, with this description. `Client.prepare` makes one. */
+  /**
+   * If present, the file gets this description, and is not encoded anew. It loses its location,
+   * unless the kind is `file`. `Client.prepare` makes a description.
+   */
   readonly described?: FileDescription;
+  /** From `Client.prepare`: says why the file may keep its location. */
+  readonly locationWarning?: string;
 }
 
 /** The description of a file for its readers. `preview` is a JPEG of at most 60,000 bytes. */

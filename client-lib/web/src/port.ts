@@ -10,6 +10,14 @@ interface ShellCalls {
   readPicture: { args: { id: string }; result: Uint8Array<ArrayBuffer> };
   /** Returns nothing unless the file is a JPEG, PNG, WebP or GIF with a readable header. */
   examinePicture: { args: { data: Blob }; result: Examined | undefined };
+  findLocation: { args: { data: Blob; name: string }; result: Removal };
+}
+
+/** The changes that remove the location of a file; see `Removal` of the core. */
+export interface Removal {
+  /** Each replaces a range by `bytes` and then by zeros. They are in the order of the file. */
+  readonly patches: readonly { start: number; end: number; bytes: Uint8Array<ArrayBuffer>; zeros: number }[];
+  readonly warning?: string;
 }
 
 /** How a picture is sent; see `OutgoingPicture` of the core. */

@@ -33,6 +33,10 @@ impl Uploads for Voters {
     fn ciphertext(&self, _: ConversationId, _: FileRef) -> BoxFuture<'_, Option<Vec<u8>>> {
         std::future::ready(None).boxed()
     }
+
+    fn limits(&self) -> rove_protocol::message::FileLimits {
+        rove_protocol::message::FileLimits::default()
+    }
 }
 
 async fn start() -> (World, mpsc::Receiver<Question>) {

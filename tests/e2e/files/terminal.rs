@@ -82,6 +82,44 @@ async fn a_huge_picture_arrives_as_a_file_and_a_damaged_one_gets_advice() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_video_loses_its_location_or_its_sender_is_warned() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let [alice, bob] = alice_and_bob(&server, dir.path());
+    let (path, video) = (dir.path().join("a.mov"), b"\0\0\0\x1dmoov\0\0\0\x15udta\0\0\0\x0dlociParis\0\0\0\x08mdat");
+    for (bytes, flag, expected) in
+        [(&video[..], "", (false, false)), (&video[1..], "", (true, true)), (video, " --as-file", (true, false))]
+    {
+        fs::write(&path, bytes).unwrap();
+        let sent = alice.run(&format!("send bob --json --file {}{flag}", path.display()), 0);
+        let seq = &serde_json::from_slice::<Value>(&sent.stdout).unwrap()["seq"];
+        let received = bob.run(&format!("download alice {seq} --stdout"), 0).stdout;
+        let has = |bytes: &[u8], words| String::from_utf8_lossy(bytes).contains(words);
+        assert_eq!((has(&received, "Paris"), has(&sent.stderr, "a.mov may keep its location")), expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rove_10_7_11_files_above_a_limit_are_refused_without_a_copy() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start_with(dir.path(), "\n[media]\nmax_file_mib = 2\nunposted_mib = 3\n");
+    let alice = Rove::sign_up(&server, dir.path(), "alice");
+    let with_size = |path: &Path, size| {
+        fs::File::options().write(true).create(true).truncate(false).open(path).unwrap().set_len(size).unwrap();
+        format!(" --file {}", path.display())
+    };
+    let (large, half) = (with_size(&dir.path().join("large"), 3 << 20), with_size(&dir.path().join("half"), 2_000_000));
+    alice.fails(&format!("send alice{half}{large}"), 5, "large is larger than this server's limit of 2 MiB");
+    alice.fails(&format!("send alice{half}{half}"), 5, "together are larger than this server's limit of 3 MiB");
+    let outgoing = dir.path().join("alice/rove.db.files/outgoing");
+    assert_eq!(outgoing.read_dir().map_or(0, Iterator::count), 0);
+
+    // A picture counts as it is sent: without the bytes after its end.
+    alice.posts(&format!("send alice{}", with_size(&write_picture(dir.path()), 3 << 20)));
+    assert!(outgoing.exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_repeated_command_continues_its_message_and_sends_it_once() {
     let dir = tempfile::tempdir().unwrap();
     let mut server = Server::start(dir.path());

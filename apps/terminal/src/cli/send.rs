@@ -63,6 +63,7 @@ A rejected message stays on this device: retry or delete it in `rove open`.")]
     #[command(after_help = "Example:
   rove delete bob 17
 
+You can always delete your own messages, also after you have left or blocked.
 Admins and owners of a group can also delete the messages of others.")]
     Delete(MessageArgs),
 
@@ -71,7 +72,7 @@ Admins and owners of a group can also delete the messages of others.")]
     React {
         #[command(flatten)]
         message: MessageArgs,
-        /// Usually one emoji
+        /// Usually one emoji; at most 128 bytes
         #[arg(required_unless_present = "undo")]
         reaction: Option<String>,
         /// Remove your reactions to the message
@@ -116,10 +117,14 @@ pub struct SendArgs {
     #[arg(long = "file", value_name = "PATH")]
     files: Vec<PathBuf>,
 
-    /// Send pictures unchanged [default: photos are scaled down; JPEG, PNG, WebP and GIF lose their
-    /// location; HEIC and videos keep it]
+    /// Send pictures and videos unchanged [default: they lose their location, and photos are
+    /// scaled down]
     #[arg(long, requires = "files")]
     as_file: bool,
+
+    /// Do not ask before sending a file that may keep its location
+    #[arg(long, requires = "files")]
+    yes: bool,
 
     /// Reply to the message with this seq
     #[arg(long, value_name = "SEQ")]
@@ -222,6 +227,9 @@ async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str
         Command::Send { options, .. } if !options.files.is_empty() => {
             let chosen = |path: &PathBuf| Chosen { path: path.clone(), as_file: options.as_file };
             let files: Vec<_> = options.files.iter().map(chosen).collect();
+            for warning in files.iter().filter_map(Chosen::location_warning) {
+                super::question::warn_or_ask(&warning, "Send it?", options.yes || args.json)?;
+            }
             let (message, patience) = ((&*files, text, options.to_options()), Duration::from_secs(args.timeout));
             let outcome =
                 unless_held_back(&conversation, &warnings, upload::send(profile, &conversation, message, patience))
@@ -235,6 +243,9 @@ async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str
         Command::Edit { message, .. } => ("edit", conversation.edit(Seq(message.seq), text).await?),
         Command::Forward { message, to, yes } => {
             let (from, item) = (conversation.clone(), history::message(&conversation, Seq(message.seq)).await?);
+            if item.files.is_empty() && item.text() == Some("") {
+                return Err(Failure::usage("the message was edited, and its new text is not available to you"));
+            }
             conversation = client.open_conversation(target::find(client, to).await?).await?;
             if conversation.forward_discloses(from.id()) {
                 super::question::warn_or_ask(crate::encryption::FORWARD_WARNING, "Forward it?", *yes || args.json)?;
@@ -282,7 +293,7 @@ fn report(
     what: &str,
     outcome: Outcome,
 ) -> Result<(), Failure> {
-    match outcome {
+    let printed = match outcome {
         Outcome::Posted { seq, message_id, time_ms } if args.json => print_json(&json!({
             "conversation": conversation.id().to_string(),
             "seq": seq.0,
@@ -292,9 +303,10 @@ fn report(
         Outcome::Posted { seq, message_id, .. } => print_line(&format!("seq {seq}, message id {message_id}")),
         Outcome::Refused(code) => {
             let why = explain_refusal(command, conversation, code);
-            Err(Failure::rejected(format!("the server rejected the {what}: {why} ({code})")))
+            return Err(Failure::rejected(format!("the server rejected the {what}: {why} ({code})")));
         }
-    }
+    };
+    printed.map_err(|failure| failure.prefixed(&format!("the {what} is posted, but its seq is not printed")))
 }
 
 async fn outcome(client: &Client, post: PostHandle, what: &str, seconds: u64) -> Result<Outcome, Failure> {
@@ -310,7 +322,11 @@ async fn outcome(client: &Client, post: PostHandle, what: &str, seconds: u64) ->
 
 fn explain_refusal(command: &Command, conversation: &Conversation, code: ErrorCode) -> String {
     match (command, code) {
-        (Command::Edit { .. } | Command::Delete(_), ErrorCode::Forbidden) => {
+        (Command::Delete(_), ErrorCode::Forbidden) => "the message is not yours, or is deleted already".to_owned(),
+        (Command::React { .. }, ErrorCode::Forbidden | ErrorCode::BodyTooLarge) => {
+            crate::explain::refused_reaction(conversation, code)
+        }
+        (Command::Edit { .. }, ErrorCode::Forbidden) => {
             "the message is not yours, or you may not write here".to_owned()
         }
         (Command::Send { options, .. }, ErrorCode::InvalidArgument) if options.is_reply() => NO_MESSAGE.to_owned(),
@@ -325,7 +341,7 @@ fn explain_refusal(command: &Command, conversation: &Conversation, code: ErrorCo
 /// Joins the words, or reads standard input without the blank lines at its end.
 fn text(words: &[String]) -> Result<String, Failure> {
     let text = if words == ["-"] {
-        // Blank lines at the end do not count, so the client checks the exact limit.
+        // Blank lines at the end do not count, so the exact limit is checked below.
         let text = rove_input::read_all(std::io::stdin(), 2 * BODY).map_err(|error| match error.kind() {
             ErrorKind::FileTooLarge => Error::TooLong { what: "the message", limit: BODY }.into(),
             ErrorKind::InvalidData => Failure::usage(format!("standard input: {error}")),
@@ -339,6 +355,8 @@ fn text(words: &[String]) -> Result<String, Failure> {
     if text.trim().is_empty() {
         return Err(Failure::usage("the message is empty: write some text"));
     }
+    // The client would refuse it only after a request to a stranger.
+    Failure::check_length("the message", Some(&text), BODY)?;
     Ok(text)
 }
 

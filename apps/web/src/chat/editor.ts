@@ -64,6 +64,21 @@ export class Editor {
     this.text.value = item?.text ?? this.#draft;
   }
 
+  /** Takes the newest version of the answered or edited message. What the user has typed stays. */
+  follow(newest?: TimelineItem): void {
+    const { subject } = this.pane;
+    if (!subject.value) return;
+    const { item, isEdit } = subject.value;
+    const typed = this.#isEditing && this.text.value !== item.text && this.text.value;
+    if (newest?.kind === "message") {
+      if (isEdit && !typed && newest.text !== item.text) subject.value = { item: newest, isEdit };
+    } else if (isEdit || !newest) {
+      this.edit();
+      if (typed) this.type([this.#draft, typed].filter(Boolean).join("\n"));
+      subject.value = undefined;
+    }
+  }
+
   /** Saves the draft, if it has changed. */
   readonly save = (): void => {
     if (!this.#timer) return;
@@ -98,7 +113,7 @@ export class Editor {
     }
     const options = { replyTo: about?.item.id, thread: root, formatted: !this.isVerbatim.value };
     const sending = isCaption
-      ? this.tray.send(conversation.id, { ...options, caption: text })
+      ? this.tray.send(conversation.id, { ...options, caption: text }, () => void this.submit())
       : attempt(conversation.send(text, options));
     this.type("");
     this.save();

@@ -40,7 +40,7 @@ export function pastedFiles(data: DataTransfer | null): File[] {
   return data && !isText ? [...data.files] : [];
 }
 
-const hasFiles = ({ dataTransfer }: DragEvent) => !!dataTransfer?.types.includes(t("Files"));
+const hasFiles = ({ dataTransfer }: DragEvent) => !!dataTransfer?.types.includes("Files");
 
 // Elsewhere on the page, the browser would show a dropped file in place of the chat.
 for (const type of ["dragover", "drop"] as const) {

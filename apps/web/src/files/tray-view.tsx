@@ -7,7 +7,7 @@ import { Switch } from "../ui/form.tsx";
 import { formatLength, formatSize } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
 import { plural, t } from "../ui/language.ts";
-import { type Attached, type Tray, isMedia, prepare } from "./tray.ts";
+import { type Attached, type Tray, isMedia, locationWarning, prepare } from "./tray.ts";
 
 /** Shows the waiting files. `onChange` follows each addition and removal. */
 export function TrayView({ tray, onChange }: { tray: Tray; onChange: () => void }) {
@@ -35,7 +35,7 @@ export function TrayView({ tray, onChange }: { tray: Tray; onChange: () => void 
               <Waiting key={file} file={file} onRemove={() => tray.remove(file)} />
             ))}
           </ul>
-          {!tray.asFiles.value && <Unchanged files={files} />}
+          {!tray.asFiles.value && <Located files={files} />}
           {files.some(isMedia) && (
             <Switch
               label={plural(
@@ -53,16 +53,11 @@ export function TrayView({ tray, onChange }: { tray: Tray; onChange: () => void 
   );
 }
 
-/** Names the videos, and the pictures whose location cannot be removed, such as HEIC. */
-function Unchanged({ files }: { files: readonly Attached[] }) {
-  const { value = [] } = useLoad(() => Promise.all(files.filter(isMedia).map(prepare)), [files]);
-  const unchanged = value.filter(({ data }) => files.some((file) => file.data === data));
-  if (unchanged.length === 0) return null;
-  return (
-    <p role="status">
-      {t("Sent unchanged, with any location data: {files}", { files: unchanged.map(({ name }) => name).join(", ") })}
-    </p>
-  );
+/** Names the files whose location may remain. */
+function Located({ files }: { files: readonly Attached[] }) {
+  const { value = [] } = useLoad(() => Promise.all(files.map(prepare)), [files]);
+  const warning = locationWarning(value);
+  return warning ? <p role="status">{warning}</p> : null;
 }
 
 function Waiting({ file, onRemove }: { file: Attached; onRemove: () => void }) {

@@ -5,6 +5,7 @@ import type { OutgoingFile, SendOptions } from "rove-client";
 import { use } from "../list/actions.tsx";
 import { attempt } from "../state/errors.ts";
 import { client } from "../state/session.ts";
+import { confirm } from "../ui/dialog.tsx";
 import { plural, t } from "../ui/language.ts";
 import { announce, toast } from "../ui/notices.tsx";
 
@@ -40,6 +41,28 @@ export function prepare(file: Attached): Promise<OutgoingFile> {
   return prepared.get(file)!;
 }
 
+/** Names the prepared files that may keep their location. The page's own recordings have none. */
+export function locationWarning(files: readonly OutgoingFile[]): string | undefined {
+  const names = files.filter((it) => it.locationWarning && it.described?.kind !== "voice").map(({ name }) => name);
+  return names.length > 0
+    ? t("Rove could not remove all location data that may be in: {files}", { files: names.join(", ") })
+    : undefined;
+}
+
+/** The files that the user sends although they may keep their location. */
+const accepted = new WeakSet<OutgoingFile>();
+
+/** Cancels the sending if a file may keep its location, and asks the user. */
+function askAboutLocation(files: OutgoingFile[], controller: AbortController, sendAgain: () => void): OutgoingFile[] {
+  const text = locationWarning(files.filter((file) => !accepted.has(file)));
+  if (text && !controller.signal.aborted) {
+    controller.abort();
+    const action = async () => (files.forEach((file) => accepted.add(file)), sendAgain());
+    confirm({ title: t("Send with a possible location?"), text, submit: t("Send anyway"), action });
+  }
+  return files;
+}
+
 export class Tray {
   readonly files = signal<readonly Attached[]>([]);
   /** If true, pictures and videos are sent unchanged, and are shown as files. */
@@ -67,7 +90,11 @@ export class Tray {
   }
 
   /** Returns whether the device has stored the message. Otherwise the files are in the tray again. */
-  async send(conversation: string, options: SendOptions & { caption: string }): Promise<boolean> {
+  async send(
+    conversation: string,
+    options: SendOptions & { caption: string },
+    sendAgain: () => void,
+  ): Promise<boolean> {
     const [files, asFiles] = [this.files.value, this.asFiles.value];
     files.forEach((file) => this.remove(file));
     const controller = new AbortController();
@@ -76,7 +103,7 @@ export class Tray {
     const onProgress = (done: number, total: number) => void (preparation.share.value = done / (total || 1));
     const outgoing = Promise.all(
       files.map((file) => (asFiles && isMedia(file) ? { ...file, asFile: true } : prepare(file))),
-    );
+    ).then((all) => askAboutLocation(all, controller, sendAgain));
 
     this.preparations.value = [...this.preparations.value, preparation];
     // The user may leave the conversation meanwhile, which closes the page's own handle.

@@ -42,6 +42,8 @@ export function describe(error: unknown, special: Explanations = {}): string {
   const long = /^the (.+) is longer than \d+ bytes/.exec(String(message))?.[1];
   if (long && !special[code])
     return isEnglish() ? t("The {field} is too long.", { field: long }) : t("The text is too long.");
+  const [, file, limit] = /^(.+) is larger .*limit of (\d+ \w+);/.exec(String(message)) ?? [];
+  if (file && limit) return t("{file} is larger than this server allows: {limit}.", { file, limit });
   const known = special[code] ?? special[kind] ?? GENERAL[code] ?? GENERAL[kind];
   // The errors of the page and of the browser have no kind, and are sentences already.
   if (known || !kind) return known ?? String(message);

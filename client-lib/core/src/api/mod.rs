@@ -12,6 +12,7 @@
 //! | module | calls |
 //! |---|---|
 //! | `account` | log-in, devices, passwords, push |
+//! | `unsent` | the posts and drafts that only this device has |
 //! | `export` | the export of the account |
 //! | `people` | accounts, profiles, blocks, privacy |
 //! | `reports` | reports to the operators |
@@ -21,6 +22,7 @@
 //! | `linking` | linking a device, the history code |
 //! | `messages` | reading, feeds, threads, read positions |
 //! | `posts` | composing and cancelling posts |
+//! | `files` | the limits of a message with files |
 //! | `search` | the search in the whole history |
 //! | `join_links` | the group of a join link |
 //! | `threads` | the list of followed threads |
@@ -29,6 +31,7 @@ mod account;
 mod conversations;
 mod encryption;
 mod export;
+mod files;
 mod join_links;
 mod key_changes;
 mod linking;
@@ -40,6 +43,7 @@ mod reply;
 mod reports;
 mod search;
 mod threads;
+mod unsent;
 
 use std::future::poll_fn;
 use std::pin::pin;

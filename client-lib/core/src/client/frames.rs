@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use rove_protocol::error::{DecodeError, Violation};
 use rove_protocol::frame::datagram_frames;
-use rove_protocol::message::{ControlDown, DatagramDown, InboxDown, Restore, Welcome};
+use rove_protocol::message::{ControlDown, DatagramDown, FileLimits, InboxDown, Restore, Welcome};
 use rove_protocol::registry::ErrorCode;
 
 use super::conversations::features::typing;
@@ -31,6 +31,7 @@ impl Client {
             let Self { io, link, conversations, .. } = self;
             match frame {
                 Frame::Control(ControlDown::Welcome(welcome), body) => {
+                    link.file_limits = Some(FileLimits::of_welcome(body.clone()));
                     self.welcomed(connection, welcome, Restore::of_welcome(body));
                     self.read_early_frames()?;
                 }

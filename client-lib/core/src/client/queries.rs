@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_protocol::file::FileHash;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::message::Status;
+use rove_protocol::message::{FileLimits, Status};
 use rove_protocol::registry::ErrorCode;
 
 use super::conversations::features::{linking, pages, posts};
@@ -16,6 +16,7 @@ use crate::encryption::{
 };
 use crate::error::Error;
 use crate::feed::Change;
+use crate::files::describe_limit;
 use crate::nodes::Nodes;
 use crate::presence::PresenceTable;
 use crate::search::{Found, Wanted};
@@ -101,9 +102,18 @@ impl Client {
         view::found(self.table(), wanted, found, self.conversations.base.exchange.time_ms(&self.io))
     }
 
+    /// Returns a number for each message, which changes when its text may have changed.
+    pub fn revisions(&self, id: ConversationId, seqs: &[Seq]) -> Vec<u64> {
+        seqs.iter().map(|seq| self.io.revisions.of(id, *seq)).collect()
+    }
+
     /// Explains to a user why the server refuses a message in this conversation.
     pub fn explain_refusal(&self, id: ConversationId, code: ErrorCode) -> String {
-        view::explain_refusal(self.table(), id, code)
+        let why = view::explain_refusal(self.table(), id, code);
+        match self.file_limits().and_then(|limits| limits.file).filter(|_| code == ErrorCode::BodyTooLarge) {
+            Some(limit) => format!("{why}: a file may have {}", describe_limit(limit)),
+            None => why,
+        }
     }
 
     /// Returns whether a list with this filter has the conversation.
@@ -137,6 +147,11 @@ impl Client {
     /// others: a crash has left them.
     pub fn sealed_files(&self) -> BTreeSet<FileHash> {
         self.conversations.files.sealed_files()
+    }
+
+    /// Returns the limits that the server has announced last. `None` before the first session.
+    pub fn file_limits(&self) -> Option<FileLimits> {
+        self.link.file_limits
     }
 
     /// Returns an error with the remaining time, if a limit delays the queued posts for long.

@@ -9,7 +9,7 @@ use rove_protocol::file::{FileKey, FileRef, GroupPicture};
 use rove_protocol::limits;
 
 use super::{Composing, Conversation, PostHandle};
-use crate::files::profile_picture;
+use crate::files::{blocking, profile_picture};
 use crate::inner::{Download, Sealed, save};
 use crate::{AttachedFile, Attachment, Error, ItemId, PostOptions, Preview};
 
@@ -29,18 +29,16 @@ impl Conversation {
     ///
     /// # Errors
     /// The errors of [`Conversation::reply`], and [`Error::InvalidArgument`] if a file or a picture
-    /// cannot be read.
+    /// cannot be read. Before anything is encrypted, [`Error::Server`] names a limit that the
+    /// server has announced: `BodyTooLarge` for one file, and `LimitExceeded` for all together.
     pub async fn send_files(
         &self,
         files: Vec<Attachment>,
         caption: &str,
         options: PostOptions,
     ) -> Result<PostHandle, Error> {
-        if !(1..=limits::FILES_PER_POST).contains(&files.len()) {
-            return Err(Error::InvalidArgument(format!("a message has 1 to {} files", limits::FILES_PER_POST)));
-        }
         let _composing = Composing::new(&self.client);
-        let sealed = Sealed::new(&self.client.inner, files).await?;
+        let sealed = self.seal(files, caption).await?;
         let message = Message::with_files(caption, sealed.files.clone(), options)?;
         let this = self.clone();
         // Only the core's answer tells whether the files must stay.
@@ -122,7 +120,7 @@ impl Conversation {
     pub async fn set_picture(&self, picture: Option<Bytes>) -> Result<(), Error> {
         let Some(picture) = picture else { return self.api().set_picture(self.id, None).await };
         let jpeg = Attachment::from_bytes("", profile_picture(picture).await?).as_file();
-        let sealed = Sealed::new(&self.client.inner, vec![jpeg]).await?;
+        let sealed = self.seal(vec![jpeg], "").await?;
         let picture = GroupPicture { file: sealed.files[0].file, key: sealed.files[0].info.key };
         self.api().set_picture(self.id, Some(picture)).await
     }
@@ -134,6 +132,14 @@ impl Conversation {
     pub async fn picture(&self) -> Result<Option<Preview>, Error> {
         let Some(picture) = self.summary().and_then(|summary| summary.picture()) else { return Ok(None) };
         Ok(Preview::checked(self.download(None, picture.file, picture.key).read(0..limits::AVATAR as u64).await?))
+    }
+
+    async fn seal(&self, files: Vec<Attachment>, caption: &str) -> Result<Sealed, Error> {
+        let files: Vec<_> =
+            blocking(|| files.into_iter().map(|file| file.size().map(|size| (file, size))).collect()).await?;
+        let sizes: Vec<_> = files.iter().map(|(_, size)| size.given).collect();
+        let limits = self.api().file_limits(caption, &sizes).await?;
+        Sealed::new(&self.client.inner, files, limits).await
     }
 
     fn download(&self, item: Option<ItemId>, file: FileRef, key: FileKey) -> Download {

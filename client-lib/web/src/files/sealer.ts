@@ -1,7 +1,7 @@
 // Encrypts the files that tabs hand over into the vault, and hashes the ciphertext on the way.
 
 import { Sha256 } from "../engine.ts";
-import { RoveError } from "../error.ts";
+import { RoveError, unreadable } from "../error.ts";
 import { type Bytes, Cipher, SEGMENT } from "./segments.ts";
 import type { Unfinished, Vault } from "./vault.ts";
 
@@ -45,9 +45,7 @@ export class Sealer {
     const seal = this.#seals.get(id) ?? (start === 0 ? this.#begin(tab, id, size) : undefined);
     if (seal?.next !== start) throw unknownSeal();
     seal.next += Math.max(piece.size, 1);
-    const plain = await piece.arrayBuffer().catch((error) => {
-      throw new RoveError({ kind: "invalidInput", message: `the file cannot be read; choose it again: ${error}` });
-    });
+    const plain = await piece.arrayBuffer().catch(unreadable);
     const sealed = await seal.cipher.seal(start / SEGMENT, new Uint8Array(plain));
     const writing = await seal.written.catch(notStored);
     const [file, sha256] = writing;

@@ -10,6 +10,7 @@ import { type RoveError, damaged } from "../error.ts";
 import type { ArgsOf, ResultOf, Sealing } from "../port.ts";
 import type { FileDescription, OutgoingFile, Progress } from "../types.ts";
 import { UNSAFE, formatOf } from "./formats.ts";
+import { withoutLocation } from "./location.ts";
 import { PIECE_SEGMENTS, SEGMENT, bytesOf } from "./segments.ts";
 
 /** The protocol's limits of an avatar and of a waveform. */
@@ -19,16 +20,46 @@ const MAX_BARS = 128;
 /** A file as it is encrypted, and its description for the readers. */
 export type Prepared = FileDescription & { readonly data: Blob; readonly name: string; readonly type: string };
 
-export async function prepare(caller: Caller, given: Blob | OutgoingFile): Promise<Prepared> {
-  const { data, name, asFile, voice, described }: OutgoingFile = given instanceof Blob ? { data: given } : given;
+/** Removes the location of a file, and describes it. Also returns why a location may remain. */
+export async function prepare(caller: Caller, given: Blob | OutgoingFile): Promise<[Prepared, string | undefined]> {
+  const file: OutgoingFile = given instanceof Blob ? { data: given } : given;
+  const name = file.name ?? (file.data as Partial<File>).name ?? "";
+  const isUnchanged = file.asFile || file.described?.kind === "file";
+  const { data, warning } = isUnchanged ? { data: file.data } : await withoutLocation(caller, file.data, name);
+  return [await describe(caller, { ...file, data }, name), warning];
+}
+
+/** Prepares the files of a message. Fails if they break a limit of the server. */
+export async function prepareAll(
+  caller: Caller,
+  files: readonly (Blob | OutgoingFile)[],
+  caption: string,
+  signal?: AbortSignal,
+): Promise<Prepared[]> {
+  const all = [];
+  // One at a time, because a decoded picture needs up to 200 MB.
+  for (const file of files) {
+    signal?.throwIfAborted();
+    const [prepared, warning] = await prepare(caller, file);
+    if (warning && !("locationWarning" in file)) console.warn(`rove: ${warning}`);
+    all.push(prepared);
+  }
+  const sizes = all.map(({ data, preview }) => data.size + (preview?.size ?? 0));
+  await caller.call("checkFiles", { caption, names: all.map(({ name }) => name), sizes });
+  return all;
+}
+
+async function describe(
+  caller: Caller,
+  { data, asFile, voice, described }: OutgoingFile,
+  name: string,
+): Promise<Prepared> {
   const format = await formatOf(caller, data);
   const type = format.type === UNSAFE ? data.type || UNSAFE : format.type;
-  const file = { data, name: name ?? (data as Partial<File>).name ?? "", type };
+  const file = { data, name, type };
   if (described) return { ...file, ...described };
   if (voice) return { ...file, kind: "voice", durationMs: Math.round(voice.durationMs), sketch: bars(voice.waveform) };
-  // A picture that must not be shown, because of its size, can still lose its location.
-  if (asFile || (format.type === UNSAFE && !type.startsWith("image/"))) return { ...file, kind: "file" };
-  if (format.type === UNSAFE) return platform.withPreview({ ...file, kind: "file" }, caller);
+  if (asFile || format.type === UNSAFE) return { ...file, kind: "file" };
   const kind = format.width ? "picture" : type.startsWith("video/") ? "video" : "audio";
   return platform.withPreview({ ...file, ...format, kind }, caller);
 }
@@ -40,7 +71,9 @@ export async function prepareAvatar(caller: Caller, picture: Blob): Promise<Blob
   if (!jpeg) throw damaged("this is no JPEG, PNG, WebP or GIF of at most 50 million pixels");
   // Only Node, which cannot scale a picture, can fail here.
   const bytes = await bytesOf(jpeg.slice(0, AVATAR_BYTES));
-  if (jpeg.size <= AVATAR_BYTES && (await caller.call("isSmallJpeg", { bytes }))) return jpeg;
+  if (jpeg.size <= AVATAR_BYTES && (await caller.call("isSmallJpeg", { bytes }))) {
+    return (await withoutLocation(caller, jpeg, "")).data;
+  }
   throw damaged("the picture must be a JPEG of at most 128 KiB and 1 million pixels");
 }
 

@@ -2,7 +2,7 @@
 // actions on files. The engine says where a file is and what its key is, but sees no contents.
 
 import type { SealedFile } from "../calls.ts";
-import { type Engine, type FileAction, type Store, examinePicture } from "../engine.ts";
+import { type Engine, type FileAction, type Store, examinePicture, findLocation } from "../engine.ts";
 import { RoveError, damaged } from "../error.ts";
 import type { Args, ArgsOf, Name, ResultOf, Sealing } from "../port.ts";
 import type { Io } from "../shell.ts";
@@ -58,6 +58,8 @@ export class FileService {
         return this.#readPicture(ask, args as ArgsOf<"readPicture">);
       case "examinePicture":
         return examinePicture(this.module, args.data as Blob);
+      case "findLocation":
+        return findLocation(this.module, args.data as Blob, args.name as string);
     }
     if (name.startsWith(PRIVATE)) throw new RoveError({ kind: "invalidInput", message: `there is no call ${name}` });
     return Array.isArray(args.files) ? this.#withFiles(tab, name, args) : this.engine().call(tab, name, args);

@@ -85,6 +85,27 @@ describe("files", () => {
     assert.equal(await sha256Of(await alice.download((await postedItem(chat, "back")).files[0]!)), hash);
   });
 
+  it("a video loses its location, or its sender is told first", async () => {
+    const { alice, bob, mine, theirs } = await pair();
+    const video = (tag: string) =>
+      new File(["\0\x08\0\x08mdat", pattern(1 << 19), "\0\0\0\x15moov\0\0\0\x0d", tag], "a.mov");
+    const [data, clean, photo] = [video("lociParis"), video("free\0\0\0\0\0"), new Blob([jpegHeader(9, 9), "\0\x02"])];
+    const located = new Blob([photo.slice(0, 2), Uint8Array.of(0xff, 0xe1, 0, 7), "Paris", photo.slice(2)]);
+    await mine.sendFiles([data, { data, described: { kind: "video" } }, { data, asFile: true }, located], {
+      caption: "trip",
+    });
+    const received = (await postedItem(theirs, "trip")).files.map((file) => bob.download(file).then(sha256Of));
+    assert.deepEqual(await Promise.all(received), await Promise.all([clean, clean, data, photo].map(sha256Of)));
+    assert.equal((await alice.prepare(data)).locationWarning, undefined);
+    assert.match((await alice.prepare(video("lociPar"))).locationWarning!, /^a.mov may keep its location/);
+  });
+
+  it("a file above the limit is refused before it is encrypted", async () => {
+    const film = new File(Array(2_049).fill(new Blob([pattern(1 << 20)])), "film.bin");
+    const sending = (await (await signUp()).notes()).sendFiles([film], { onProgress: () => assert.fail("encrypted") });
+    await assert.rejects(sending, { code: "bodyTooLarge", message: /film.bin .* 2048 MiB/ });
+  });
+
   it("hostile files have a harmless type and name", async () => {
     const { bob, mine, theirs } = await pair();
     await mine.sendFiles(hostileFiles(), { caption: "hostile" });

@@ -6,16 +6,17 @@
 use std::cell::RefCell;
 
 use bytes::Bytes;
-use rove_client_core::files::{OutgoingPicture, PHOTO_SIDE, Treatment};
+use rove_client_core::files::{LocationScan, OutgoingPicture, PHOTO_SIDE, Patch, Removal, Treatment};
 use rove_protocol::file::FileHash;
 use sha2::{Digest as _, Sha256};
 
 use crate::Engine;
-use crate::value::{Value, record};
+use crate::value::{Value, list, record};
 
 thread_local! {
     static ENGINE: RefCell<Engine> = RefCell::default();
     static HASH: RefCell<Sha256> = RefCell::default();
+    static SCAN: RefCell<Option<LocationScan>> = const { RefCell::new(None) };
     /// The input before a step, and the output after it.
     static BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
@@ -61,6 +62,33 @@ extern "C" fn rove_picture() -> usize {
         }
     });
     BUFFER.with_borrow_mut(|output| Value::from(picture).encode(output));
+    BUFFER.with_borrow(Vec::len)
+}
+
+/// Takes a step of the search for a location, and returns the length of the output. The first input
+/// has the name and the size of the file, and each later one the bytes that the output has wanted.
+#[unsafe(no_mangle)]
+extern "C" fn rove_location() -> usize {
+    let input = BUFFER.take();
+    let scan = if let Some(mut scan) = SCAN.take() {
+        scan.feed(&input);
+        Some(scan)
+    } else {
+        Value::decode(input.into())
+            .and_then(|file| Some(LocationScan::new(file.field("name").to()?, file.field("size").to()?)))
+    };
+    let step = scan.map(|scan| {
+        if let Some(range) = scan.wanted() {
+            SCAN.set(Some(scan));
+            return record! { "start": range.start, "end": range.end };
+        }
+        let Removal { patches, warning } = scan.finish();
+        let patches = patches.into_iter().map(|Patch { range, bytes, zeros }| {
+            record! { "start": range.start, "end": range.end, "bytes": Bytes::from(bytes), "zeros": zeros }
+        });
+        record! { "patches": list(patches), "warning": warning }
+    });
+    BUFFER.with_borrow_mut(|output| Value::from(step).encode(output));
     BUFFER.with_borrow(Vec::len)
 }
 

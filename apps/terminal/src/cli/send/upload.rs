@@ -5,6 +5,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rove_client::registry::ErrorCode;
 use rove_client::{
     Client, Conversation, Delivery, Error, Feed, ItemId, Outcome, PostOptions, TimelineItem, TraceEvent,
 };
@@ -34,7 +35,7 @@ pub(super) async fn send(
     let mut timeline = Timeline::open(conversation, options).await?;
     let is_alive = |item: &TimelineItem| !item.files.is_empty() && !matches!(item.delivery, Delivery::Refused(_));
     let id = if let Some(id) = note.read().filter(|id| timeline.find(*id).is_some_and(is_alive)) {
-        eprintln!("rove: continuing the message of the same command, which was interrupted");
+        note!("rove: continuing the message of the same command, which was interrupted");
         id
     } else {
         let id = match conversation.send_files(files.iter().map(Chosen::attachment).collect(), caption, options).await {
@@ -50,6 +51,10 @@ pub(super) async fn send(
         outcome = timeline.follow(conversation, id, patience) => outcome?,
         Ok(()) = tokio::signal::ctrl_c() => return Err(Failure::failed(format!("interrupted: {AGAIN}"))),
     };
+    if matches!(outcome, Outcome::Refused(ErrorCode::BodyTooLarge)) {
+        // The limit was not known in time. A retry cannot succeed, and the originals still exist.
+        conversation.cancel(id).await?;
+    }
     // A note that stays makes the next equal command report this message again.
     _ = std::fs::remove_file(note.0);
     Ok(outcome)
@@ -89,7 +94,7 @@ impl Note {
     fn write(&self, id: ItemId) {
         let folder = self.0.parent().map_or(Ok(()), std::fs::create_dir_all);
         if let Err(error) = folder.and_then(|()| std::fs::write(&self.0, id.to_string())) {
-            eprintln!("rove: could not write {}: {error}; do not repeat the command", files::shown(&self.0));
+            note!("rove: could not write {}: {error}; do not repeat the command", files::shown(&self.0));
         }
     }
 }

@@ -10,6 +10,7 @@ use rove_client::{Attachment, Conversation, Error, Format, Pixels, Preview};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
+use super::copies::MessageKey;
 use super::{App, Done, UiError};
 use crate::files::OPENED;
 use crate::ui::paths;
@@ -28,6 +29,8 @@ const OPENER: &str = if cfg!(target_os = "macos") {
 };
 /// Decoded previews in memory: ten screens full, in at most 12 MiB.
 const PICTURES: usize = 256;
+/// Decrypted copies for other programs: more than a user has open at once.
+const OPENED_FILES: usize = 64;
 /// Previews that are loaded at the same time: half of the downloads that a server allows.
 const LOADS: usize = 4;
 /// The pause before a preview is requested again: short for a user, rare for a server.
@@ -39,7 +42,8 @@ pub(super) enum FileDone {
     Preview(PictureId, Result<Option<Picture>, Error>),
     Page(String, Attachment),
     Saved(Result<Vec<PathBuf>, Error>),
-    ReadyToOpen(Result<PathBuf, Error>),
+    /// With the message of the file, and the time of its expiry.
+    ReadyToOpen(MessageKey, Option<u64>, Result<PathBuf, Error>),
     Avatar(String, Result<Option<Picture>, Error>),
 }
 
@@ -49,6 +53,20 @@ enum Load {
     Running,
     FailedAt(Instant),
     Ended,
+}
+
+/// A decrypted copy for another program. Dropping it deletes the file.
+pub(super) struct OpenedFile {
+    pub(super) message: MessageKey,
+    pub(super) expires_ms: Option<u64>,
+    path: PathBuf,
+}
+
+impl Drop for OpenedFile {
+    fn drop(&mut self) {
+        // If this fails, the file goes with its folder when the chat ends.
+        _ = std::fs::remove_file(&self.path);
+    }
 }
 
 /// The transfers of the chat.
@@ -61,6 +79,8 @@ pub(super) struct Transfers {
     /// The link in the input at the last tick, and the task that loads its page.
     link: Option<(String, Option<AbortHandle>)>,
     page: Option<Attachment>,
+    /// Newest first.
+    pub(super) opened: Vec<OpenedFile>,
 }
 
 impl Transfers {
@@ -68,7 +88,15 @@ impl Transfers {
         // A chat that was killed has left its decrypted copies.
         _ = std::fs::remove_dir_all(profile.join(OPENED));
         let profile = profile.to_owned();
-        Self { profile, preparing: 0, download: None, previews: BTreeMap::new(), link: None, page: None }
+        Self {
+            profile,
+            preparing: 0,
+            download: None,
+            previews: BTreeMap::new(),
+            link: None,
+            page: None,
+            opened: Vec::new(),
+        }
     }
 
     pub(super) fn previews_pages(&self) -> bool {
@@ -91,7 +119,12 @@ impl App {
                     file.path = paths::expand(&file.path);
                 }
                 match chosen.iter().find_map(|file| files::inspect(&file.path).err()) {
-                    None => self.state.attach(chosen),
+                    None => {
+                        let warn = |file: &files::Chosen| Some((file.clone(), file.location_warning()?));
+                        let warnings = chosen.iter().filter_map(warn).collect();
+                        self.state.attach(chosen);
+                        self.state.warn_of_locations(warnings);
+                    }
                     problem => self.state.notice = problem,
                 }
             }
@@ -107,8 +140,14 @@ impl App {
             FileAction::Send(message) => self.send_files(message),
             FileAction::Open(seq, index) => {
                 let folder = self.transfers.profile.join(OPENED);
+                let item = self.open.iter().flat_map(|open| &open.shown.items).find(|item| item.seq == Some(seq));
+                let expires_ms = item.and_then(|item| item.expires_ms);
                 self.download(|open, progress| async move {
-                    FileDone::ReadyToOpen(copy_to_open(&open, seq, index, &folder, &progress).await)
+                    FileDone::ReadyToOpen(
+                        (open.id(), seq),
+                        expires_ms,
+                        copy_to_open(&open, seq, index, &folder, &progress).await,
+                    )
                 });
             }
             FileAction::Save(seq, indices, folder) => {
@@ -180,10 +219,15 @@ impl App {
                     Err(error) => explain::error(error),
                 });
             }
-            FileDone::ReadyToOpen(result) => {
+            FileDone::ReadyToOpen(message, expires_ms, result) => {
                 self.end_download();
                 self.state.notice = result.as_ref().err().map(explain::error);
                 if let Ok(path) = result {
+                    let opened = &mut self.transfers.opened;
+                    if opened.iter().all(|file| file.path != path) {
+                        opened.insert(0, OpenedFile { message, expires_ms, path: path.clone() });
+                        opened.truncate(OPENED_FILES);
+                    }
                     self.jobs.spawn(run_opener(path));
                 }
             }

@@ -144,6 +144,19 @@ fn attached_files_are_sent_with_or_without_a_caption() {
 }
 
 #[test]
+fn a_file_that_may_keep_its_location_is_named_until_it_is_removed() {
+    let mut state = with_files();
+    state.resize(120, 24);
+    state.attach(vec![chosen("a.txt"), chosen("b.avi")]);
+    state.warn_of_locations(vec![(chosen("b.avi"), "the reason".to_owned())]);
+    assert!(text(&state).contains("the reason"));
+    keys(&mut state, "look");
+    assert!(text(&state).contains("possible location? b.avi"));
+    control(&mut state, 'o');
+    assert!(!text(&state).contains("location"));
+}
+
+#[test]
 fn attached_files_stay_with_their_conversation() {
     let mut state = with_files();
     state.attach(vec![chosen("secret")]);

@@ -61,6 +61,8 @@ pub enum Use {
 pub struct Files {
     /// The files for the next message of each conversation.
     pub attached: BTreeMap<ConversationId, Vec<Chosen>>,
+    /// The attached files that may keep their location.
+    pub located: Vec<Chosen>,
     /// The decoded previews of messages.
     pub pictures: BTreeMap<PictureId, Picture>,
     /// The received and the total bytes of the download in progress.
@@ -89,6 +91,18 @@ impl State {
         } else {
             attached.extend(files);
         }
+    }
+
+    /// Notes the newly attached files that may keep their location, and shows the first reason.
+    pub fn warn_of_locations(&mut self, warnings: Vec<(Chosen, String)>) {
+        let Files { attached, located, .. } = &mut self.files;
+        for (file, warning) in warnings {
+            self.notice.get_or_insert(warning);
+            if !located.contains(&file) {
+                located.push(file);
+            }
+        }
+        located.retain(|file| attached.values().any(|all| all.contains(file)));
     }
 
     /// Removes the last attached file, or else the preview of the web page.
@@ -121,8 +135,13 @@ impl State {
     /// Describes what the next message has besides its text. The screen always shows this.
     pub fn enclosures(&self) -> Option<String> {
         let names: Vec<String> = self.attached().iter().map(Chosen::name).collect();
+        let located = self.attached().iter().filter(|file| self.files.located.contains(file));
+        let located: Vec<String> = located.map(Chosen::name).collect();
         match names.len() {
             0 => self.page_title().map(|title| format!("Page (^O removes): {title}")),
+            count if !located.is_empty() => {
+                Some(format!("{count} attached (^O removes). Send with a possible location? {}", located.join(", ")))
+            }
             count => Some(format!("{count} attached (^O removes): {}", names.join(", "))),
         }
     }

@@ -18,7 +18,7 @@ mod roaming;
 mod session;
 mod sleep;
 
-use rove_protocol::message::Suspend;
+use rove_protocol::message::{FileLimits, Suspend};
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::session::client as machines;
 
@@ -42,6 +42,8 @@ pub(super) struct Link {
     is_leaving: bool,
     /// How many sessions have begun.
     sessions: u64,
+    /// From the last `Welcome`.
+    pub(super) file_limits: Option<FileLimits>,
     connections: Connections,
     liveness: Liveness,
     roaming: Roaming,
@@ -57,6 +59,7 @@ impl Link {
             foreground: options.foreground,
             is_leaving: false,
             sessions: 0,
+            file_limits: None,
             connections: Connections::new(nodes, Udp::new(networks_without_udp, options.quic_retry_ms)),
             liveness: Liveness::default(),
             roaming: Roaming::default(),
