@@ -10,7 +10,7 @@ use futures::FutureExt as _;
 use rove_core::conversation::ConversationRow;
 use rove_core::directory::{AccountRow, AccountState, Digest, DirectoryError, DirectoryRead, PushTargetRow};
 use rove_core::push::Due;
-use rove_core::push::bots::{Page, is_wanted};
+use rove_core::push::bots::{Page, newest};
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::message::Event;
 use rove_push::{Job, Message, Wanted};
@@ -82,10 +82,8 @@ fn webhook(directory: &dyn DirectoryRead, row: &AccountRow) -> Result<Option<Pus
     Ok(if row.is_bot() && row.state == AccountState::Active { directory.push_targets_of(row.id)?.pop() } else { None })
 }
 
+/// Returns the part of a call that no edit changes.
 fn content(id: ConversationId, row: &ConversationRow, event: &Event, author: &AccountRow, bot: &AccountRow) -> Value {
-    // Bots cannot download files, so their webhooks get no keys.
-    let file = |file: readable::DescribedFile| json!({ "kind": file.kind, "name": file.name, "size": file.size });
-    let files: Vec<_> = readable::files(event).into_iter().map(file).collect();
     json!({
         "bot": bot.handle,
         "conversation": id.to_string(),
@@ -94,13 +92,19 @@ fn content(id: ConversationId, row: &ConversationRow, event: &Event, author: &Ac
         "seq": event.seq.0,
         "time_ms": event.time_ms,
         "author": { "account": author.id.0, "handle": author.handle, "name": name_of(author) },
-        "text": readable::text(event).unwrap_or_default(),
-        "files": files,
         "format": event.extensions.is_formatted(),
         "reply_to": (event.refers_to.0 > 0).then_some(event.refers_to.0),
         "thread": event.extensions.thread().map(|root| root.0),
         "expires_s": event.extensions.expires_s(),
     })
+}
+
+fn with_text(mut content: Value, message: &Event) -> Value {
+    // Bots cannot download files, so their webhooks get no keys.
+    let file = |file: readable::DescribedFile| json!({ "kind": file.kind, "name": file.name, "size": file.size });
+    content["files"] = readable::files(message).into_iter().map(file).collect();
+    content["text"] = readable::text(message).unwrap_or_default().into();
+    content
 }
 
 /// Prepares one call. `None` if the address cannot be decrypted.
@@ -109,9 +113,18 @@ fn ready(push: &Push, id: ConversationId, event: &Event, target: &PushTargetRow,
     // The id is the same on every node. Unlike a seq, a message id is not used again after the
     // restore of a backup.
     let call = Digest::of_parts(&[b"bot", &id.0, &event.message_id.0.to_be_bytes(), &bot.0.to_be_bytes()]);
-    let message = Message::for_webhook(*call.0.first_chunk()?, content);
+    let message = Message::for_webhook(*call.0.first_chunk()?, Value::Null);
     let (node, seq, left) = (push.node.clone(), event.seq, Arc::new(AtomicBool::new(false)));
     let (partition, leaves) = (node.partition_of(id), left.clone());
+    let reader = node.clone();
+    let load = move || {
+        let (node, content) = (reader.clone(), content.clone());
+        async move {
+            let read = node.read(move |state| newest(state, partition, id, bot, seq)).await;
+            Some(with_text(content, &logged(read.ok()?)??))
+        }
+        .boxed()
+    };
     let wanted = move || {
         let (node, left) = (node.clone(), leaves.clone());
         async move {
@@ -120,15 +133,15 @@ fn ready(push: &Push, id: ConversationId, event: &Event, target: &PushTargetRow,
                 left.store(true, Ordering::Relaxed);
                 return Wanted::No;
             }
-            let visible = node.read(move |state| is_wanted(state, partition, id, bot, seq)).await;
+            let visible = node.read(move |state| newest(state, partition, id, bot, seq)).await;
             let registered = node.read_directory(move |rows| -> Result<bool, DirectoryError> {
                 Ok(rows.admits(device)? && rows.push_target(device)?.is_some_and(|row| row.digest == digest))
             });
             // A read that fails must not lose the message.
-            let is_over = matches!(visible, Ok(Ok(false))) || matches!(registered.await, Ok(Ok(false)));
+            let is_over = matches!(visible, Ok(Ok(None))) || matches!(registered.await, Ok(Ok(false)));
             if is_over { Wanted::No } else { Wanted::Yes }
         }
         .boxed()
     };
-    Some(Ready { device, digest, job: Job::new(address(push, target)?, message).wanted(wanted), left })
+    Some(Ready { device, digest, job: Job::new(address(push, target)?, message).wanted(wanted).content(load), left })
 }

@@ -65,6 +65,17 @@ async fn rove_7_14_3_a_bot_gets_only_the_messages_that_address_it() {
     direct.delete(seq).await.unwrap();
     until("the end of all calls", async || count(&server, "queued") == 0).await;
     assert!(hook.calls.is_empty());
+
+    // A retry has the newest text.
+    let before = hook.server.requests();
+    let seq = say(&direct, "the code is 4711").await;
+    until("the first attempt", async || hook.server.requests() > before).await;
+    direct.edit(seq, "ask for the code").await.unwrap().outcome().await.unwrap();
+    // An attempt may have read the message before the edit.
+    let before = hook.server.requests();
+    until("another attempt", async || hook.server.requests() > before).await;
+    hook.server.always(None);
+    assert_eq!(hook.calls.next().await.json["content"]["text"], "ask for the code");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -31,7 +31,7 @@ const BYTES: usize = 256 * 1024;
 pub struct Page {
     pub row: ConversationRow,
     /// The messages, ascending, each with the members that it addresses. Only the directory knows
-    /// which of these are bots.
+    /// which of these are bots. [`newest`] returns the text for a bot.
     pub messages: Vec<(Event, Vec<AccountId>)>,
     /// The last event of the page.
     pub last: Seq,
@@ -65,16 +65,22 @@ impl Page {
     }
 }
 
-/// Returns whether a bot may still get a message: the bot is a member, and the text is not erased.
-pub fn is_wanted(
+/// Returns a message with its newest text. `None` if the bot may not get it any more: the bot has
+/// left, the text is erased, or the last edit is hidden from the bot.
+pub fn newest(
     store: &impl StateRead,
     partition: PartitionId,
     id: ConversationId,
     bot: AccountId,
     seq: Seq,
-) -> Result<bool, ReadError> {
+) -> Result<Option<Event>, ReadError> {
     let event = read::event(store, partition, id, seq)?.map(decode).transpose()?;
-    Ok(event.as_ref().is_some_and(is_for_bots) && is_addressee(store, partition, id, bot, seq)?)
+    let Some(event) = event.filter(is_for_bots) else { return Ok(None) };
+    let last = read::last_edit(store, (partition, id), seq)?.map_or(seq, |edit| edit.seq);
+    if !is_addressee(store, partition, id, bot, seq)? || !is_addressee(store, partition, id, bot, last)? {
+        return Ok(None);
+    }
+    read::edited(store, (partition, id), event, |_| true).map(Some)
 }
 
 /// Automatic messages are left out, so that bots cannot answer each other for ever. So are imported

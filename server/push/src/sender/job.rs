@@ -1,6 +1,9 @@
 //! A message for a target, with hooks for the server.
 
+use std::borrow::Cow;
+
 use futures::future::BoxFuture;
+use serde_json::Value;
 
 use crate::message::Message;
 use crate::target::{Service, Target};
@@ -33,11 +36,13 @@ pub enum Wanted {
 }
 
 type Ask = Box<dyn Fn() -> BoxFuture<'static, Wanted> + Send + Sync>;
+type Load = Box<dyn Fn() -> BoxFuture<'static, Option<Value>> + Send + Sync>;
 type Done = Box<dyn FnOnce(Verdict) + Send + Sync>;
 
 pub struct Job {
     pub(super) target: Target,
-    pub(super) message: Message,
+    message: Message,
+    content: Option<Load>,
     wanted: Option<Ask>,
     done: Completion,
 }
@@ -55,7 +60,7 @@ impl Drop for Completion {
 
 impl Job {
     pub fn new(target: Target, message: Message) -> Self {
-        Self { target, message, wanted: None, done: Completion(None) }
+        Self { target, message, content: None, wanted: None, done: Completion(None) }
     }
 
     pub fn service(&self) -> Service {
@@ -67,6 +72,14 @@ impl Job {
     #[must_use]
     pub fn wanted(mut self, hook: impl Fn() -> BoxFuture<'static, Wanted> + Send + Sync + 'static) -> Self {
         self.wanted = Some(Box::new(hook));
+        self
+    }
+
+    /// Sets a hook that loads the content of a webhook's call for each attempt, so that the queue
+    /// holds no text. If it returns `None`, the attempt fails and is retried.
+    #[must_use]
+    pub fn content(mut self, hook: impl Fn() -> BoxFuture<'static, Option<Value>> + Send + Sync + 'static) -> Self {
+        self.content = Some(Box::new(hook));
         self
     }
 
@@ -87,6 +100,12 @@ impl Job {
             self.message.excerpt = None;
         }
         wanted != Wanted::No
+    }
+
+    /// Returns the message for one attempt.
+    pub(super) async fn message(&self) -> Option<Cow<'_, Message>> {
+        let Some(load) = &self.content else { return Some(Cow::Borrowed(&self.message)) };
+        Some(Cow::Owned(Message::for_webhook(self.message.id(), load().await?)))
     }
 
     pub(super) fn finish(mut self, verdict: Verdict) {

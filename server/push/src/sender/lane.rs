@@ -140,7 +140,10 @@ impl Lane {
         }
         queued.attempts += 1;
         let asked = Instant::now();
-        let sending = self.gateway.send(&queued.job.target, &queued.job.message);
+        let sending = async {
+            let Some(message) = queued.job.message().await else { return Outcome::later("its content cannot be read") };
+            self.gateway.send(&queued.job.target, &message).await
+        };
         let outcome =
             timeout(self.limits.attempt, sending).await.unwrap_or_else(|_| Outcome::later("no answer in time"));
         let took = asked.elapsed();
