@@ -169,7 +169,7 @@ def swift(code: Code) -> None:
     # When a task is cancelled, its calls that only wait fail with a `CancellationError`. Otherwise
     # the task of a closed screen would continue until the next message. All other calls complete,
     # so that a message in progress is sent.
-    waits = ["next", "stateAfter", "presenceAfter", "connected", "synced", "posted"]
+    waits = ["next", "stateAfter", "presenceAfter", "connected", "synced", "posted", "outdated"]
     waits += ["preview", "readFile", "saveFile", "picture", "avatar"]
     feeds = 3
     # Matches the rest of the function, up to the `}` at the start of a line. Each feed has a

@@ -10,7 +10,7 @@ pub(crate) use rove_client_core::feed::timeline::{End, LINES};
 pub(crate) use rove_client_core::files::{Attachment, Progress};
 pub(crate) use rove_client_core::format::{Span, SpanKind, spans};
 pub(crate) use rove_client_core::join::{GroupLink, GroupPreview, Joined, LinkOptions};
-pub(crate) use rove_client_core::loss::{Loss, LossReason};
+pub(crate) use rove_client_core::loss::{Loss, LossReason, UnsentItem, UnsentKind};
 pub(crate) use rove_client_core::outbox::Cancel;
 pub(crate) use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub(crate) use rove_client_core::preference::Flag;
@@ -104,7 +104,21 @@ fn members_of(content: &Content) -> &[(AccountId, Role)] {
 }
 
 fn summary_of(item: &TimelineItem) -> String {
-    item.notice().map_or_else(|| item.summary().unwrap_or_default(), |notice| notice_text(&notice))
+    if let Some(notice) = item.notice() {
+        return notice_text(&notice);
+    }
+    let other = match item.content {
+        Content::Text(_) if item.edited => "The edited text is not available to you",
+        Content::Text(_) => "",
+        Content::Deleted => "This message was deleted",
+        Content::Blocked => "Message of a blocked account",
+        Content::Created { .. } => "The conversation begins",
+        Content::MembersChanged(_) | Content::RolesChanged(_) => "The members have changed",
+        Content::TitleChanged(_) | Content::SettingsChanged(_) => "The settings have changed",
+        Content::Unavailable { .. } => "Some messages are not available to you",
+        Content::Other { .. } => "This needs a newer version of the app",
+    };
+    item.summary().filter(|text| !text.is_empty()).unwrap_or_else(|| other.to_owned())
 }
 
 /// Returns the accounts that can read new messages now, and those with a new identity.

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rove_client_core::api::Api;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::registry::ErrorCode;
 use tokio::sync::watch;
@@ -244,6 +244,13 @@ impl Client {
         client.conversation(id).map(|conv| client.summary(conv, wall_ms()))
     }
 
+    /// Returns a number for each message, which changes when the message may have been edited or
+    /// removed. It starts at 0. An app that holds a message outside of a feed, such as a search
+    /// result, then loads it again. The call reads only memory, so it may be made every second.
+    pub fn revisions(&self, id: ConversationId, seqs: &[Seq]) -> Vec<u64> {
+        self.inner.client().revisions(id, seqs)
+    }
+
     /// Returns the number of own messages in a conversation that the server has refused, or has
     /// lost in a restore from a backup. They stay in the timeline until [`Conversation::retry`] or
     /// [`Conversation::cancel`].
@@ -404,19 +411,20 @@ impl Client {
         self.inner.stats()
     }
 
-    /// Logs this device out: revokes it, empties the store and closes the client. It first saves
-    /// the encrypted messages for the history code, and goes on if that fails. So call
-    /// [`Client::prepare_log_out`] before, which tells what would be lost.
+    /// Logs this device out: revokes it, empties the store and closes the client. It first sends
+    /// the queued posts and saves the encrypted messages for the history code, and goes on if that
+    /// fails. So call [`Client::prepare_log_out`] before, which tells what would be lost.
     ///
     /// Returns whether the server has revoked the device. Without a connection, the call returns
-    /// `false` after 5 s, or after 10 s with a history code. The device then stays in the account's
-    /// list of devices, but its secret no longer exists.
+    /// `false` after 5 s, or after 10 s with queued posts or a history code. The device then stays
+    /// in the account's list of devices, but its secret no longer exists.
     ///
     /// # Errors
     /// [`Error::Store`] if the store cannot be emptied.
     pub async fn log_out(self) -> Result<bool, Error> {
         let runtime = self.inner.runtime.clone();
         let log_out = async move {
+            self.finish_composing().await;
             let revoked = self.api().log_out().await;
             self.end().await;
             self.inner.store.wipe().await?;

@@ -4,6 +4,7 @@
 //! calls of the app.
 
 mod driver;
+mod outdated;
 mod push;
 
 use std::fmt;

@@ -200,7 +200,12 @@ private suspend fun CoroutineScope.composer(client: Client, id: String, atBob: C
     composer.send()
     check(composer.text.value == "A draft")
     until("the edit") { atBob.items(2).texts() == listOf("60", "Hello") }
+    composer.edit(mine)
+    composer.setText("Typed")
     timeline.delete(mine)
+    until("the end of the edit") { composer.mode.value == ComposerMode.New }
+    check(composer.text.value == "Typed\nA draft")
+    composer.setText("A draft")
     until("the deletion") { atBob.items(1).last().kind == ItemKind.DELETED }
     check(composer.error.value == null && timeline.error.value == null)
     composer.close()

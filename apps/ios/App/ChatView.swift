@@ -45,9 +45,11 @@ struct ChatView: View {
     private func row(_ item: TimelineItem) -> some View {
         VStack(alignment: item.isMine ? .trailing : .leading) {
             if !item.isMine && item.notice == nil { Text(item.authorName).font(.caption) }
-            if let caution = caution(of: item) { Text(caution).font(.caption).foregroundStyle(.red) }
+            if let caution = caution(of: item, inEncrypted: timeline.readers != nil) {
+                Text(caution).font(.caption).foregroundStyle(.red)
+            }
             Text(text(of: item))
-            if !item.reactions.isEmpty { Text(item.reactions.map(\.text).joined(separator: " ")) }
+            if !item.reactions.isEmpty { Text(item.reactions.prefix(8).map(\.text).joined(separator: " ")) }
             switch item.delivery {
             case .queued, .sent: Text("Sending").font(.caption)
             case .refused: Button("Not sent. Try again") { timeline.retry(item) }
@@ -58,6 +60,7 @@ struct ChatView: View {
         .contextMenu {
             Button("Reply") { composer.reply(to: item) }
             Button("👍") { timeline.react(item, with: "👍") }
+            if !item.reactions.isEmpty { Button("Remove my reactions") { timeline.react(item, with: "") } }
             if item.isMine {
                 Button("Edit") { composer.edit(item) }
                 Button("Delete") { timeline.delete(item) }
@@ -65,17 +68,10 @@ struct ChatView: View {
         }
     }
 
-    /// Returns the line above a message that another person may have written, or above a warning.
-    private func caution(of item: TimelineItem) -> String? {
-        if item.notice?.isWarning == true { return "Warning" }
-        if item.isUnverified { return "Unverified keys" }
-        return timeline.readers != nil && item.kind == .message && !item.isEncrypted ? "Not encrypted" : nil
-    }
-
     private func text(of item: TimelineItem) -> String {
         if let notice = item.notice { return notice.text }
         return switch item.kind {
-        case .message: item.files.isEmpty ? item.text : item.summary
+        case .message: item.summary
         case .deleted: "Message deleted"
         case .blocked: "Message of a blocked account"
         case .created: "The conversation begins"
@@ -86,4 +82,11 @@ struct ChatView: View {
         case .unknown: "Update the app to see this"
         }
     }
+}
+
+/// Returns the line above a message that another person may have written, or above a warning.
+func caution(of item: TimelineItem, inEncrypted: Bool) -> String? {
+    if item.notice?.isWarning == true { return "Warning" }
+    if item.isUnverified { return "Unverified keys" }
+    return inEncrypted && item.kind == .message && !item.isEncrypted ? "Not encrypted" : nil
 }

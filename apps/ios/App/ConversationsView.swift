@@ -24,9 +24,17 @@ struct ConversationsView: View {
                     .onSubmit { list.createDirect(handle: handle) { path = [$0] } }
                 ErrorView(model: list)
                 ForEach(list.items) { chat in
-                    NavigationLink(chat.title, value: chat.id)
-                        .badge(Int(chat.unread))
-                        .onAppear { if chat.id == list.items.last?.id { list.loadMore() } }
+                    VStack(alignment: .leading) {
+                        NavigationLink(chat.title, value: chat.id)
+                        if let last = chat.last {
+                            if let caution = caution(of: last, inEncrypted: chat.isEncrypted) {
+                                Text(caution).font(.caption).foregroundStyle(.red)
+                            }
+                            Text(last.summary).font(.caption).lineLimit(1)
+                        }
+                    }
+                    .badge(Int(chat.unread))
+                    .onAppear { if chat.id == list.items.last?.id { list.loadMore() } }
                 }
             }
             .navigationTitle("Chats")

@@ -68,6 +68,9 @@ pub struct NotifiedMessage {
     /// The time when the server accepted the message, in milliseconds of the Unix epoch. 0 if
     /// unknown.
     pub time_ms: i64,
+    /// The position of the message, for `Phone::outdated`.
+    #[uniffi(default = 0)]
+    pub position: i64,
 }
 
 /// The contents of a notification.
@@ -94,6 +97,7 @@ impl From<rove_client::Notification> for Notification {
             from: message.from,
             text: message.text,
             time_ms: message.time_ms.show(),
+            position: message.seq.0.show(),
         };
         Self {
             conversation: notification.conversation.to_string(),

@@ -1,9 +1,11 @@
 //! The client of a phone app. The adapters for Android and iOS feed it with events.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::TryFutureExt as _;
+use rove_client::ids::Seq;
 use rove_client::{Phone as RustPhone, PushRegistration, ServerAddress};
 
 use crate::client::{Client, proof};
@@ -219,5 +221,18 @@ impl Phone {
         run(async move { phone.read_push(payload.as_bytes(), duration(timeout_ms)).await })
             .await
             .map(Notification::from)
+    }
+
+    /// Waits until messages of a notification are deleted, edited or gone, and returns their
+    /// positions. Then remove their texts from the screen. `shown` has the text of each message
+    /// from `Phone::read_push` by its position.
+    ///
+    /// The call starts no client, and learns of changes only while the client is connected. Cancel
+    /// it when the notification is replaced.
+    pub async fn outdated(&self, conversation: String, shown: HashMap<i64, String>) -> Result<Vec<i64>, RoveError> {
+        let (phone, id) = (self.0.clone(), take(&conversation)?);
+        let shown: Vec<_> = shown.into_iter().map(|(at, text)| (Seq(at.max(0).unsigned_abs()), text)).collect();
+        let outdated = wait(async move { Ok(phone.outdated(id, &shown).await) }).await?;
+        Ok(outdated.iter().map(|seq| seq.0.show()).collect())
     }
 }

@@ -119,6 +119,11 @@ impl Shared {
         self.wait_for(|state, now_ms| (!state.is_scheduling && is_so(&state.lifecycle, now_ms)).then_some(())).await;
     }
 
+    /// Waits until the client runs. It neither opens nor resumes it.
+    pub(super) async fn running(&self) -> Client {
+        self.wait_for(|state, _| state.client.clone().filter(|_| state.lifecycle.is_running())).await
+    }
+
     /// Returns the options for a client that is opened now.
     pub(super) fn options_now(&self) -> Options {
         Options { foreground: self.state.lock().lifecycle.is_on_screen(), ..self.options.clone() }

@@ -10,6 +10,7 @@
 
 mod app;
 mod background;
+mod notifications;
 mod obstacles;
 
 use std::collections::BTreeMap;

@@ -56,7 +56,8 @@ private suspend fun Conversation.texts() = items().filter { it.kind == ItemKind.
 
 /** Returns the lines of a conversation's notification. */
 private fun lines(id: String) = Device.notifications[id]?.given("setStyle")?.calls("addMessage").orEmpty().map {
-    "${it[2]?.given("setName") ?: "me"}: ${it[0]}"
+    val (text, _, author) = it[0]!!.calls("<init>").last()
+    "${author?.given("setName") ?: "me"}: $text"
 }
 
 fun main(args: Array<String>) {
@@ -89,6 +90,7 @@ private suspend fun runApp(server: String, token: String) {
     val atBob = bob.createDirect("ann")
     rotateAndLeave(phone, client, first)
     pushes(atBob)
+    deletion(phone, atBob)
     replies(atBob)
 
     // The user writes without a server, and leaves.
@@ -144,6 +146,17 @@ private suspend fun pushes(atBob: Conversation) {
     check(lines(id) == listOf("bob: One", "bob: Two")) { lines(id) }
     val tap = Device.notifications.getValue(id).given("setContentIntent").given("getActivity", 2)
     check(Rove.conversationOf(tap as Intent) == id)
+}
+
+private suspend fun deletion(phone: Phone, atBob: Conversation) {
+    val id = atBob.id()
+    atBob.send("Oops").posted()
+    while ("bob: Oops" !in lines(id)) check(Rove.showPush(app, ask("push")) == null)
+    atBob.delete(atBob.items(1).last().id).posted()
+    val activity = Activity().also(Device.activities::onActivityStarted)
+    until("the notification without the message") { lines(id) == listOf("bob: One", "bob: Two") }
+    Device.activities.onActivityStopped(activity)
+    phone.asleep()
 }
 
 private suspend fun reply(id: String, text: String) {

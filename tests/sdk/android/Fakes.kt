@@ -121,6 +121,20 @@ fun call(self: Any?, name: String, arguments: Array<Any?>): Any? {
 
         "getStyle" -> self!!.given("setStyle")
 
+        "getMessages" -> self!!.calls("addMessage").map { it[0] }
+
+        "getText" -> self!!.given("<init>")
+
+        "getExtras" -> self!!.calls("extras").lastOrNull()?.first() ?: make("android.os.Bundle").also {
+            callsOf(self).add("extras" to listOf(it))
+        }
+
+        "getLong" -> self!!.calls("putLong").lastOrNull { it[0] == first }?.get(1) ?: 0L
+
+        "isGroupConversation" -> self!!.calls("setGroupConversation").lastOrNull()?.first() ?: false
+
+        "getConversationTitle" -> self!!.calls("setConversationTitle").lastOrNull()?.first()
+
         "createWithResource" -> make("android.graphics.drawable.Icon")
 
         "optString" -> Regex(

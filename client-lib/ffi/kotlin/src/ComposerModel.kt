@@ -2,9 +2,14 @@ package chat.rove
 
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.awaitCancellation
+import kotlinx.coroutines.delay
 import kotlinx.coroutines.flow.MutableStateFlow
 import kotlinx.coroutines.flow.StateFlow
 import kotlinx.coroutines.flow.asStateFlow
+import kotlinx.coroutines.flow.collectLatest
+
+/** The pause between two looks at the message of a reply or an edit. A look reads only memory. */
+private const val LOOK_MS = 500L
 
 /** What [ComposerModel.send] does with the text. */
 sealed class ComposerMode {
@@ -45,6 +50,33 @@ class ComposerModel(client: Client, conversation: String, scope: CoroutineScope)
                 }
             }
         }
+        follow {
+            mode.collectLatest {
+                val item = (it as? ComposerMode.Reply)?.item ?: (it as? ComposerMode.Edit)?.item
+                val position = item?.position ?: return@collectLatest
+                var seen = 0L
+                while (true) {
+                    delay(LOOK_MS)
+                    val revision = client.revisions(conversation, listOf(position)).single()
+                    if (revision == seen) continue
+                    val newest = holder.use { chat -> chat.message(position) }
+                    seen = revision
+                    if (mode.value == it) replace(item, newest?.takeIf { new -> new.kind == ItemKind.MESSAGE })
+                }
+            }
+        }
+    }
+
+    /** Follows an edit or the removal of the message in [mode]. What the user has typed stays. */
+    private fun replace(old: TimelineItem, new: TimelineItem?) {
+        if (new?.text == old.text) return
+        val isEdit = mode.value is ComposerMode.Edit
+        val typed = text.value.takeIf { isEdit && it != old.text }
+        enter(new?.let { if (isEdit) ComposerMode.Edit(it) else ComposerMode.Reply(it) } ?: ComposerMode.New)
+        if (typed == null) return
+        if (new != null) return show(typed)
+        restore(typed, ComposerMode.New)
+        saveDraft()
     }
 
     /** Call it at each change of the field. Saves the draft, and tells the others of the typing. */

@@ -100,6 +100,7 @@ extension View {
     public func frame(maxWidth: Double?, alignment: Alignment) -> some View { self }
     public func foregroundStyle(_ style: Color) -> some View { self }
     public func font(_ font: Font?) -> some View { self }
+    public func lineLimit(_ number: Int?) -> some View { self }
     public func badge(_ count: Int) -> some View { self }
     public func disabled(_ disabled: Bool) -> some View { self }
     public func id(_ id: some Hashable) -> some View { self }

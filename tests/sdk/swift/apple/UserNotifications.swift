@@ -159,6 +159,10 @@ public class UNUserNotificationCenter: NSObject {
         answer { completionHandler($0.delivered) }
     }
 
+    public func removeDeliveredNotifications(withIdentifiers identifiers: [String]) {
+        standIn.delivered.removeAll { identifiers.contains($0.request.identifier) }
+    }
+
     public func add(_ request: UNNotificationRequest, withCompletionHandler completionHandler: (((any Error)?) -> Void)? = nil) {
         standIn.delivered.append(UNNotification(standIn: request))
         answer { _ in completionHandler?(nil) }

@@ -120,7 +120,9 @@ private func write(as ann: Client, to atBen: Conversation) async throws {
     try await until { try await ann.conversation(id: id).draft().isEmpty }
 
     timeline.react(three, with: "👍")
+    composer.reply(to: one)
     timeline.delete(one)
+    try await until { composer.mode == .new }
     try await until { timeline.items.texts.first == "two" && timeline.items.contains { !$0.reactions.isEmpty } }
     following.cancel()
     await following.value

@@ -65,6 +65,11 @@ func push(server: String, token: String) async throws {
     // A tap waits for its handler.
     await respond(UNNotificationResponse(standIn: notification, action: UNNotificationDefaultActionIdentifier))
     expect(await withCheckedContinuation { tap in rove.onTap = { tap.resume(returning: $0) } }, id)
+
+    // A deletion removes the notification, but not the one with the user's own text.
+    try await atBen.delete(item: atBen.items().first { $0.text == "Lunch?" }!.id).posted()
+    app.standInEnterScreen()
+    try await until { center.standIn.delivered.map(\.request.content.body) == [long] }
     checkTexts()
 }
 

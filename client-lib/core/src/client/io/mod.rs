@@ -15,6 +15,7 @@ use rove_protocol::message::{DeviceTimes, Message};
 use super::trace::Trace;
 use super::{Action, Answer, CallId, ConnectionId, Note, Now, StreamId, TraceEntry, TraceEvent};
 use crate::error::Error;
+use crate::revisions::Revisions;
 pub(super) use output::{AccountEvent, ConversationsEvent, LinkEvent, Output, Session, StoreEvent};
 pub(super) use reads::{Read, ReadTicket};
 use streams::Stream;
@@ -39,6 +40,7 @@ pub(super) struct Io {
     /// At most one for each ticket.
     reads: Vec<Read>,
     trace: Trace,
+    pub(super) revisions: Revisions,
     /// The time of the last restore of the cluster that the client knows of; 0 if none.
     pub(super) restored_ms: u64,
 }
@@ -56,6 +58,7 @@ impl Io {
             writes: Writes::default(),
             reads: Vec::new(),
             trace: Trace::default(),
+            revisions: Revisions::default(),
         }
     }
 

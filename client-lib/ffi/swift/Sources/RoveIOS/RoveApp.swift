@@ -22,6 +22,7 @@ public final class RoveApp {
     }
 
     var tapped: String?
+    var watcher: Task<Void, Never>?
     var hasPushToken = false
     let showsPreviews: Bool
     let responses = Responses()
@@ -64,6 +65,7 @@ public final class RoveApp {
         monitor.pathUpdateHandler = { @Sendable path in phone.setNetwork(isAvailable: path.status != .unsatisfied) }
         monitor.start(queue: DispatchQueue(label: "chat.rove.network"))
         receiveResponses()
+        watchNotifications()
         observe(UIApplication.willEnterForegroundNotification) { phone.setOnScreen(isOnScreen: true) }
         observe(UIApplication.didBecomeActiveNotification) { self.becameActive() }
         observe(UIApplication.didEnterBackgroundNotification) { self.leftScreen() }
@@ -79,6 +81,7 @@ public final class RoveApp {
     private func becameActive() {
         phone.setOnScreen(isOnScreen: true)
         requestPushTokenIfAllowed()
+        watchNotifications()
     }
 
     private func leftScreen() {

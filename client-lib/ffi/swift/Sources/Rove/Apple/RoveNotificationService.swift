@@ -2,6 +2,9 @@
 import Foundation
 import UserNotifications
 
+/// The key in `userInfo` for the texts that a notification shows, by their positions.
+private let textsKey = "chat.rove.texts"
+
 /// The base class of a notification service extension. It asks the server for the messages of a
 /// push and replaces the placeholder. It never opens the app's store.
 ///
@@ -39,7 +42,14 @@ open class RoveNotificationService: UNNotificationServiceExtension {
                 let phone = try Phone(options: options, system: NoJobs())
                 let push = try await phone.readPush(payload: String(decoding: payload, as: UTF8.self), timeoutMs: timeoutMs)
                 // A push that arrives twice replaces its first notification, and has no new text.
-                if push.messages.isEmpty, let shown = await shownText(of: id) { (content.title, content.body) = shown }
+                var texts = Dictionary(push.messages.map { ("\($0.position)", $0.text) }) { first, _ in first }
+                if push.messages.isEmpty, let shown = await shownText(of: id) {
+                    (content.title, content.body, texts) = shown
+                } else if push.isComplete && !content.title.isEmpty {
+                    // The preview of the push is older than the answer, and may be deleted by now.
+                    content.body = NSLocalizedString("New message", comment: "A notification without a text")
+                }
+                if !texts.isEmpty { content.userInfo[textsKey] = texts }
                 service.value.show(push, in: content)
             } catch {
                 NSLog("%@", "Rove cannot read a push. Do the app and the extension name the same app group? \(error)")
@@ -71,14 +81,24 @@ extension UNNotificationContent {
     public var roveConversation: String? {
         (userInfo["content"] as? [String: Any])?["conversation"] as? String
     }
+
+    /// The texts that a push of a Rove server shows, by their positions, for `Phone.outdated`.
+    public var roveTexts: [Int64: String] {
+        if let texts = userInfo[textsKey] as? [String: String] {
+            return Dictionary(texts.compactMap { key, text in Int64(key).map { ($0, text) } }) { first, _ in first }
+        }
+        // The extension has not run. A placeholder has no title.
+        guard let position = (userInfo["content"] as? [String: Any])?["seq"] as? Int else { return [:] }
+        return [Int64(position): title.isEmpty ? "" : body]
+    }
 }
 
-/// Returns the title and the text of a notification that is on the screen.
-private func shownText(of id: String) async -> (String, String)? {
+/// Returns the title, the body and the texts of a notification that is on the screen.
+private func shownText(of id: String) async -> (String, String, [String: String])? {
     await withCheckedContinuation { continuation in
         UNUserNotificationCenter.current().getDeliveredNotifications { @Sendable shown in
             let content = shown.first { $0.request.identifier == id }?.request.content
-            continuation.resume(returning: content.map { ($0.title, $0.body) })
+            continuation.resume(returning: content.map { ($0.title, $0.body, $0.userInfo[textsKey] as? [String: String] ?? [:]) })
         }
     }
 }

@@ -12,7 +12,9 @@ public final class ComposerModel: ScreenModel {
         case edit(TimelineItem)
     }
 
-    public private(set) var mode = Mode.new
+    public private(set) var mode = Mode.new {
+        didSet { watchMessage() }
+    }
 
     /// The text of the field. A change saves the draft, and tells the members that the user types.
     public var text: String {
@@ -37,6 +39,7 @@ public final class ComposerModel: ScreenModel {
     private let id: String
     @ObservationIgnored private var chat: Conversation?
     @ObservationIgnored private var last: Task<Void, Never>?
+    @ObservationIgnored private var watcher: Task<Void, Never>?
     @ObservationIgnored private var isSaveQueued = false
 
     public init(client: Client, conversationId: String) {
@@ -89,6 +92,45 @@ public final class ComposerModel: ScreenModel {
         // The user may have begun the next message.
         draft = draft.isEmpty ? text : "\(text)\n\(draft)"
         if self.mode == .new { self.mode = mode }
+    }
+
+    /// Looks at the message of a reply or an edit twice a second. A look reads only memory.
+    private func watchMessage() {
+        watcher?.cancel()
+        let item: TimelineItem
+        switch mode {
+        case .new: return
+        case let .reply(chosen), let .edit(chosen): item = chosen
+        }
+        guard let position = item.position else { return }
+        watcher = Task { [weak self, client, id] in
+            var seen: [Int64] = [0]
+            while (try? await Task.sleep(for: .milliseconds(500))) != nil, self != nil {
+                do {
+                    let revisions = try client.revisions(conversation: id, positions: [position])
+                    if revisions == seen { continue }
+                    let newest = try await client.conversation(id: id).message(position: position)
+                    seen = revisions
+                    if !Task.isCancelled { self?.replace(item, with: newest?.kind == .message ? newest : nil) }
+                } catch {
+                    // The next look tries again.
+                }
+            }
+        }
+    }
+
+    /// Follows an edit or the removal of the message in `mode`. What the user has typed stays.
+    private func replace(_ old: TimelineItem, with new: TimelineItem?) {
+        guard new?.text != old.text else { return }
+        let typed = edited == old.text ? nil : edited
+        if let new {
+            if edited == nil { return reply(to: new) }
+            return (mode, edited) = (.edit(new), typed ?? new.text)
+        }
+        cancel()
+        guard let typed else { return }
+        restore(typed, mode: .new)
+        saveDraft()
     }
 
     /// Queues one save for any number of changes.

@@ -15,6 +15,9 @@ import chat.rove.Rove
 import chat.rove.TimelineItem
 import chat.rove.TimelineModel
 
+/** The reactions that a message shows: about one line. */
+private const val REACTIONS = 8
+
 /** Returns the screen of the conversation with this id. */
 fun Views.chat(client: Client, id: String): View {
     val timeline = TimelineModel(client, id, scope)
@@ -51,7 +54,8 @@ private fun describe(item: TimelineItem): String {
         Delivery.REFUSED -> "(not sent)"
         Delivery.POSTED -> ""
     }
-    return "${item.authorName}: ${item.summary} ${item.reactions.joinToString("") { it.text }} $delivery"
+    val reactions = item.reactions.joinToString("", limit = REACTIONS) { it.text }
+    return "${item.authorName}: ${item.summary} $reactions $delivery"
 }
 
 private fun Views.menu(item: TimelineItem, timeline: TimelineModel, composer: ComposerModel) {
@@ -61,6 +65,7 @@ private fun Views.menu(item: TimelineItem, timeline: TimelineModel, composer: Co
         if (item.delivery != Delivery.POSTED) return@buildMap set("Remove") { timeline.cancel(item) }
         put("Reply") { composer.reply(item) }
         put("👍") { timeline.react(item, "👍") }
+        if (item.reactions.isNotEmpty()) put("Remove my reactions") { timeline.react(item, "") }
         if (item.isMine) put("Edit") { composer.edit(item) }
         if (item.isMine) put("Delete") { timeline.delete(item) }
     }

@@ -11,10 +11,16 @@ import android.app.RemoteInput
 import android.content.Context
 import android.content.Intent
 import android.graphics.drawable.Icon
+import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.Dispatchers
+import kotlinx.coroutines.Job
+import kotlinx.coroutines.isActive
+import kotlinx.coroutines.launch
 import org.json.JSONObject
 
 internal const val EXTRA_CONVERSATION = "chat.rove.CONVERSATION"
 internal const val EXTRA_REPLY = "chat.rove.REPLY"
+private const val EXTRA_POSITION = "chat.rove.POSITION"
 
 /** Android gives the receiver of a push about 10 s. */
 private const val PUSH_MS = 8_000
@@ -30,10 +36,16 @@ private const val QUIET_CHANNEL = "chat.rove.quiet"
 /** `PendingIntent.FLAG_MUTABLE` of Android 12, which earlier versions ignore. */
 private const val FLAG_MUTABLE = 1 shl 25
 
+/** The job that waits for changes, for each notification. Also the lock for changing them. */
+private val watchers = HashMap<String, Job>()
+
+/** 0 for a reply of the user. */
+private val MessagingStyle.Message.position: Long get() = extras.getLong(EXTRA_POSITION)
+
 /** Shows one notification for each conversation. */
 internal class Notifier(private val context: Context) {
     private val manager = context.service<NotificationManager>()
-    private val style = Rove.notificationStyle
+    private val style get() = Rove.notificationStyle
 
     suspend fun showPush(phone: Phone, payload: String) {
         // Before reading, after which the messages count as shown.
@@ -45,6 +57,12 @@ internal class Notifier(private val context: Context) {
             throw error
         }
         if (push.isMuted || push.messages.isEmpty()) return
+        synchronized(watchers) {
+            watch(phone, push.conversation, add(push, isQuiet = JSONObject(payload).optString("sound") == "false"))
+        }
+    }
+
+    private fun add(push: Notification, isQuiet: Boolean): MessagingStyle {
         val messages = shown(push.conversation) ?: newMessages()
         // An incomplete push does not say whether the conversation is a group.
         if (push.isComplete) {
@@ -54,10 +72,47 @@ internal class Notifier(private val context: Context) {
         for (message in push.messages) {
             val from = message.from.ifEmpty { push.title }.ifEmpty { appName() }
             val time = if (message.timeMs == 0L) System.currentTimeMillis() else message.timeMs
-            messages.addMessage(message.text.ifEmpty { style.newMessage }, time, Person.Builder().setName(from).build())
+            val text = message.text.ifEmpty { style.newMessage }
+            val line = MessagingStyle.Message(text, time, Person.Builder().setName(from).build())
+            line.extras.putLong(EXTRA_POSITION, message.position)
+            messages.addMessage(line)
         }
-        val isQuiet = JSONObject(payload).optString("sound") == "false"
         show(push.conversation, builder(if (isQuiet) QUIET_CHANNEL else CHANNEL, push.conversation), messages)
+        return messages
+    }
+
+    /** Watches the notifications that an earlier process has shown. */
+    fun watchAll(phone: Phone) = synchronized(watchers) {
+        for (active in manager.activeNotifications.filter { it.id == ID && it.tag != UNKNOWN }) {
+            shown(active.tag)?.let { watch(phone, active.tag, it) }
+        }
+    }
+
+    /** Removes each message from its notification when it is deleted, edited or gone. */
+    private fun watch(phone: Phone, conversation: String, messages: MessagingStyle) {
+        val texts = messages.messages.filter { it.position > 0 }.associate {
+            it.position to "${it.text}".takeIf { text -> text != style.newMessage }.orEmpty()
+        }
+        watchers.remove(conversation)?.cancel()
+        if (texts.isEmpty()) return
+        watchers[conversation] = CoroutineScope(Dispatchers.Default).launch {
+            logged {
+                val positions = phone.outdated(conversation, texts)
+                synchronized(watchers) { if (isActive) remove(phone, conversation, positions) }
+            }
+        }
+    }
+
+    private fun remove(phone: Phone, conversation: String, positions: List<Long>) {
+        watchers.remove(conversation)
+        val old = shown(conversation) ?: return
+        val kept = old.messages.filter { it.position !in positions }
+        if (kept.isEmpty()) return manager.cancel(conversation, ID)
+        val rest = newMessages().setGroupConversation(old.isGroupConversation)
+        rest.setConversationTitle(old.conversationTitle)
+        for (line in kept) rest.addMessage(line)
+        show(conversation, builder(QUIET_CHANNEL, conversation), rest)
+        watch(phone, conversation, rest)
     }
 
     fun showUnknown() {
@@ -67,14 +122,15 @@ internal class Notifier(private val context: Context) {
     }
 
     /** Adds the user's reply, which ends the progress indicator. A failed one stays readable. */
-    fun showReply(conversation: String, text: String, isStored: Boolean) {
+    fun showReply(conversation: String, text: String, isStored: Boolean) = synchronized(watchers) {
         val line = if (isStored) text else "${style.notSent} $text"
         val messages = shown(conversation) ?: newMessages()
-        messages.addMessage(line, System.currentTimeMillis(), null as Person?)
+        messages.addMessage(MessagingStyle.Message(line, System.currentTimeMillis(), null as Person?))
         show(conversation, builder(CHANNEL, conversation).setOnlyAlertOnce(isStored), messages)
     }
 
-    fun clear(conversation: String?) {
+    fun clear(conversation: String?) = synchronized(watchers) {
+        for (id in watchers.keys.filter { conversation == null || it == conversation }) watchers.remove(id)?.cancel()
         for (shown in manager.activeNotifications) {
             val isMeant = conversation == null || shown.tag == conversation || shown.tag == UNKNOWN
             if (shown.id == ID && isMeant) manager.cancel(shown.tag, ID)

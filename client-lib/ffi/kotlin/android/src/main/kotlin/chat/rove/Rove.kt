@@ -49,6 +49,7 @@ object Rove {
         (context as? Application)?.let(Screen::watch)
         Screen.reportTo(phone)
         watchNetwork(context, phone)
+        Notifier(context).watchAll(phone)
         return phone
     }
 

@@ -1,0 +1,68 @@
+//! Remembers which messages have changed, for apps that hold copies outside of feeds.
+
+use rove_protocol::ids::{ConversationId, Seq};
+
+use crate::erasure::Erasure;
+use crate::store::Change;
+
+/// Limit of remembered changes: 128 KiB. Beyond it, all messages get a new revision.
+const CHANGES: usize = 4_096;
+
+#[derive(Debug, Default)]
+pub(crate) struct Revisions {
+    /// The number of changes before those in `changed`.
+    forgotten: u64,
+    /// The first and the last seq of each change, oldest first.
+    changed: Vec<(ConversationId, Seq, Seq)>,
+}
+
+impl Revisions {
+    /// Notes a change of the store, if it removes or replaces a text.
+    pub(crate) fn follow(&mut self, change: &Change) {
+        match *change {
+            Change::Erase { conversation, erasure: Erasure::Purged { until, .. } } => {
+                self.raise(conversation, Seq(0), until);
+            }
+            Change::Erase { conversation, ref erasure } => {
+                let message = erasure.message();
+                self.raise(conversation, message.unwrap_or(Seq(0)), message.unwrap_or(Seq(u64::MAX)));
+            }
+            Change::Remove { conversation, from, to } => self.raise(conversation, from, to),
+            Change::Forget(conversation) => self.raise(conversation, Seq(0), Seq(u64::MAX)),
+            _ => {}
+        }
+    }
+
+    fn raise(&mut self, id: ConversationId, from: Seq, to: Seq) {
+        if self.changed.len() == CHANGES {
+            self.forgotten += CHANGES as u64;
+            self.changed.clear();
+        }
+        self.changed.push((id, from, to));
+    }
+
+    pub(crate) fn of(&self, id: ConversationId, seq: Seq) -> u64 {
+        let last = self.changed.iter().rposition(|(other, from, to)| (from..=to).contains(&&seq) && *other == id);
+        self.forgotten + last.map_or(0, |index| index as u64 + 1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_shows_in_its_message_also_after_too_many_others() {
+        let (conversation, other) = (ConversationId([1; 16]), ConversationId([2; 16]));
+        let (mut revisions, erase) =
+            (Revisions::default(), Change::Erase { conversation, erasure: Erasure::Deleted(Seq(3)) });
+        revisions.follow(&erase);
+        assert_eq!([2, 3, 4].map(|seq| revisions.of(conversation, Seq(seq))), [0, 1, 0]);
+        assert_eq!(revisions.of(other, Seq(3)), 0);
+        revisions.follow(&erase);
+        for _ in 0..CHANGES {
+            revisions.follow(&Change::Forget(other));
+        }
+        assert!(revisions.of(conversation, Seq(3)) > 1 && revisions.changed.len() < CHANGES);
+    }
+}
