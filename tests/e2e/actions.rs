@@ -31,10 +31,14 @@ impl Rove {
         rove
     }
 
-    pub(crate) fn run(&self, line: &str, code: i32) -> Output {
+    pub(crate) fn command(&self, line: &str) -> Command {
         let mut command = Command::new(binary("rove"));
         command.args(line.split(' ')).env("ROVE_PROFILE", &self.0).env("ROVE_PASSWORD", PASSWORD);
-        let output = tokio::task::block_in_place(|| command.output()).unwrap();
+        command
+    }
+
+    pub(crate) fn run(&self, line: &str, code: i32) -> Output {
+        let output = tokio::task::block_in_place(|| self.command(line).output()).unwrap();
         assert_eq!(output.status.code(), Some(code), "{line}: {}", String::from_utf8_lossy(&output.stderr));
         output
     }
@@ -151,4 +155,35 @@ async fn rove_6_8_8_a_forwarded_text_is_marked_and_mentions_nobody() {
     let event = chat.events_after(Seq(copy.0 - 1), 1).await.unwrap().remove(0).event;
     assert!(event.mentions.is_empty() && event.extensions.get(PostExtension::Forwarded.0).unwrap().is_empty());
     assert!(alice.prints("history bob").contains("alice (forwarded): ask @bob"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn history_and_list_make_sense_after_edits_and_a_departure() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let [alice, bob] = ["alice", "bob"].map(|handle| Rove::sign_up(&server, dir.path(), handle));
+    alice.prints("new-group Lunch bob");
+    let (own, seq) = (bob.posts("send #Lunch bye"), alice.posts("send #Lunch first"));
+    alice.prints("members #Lunch role bob read-only");
+    bob.fails(&format!("react #Lunch {seq} words"), 5, "emoji");
+    alice.prints("members #Lunch remove bob");
+    let list = alice.prints("list");
+    assert!(list.contains("alice removed bob") || list.contains("first"), "{list}");
+
+    for text in ["second", "third"] {
+        alice.posts(&format!("edit #Lunch {seq} {text}"));
+    }
+    let history = alice.prints("history #Lunch --limit 4");
+    assert!(history.contains("alice (edited): third") && history.lines().count() == 4, "{history}");
+    assert!(!["first", "second", "deleted"].iter().any(|word| history.contains(word)), "{history}");
+    let event = alice.prints(&format!("tail #Lunch --after {own} --count 1 --json"));
+    let event: Value = serde_json::from_str(&event).unwrap();
+    assert!(event["replaced"] == true && event["text"] == "third", "{event}");
+
+    bob.posts(&format!("delete #Lunch {own}"));
+    let history = bob.prints("history #Lunch");
+    assert!(
+        history.contains("alice (edited): (the new text is not available") && !history.contains("bye"),
+        "{history}"
+    );
 }

@@ -2,12 +2,12 @@
 
 use rove_client::ids::{AccountId, Seq};
 use rove_client::registry::{ContentType, ReportReason};
-use rove_client::{AccountInfo, Client, Conversation, Error, Report};
+use rove_client::{AccountInfo, Client, Conversation, Error, Report, Standing};
 
 use crate::wrap::clean_line;
 
-/// Events that are searched for evidence: several screens.
-const RECENT: u16 = 200;
+/// Events that are searched for evidence: ten pages, which load within seconds.
+const RECENT: u64 = 5_000;
 /// Messages in a report, unless the user chooses them: all that a request can have.
 const EVIDENCE: usize = 10;
 /// Their size: a little less than the 64 KiB that the server accepts.
@@ -43,20 +43,29 @@ impl Decision {
     /// Tells the server. Returns a confirmation for the user.
     pub async fn carry_out(self, client: &Client, open: Option<&Conversation>) -> Result<String, Error> {
         let conversation = || open.ok_or_else(|| Error::InvalidArgument("open a conversation first".to_owned()));
+        let is_blocked = |other: &AccountInfo| client.blocked().iter().any(|info| info.account == other.account);
         match self {
+            Self::Accept if conversation()?.summary().is_some_and(|summary| summary.standing == Standing::Normal) => {
+                Ok("there is no request to accept here".to_owned())
+            }
             Self::Accept => client.accept(conversation()?.id()).await.map(|()| "accepted".to_owned()),
+            Self::Decline if conversation()?.summary().is_some_and(|summary| summary.standing == Standing::Asked) => {
+                client.decline(conversation()?.id()).await.map(|()| "you no longer ask to join".to_owned())
+            }
             Self::Decline => {
                 client.decline(conversation()?.id()).await.map(|()| "declined; the sender is not told".to_owned())
             }
             Self::Block(handle) => {
                 let other = other(client, open, handle).await?;
+                let result = if is_blocked(&other) { "is already blocked" } else { "is blocked, and is not told" };
                 client.block(other.account).await?;
-                Ok(format!("{} is blocked, and is not told", name(&other)))
+                Ok(format!("{} {result}", name(&other)))
             }
             Self::Unblock(handle) => {
                 let other = other(client, open, handle).await?;
+                let result = if is_blocked(&other) { "is no longer blocked" } else { "was not blocked" };
                 client.unblock(other.account).await?;
-                Ok(format!("{} is no longer blocked", name(&other)))
+                Ok(format!("{} {result}", name(&other)))
             }
             Self::Report { handle, reason, comment, seqs } => {
                 let (conversation, other) = (conversation()?, other(client, open, handle).await?);
@@ -112,16 +121,19 @@ async fn other(client: &Client, open: Option<&Conversation>, handle: Option<Stri
 /// Any type counts, so that an author cannot hide a text behind an unusual one.
 fn has_content(stored: &rove_client::StoredEvent) -> bool {
     let event = &stored.event;
-    event.kind.is_posted() && !event.body.is_empty() && event.content_type != ContentType::Notice
+    // The server adds the last edit, also one that the reporter's block hides.
+    let is_replaced = event.extensions.has(rove_client::registry::PostExtension::Replaced);
+    event.kind.is_posted() && (is_replaced || !event.body.is_empty()) && event.content_type != ContentType::Notice
 }
 
 /// Returns the last texts and files of an account, ascending.
 async fn evidence(conversation: &Conversation, account: AccountId) -> Result<Vec<Seq>, Error> {
-    let after = Seq(conversation.cursor().0.saturating_sub(RECENT.into()));
-    let mut events = conversation.events_after(after, RECENT.into()).await?;
-    events.retain(|stored| stored.event.author == account && has_content(stored));
+    let end = conversation.cursor().next();
+    let searched = Seq(end.0.saturating_sub(RECENT).max(1))..end;
+    let is_theirs = |stored: &rove_client::StoredEvent| stored.event.author == account && has_content(stored);
+    let events = crate::recent::last(conversation, searched, EVIDENCE, is_theirs).await?.events;
     let (mut seqs, mut bytes) = (Vec::new(), 0);
-    for stored in events.iter().rev().take(EVIDENCE) {
+    for stored in events.iter().rev() {
         bytes += stored.encoded.len();
         if bytes <= EVIDENCE_BYTES {
             seqs.insert(0, stored.seq);

@@ -1,7 +1,21 @@
 //! Error messages with advice for the user.
 
-use rove_client::Error;
-use rove_client::registry::ErrorCode;
+use rove_client::registry::{ErrorCode, Role};
+use rove_client::{Conversation, ConversationSummary, Error, Right, Standing};
+use rove_protocol::limits::REACTION;
+
+/// Explains why a reaction was refused.
+pub fn refused_reaction(conversation: &Conversation, code: ErrorCode) -> String {
+    let only_reads =
+        |it: ConversationSummary| it.role != Role::None && it.standing == Standing::Normal && !it.can(Right::Post);
+    match code {
+        ErrorCode::BodyTooLarge => format!("a reaction has at most {REACTION} bytes: send a reply instead"),
+        ErrorCode::Forbidden if conversation.summary().is_some_and(only_reads) => {
+            "you may not post here, so you can react only with emoji".to_owned()
+        }
+        _ => conversation.explain_refusal(code),
+    }
+}
 
 /// Returns the message of a client library error, with advice on what to do.
 pub fn error(error: &Error) -> String {

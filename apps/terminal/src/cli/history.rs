@@ -11,6 +11,7 @@ use super::args::HistoryArgs;
 use super::error::Failure;
 use super::output::print_event;
 use super::{lost, profile, target};
+use crate::recent::{self, Recent, load_from};
 use crate::wrap::clean_line;
 
 pub const NO_MESSAGE: &str = "no message has this seq; see `rove history --json`";
@@ -40,7 +41,8 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
     let events = match (args.thread, since) {
         (Some(root), _) => thread(&conversation, Seq(root), args.limit).await?,
         (None, Some(since)) => first_since(&conversation, since, args.limit).await?,
-        (None, None) => last_before(&conversation, args.before.map(Seq), args.limit).await?,
+        (None, None) if args.json => last_before(&conversation, args.before.map(Seq), args.limit).await?,
+        (None, None) => last_lines(&conversation, args.before.map(Seq), args.limit).await?,
     };
     let mut lost = lost_among(&conversation, &events, &args, since).into_iter().peekable();
     for event in &events {
@@ -66,7 +68,8 @@ fn lost_among(
     let mut lost = crate::lost::all(conversation);
     let (count, time) = (lost.len(), |stored: &StoredEvent| stored.event.time_ms);
     let from_ms = since_ms.or(events.first().filter(|first| first.seq > Seq(1)).map(time)).unwrap_or(0);
-    let until_ms = events.last().filter(|last| last.seq < conversation.cursor()).map_or(u64::MAX, time);
+    let is_cut = since_ms.is_some() || args.before.is_some();
+    let until_ms = events.last().filter(|last| is_cut && last.seq < conversation.cursor()).map_or(u64::MAX, time);
     let is_wanted = !args.json && args.thread.is_none() && (args.before.is_none() || !events.is_empty());
     lost.retain(|item| is_wanted && (from_ms..=until_ms).contains(&item.time_ms));
     if since_ms.is_some() {
@@ -74,7 +77,7 @@ fn lost_among(
     }
     lost.drain(..lost.len().saturating_sub(args.limit));
     if lost.len() < count {
-        eprintln!("rove: {} --lost prints all.", crate::lost::explain(count));
+        note!("rove: {} --lost prints all.", crate::lost::explain(count));
     }
     lost
 }
@@ -85,15 +88,15 @@ async fn explain_missing(client: &Client, conversation: &Conversation) -> Result
     if conversation.summary().is_some_and(|summary| summary.is_encrypted()) && client.device_keys().obstacle().is_some()
     {
         let status = client.encryption_status().await.unwrap_or(client.device_keys());
-        eprintln!("rove: the conversation is encrypted, and {}", crate::encryption::describe(status));
+        note!("rove: the conversation is encrypted, and {}", crate::encryption::describe(status));
     }
     if client.refused_messages(id) > 0 {
         for item in conversation.items(1).await? {
             if let (Delivery::Refused(code), Some(text)) = (item.delivery, item.summary()) {
-                eprintln!("not sent ({}): {}", conversation.explain_refusal(code), clean_line(&text));
+                note!("not sent ({}): {}", conversation.explain_refusal(code), clean_line(&text));
             }
         }
-        eprintln!("rove: retry or delete the messages that were not sent in `rove open`");
+        note!("rove: retry or delete the messages that were not sent in `rove open`");
     }
     if target::is_absent(client, id) && client.lost_count(id) == 0 {
         Err(Failure::refused(ErrorCode::NotFound))
@@ -121,10 +124,10 @@ pub async fn synchronize(client: &Client, conversation: &Conversation) -> Result
             Ok(Ok(())) => return Ok(()),
             _ if target::is_closed(client) => return Err(profile::logged_out(client)),
             Err(_) if conversation.cursor() > before => {
-                eprintln!("rove: read {} of {} events", conversation.cursor(), conversation.head());
+                note!("rove: read {} of {} events", conversation.cursor(), conversation.head());
             }
             _ => {
-                eprintln!("rove: {}; using the data on this device", target::connection_problem(client));
+                note!("rove: {}; using the data on this device", target::connection_problem(client));
                 return Ok(());
             }
         }
@@ -138,19 +141,34 @@ pub async fn message(conversation: &Conversation, seq: Seq) -> Result<TimelineIt
     item.filter(|item| item.text().is_some()).ok_or_else(|| Failure::usage(NO_MESSAGE))
 }
 
+/// Like [`last_before`], but events without a line do not count.
+async fn last_lines(
+    conversation: &Conversation,
+    mut before: Option<Seq>,
+    limit: usize,
+) -> Result<Vec<StoredEvent>, Failure> {
+    let (mut lines, mut wanted) = (Vec::new(), limit);
+    loop {
+        let page = last_before(conversation, before, wanted).await?;
+        let is_full = page.len() == wanted;
+        (before, wanted) = (page.first().map(|first| first.seq), PAGE as usize);
+        lines.splice(..0, page.into_iter().filter(super::output::has_line));
+        if !is_full || lines.len() >= limit {
+            return Ok(lines.split_off(lines.len().saturating_sub(limit)));
+        }
+    }
+}
+
 async fn last_before(
     conversation: &Conversation,
     before: Option<Seq>,
     limit: usize,
 ) -> Result<Vec<StoredEvent>, Failure> {
     let before = before.unwrap_or_else(|| conversation.head().next()).min(conversation.head().next());
-    let count = u64::try_from(limit).unwrap_or(u64::MAX);
-    let after = Seq(before.0.saturating_sub(1).saturating_sub(count));
-    if let Err(error) = load_from(conversation, after.next()).await {
-        eprintln!("rove: older messages could not be loaded: {}", crate::explain::error(&error));
+    let Recent { events, failure } = recent::last(conversation, Seq(1)..before, limit, |_| true).await?;
+    if let Some(error) = failure {
+        note!("rove: older messages could not be loaded: {}", crate::explain::error(&error));
     }
-    let mut events = conversation.events_after(after, limit).await?;
-    events.retain(|event| event.seq < before);
     Ok(events)
 }
 
@@ -170,6 +188,9 @@ async fn thread(conversation: &Conversation, root: Seq, limit: usize) -> Result<
             found.extend(belongs.then_some(stored));
         }
     }
+    if found.is_empty() && limit > 0 {
+        note!("rove: {NO_MESSAGE}");
+    }
     found.truncate(limit);
     Ok(found)
 }
@@ -181,20 +202,17 @@ pub async fn first_since(
     limit: usize,
 ) -> Result<Vec<StoredEvent>, Failure> {
     // Load older pages until one begins before `since_ms`. Then search forwards.
-    loop {
-        let first = conversation.events_after(Seq(0), 1).await?.first().map(|event| (event.seq, event.event.time_ms));
-        match first {
-            Some((seq, time)) if time >= since_ms && seq > Seq(1) => {
-                let held = conversation.fetch_older(seq, PAGE).await;
-                if held.as_ref().is_ok_and(|held| *held < seq) {
-                    continue;
-                }
-                if let Err(error) = held {
-                    eprintln!("rove: older messages could not be loaded: {}", crate::explain::error(&error));
-                }
+    let mut before = conversation.cursor().next();
+    while before > Seq(1)
+        && conversation.events_after(Seq(0), 1).await?.first().is_none_or(|first| first.event.time_ms >= since_ms)
+    {
+        match conversation.fetch_older(before, PAGE).await {
+            Ok(held) if held < before => before = held,
+            Ok(_) => break,
+            Err(error) => {
+                note!("rove: older messages could not be loaded: {}", crate::explain::error(&error));
                 break;
             }
-            _ => break,
         }
     }
     let mut found: Vec<StoredEvent> = Vec::new();
@@ -207,21 +225,6 @@ pub async fn first_since(
     }
     found.truncate(limit);
     Ok(found)
-}
-
-/// Loads the events from `first` to the newest, as far as the account may see them.
-pub async fn load_from(conversation: &Conversation, first: Seq) -> Result<(), rove_client::Error> {
-    let mut before = conversation.cursor().next();
-    while before > first {
-        let want = u32::try_from(before.0 - first.0).unwrap_or(u32::MAX).min(PAGE);
-        let held = conversation.fetch_older(before, want).await?;
-        if held >= before {
-            // This is the first event that the account may see.
-            break;
-        }
-        before = held;
-    }
-    Ok(())
 }
 
 /// Parses the value of `--since`. Returns milliseconds of the Unix epoch.

@@ -14,6 +14,7 @@ use super::output::{file_json, local, print_json, print_line};
 use super::{profile, settings, target};
 use crate::caution::{Caution, with_protection};
 use crate::group::{NewGroup, NewMembersSee};
+use crate::ui::view::{self, Names};
 use crate::wrap::{clean_line, cut, pad};
 
 /// Time limit to load the name of one account. After it, the number of the account is shown.
@@ -31,7 +32,7 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
         return Err(failure);
     }
     if let Err(failure) = &synced {
-        eprintln!("rove: {failure}; using the data on this device");
+        note!("rove: {failure}; using the data on this device");
     }
     if synced.is_ok() {
         target::decrypted(&client).await;
@@ -44,22 +45,43 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
         if args.json {
             print_json(&to_json(&client, &summary))?;
         } else {
-            print_line(&to_text(&summary, refused, Caution::of_last(&client, &summary), &TimeZone::system()))?;
+            let last = describe(&client, summary.last.as_ref()).await;
+            print_line(&to_text(&summary, &last, refused, Caution::of_last(&client, &summary), &TimeZone::system()))?;
         }
     }
     if all_refused > 0 && !args.json {
-        eprintln!("messages that the server has rejected or lost: {all_refused}; retry or delete them in `rove open`");
+        note!("messages that the server has rejected or lost: {all_refused}; retry or delete them in `rove open`");
     }
     let requests = client.conversation_list_of(Filter::Requests).len();
     if requests > 0 && !args.json {
-        eprintln!("requests that wait for your answer: {requests}; see `rove requests`");
+        note!("requests that wait for your answer: {requests}; see `rove requests`");
     }
     let archived = client.conversation_list_of(Filter::Archived).len();
     if archived > 0 && !args.json && !args.archived {
-        eprintln!("archived conversations: {archived}; see `rove list --archived`");
+        note!("archived conversations: {archived}; see `rove list --archived`");
     }
     client.close().await;
     Ok(())
+}
+
+/// Returns the last message of a conversation, or its last notice.
+async fn describe(client: &Client, last: Option<&TimelineItem>) -> String {
+    let Some(last) = last else { return String::new() };
+    if let Some(text) = last.summary().filter(|text| !text.is_empty()) {
+        return text;
+    }
+    // The first pass finds the accounts that the notice names.
+    let mut names = Names::default();
+    view::line(last, &mut names);
+    let is_connected = matches!(*client.state().borrow(), rove_client::ConnectionState::Connected { .. });
+    let patience = if is_connected { NAMING } else { Duration::ZERO };
+    for account in names.to_request() {
+        if let Ok(Ok(info)) = tokio::time::timeout(patience, client.account_info(account)).await {
+            names.learn(account, crate::consent::name(&info));
+            names.learn_handle(&info);
+        }
+    }
+    view::line(last, &mut names)
 }
 
 /// Loads the handles that the list does not have yet.
@@ -139,7 +161,13 @@ fn labels(summary: &ConversationSummary, refused: usize, caution: Option<Caution
     if labels.is_empty() { String::new() } else { format!("[{}] ", labels.join(", ")) }
 }
 
-fn to_text(summary: &ConversationSummary, refused: usize, caution: Option<Caution>, zone: &TimeZone) -> String {
+fn to_text(
+    summary: &ConversationSummary,
+    last: &str,
+    refused: usize,
+    caution: Option<Caution>,
+    zone: &TimeZone,
+) -> String {
     let name = name(summary);
     let unread = match (summary.unread, summary.mentions) {
         (0, 0) if summary.marked_unread => "unread".to_owned(),
@@ -153,7 +181,6 @@ fn to_text(summary: &ConversationSummary, refused: usize, caution: Option<Cautio
         NotifyLevel::Mentions => "mentions",
         _ => "",
     };
-    let last = summary.last.as_ref().and_then(TimelineItem::summary).as_deref().map(clean_line).unwrap_or_default();
     let when = summary.last.as_ref().map(|last| local(last.time_ms, zone)).unwrap_or_default();
     let kind = match summary.kind {
         ConversationKind::Direct => "direct",
@@ -169,7 +196,7 @@ fn to_text(summary: &ConversationSummary, refused: usize, caution: Option<Cautio
         pad(notify, 8),
         pad(&when, 19),
         labels(summary, refused, caution),
-        cut(&last, LAST, "…"),
+        cut(&clean_line(last), LAST, "…"),
     );
     line.trim_end().to_owned()
 }

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::io::{self, Write};
 
 use jiff::tz::TimeZone;
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ContentType, EventKind, PostExtension};
-use rove_client::{Client, Content, Conversation, EncryptionNotice, FileInfo, FileKind, SettingChange, StoredEvent};
+use rove_client::{
+    Client, Content, Conversation, EncryptionNotice, FileInfo, FileKind, Protection, SettingChange, StoredEvent,
+};
+use rove_input::console;
 use rove_protocol::file::Attachments;
 use rove_protocol::message::Body as _;
 use serde_json::{Value, json};
@@ -19,30 +21,41 @@ use crate::wrap::{clean, clean_line};
 
 /// Prints a JSON object on one line, and flushes.
 pub fn print_json(value: &Value) -> Result<(), Failure> {
-    print_line(&json_line(value))
+    print_line(&value.to_string())
 }
 
-/// Prints a line, and flushes.
+/// Prints text or JSON with its control characters escaped, and flushes.
 pub fn print_line(line: &str) -> Result<(), Failure> {
-    let mut out = io::stdout().lock();
-    writeln!(out, "{line}").and_then(|()| out.flush()).map_err(Failure::output)
+    console::print(line).map_err(Failure::output)
 }
 
-/// Formats JSON without characters that control a terminal: DEL and the C1 characters are escaped
-/// too.
-fn json_line(value: &Value) -> String {
-    let mut out = String::new();
-    for character in value.to_string().chars() {
-        if matches!(character, '\u{7f}'..='\u{9f}') {
-            let _ = write!(out, "\\u{:04x}", u32::from(character));
-        } else {
-            out.push(character);
-        }
+/// Returns whether the text output has a line for an event. The others only fill their seqs.
+pub fn has_line(StoredEvent { event, .. }: &StoredEvent) -> bool {
+    match event.kind {
+        EventKind::Void => false,
+        EventKind::Reaction if event.body.len() > rove_protocol::limits::REACTION => false,
+        EventKind::Edit | EventKind::Reaction => event.content_type != ContentType::Erased,
+        _ => true,
     }
-    out
 }
 
-/// Prints an event. Returns false if it has no line: as text, an event that only fills its seq.
+/// Gives a message whose text an edit has removed the newest text, if the account may see that.
+async fn with_newest_text(conversation: &Conversation, stored: &StoredEvent) -> Option<(StoredEvent, Protection)> {
+    if !stored.event.extensions.has(PostExtension::Replaced) {
+        return None;
+    }
+    let item = conversation.message(stored.seq).await.ok()??;
+    let (mut newest, caption) = (stored.clone(), item.text()?.to_owned());
+    newest.event.body = if stored.event.content_type == ContentType::Files {
+        let files: Vec<_> = item.files.iter().map(|file| file.info.clone()).collect();
+        Attachments { caption, files: files.into() }.encode_body().into()
+    } else {
+        caption.into()
+    };
+    Some((newest, conversation.client().protection(conversation.id(), &item)))
+}
+
+/// Prints an event. Returns false if it has no line.
 pub async fn print_event(
     conversation: &Conversation,
     stored: &StoredEvent,
@@ -50,9 +63,14 @@ pub async fn print_event(
     zone: &TimeZone,
 ) -> Result<bool, Failure> {
     let (client, event) = (conversation.client(), &stored.event);
-    if event.kind == EventKind::Void && !json {
+    if !json && !has_line(stored) {
         return Ok(false);
     }
+    let newest = with_newest_text(conversation, stored).await;
+    let (stored, protection) = match &newest {
+        Some((newest, protection)) => (newest, *protection),
+        None => (stored, protection_of(conversation, event)),
+    };
     let (name, notice) = (author(client, event.author).await, notice(client, stored).await);
     if json {
         let mut value = event_json(conversation.id(), client.account(), &name, stored);
@@ -60,13 +78,13 @@ pub async fn print_event(
             value["notice"] = notice_json(&notice, &text);
             value["notice"]["warning"] = json!(notice.is_warning());
         }
-        print_json(&with_protection(value, protection_of(conversation, event)))?;
+        print_json(&with_protection(value, protection))?;
     } else if let Some((notice, text)) = notice {
         let sign = if notice.is_warning() { '!' } else { '*' };
         let by = if event.kind == EventKind::Message { format!("{}: ", clean_line(&name)) } else { String::new() };
         print_line(&format!("{} {sign} {by}{}", local(event.time_ms, zone), clean_line(&text)))?;
     } else {
-        print_line(&shown_text(conversation, &name, stored, zone))?;
+        print_line(&shown_text(conversation, &name, stored, protection, zone))?;
     }
     Ok(true)
 }
@@ -128,6 +146,7 @@ pub fn event_json(conversation: ConversationId, me: AccountId, author: &str, sto
         "mentions_me": event.author != me && (everyone || mentions.contains(&me.0)),
         "formatted": event.extensions.is_formatted(),
         "automatic": event.extensions.has(PostExtension::Automatic),
+        "replaced": event.extensions.has(PostExtension::Replaced),
         "expires_s": event.extensions.expires_s(),
         "content_type": event.content_type.to_string(),
     });
@@ -181,13 +200,19 @@ pub fn unavailable_json(conversation: ConversationId, from: Seq, to: Seq) -> Val
 }
 
 /// An event as text, without what a blocked account has written. JSON always has the whole log.
-fn shown_text(conversation: &Conversation, author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
+fn shown_text(
+    conversation: &Conversation,
+    author: &str,
+    stored: &StoredEvent,
+    protection: Protection,
+    zone: &TimeZone,
+) -> String {
     let has_text = matches!(stored.event.content_type, ContentType::Text | ContentType::Files);
     if has_text && conversation.hides(stored.event.author) {
         return format!("{} * a message of a blocked account", local(stored.event.time_ms, zone));
     }
     let is_encrypted = || conversation.summary().is_some_and(|summary| summary.is_encrypted());
-    let caution = Caution::new(protection_of(conversation, &stored.event)).filter(|_| has_text && is_encrypted());
+    let caution = Caution::new(protection).filter(|_| has_text && is_encrypted());
     event_text(&(Caution::prefix(caution) + author), stored, zone)
 }
 
@@ -202,7 +227,10 @@ fn event_text(author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
             let attached = attached.iter().map(|file| format!("(seq {}) {}", stored.seq, files::describe(file)));
             let lines: Vec<_> = (!text.is_empty()).then(|| clean(&text)).into_iter().chain(attached).collect();
             let text = lines.join("\n").replace('\n', "\n    ");
+            let is_replaced = event.extensions.has(PostExtension::Replaced);
+            let text = if is_replaced && text.is_empty() { crate::ui::view::NO_TEXT } else { &text };
             let marks = [
+                is_replaced.then(|| " (edited)".to_owned()),
                 event.extensions.has(PostExtension::Automatic).then(|| " (automatic)".to_owned()),
                 event.extensions.is_forwarded().then(|| " (forwarded)".to_owned()),
                 event.extensions.thread().map(|root| format!(" (in thread {root})")),
@@ -305,7 +333,9 @@ mod tests {
 
     #[test]
     fn an_event_is_one_line_of_json_without_loss() {
-        let line = json_line(&event_json(ConversationId([2; 16]), AccountId(1), "bob", &stored("a\n\u{9b}31m \"x\"")));
+        let line = console::escape(
+            &event_json(ConversationId([2; 16]), AccountId(1), "bob", &stored("a\n\u{9b}31m \"x\"")).to_string(),
+        );
         assert!(!line.contains(['\n', '\u{9b}']));
         let value: Value = serde_json::from_str(&line).unwrap();
         assert_eq!(value["text"], "a\n\u{9b}31m \"x\"");

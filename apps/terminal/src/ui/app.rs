@@ -1,6 +1,7 @@
 //! Runs the chat: connects the screen with the terminal and the client.
 
 mod actions;
+mod copies;
 mod encryption;
 mod files;
 mod groups;
@@ -129,6 +130,7 @@ enum Done {
     ThreadNotMarked,
     Searched(Box<search::Step>),
     File(files::FileDone),
+    Reloaded(copies::Reloaded),
     Nothing,
 }
 
@@ -151,6 +153,7 @@ struct App {
     jobs: JoinSet<Done>,
     transfers: files::Transfers,
     search: search::Search,
+    copies: copies::Copies,
     /// Whether the last action was an attempt to quit that the user has to repeat.
     is_quitting: bool,
     typing: Option<(Instant, Instant)>,
@@ -186,6 +189,7 @@ impl App {
             jobs: JoinSet::new(),
             transfers,
             search: search::Search::default(),
+            copies: copies::Copies::default(),
             is_quitting: false,
             typing: None,
             client,
@@ -247,6 +251,7 @@ impl App {
                 _ = tick.tick() => {
                     self.tick();
                     self.tick_files();
+                    self.check_copies();
                     // An archived conversation is in no list that reports its changes.
                     self.refresh_details();
                     self.follow_lost().await?;
@@ -350,9 +355,7 @@ impl App {
                 Err(error) => self.state.notice = Some(explain::error(&error)),
             },
             Action::ShowMembers => {
-                self.request(
-                    |open| async move { Done::Members(crate::group::members(open.client(), open.id()).await) },
-                );
+                self.request(|open| async move { Done::Members(crate::group::members_and_invited(&open).await) });
             }
             Action::Members(action) => {
                 self.request(|open| async move { Done::Decided(action.carry_out(open.client(), open.id()).await) });
@@ -409,6 +412,7 @@ impl App {
             Done::Loaded(visit, result) if visit == self.visit => self.loaded(result).await?,
             Done::Following(visit, following) if visit == self.visit => self.set_following(following),
             Done::Offered(offer) => self.offer(offer).await?,
+            Done::Reloaded(messages) => self.reloaded(&messages),
             Done::Searched(step) => self.searched(*step),
             Done::File(done) => self.file_done(done).await?,
             Done::ThreadNotMarked => {

@@ -288,6 +288,8 @@ fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: 
     // Without a caption, the first file takes its place beside the author.
     let first =
         item.files.first().filter(|_| item.spans.is_empty()).map(|file| rich::plain(files::describe(&file.info)));
+    let is_hidden = item.edited && item.body == Body::Text(String::new());
+    let first = first.or_else(|| is_hidden.then(|| rich::plain(super::view::NO_TEXT)));
     let spans = [&before].into_iter().chain(&first).chain(&item.spans).chain([&after]);
     let lines = rich::wrap(spans, room, quote_bar(state));
     let last = lines.len() - 1;
@@ -364,6 +366,23 @@ pub fn short_time(ms: u64) -> String {
     format!("{}{name}", ms.saturating_add(unit / 2) / unit)
 }
 
+/// Returns the reactions that fit into one row, and the number of the others.
+fn reactions(item: &Item, room: usize, dots: &str) -> String {
+    let (mut row, count) = (String::new(), item.reactions.len());
+    for (index, (reaction, times)) in item.reactions.iter().enumerate() {
+        let text = cut(&clean_line(reaction), room / 2, dots);
+        let text = if *times > 1 { format!("{text} {times}") } else { text };
+        let text = if item.own_reactions.contains(reaction) { format!("[{text}]") } else { text };
+        let more = format!("+{} more", count - index);
+        let reserve = if index + 1 < count { 2 + more.len() } else { 0 };
+        if index > 0 && width(&row) + width(&text) + reserve > room {
+            return row + &more;
+        }
+        row.extend([&text, "  "]);
+    }
+    row.trim_end().to_owned()
+}
+
 fn asides(state: &State, item: &Item, indent: usize, room: usize, out: &mut Vec<TimelineRow>) {
     let mut aside = |text: &str, bad: bool| {
         for line in wrap(text, room) {
@@ -374,16 +393,7 @@ fn asides(state: &State, item: &Item, indent: usize, room: usize, out: &mut Vec<
         aside(&format!("{} (^X cancel)", files::progress(sent, total)), false);
     }
     if !item.reactions.is_empty() {
-        let all: Vec<String> = item
-            .reactions
-            .iter()
-            .map(|(reaction, count)| {
-                let text = clean_line(reaction);
-                let text = if *count > 1 { format!("{text} {count}") } else { text };
-                if item.own_reactions.contains(reaction) { format!("[{text}]") } else { text }
-            })
-            .collect();
-        aside(&all.join("  "), false);
+        aside(&reactions(item, room, dots(state)), false);
     }
     if let Mark::Failed(why) = &item.mark {
         let sign = if state.glyphs == Glyphs::Unicode { "✗" } else { "!" };

@@ -17,6 +17,8 @@ use crate::caution::Caution;
 use crate::consent;
 use crate::wrap::{clean_line, cut};
 
+/// Stands for the text of a message whose last edit is hidden from the account.
+pub const NO_TEXT: &str = "(the new text is not available to you)";
 /// The width of the quoted beginning of a message, in a reply to it.
 const REPLY_WORDS: usize = 60;
 /// The width of a name beside its handle. It leaves room for the presence in a title.
@@ -122,7 +124,7 @@ pub fn row(summary: &ConversationSummary, has_refused: bool, names: &mut Names, 
         id: summary.id,
         title: title(summary, names),
         name: None,
-        last: last_message(summary),
+        last: last_message(summary, names),
         caution: None,
         group: is_group(summary),
         presence: peer_presence(summary, online),
@@ -142,10 +144,12 @@ pub fn row(summary: &ConversationSummary, has_refused: bool, names: &mut Names, 
 }
 
 /// Returns the last message for the list. A stranger's text stays hidden until it is opened.
-fn last_message(summary: &ConversationSummary) -> String {
-    let is_shown = |last: &&TimelineItem| last.text().is_some() && summary.standing == Standing::Normal;
-    let Some(last) = summary.last.as_ref().filter(is_shown) else { return String::new() };
+fn last_message(summary: &ConversationSummary, names: &mut Names) -> String {
+    let Some(last) = summary.last.as_ref().filter(|_| summary.standing == Standing::Normal) else {
+        return String::new();
+    };
     match last.author_name.as_str() {
+        _ if last.text().is_none() => line(last, names),
         _ if last.mine => format!("You: {}", words(last)),
         author if is_group(summary) && !author.is_empty() => format!("{author}: {}", words(last)),
         _ => words(last),
@@ -253,7 +257,18 @@ pub fn items(
 
 /// Returns the text of a message without its marks, or a summary of its files.
 pub fn words(item: &TimelineItem) -> String {
+    if item.edited && item.text() == Some("") && item.files.is_empty() {
+        return NO_TEXT.to_owned();
+    }
     item.summary().filter(|_| !item.files.is_empty()).unwrap_or_else(|| rich::text(&item.spans))
+}
+
+/// Returns the words of a message, or the notice for another item.
+pub fn line(item: &TimelineItem, names: &mut Names) -> String {
+    match body(item, names) {
+        Body::Text(_) => words(item),
+        Body::Notice(text) => text,
+    }
 }
 
 /// Describes a thread by its first message, or else by its last reply. Returns the

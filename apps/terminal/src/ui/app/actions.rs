@@ -2,7 +2,7 @@
 
 use futures::FutureExt as _;
 use rove_client::ids::{ConversationId, Seq};
-use rove_client::registry::Role;
+use rove_client::registry::{ErrorCode, Role};
 use rove_client::{AccountInfo, Cancel, Conversation, Error, LinkOptions, LocalId, Outcome, PostHandle, SettingChange};
 
 use super::jumps::Loaded;
@@ -25,7 +25,12 @@ impl App {
         match action {
             MessageAction::Edit(text) => {
                 let (id, post) = (conversation.id(), conversation.edit(seq, &text).await?);
-                self.watch(&conversation, post, move |why| Done::EditRejected { id, seq, text, why });
+                self.watch(&conversation, post, move |open, code| Done::EditRejected {
+                    id,
+                    seq,
+                    text,
+                    why: open.explain_refusal(code),
+                });
             }
             MessageAction::Pin(true) => {
                 self.confirm("pinned; /pins lists all", |open| async move { open.pin(seq).await });
@@ -36,10 +41,18 @@ impl App {
                 forward(notes, text, formatted).await.map(drop)
             }),
             MessageAction::ShowReaders => self.load(|open| async move { readers(&open, seq).await.map(Loaded::Page) }),
-            MessageAction::Delete => self.watch(&conversation, conversation.delete(seq).await?, rejected("deletion")),
+            MessageAction::Delete => self.watch(
+                &conversation,
+                conversation.delete(seq).await?,
+                rejected("deletion", Conversation::explain_refusal),
+            ),
             MessageAction::React(reactions) => {
                 for reaction in reactions {
-                    self.watch(&conversation, conversation.react(seq, &reaction).await?, rejected("reaction"));
+                    self.watch(
+                        &conversation,
+                        conversation.react(seq, &reaction).await?,
+                        rejected("reaction", explain::refused_reaction),
+                    );
                 }
             }
             MessageAction::Forward { to, text, formatted } => {
@@ -67,7 +80,7 @@ impl App {
         &mut self,
         conversation: &Conversation,
         post: PostHandle,
-        rejected: impl FnOnce(String) -> Done + Send + 'static,
+        rejected: impl FnOnce(&Conversation, ErrorCode) -> Done + Send + 'static,
     ) {
         let conversation = conversation.clone();
         self.jobs.spawn(async move {
@@ -77,7 +90,7 @@ impl App {
                 Ok(Outcome::Refused(code)) => {
                     // If this fails, the post stays in the store, and has no effect there.
                     _ = conversation.cancel(item).await;
-                    rejected(conversation.explain_refusal(code))
+                    rejected(&conversation, code)
                 }
                 Err(error) => Done::NotPosted(explain::error(&error)),
             }
@@ -116,9 +129,9 @@ impl App {
     }
 
     pub(super) fn set(&mut self, change: SettingChange) {
-        let changes = [change];
-        let notice = format!("you {}", SettingChange::describe(&changes));
-        self.confirm(&notice, |open| async move { open.change_settings(&changes).await });
+        let needless = self.open.as_ref().and_then(|open| crate::group::needless(&open.conversation, &change));
+        let notice = needless.map_or_else(|| format!("you {change}"), str::to_owned);
+        self.confirm(&notice, |open| async move { open.change_settings(&[change]).await });
     }
 
     pub(super) fn create_link(&mut self, NewLink { for_ms, max_uses, approval }: NewLink) {
@@ -170,8 +183,11 @@ impl App {
     }
 }
 
-fn rejected(post: &'static str) -> impl FnOnce(String) -> Done {
-    move |why| Done::NotPosted(format!("{post} rejected: {why}"))
+fn rejected(
+    post: &'static str,
+    why: fn(&Conversation, ErrorCode) -> String,
+) -> impl FnOnce(&Conversation, ErrorCode) -> Done {
+    move |open, code| Done::NotPosted(format!("{post} rejected: {}", why(open, code)))
 }
 
 /// Returns a page with the members who have read a message.

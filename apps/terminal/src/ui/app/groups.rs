@@ -4,6 +4,7 @@ use rove_client::ids::{ConversationId, Seq};
 use rove_client::registry::ErrorCode;
 use rove_client::{Client, Error, FollowedThread, History, Preview, UnreadMention};
 
+use super::copies::Listed;
 use super::{App, Done, UiError};
 use crate::explain;
 use crate::ui::picture::Picture;
@@ -63,13 +64,13 @@ impl App {
         match offer {
             Ok(Offer::Page(page)) => self.state.overlay = Some(Overlay::Picker(page)),
             Ok(Offer::Member(id)) => self.open(id).await?,
-            Ok(Offer::Threads(threads)) => self.state.overlay = Some(Overlay::Picker(self.threads(&threads))),
+            Ok(Offer::Threads(threads)) => self.show_listed(Listed::Threads(threads), 0),
             Err(_) => {}
         }
         Ok(())
     }
 
-    fn threads(&self, threads: &[FollowedThread]) -> Picker {
+    pub(super) fn threads(&self, threads: &[FollowedThread]) -> Picker {
         let hint = "You follow a thread if you have begun it, have replied, or were mentioned in it.";
         let mut page = Picker::new(
             format!("Threads that you follow: {}", threads.len()),

@@ -4,6 +4,7 @@ use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
 use rove_client::ids::{ConversationId, Seq};
 use rove_client::{Conversation, Error, Feed, PostHandle, TimelineItem, UnreadMention};
 
+use super::copies::Listed;
 use super::{App, Done, PAGE, UiError, apply};
 use crate::caution::Caution;
 use crate::explain;
@@ -51,7 +52,7 @@ pub(super) enum Loaded {
     /// The timeline around the target of a jump.
     Around(Feed<TimelineItem>, Seq),
     Following(bool),
-    Pins(Vec<TimelineItem>),
+    Pins(ConversationId, Vec<TimelineItem>),
     Page(Picker),
 }
 
@@ -77,15 +78,7 @@ impl App {
                 self.replace_items(feed, Some(seq));
             }
             Ok(Loaded::Following(following)) => self.set_following(following),
-            Ok(Loaded::Pins(items)) => {
-                let describe = |item: &TimelineItem| {
-                    let (time, author) = (layout::when(&self.state, item.time_ms), &item.author_name);
-                    let mark = Caution::prefix(Caution::of(&self.client, self.state.pane.as_ref()?.id, item));
-                    Some((item.seq?, format!("{time:<12}{mark}{author}: {}", view::words(item))))
-                };
-                let pins = items.iter().rev().filter(|item| item.text().is_some()).filter_map(describe).collect();
-                self.state.overlay = Some(Overlay::Picker(Picker::pins(pins)));
-            }
+            Ok(Loaded::Pins(id, items)) => self.show_listed(Listed::Pins(id, items), 0),
             Ok(Loaded::Page(page)) => self.state.overlay = Some(Overlay::Picker(page)),
             Err(error) => {
                 if let Some(pane) = self.state.pane.as_mut().filter(|pane| pane.items.is_empty()) {
@@ -224,6 +217,15 @@ impl App {
         self.refresh_pane().await
     }
 
+    pub(super) fn pins(&self, id: ConversationId, items: &[TimelineItem]) -> Picker {
+        let describe = |item: &TimelineItem| {
+            let (time, author) = (layout::when(&self.state, item.time_ms), &item.author_name);
+            let mark = Caution::prefix(Caution::of(&self.client, id, item));
+            Some((item.seq?, format!("{time:<12}{mark}{author}: {}", view::words(item))))
+        };
+        Picker::pins(items.iter().rev().filter(|item| item.text().is_some()).filter_map(describe).collect())
+    }
+
     pub(super) fn show_pins(&mut self) {
         self.load(|open| async move {
             let pins = open.summary().map(|summary| summary.settings.pins()).unwrap_or_default();
@@ -232,7 +234,7 @@ impl App {
             for item in items.iter_mut().filter(|item| item.author_name.is_empty()) {
                 item.author_name = open.client().name_of(item.author).await.unwrap_or_default();
             }
-            Ok(Loaded::Pins(items))
+            Ok(Loaded::Pins(open.id(), items))
         });
     }
 }

@@ -1,8 +1,9 @@
 //! Runs `/search`, and shows its results on a page while they arrive.
 
 use rove_client::ids::{ConversationId, Seq};
-use rove_client::{Error, Found, SearchQuery, SearchResults};
+use rove_client::{Error, Found, SearchQuery, SearchResults, TimelineItem};
 
+use super::copies::MessageKey;
 use super::{App, Done, UiError};
 use crate::caution::Caution;
 use crate::explain;
@@ -34,6 +35,12 @@ pub(super) struct Search {
 
 /// A step of a search: its number, and the query with its results.
 pub(super) type Step = (u64, Result<(SearchQuery, SearchResults), Error>);
+
+impl Search {
+    pub(super) fn results(&self) -> impl Iterator<Item = &Found> {
+        self.found.iter().chain(&self.last.preview)
+    }
+}
 
 impl App {
     pub(super) fn start_search(&mut self, typed: TypedSearch) {
@@ -124,6 +131,22 @@ impl App {
         }
     }
 
+    /// Removes a result if its message is gone, or has another text now.
+    pub(super) fn change_result(&mut self, (id, seq): MessageKey, newest: Option<&TimelineItem>) {
+        let text = newest.and_then(TimelineItem::searchable);
+        let stays =
+            |found: &Found| (found.conversation, found.item.seq) != (id, Some(seq)) || found.item.searchable() == text;
+        if self.search.results().all(stays) {
+            return;
+        }
+        self.search.found.retain(stays);
+        self.search.last.preview.retain(stays);
+        if let Some(at) = self.choice_in(&self.search.title) {
+            self.search.at = at;
+            self.show_results();
+        }
+    }
+
     fn show_results(&mut self) {
         let search = &self.search;
         let count = search.found.len() + search.last.preview.len();
@@ -137,7 +160,7 @@ impl App {
             _ => format!("Found: {count}. /search without words returns here."),
         };
         let mut page = Picker::new(&search.title, status);
-        for found in search.found.iter().chain(&search.last.preview) {
+        for found in search.results() {
             let lost = Action::Lost(LostAction::Show(found.conversation, Some(found.item.id)));
             page.add(
                 self.describe(found),
@@ -176,8 +199,8 @@ impl App {
     }
 
     pub(super) async fn show_found(&mut self, id: ConversationId, seq: Seq) -> Result<(), UiError> {
-        let mut all = self.search.found.iter().chain(&self.search.last.preview);
-        self.search.at = all.position(|found| (found.conversation, found.item.seq) == (id, Some(seq))).unwrap_or(0);
+        let at = self.search.results().position(|found| (found.conversation, found.item.seq) == (id, Some(seq)));
+        self.search.at = at.unwrap_or(0);
         if !self.is_open(id) {
             self.switch_to(id).await?;
         }

@@ -140,3 +140,36 @@ fn a_message_is_forwarded_to_a_conversation_of_the_list() {
     golden("forward", &state);
     assert_eq!(keys(&mut state, "⎋hi\n"), Some(send("hi")));
 }
+
+#[test]
+fn many_reactions_take_one_row_and_a_hidden_edit_is_explained() {
+    let mut state = busy();
+    let reactions = (0..500).map(|number| (format!("{number:x<128}"), 1)).collect();
+    state.set_items(vec![
+        Item { edited: true, ..item(2, 0, "bob", "") },
+        Item { reactions, ..item(3, 1, "bob", "Vote") },
+    ]);
+    let screen = text(&state);
+    assert!(["the new text is not", "Vote", "+499 more"].iter().all(|part| screen.contains(part)), "{screen}");
+}
+
+#[test]
+fn a_former_member_can_delete_and_take_reactions_back() {
+    let mut state = busy();
+    let pane = state.pane.as_mut().unwrap();
+    (pane.role, pane.read_only) = (Role::None, Some("not a member".into()));
+    assert_eq!(keys(&mut state, "↑dy"), Some(on(9, MessageAction::Delete)));
+    state.deselect();
+    assert_eq!(keys(&mut state, "↑+0"), Some(on(9, MessageAction::React(vec![String::new()]))));
+}
+
+#[test]
+fn a_reply_forgets_a_purged_message_and_keeps_the_draft() {
+    let mut state = busy();
+    let draft = state.input.clone();
+    keys(&mut state, "↑r");
+    state.set_items(Vec::new());
+    assert_eq!(state.step(), Some(Step::Reply));
+    state.change_selected(None);
+    assert_eq!((state.step(), &state.input), (None, &draft));
+}

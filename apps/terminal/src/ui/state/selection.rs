@@ -3,7 +3,7 @@
 use clap::ValueEnum as _;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use rove_client::ids::{ConversationId, Seq};
-use rove_client::{GroupLink, Right};
+use rove_client::{GroupLink, Right, TimelineItem};
 
 use super::{Action, Body, FileAction, Focus, Glyphs, Item, MoreItems, State, Use};
 use crate::consent::Reason;
@@ -445,15 +445,30 @@ impl State {
                 }
             }
             None if selection.item.expires_ms.is_none_or(|end| end > self.now_ms) => self.leave_menu(),
-            _ => {
-                let is_changed = selection.step == Step::Edit && selection.text() != self.input.text();
-                if let Some(draft) = selection.draft.as_mut().filter(|_| is_changed) {
-                    draft.append(self.input.text());
-                }
-                self.deselect();
-                self.notice = Some("the selected message was removed".to_owned());
-            }
+            _ => self.remove_selected(),
         }
+    }
+
+    /// Follows a change of the selected message, which the timeline may have unloaded.
+    pub fn change_selected(&mut self, newest: Option<&TimelineItem>) {
+        let Some(selection) = self.selection.as_mut().filter(|it| matches!(it.item.body, Body::Text(_))) else {
+            return;
+        };
+        let Some((item, text)) = newest.and_then(|item| Some((item, item.text()?))) else {
+            return self.remove_selected();
+        };
+        (selection.item.body, selection.item.spans) = (Body::Text(text.to_owned()), item.spans.clone());
+    }
+
+    /// Ends the selection of a message that is gone. What the user has typed stays.
+    fn remove_selected(&mut self) {
+        let Some(selection) = &mut self.selection else { return };
+        let is_changed = selection.step == Step::Edit && selection.text() != self.input.text();
+        if let Some(draft) = selection.draft.as_mut().filter(|_| is_changed) {
+            draft.append(self.input.text());
+        }
+        self.deselect();
+        self.notice = Some("the selected message was removed".to_owned());
     }
 }
 
