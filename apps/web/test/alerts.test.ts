@@ -119,6 +119,14 @@ test("chromium: open tabs notify once", { skip: !BROWSERS.includes("chromium") }
     await expect("Choir: bob: rehearsal at eight");
   });
 
+  await step("an edit closes the notification with the old text", async () => {
+    const bodies = async () => (await (await navigator.serviceWorker.ready).getNotifications()).map((it) => it.body);
+    const isShown = async () => String(await alice.page.evaluate(bodies)).includes("at eight");
+    await until("the notification", isShown);
+    await group.edit((await group.items()).at(-1)!.id, "rehearsal at nine");
+    await until("the notification goes", async () => !(await isShown()));
+  });
+
   await step("a mute lets only mentions through", async () => {
     await alice.press(".row", "Choir", "right");
     await alice.click("Mute", "Still notify me of mentions");

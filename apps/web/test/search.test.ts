@@ -54,6 +54,11 @@ for (const name of BROWSERS) {
       await finds(60);
     });
 
+    await step("a deleted message leaves the results", async () => {
+      await group.delete((await group.items()).at(-2)!.id);
+      await finds(59);
+    });
+
     await step("filters work with and without words", async () => {
       await alice.fill({ Search: "hotel" });
       await alice.click("Author", "You");

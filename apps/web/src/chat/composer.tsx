@@ -7,6 +7,7 @@ import { FirstThumbnail } from "../files/thumbnail.tsx";
 import type { Attached } from "../files/tray.ts";
 import { type Extras, Later, extras, withExtras } from "../later.tsx";
 import { touch } from "../platform/files.ts";
+import { useNewest } from "../state/copies.ts";
 import { ignore } from "../state/errors.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
@@ -213,10 +214,13 @@ function useField(field: RefObject<HTMLTextAreaElement>, editor: Editor): void {
 }
 
 /** The lines above the field: what it answers or edits, and whether marks count. */
-function Context({ editor: { chat, pane, isVerbatim, isCaption } }: { editor: Editor }) {
+function Context({ editor }: { editor: Editor }) {
+  const { chat, pane, isVerbatim, isCaption } = editor;
   const { item: chosen, isEdit } = pane.subject.value ?? {};
   // The message can be edited or deleted while the user writes.
-  const item = chosen && (pane.items.value.find(({ id }) => id === chosen.id) ?? chosen);
+  const newest = useNewest(chat.conversation.id, chosen);
+  const item = chosen && (pane.items.value.find(({ id }) => id === chosen.id) ?? newest);
+  useLayoutEffect(() => editor.follow(item), [item]);
   return (
     <>
       {item && (

@@ -10,6 +10,7 @@ import { report } from "../list/menus.tsx";
 import { copy } from "../platform/files.ts";
 import { accountOf } from "../state/accounts.ts";
 import { conversations, titleOf } from "../state/conversations.ts";
+import { useNewest } from "../state/copies.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { addressOf } from "../state/route.ts";
@@ -33,7 +34,7 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
   // On a phone, the menu is a sheet that can cover its message.
   const excerpt = (
     <div class="quote narrow">
-      <Excerpt item={item} inEncrypted={chat.isEncrypted.value} />
+      <NewestExcerpt chat={chat} item={item} />
     </div>
   );
   if (!position) {
@@ -55,7 +56,8 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
       title: t("Delete this message?"),
       text: t("It is deleted for everybody. This cannot be undone."),
       submit: t("Delete"),
-      action: () => conversation.delete(id),
+      // The dialog does not wait for the server, but the user learns of a refusal.
+      action: () => conversation.delete(id).then((post) => void attempt(post.posted())),
     });
   const reportIt = () =>
     attempt(client.accountInfo(item.author).then((author) => report(conversation, author, position)));
@@ -72,7 +74,7 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
           label: files.length > 0 ? t("Edit caption") : t("Edit"),
           run: () => (pane.subject.value = { item, isEdit: true }),
         },
-      {
+      !!(item.text || files.length) && {
         icon: "forward",
         label: t("Forward"),
         run: () => show(<ForwardDialog item={item} isEncrypted={isEncrypted} />),
@@ -104,6 +106,10 @@ export function showMessageMenu(event: Event, chat: Chat, pane: Pane, item: Time
       {canPost && <QuickReactions chat={chat} item={item} />}
     </>,
   );
+}
+
+function NewestExcerpt({ chat, item }: { chat: Chat; item: TimelineItem }) {
+  return <Excerpt item={useNewest(chat.conversation.id, item)} inEncrypted={chat.isEncrypted.value} />;
 }
 
 const QUICK = ["👍", "❤️", "😂", "😮", "😢", "🙏"];

@@ -104,7 +104,7 @@ function Body({ item }: { item: TimelineItem }) {
   const links = item.files.filter(isLink);
   const text = (item.text || item.files.length === 0) && (
     <div class="text" dir="auto" data-emoji={ONLY_EMOJI.test(item.text)}>
-      {item.kind === "message" ? <RichText spans={item.spans} /> : <i>{summarize(item)}</i>}
+      {item.kind === "message" && item.text ? <RichText spans={item.spans} /> : <i>{summarize(item)}</i>}
     </div>
   );
   return (

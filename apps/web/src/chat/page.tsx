@@ -60,7 +60,8 @@ function Conversation() {
   const pane = useMemo(() => new Pane(), []);
   const summary = chat.summary.value;
   const { standing, asking } = summary;
-  const hasMessages = standing !== "asked" && !(chat.isGroup && standing !== "normal");
+  // A former member who is invited again can still delete own messages.
+  const hasMessages = !chat.isGroup || standing === "normal" || !!summary.last;
   return (
     <main class="chat" aria-label={titleOf(summary)}>
       <Header />

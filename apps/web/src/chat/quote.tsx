@@ -1,6 +1,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import type { TimelineItem } from "rove-client";
 import { FirstThumbnail } from "../files/thumbnail.tsx";
+import { useNewest } from "../state/copies.ts";
 import { ignore } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { t } from "../ui/language.ts";
@@ -24,7 +25,9 @@ export function useMessage(position: number | undefined): TimelineItem | undefin
     })().catch(ignore);
     return () => (feed.close(), setLive(undefined));
   }, [first]);
-  return live ? live.item : first;
+  // The feed of a long thread may lack the message.
+  const newest = useNewest(conversation.id, live ? undefined : first);
+  return live ? live.item : newest;
 }
 
 /** The message that a reply answers. `near` is that message, if the timeline has it. */

@@ -12,14 +12,18 @@ export function pickReaction(event: Event, chat: Chat, item: TimelineItem): void
 }
 
 export function toggleReaction(
-  { conversation }: Chat,
+  { conversation, canPost }: Chat,
   { id, reactions }: TimelineItem,
   text: string,
 ): Promise<boolean> {
   const mine = reactions.filter(({ account }) => account === client.account).map((reaction) => reaction.text);
   // The client can only remove all reactions of the account, so the others are sent again.
-  const posts = mine.includes(text) ? ["", ...mine.filter((other) => other !== text)] : [text];
-  return attempt(Promise.all(posts.map((post) => conversation.react(id, post))));
+  const others = canPost.value ? mine.filter((other) => other !== text) : [];
+  const posts = mine.includes(text) ? ["", ...others] : [text];
+  return attempt(Promise.all(posts.map(async (post) => (await conversation.react(id, post)).posted())), undefined, {
+    forbidden: t("You may not react here now."),
+    bodyTooLarge: t("The reaction is too long."),
+  });
 }
 
 export function Reactions({ item }: { item: TimelineItem }) {
@@ -34,7 +38,7 @@ export function Reactions({ item }: { item: TimelineItem }) {
           class="chip"
           aria-pressed={accounts.includes(client.account)}
           title={listOf(accounts, (id) => nameOf(id, t("You")))}
-          disabled={!chat.canPost.value}
+          disabled={!chat.canPost.value && !accounts.includes(client.account)}
           onClick={() => toggleReaction(chat, item, text)}
         >
           <bdi>{text}</bdi> {formatNumber(accounts.length)}

@@ -19,6 +19,7 @@ export function summarize(item: TimelineItem): string {
     case "message": {
       const text = item.spans.map((span) => span.text).join("");
       const files = describeFiles(item.files.filter(({ kind }) => kind !== "link"));
+      if (item.isEdited && !item.text && !files) return t("The edited text is not available to you");
       return files && text ? t("{files}: {caption}", { files, caption: text }) : files || text;
     }
     case "deleted":

@@ -5,6 +5,7 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import type { FileInfo, TimelineItem } from "rove-client";
 import { Caution } from "../chat/caution.tsx";
 import { useChat } from "../chat/model.ts";
+import { watch } from "../state/copies.ts";
 import { attempt } from "../state/errors.ts";
 import { useFeed } from "../state/hooks.ts";
 import { Empty, LineButton } from "../ui/basics.tsx";
@@ -42,6 +43,12 @@ export function Gallery() {
     const end = feed?.isNewest ? Infinity : (items?.at(-1)?.position ?? 0);
     const newer = found.peek().filter(({ position = 0 }) => position > end);
     found.value = [...(items ?? []).filter(({ files }) => files.length > 0), ...newer];
+    const stops = newer.map(({ id, position = 0, expiresMs }) => {
+      const onLoad = (item?: TimelineItem) =>
+        (found.value = found.value.flatMap((it) => (it.id === id ? (item ?? []) : it)));
+      return watch({ conversation: chat.conversation.id, position, expiresMs, onLoad });
+    });
+    return () => stops.forEach((stop) => stop());
   }, [items]);
 
   const shown = found.value

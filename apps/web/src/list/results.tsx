@@ -4,6 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { ConversationSummary, FoundMessage } from "rove-client";
 import { Caution } from "../chat/caution.tsx";
 import { titleOf } from "../state/conversations.ts";
+import { useNewest } from "../state/copies.ts";
 import { describe, ignore } from "../state/errors.ts";
 import { useFeed, useLoad } from "../state/hooks.ts";
 import { addressOf, go } from "../state/route.ts";
@@ -133,6 +134,9 @@ function shortened(text: string): string {
 
 function Found({ message, summary }: { message: FoundMessage; summary?: ConversationSummary }) {
   const { conversation, item, excerpt, isLost } = message;
+  // An edited message may no longer match.
+  const newest = useNewest(conversation, item);
+  if (newest?.kind !== item.kind || newest.text !== item.text) return null;
   const focus = isLost ? { panel: "lost" } : { at: item.position, thread: item.thread };
   return (
     <button class="line found" onClick={() => go(addressOf(conversation, focus))}>

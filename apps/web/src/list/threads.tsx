@@ -5,6 +5,7 @@ import type { ConversationSummary, FollowedThread, TimelineItem } from "rove-cli
 import { Caution } from "../chat/caution.tsx";
 import { summarize } from "../chat/text.tsx";
 import { titleOf } from "../state/conversations.ts";
+import { useNewest } from "../state/copies.ts";
 import { describe, ignore } from "../state/errors.ts";
 import { useFeed, useLoad } from "../state/hooks.ts";
 import { addressOf, route } from "../state/route.ts";
@@ -65,7 +66,9 @@ export function Threads() {
 }
 
 function Thread({ thread, summary }: { thread: FollowedThread; summary?: ConversationSummary }) {
-  const { conversation, root, message, lastReply, lastMs, unread } = thread;
+  const { conversation, root, lastMs, unread } = thread;
+  const message = useNewest(conversation, thread.message);
+  const lastReply = useNewest(conversation, thread.lastReply);
   const isOpen = route.value.conversation === conversation && route.value.thread === root;
   return (
     <li class="row followed" data-unread={unread > 0}>

@@ -3,6 +3,7 @@
 import { Caution } from "../chat/caution.tsx";
 import { useChat } from "../chat/model.ts";
 import { summarize } from "../chat/text.tsx";
+import { useNewest } from "../state/copies.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { Empty, IconButton } from "../ui/basics.tsx";
@@ -31,8 +32,8 @@ function Pin({ position }: { position: number }) {
   const { conversation } = chat;
   const load = async () => ({ item: await conversation.message(position) });
   const { value, error } = useLoad(load, [chat.summary.value.last]);
-  const item = value?.item;
-  // The message has expired, and the server is about to unpin it.
+  const item = useNewest(conversation.id, value?.item);
+  // The message is hidden from this account, or the server is about to unpin it.
   if (value && !item) return null;
   return (
     <li class="pin">

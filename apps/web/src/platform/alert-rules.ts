@@ -33,6 +33,13 @@ export function candidateOf(summary: ConversationSummary, nowMs: number): Candid
   return mention > 0 ? { position: mention, needsSmallGroup: false } : undefined;
 }
 
+/** Returns whether a notification must go. The server cuts its text at 200 characters. */
+export function isOutdated(item: TimelineItem | undefined, shown?: string): boolean {
+  if (item?.kind !== "message") return item?.notice?.kind !== "notOpened";
+  const isCut = !!shown && shown.length >= 200 && item.summary.startsWith(shown);
+  return item.isEdited && !!shown && shown !== item.summary && !isCut;
+}
+
 /** Returns whether another account has written the item since `sinceMs`, and not long ago. */
 export function isNews(item: TimelineItem, sinceMs: number, nowMs: number): boolean {
   return item.kind === "message" && !item.isMine && item.timeMs >= Math.max(sinceMs, nowMs - FRESH_MS);

@@ -14,6 +14,8 @@ import { t } from "../ui/language.ts";
 import { type Candidate, FRESH_MS, NOTIFY_ALL_MEMBERS, candidateOf, isNews } from "./alert-rules.ts";
 import { alerts, mayNotify } from "./alert-settings.ts";
 import { canChime, chime } from "./chime.ts";
+import { closeOutdated, ownNotifications } from "./outdated.ts";
+import type { Notified } from "./shared.ts";
 import { hasPush } from "./subscription.ts";
 
 /** 200 ms: the head start of the tabs that can play the sound. */
@@ -32,6 +34,7 @@ const sleep = (ms: number) => new Promise((done) => setTimeout(done, ms));
 export function followAlerts(): void {
   const skew = measureSkew().catch(() => 0);
   effect(announceReading);
+  closeOutdated();
   follow(client.conversations("anyStanding"), (list) => {
     for (const summary of list) {
       const { id, unread, unreadMentions } = summary;
@@ -111,7 +114,8 @@ async function notify(summary: ConversationSummary, item: TimelineItem, silent: 
   // The text of a message cannot reach the title.
   const heading = withCaution(titleOf(summary), item, summary.isEncrypted);
   const [title, body] = alerts.value.hasPreview ? [heading, line] : ["Rove", t("New message")];
-  const options = { body, tag, silent, icon: ASSETS["icon-192.png"], renotify: true };
+  const data: Notified = [{ position: item.position!, text: alerts.value.hasPreview ? item.summary : undefined }];
+  const options = { body, tag, data, silent, icon: ASSETS["icon-192.png"], renotify: true };
   // Android shows only the notifications of a service worker, and a private window has none.
   const registration = await navigator.serviceWorker?.getRegistration().catch(ignore);
   if (registration?.active) {
@@ -122,6 +126,8 @@ async function notify(summary: ConversationSummary, item: TimelineItem, silent: 
     return registration.showNotification(title, options);
   }
   const notification = new Notification(title, options);
+  ownNotifications.set(tag, notification);
+  notification.onclose = () => ownNotifications.get(tag) === notification && ownNotifications.delete(tag);
   notification.onclick = () => (focus(), go(addressOf(tag)), notification.close());
   shown.set(tag, () => notification.close());
 }

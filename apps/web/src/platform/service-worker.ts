@@ -11,6 +11,7 @@ import {
   LANGUAGE,
   LANGUAGE_CACHE,
   LAST_TAP,
+  type Notified,
   PUSH_CACHE,
   READER_TOKEN,
   type Tap,
@@ -40,7 +41,7 @@ declare const self: {
 
 /** The payload of a push; see docs/operating/push.md. */
 interface Push {
-  content: { conversation: string; push: string };
+  content: { conversation: string; seq: number; push: string };
   sound: boolean;
   badge?: number;
   title?: string;
@@ -51,7 +52,7 @@ interface Push {
 interface Details {
   kind: string;
   title: string;
-  messages: { from: string; text?: string }[];
+  messages: { seq: number; from: string; text?: string }[];
 }
 
 /** 5 s: a notification without a text is better than a late one. */
@@ -125,8 +126,12 @@ async function notify(push: Push): Promise<void> {
   const tag = push.content.conversation;
   // In Safari, a tag replaces nothing. The new notification repeats the texts of the old ones.
   for (const old of await self.registration.getNotifications({ tag }).catch(() => [])) old.close();
+  // The text of the push is older than the answer of the server, and may be deleted by now.
+  const pushed = hasPreview && !details ? push.body : undefined;
+  const messages = details?.messages.length ? details.messages : [{ seq: push.content.seq, text: pushed }];
   await self.registration.showNotification(title, {
-    body: lines?.join("\n") || (hasPreview && push.body) || t("New message"),
+    body: lines?.join("\n") || pushed || t("New message"),
+    data: messages.map(({ seq, text }) => ({ position: seq, text })) satisfies Notified,
     tag,
     icon: ASSETS["icon-192.png"],
     silent: !sound,

@@ -29,3 +29,6 @@ export interface Alerts {
   hasSound: boolean;
   hasPreview: boolean;
 }
+
+/** The `data` of a notification: its messages, with the texts that it shows. */
+export type Notified = { position: number; text?: string }[];

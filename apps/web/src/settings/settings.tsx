@@ -4,6 +4,7 @@ import type { Privacy } from "rove-client";
 import { showKeys } from "../chat/keys.tsx";
 import { EncryptionSection } from "../encryption/settings.tsx";
 import { PictureButton } from "../files/picture-button.tsx";
+import { enter } from "../list/actions.tsx";
 import { DURATIONS } from "../list/menus.tsx";
 import { theme } from "../platform/theme.ts";
 import { accountOf } from "../state/accounts.ts";
@@ -150,6 +151,11 @@ function PrivacySection() {
           {blocked.value.map((account) => (
             <div key={account.id} class="line">
               <Person account={account} />
+              <IconButton
+                icon="chat"
+                label={t("Open the chat")}
+                onClick={() => attempt(enter(client.createDirect(account.handle)))}
+              />
               <button class="button" onClick={() => attempt(client.unblock(account.id).then(blocked.reload))}>
                 {t("Unblock")}
               </button>
