@@ -1,4 +1,4 @@
-//! Reads any bytes as a text file, a certificate, a key, a date, a size and a duration.
+//! Reads any bytes as a text file, a certificate, a key, a form, a date, a size and a duration.
 #![no_main]
 
 // The checks are shared with the tests of `rove_input`. They also need `jiff`.

@@ -7,6 +7,7 @@
     reason = "a test fails if something that it needs is missing"
 )]
 
+mod bodies;
 mod webhooks;
 
 use futures::future::join_all;

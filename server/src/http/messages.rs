@@ -4,10 +4,12 @@
 //! for ever (D7), so a repeat gets the same answer on any node. Therefore the bytes of the post
 //! must depend only on the request, also in later releases.
 
+mod body;
+
 use axum::Json;
 use axum::extract::rejection::PathRejection;
-use axum::extract::{FromRequest, Path, Request, State};
-use http::{StatusCode, header};
+use axum::extract::{Path, Request, State};
+use http::StatusCode;
 use rove_core::apply_version::WITH_BOTS;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::{ReadError, read};
@@ -23,7 +25,7 @@ use utoipa::ToSchema;
 
 use super::api::Api;
 use super::error::{ApiError, ErrorBody};
-use super::extract::{Body, IdempotencyKey, authorise};
+use super::extract::{IdempotencyKey, authorise};
 use crate::engine::CallError;
 
 /// A message to post.
@@ -55,15 +57,8 @@ pub(super) struct MessagePosted {
 }
 
 impl NewMessage {
-    /// Reads a body. Every type except JSON is the text itself, because curl declares a form.
     async fn read(request: Request) -> Result<Self, ApiError> {
-        let declared = request.headers().get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
-        let message = if declared.is_some_and(|value| value.to_ascii_lowercase().starts_with("application/json")) {
-            Body::<Self>::from_request(request, &()).await?.0
-        } else {
-            let text = String::from_request(request, &()).await;
-            Self { text: text.map_err(|_| ApiError::invalid("the text must be UTF-8"))?, ..Self::default() }
-        };
+        let message = body::read(request).await?;
         if message.text.trim().is_empty() {
             return Err(ApiError::invalid("the text is empty"));
         }
