@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rove_client::ids::{AccountId, ConversationId};
 use rove_client::registry::{ConversationKind, ErrorCode, Role};
-use rove_client::{AccountInfo, Client, Error, GroupPreview, History};
+use rove_client::{AccountInfo, Client, Conversation, Error, GroupPreview, History, Right, SettingChange, Standing};
 use rove_protocol::limits;
 
 use crate::consent;
@@ -44,6 +44,24 @@ pub fn describe(preview: &GroupPreview) -> String {
         _ => "New members see no earlier messages.",
     };
     format!("{size}\n{history}{}", if preview.approval { "\nAn admin must approve you." } else { "" })
+}
+
+/// Returns a note for the user if a change is already in effect.
+pub fn needless(conversation: &Conversation, change: &SettingChange) -> Option<&'static str> {
+    const SAME: &str = "this was already set";
+    let summary = conversation.summary()?;
+    let settings = &summary.settings;
+    match change {
+        SettingChange::Pin(seq) if settings.pins().contains(seq) => Some("the message was already pinned"),
+        SettingChange::Unpin(seq) if !settings.pins().contains(seq) => Some("the message was not pinned"),
+        SettingChange::Link(None) if conversation.can(Right::Add) && settings.link().is_none() => {
+            Some("the group had no join link")
+        }
+        SettingChange::Title(title) if *title == summary.title => Some(SAME),
+        SettingChange::Topic(topic) if topic == settings.topic() => Some(SAME),
+        SettingChange::Keep(seconds) if *seconds == settings.keep_s() => Some(SAME),
+        _ => None,
+    }
 }
 
 /// Who can read the messages of a new group.
@@ -89,15 +107,28 @@ pub async fn create_with(
     members: &[AccountId],
     history: History,
 ) -> Result<(ConversationId, usize), Error> {
+    if members.len() >= limits::MEMBERS as usize {
+        return Err(refusal(ErrorCode::TooManyMembers, format!("a group has at most {} members", limits::MEMBERS)));
+    }
     let mut batches = members.chunks(limits::MEMBERS_PER_REQUEST);
     let id = client.create_group_with(title, batches.next().unwrap_or_default(), history).await?;
     let mut further = 0;
     for batch in batches {
         let changes: Vec<(AccountId, Role)> = batch.iter().map(|account| (*account, Role::Member)).collect();
-        client.change_members(id, &changes).await?;
+        if let Err(mut error) = client.change_members(id, &changes).await {
+            if let Error::Server { message, .. } = &mut error {
+                *message = format!("the group {id} exists with some of its members; {message}");
+            }
+            return Err(error);
+        }
         further += 1;
     }
     Ok((id, further))
+}
+
+/// Returns the error for a request that the server would refuse or ignore.
+fn refusal(code: ErrorCode, message: String) -> Error {
+    Error::Server { code, message, retry_after_ms: 0 }
 }
 
 /// A role that a member can get.
@@ -134,12 +165,42 @@ pub fn role_name(role: Role) -> &'static str {
 /// Returns all members with the highest role first, and then by handle.
 pub async fn members(client: &Client, id: ConversationId) -> Result<Vec<(AccountInfo, Role)>, Error> {
     let mut members = client.members(id).await?;
+    // An account outside of the group gets only itself.
+    members.retain(|(_, role)| *role != Role::None);
     members.sort_by_cached_key(|(info, role)| (Reverse(role.0), info.handle.to_lowercase()));
     Ok(members)
 }
 
+/// Returns the [`members`], and then with [`Role::None`] the invitations that the user may see.
+pub async fn members_and_invited(group: &Conversation) -> Result<Vec<(AccountInfo, Role)>, Error> {
+    let mut all = members(group.client(), group.id()).await?;
+    all.extend(invited(group.client(), group.id()).await?.into_iter().flatten().map(|info| (info, Role::None)));
+    Ok(all)
+}
+
+/// Returns the invitations that the user may withdraw. `None` if the server is too old to say.
+async fn invited(client: &Client, id: ConversationId) -> Result<Option<Vec<AccountInfo>>, Error> {
+    match client.open_conversation(id).await?.invitations().await {
+        Err(error) if error.code() == ErrorCode::Unsupported => Ok(None),
+        Err(error) if error.code() == ErrorCode::Forbidden => Ok(Some(Vec::new())),
+        invited => invited.map(Some),
+    }
+}
+
+fn asking(client: &Client, id: ConversationId) -> Vec<AccountInfo> {
+    client.summary(id).map(|summary| summary.asking).unwrap_or_default()
+}
+
+fn has(list: &[AccountInfo], account: AccountId) -> bool {
+    list.iter().any(|info| info.account == account)
+}
+
+async fn roles(client: &Client, id: ConversationId) -> Result<BTreeMap<AccountId, Role>, Error> {
+    Ok(members(client, id).await?.iter().map(|(info, role)| (info.account, *role)).collect())
+}
+
 async fn member_ids(client: &Client, id: ConversationId) -> Result<BTreeSet<AccountId>, Error> {
-    Ok(client.members(id).await?.iter().map(|(info, _)| info.account).collect())
+    Ok(roles(client, id).await?.into_keys().collect())
 }
 
 /// Returns those of the handles whose accounts exist and are not members. In an encrypted
@@ -204,7 +265,10 @@ impl MemberAction {
             return Err(Error::InvalidArgument("this works only in a group".to_owned()));
         }
         let (result, rule) = match self {
-            Self::Add { handles } => (add(client, id, &handles).await, "only admins and owners can add members"),
+            Self::Add { handles } => (
+                add(client, id, &handles).await,
+                "your role may not add members, or only admins can add this account again",
+            ),
             Self::Remove { handles } => (
                 remove(client, id, &handles).await,
                 "only admins remove members, only owners remove admins, and one owner must stay",
@@ -230,6 +294,7 @@ impl MemberAction {
 
 async fn add(client: &Client, id: ConversationId, handles: &[String]) -> Result<String, Error> {
     let (accounts, before) = (find(client, handles).await?, member_ids(client, id).await?);
+    let invited = invited(client, id).await?.unwrap_or_default();
     // An admin who is added again would lose the role.
     let new = accounts.values().filter(|account| !before.contains(account));
     let changes: Vec<_> = new.map(|account| (*account, Role::Member)).collect();
@@ -243,30 +308,43 @@ async fn add(client: &Client, id: ConversationId, handles: &[String]) -> Result<
     let results = accounts.iter().map(|(handle, account)| match (before.contains(account), after.contains(account)) {
         (true, _) => format!("{handle} is already a member"),
         (false, true) => format!("added {handle}"),
+        (false, false) if has(&invited, *account) => format!("{handle} is already invited"),
         (false, false) => format!("invited {handle}"),
     });
     Ok(results.collect::<Vec<_>>().join(", "))
 }
 
 async fn remove(client: &Client, id: ConversationId, handles: &[String]) -> Result<String, Error> {
-    let (accounts, before) = (find(client, handles).await?, member_ids(client, id).await?);
+    let (accounts, before) = (find(client, handles).await?, roles(client, id).await?);
+    let (invited, asking) = (invited(client, id).await?, asking(client, id));
+    let is_admin = before.get(&client.account()).is_some_and(|role| role.may_manage());
+    // The server ignores a withdrawal that the user may not make, so that it reveals nothing.
+    let ignored = |why: String| Err(refusal(ErrorCode::NotFound, format!("nothing was changed: {why}; ask an admin")));
+    let results = accounts.iter().map(|(handle, account)| match &invited {
+        _ if before.contains_key(account) => Ok(format!("removed {handle}")),
+        _ if *account == client.account() => Ok(format!("{handle} is not a member")),
+        _ if has(&asking, *account) => Ok(format!("declined the request of {handle}")),
+        Some(invited) if has(invited, *account) => Ok(format!("withdrew the invitation of {handle}")),
+        Some(_) if is_admin => Ok(format!("{handle} is not a member, and has no invitation")),
+        None if is_admin => Ok(format!("{handle} is not a member; any invitation is withdrawn")),
+        Some(_) => ignored(format!("{handle} is not a member, and has no invitation from you")),
+        None => ignored(format!("{handle} is not a member, and this server lets only admins withdraw invitations")),
+    });
+    let results = results.collect::<Result<Vec<_>, _>>()?;
     let changes: Vec<_> = accounts.values().map(|account| (*account, Role::None)).collect();
     client.change_members(id, &changes).await?;
-    let results = accounts.iter().map(|(handle, account)| {
-        if before.contains(account) { format!("removed {handle}") } else { format!("{handle} is not a member") }
-    });
-    Ok(results.collect::<Vec<_>>().join(", "))
+    Ok(results.join(", "))
 }
 
 async fn answer(client: &Client, id: ConversationId, handles: &[String], approves: bool) -> Result<String, Error> {
-    let (accounts, group) = (find(client, handles).await?, client.open_conversation(id).await?);
-    for account in accounts.values().copied() {
-        if approves {
-            group.approve(account).await?;
-        } else {
-            group.decline(account).await?;
-        }
+    let (accounts, asking) = (find(client, handles).await?, asking(client, id));
+    if let Some((handle, _)) = accounts.iter().find(|(_, account)| !has(&asking, **account)) {
+        return Err(Error::NotFound(format!("a request of {handle} to join; only admins see requests")));
     }
+    // One request answers all accounts, or none.
+    let role = if approves { Role::Member } else { Role::None };
+    let changes: Vec<_> = accounts.values().map(|account| (*account, role)).collect();
+    client.change_members(id, &changes).await?;
     let handles: Vec<String> = accounts.into_keys().collect();
     Ok(format!("{} {}", if approves { "approved" } else { "declined" }, handles.join(", ")))
 }
@@ -275,14 +353,19 @@ async fn set_role(client: &Client, id: ConversationId, handle: &str, role: Role)
     let member = consent::account(client, handle).await?;
     let name = consent::name(&member);
     // The server would add the account, so a typing error could make a stranger an owner.
-    if !member_ids(client, id).await?.contains(&member.account) {
+    let Some(before) = roles(client, id).await?.remove(&member.account) else {
         return Err(Error::InvalidArgument(format!("{name} is not a member: add the account first")));
-    }
+    };
     client.change_members(id, &[(member.account, role)]).await?;
-    Ok(format!("{name} is now {}", role_name(role)))
+    Ok(format!("{name} is {} {}", if before == role { "already" } else { "now" }, role_name(role)))
 }
 
 async fn leave(client: &Client, id: ConversationId, owner: Option<String>) -> Result<String, Error> {
+    let is_outside = |role, standing: Standing| role == Role::None && standing != Standing::Normal;
+    if client.summary(id).is_some_and(|summary| is_outside(summary.role, summary.standing)) {
+        let why = "you are not a member; `rove decline` and /decline end an invitation or a request to join";
+        return Err(refusal(ErrorCode::InvalidArgument, why.to_owned()));
+    }
     let mut changes = Vec::new();
     if let Some(handle) = owner {
         changes.push((consent::account(client, &handle).await?.account, Role::Owner));

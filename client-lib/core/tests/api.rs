@@ -116,6 +116,7 @@ fn no_call_with_a_result_succeeds_with_a_wrong_answer() {
             find_conversation(ConversationId([2; 16])), accept(ROOM), decline(ROOM), details(ROOM, BOB), members(ROOM),
             change_members(ROOM, &[(BOB, Role::Member)]), pin(ROOM, ITEM), unpin(ROOM, ITEM), revoke_link(ROOM),
             create_link(ROOM, LinkOptions::default()), set_picture(ROOM, None),
+            invitations(ROOM), withdraw_invitation(ROOM, BOB),
             items(ROOM, 1), events_after(ROOM, Seq(0), 1), fetch_older(ROOM, Seq(9), 1), seq_at(ROOM, 0),
             message(ROOM, Seq(1)), attachment(ROOM, ITEM, 0), more(FeedId(1), End::Older, 1),
             load_feed(FeedId(1), Shows::Timeline(ROOM), 1), mark_threads_read(ROOM), follows_thread(ROOM, Seq(1)),

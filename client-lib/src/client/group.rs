@@ -5,7 +5,8 @@ use rove_protocol::ids::{AccountId, ConversationId};
 use super::{Client, Conversation};
 use crate::address::authority;
 use crate::{
-    ConversationSummary, Error, GroupLink, GroupPreview, History, ItemId, Joined, LinkOptions, Right, SettingChange,
+    AccountInfo, ConversationSummary, Error, GroupLink, GroupPreview, History, ItemId, Joined, LinkOptions, Right,
+    SettingChange,
 };
 
 impl Client {
@@ -120,6 +121,23 @@ impl Conversation {
     /// The errors of [`Conversation::change_settings`].
     pub async fn revoke_link(&self) -> Result<(), Error> {
         self.api().revoke_link(self.id()).await
+    }
+
+    /// Returns the accounts that this account has invited to the group. Admins get all invited
+    /// accounts. The list does not show who has declined.
+    ///
+    /// # Errors
+    /// [`Error::Server`] with `Unsupported` if the server is too old.
+    pub async fn invitations(&self) -> Result<Vec<AccountInfo>, Error> {
+        self.api().invitations(self.id()).await
+    }
+
+    /// Withdraws the invitation of an account.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if the account is not among the [`Conversation::invitations`].
+    pub async fn withdraw_invitation(&self, account: AccountId) -> Result<(), Error> {
+        self.api().withdraw_invitation(self.id(), account).await
     }
 
     /// Makes an account of [`ConversationSummary::asking`] a member.

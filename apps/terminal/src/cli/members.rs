@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use rove_client::Client;
+use rove_client::ids::ConversationId;
+use rove_client::{AccountInfo, Client};
 use serde_json::json;
 
 use super::error::Failure;
@@ -17,7 +18,7 @@ use crate::group::{self, MemberAction, role_name};
     after_help = "Examples:
   rove members '#Lunch'                  lists the members with their roles
   rove members '#Lunch' add bob carla
-  rove members '#Lunch' remove bob
+  rove members '#Lunch' remove bob       also withdraws an invitation
   rove members '#Lunch' role carla admin
   rove members '#Lunch' approve dora     answers a request to join; or: decline
 
@@ -33,6 +34,10 @@ pub struct MembersArgs {
 
     #[command(subcommand)]
     action: Option<MemberAction>,
+
+    /// List the invitations that you may withdraw instead
+    #[arg(long)]
+    invited: bool,
 
     /// Print the list as one JSON object per line
     #[arg(long)]
@@ -56,12 +61,13 @@ async fn carry_out(client: &Client, args: MembersArgs) -> Result<(), Failure> {
     if let Some(action) = args.action {
         return print_line(&action.carry_out(client, id).await?);
     }
-    let members = group::members(client, id).await?.into_iter().map(|(info, role)| (info, role_name(role)));
-    let mut asking = client.summary(id).map(|summary| summary.asking).unwrap_or_default();
-    for info in &mut asking {
-        list::load_name(client, info).await;
-    }
-    for (info, role) in members.chain(asking.into_iter().map(|info| (info, "asking"))) {
+    let listed = if args.invited {
+        let invited = client.open_conversation(id).await?.invitations().await?;
+        invited.into_iter().map(|info| (info, "invited")).collect()
+    } else {
+        members_and_asking(client, id).await?
+    };
+    for (info, role) in listed {
         if args.json {
             print_json(&json!({ "account": info.account.0, "handle": info.handle, "name": info.name, "role": role }))?;
         } else {
@@ -69,4 +75,17 @@ async fn carry_out(client: &Client, args: MembersArgs) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+async fn members_and_asking(client: &Client, id: ConversationId) -> Result<Vec<(AccountInfo, &'static str)>, Failure> {
+    let mut all: Vec<_> =
+        group::members(client, id).await?.into_iter().map(|(info, role)| (info, role_name(role))).collect();
+    if all.is_empty() {
+        note!("rove: only members see the members of this group");
+    }
+    for mut info in client.summary(id).map(|summary| summary.asking).unwrap_or_default() {
+        list::load_name(client, &mut info).await;
+        all.push((info, "asking"));
+    }
+    Ok(all)
 }

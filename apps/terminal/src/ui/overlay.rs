@@ -40,7 +40,10 @@ pub(super) struct Sheet {
 pub(super) fn sheet(overlay: &Overlay, columns: usize, rows: usize) -> Sheet {
     let (title, lines) = match overlay {
         Overlay::Help => ("Keys and commands".to_owned(), help(columns)),
-        Overlay::Members(all) => (format!("Members: {}", all.len()), members(all, columns, rows)),
+        Overlay::Members(all) => (
+            format!("Members: {}", all.iter().filter(|(_, role)| *role != Role::None).count()),
+            members(all, columns, rows),
+        ),
         Overlay::Picture(title, _) => (clean_line(title), Vec::new()),
         Overlay::Picker(picker) => return choices(picker, columns, rows),
     };
@@ -77,7 +80,8 @@ fn members(all: &[(String, Role)], columns: usize, rows: usize) -> Vec<String> {
     for same in all.chunk_by(|one, next| one.1 == next.1) {
         let handles: Vec<&str> = same.iter().map(|(handle, _)| handle.as_str()).collect();
         lines.push(String::new());
-        lines.extend(wrap(&format!("{}: {}", role_name(same[0].1), handles.join(", ")), columns));
+        let role = if same[0].1 == Role::None { "invited" } else { role_name(same[0].1) };
+        lines.extend(wrap(&format!("{role}: {}", handles.join(", ")), columns));
     }
     if lines.len() > rows {
         lines.truncate(rows.saturating_sub(1));

@@ -7,7 +7,8 @@ import { block, report } from "../list/menus.tsx";
 import { PeoplePicker, bare, idsOf } from "../list/people.tsx";
 import { showProfile } from "../list/profile.tsx";
 import { accountOf, usePresence } from "../state/accounts.ts";
-import { attempt, describe } from "../state/errors.ts";
+import { attempt, describe, ignore } from "../state/errors.ts";
+import { useLoad } from "../state/hooks.ts";
 import { usePeople } from "../state/people.ts";
 import { client } from "../state/session.ts";
 import { IconButton, LineButton, Person, Section } from "../ui/basics.tsx";
@@ -101,6 +102,7 @@ export function Members() {
         </ul>
         {more && <LineButton icon="down" label={t("Show more")} onClick={more} />}
       </Section>
+      <Invited />
     </>
   );
 }
@@ -158,13 +160,39 @@ function AddDialog({ chat }: { chat: Chat }) {
     if (changes.length === 0) throw new Error(t("These people are members already."));
     const added = changes.map(({ account }) => account);
     await namingKeyless(chat.conversation.changeMembers(changes), added);
-    toast(t("Added. People who do not know you yet get an invitation."));
+    const invited = (await chat.conversation.invitations().catch(ignore))?.filter(({ id }) => added.includes(id));
+    if (invited?.length === added.length) toast(t("Invited. They join when they accept."));
+    else if (invited?.length === 0) toast(t("Added"));
+    else toast(t("Added. People who do not know you yet get an invitation."));
     chat.reloadMembers();
   }
   return (
     <FormDialog title={t("Add people")} submit={t("Add")} action={add}>
       <PeoplePicker without={chat.members.value.map(({ account }) => account)} />
     </FormDialog>
+  );
+}
+
+/** The invitations that the user may withdraw. An older server lists none. */
+function Invited() {
+  const { conversation, members } = useChat();
+  const { value: invited, reload } = useLoad(() => conversation.invitations().catch(ignore), [members.value]);
+  if (!invited?.length) return null;
+  const withdraw = (id: string) =>
+    attempt(conversation.withdrawInvitation(id), t("The invitation is withdrawn")).then(reload);
+  return (
+    <Section title={t("Invited")}>
+      {invited.map((account) => (
+        <div key={account.id} class="line">
+          <Person account={account} />
+          <IconButton
+            icon="close"
+            label={t("Withdraw the invitation of @{username}", { username: account.handle })}
+            onClick={() => withdraw(account.id)}
+          />
+        </div>
+      ))}
+    </Section>
   );
 }
 

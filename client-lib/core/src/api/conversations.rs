@@ -210,6 +210,34 @@ impl<S: Shell> Api<S> {
         self.change(self.0.look(|core| change_members(core, id, changes)))
     }
 
+    /// Returns the accounts whose invitations this account may withdraw, ascending.
+    pub async fn invitations(&self, conversation: ConversationId) -> Result<Vec<AccountInfo>, Error> {
+        let mut all: Vec<AccountInfo> = Vec::new();
+        loop {
+            let after = all.last().map_or(AccountId(0), |last| last.account);
+            let mut page = self.invitations_after(conversation, after).await?;
+            let is_last = page.len() < limits::ACCOUNTS_PER_REQUEST;
+            all.append(&mut page);
+            if is_last || all.len() >= limits::MEMBERS as usize {
+                return Ok(all);
+            }
+        }
+    }
+
+    fn invitations_after(&self, conversation: ConversationId, after: AccountId) -> Reply<S::Pending, Vec<AccountInfo>> {
+        self.ask(Ok(request(Method::GetInvitations, &GetConversation { conversation, after })), super::people::accounts)
+    }
+
+    /// Withdraws an invitation. Fails if there is none that this account may withdraw.
+    pub async fn withdraw_invitation(&self, id: ConversationId, account: AccountId) -> Result<(), Error> {
+        // The same request would remove a member, or succeed without an effect.
+        let page = self.invitations_after(id, AccountId(account.0.saturating_sub(1))).await?;
+        if page.first().is_none_or(|first| first.account != account) {
+            return Err(Error::NotFound("an invitation of this account that you may withdraw".to_owned()));
+        }
+        self.change_members(id, &[(account, Role::None)]).await
+    }
+
     /// Admits an account that asks to join.
     pub fn approve(&self, id: ConversationId, account: AccountId) -> Reply<S::Pending, ()> {
         self.answer_asking(id, account, Role::Member)

@@ -20,7 +20,7 @@ fn no_account(account: AccountId) -> Error {
     Error::NotFound(format!("an account with the id {account}"))
 }
 
-fn accounts(answer: Answer) -> Result<Vec<AccountInfo>, Error> {
+pub(super) fn accounts(answer: Answer) -> Result<Vec<AccountInfo>, Error> {
     Ok(response::<Accounts>(answer)?.accounts.into_vec().into_iter().map(AccountInfo::from).collect())
 }
 
