@@ -20,6 +20,7 @@
 //! - [`oidc`] checks the ID tokens of an OpenID provider.
 //! - [`tls`] loads the certificate for clients, and `acme` orders it from an authority.
 //! - [`release`] describes how releases differ within one cluster.
+#![cfg_attr(not(test), deny(clippy::print_stdout, clippy::print_stderr))]
 
 mod acme;
 mod address;

@@ -1,8 +1,9 @@
 //! Output of the program outside of its log.
 
 use std::fmt;
-use std::io::Write as _;
 use std::time::{Duration, Instant};
+
+pub(crate) use rove_input::console::{print_and_continue as print, say};
 
 /// The time between two lines of progress: the command is visibly alive, and a log stays short.
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
@@ -37,18 +38,6 @@ pub(crate) fn span(seconds: u64) -> String {
     let units = [(86_400, "days"), (3_600, "hours"), (60, "minutes")];
     let (unit, name) = units.into_iter().find(|(unit, _)| seconds >= 2 * unit).unwrap_or((1, "s"));
     format!("{} {name}", seconds / unit)
-}
-
-/// Writes a line for people to standard error.
-pub(crate) fn say(text: &str) {
-    // If standard error is closed, the error cannot be reported anywhere.
-    let _ = writeln!(std::io::stderr(), "{text}");
-}
-
-/// Writes a line for programs to standard output.
-pub(crate) fn print(text: &str) {
-    let mut out = std::io::stdout();
-    let _ = writeln!(out, "{text}").and_then(|()| out.flush());
 }
 
 #[cfg(test)]

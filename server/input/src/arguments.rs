@@ -15,7 +15,16 @@ const WORDS: &str = "words";
 
 /// Parses the arguments of the process, or prints the error and exits. See [`arguments_from`].
 pub fn arguments<T: Parser>() -> T {
-    arguments_from(std::env::args_os()).unwrap_or_else(|error| error.exit())
+    arguments_from(std::env::args_os()).unwrap_or_else(|error| {
+        // clap's own exit ignores a failed write. A pager may close the pipe of the help early.
+        match error.print() {
+            Err(lost) if !error.use_stderr() && lost.kind() != std::io::ErrorKind::BrokenPipe => {
+                crate::console::say(&format!("could not write to standard output: {lost}"));
+                std::process::exit(1)
+            }
+            _ => std::process::exit(error.exit_code()),
+        }
+    })
 }
 
 /// Parses a command line as people type it, and as scripts with CRLF pass it:

@@ -1,11 +1,14 @@
 //! Reads files and values as people save and type them.
 //!
 //! Each function gives the result of the clean input. If the input is ambiguous, the error names
-//! the cause.
+//! the cause. [`console`] prints the answers of the commands.
+#![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod arguments;
+pub mod console;
 mod date;
 mod decoder;
+mod form;
 mod path;
 pub mod pem;
 mod quantity;
@@ -14,6 +17,7 @@ mod text;
 pub use arguments::{arguments, arguments_from};
 pub use date::{DateError, past, since};
 pub use decoder::{Decoder, Encoding};
+pub use form::{FORM_FIELDS, form};
 pub use path::{path, path_from};
 pub use quantity::{count_of, duration, exact_duration, size};
 pub use rove_text::{trim, unquote};

@@ -25,7 +25,7 @@ use crate::media::Scope;
 use crate::readable::{self, DescribedFile};
 
 /// The most reports of one partition in a list. Close them to see more.
-const PAGE: usize = 100;
+pub(crate) const PAGE: usize = 100;
 
 /// A report in the answer to `GET /v1/reports`. Times are in milliseconds of the Unix epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

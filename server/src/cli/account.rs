@@ -114,6 +114,13 @@ fn path(handle: &str, action: &str) -> String {
 
 pub(super) fn manage(command: &AccountCommand) -> Result<(), AdminCliError> {
     let change = |args: &AccountArgs, action: &str, done: &str, suspended: bool| {
+        let AccountDetails { account: before, .. } =
+            asked(&args.config, Method::GET, &path(&args.handle, ""), None::<&()>)?;
+        let done = match (before.suspended, suspended) {
+            (true, true) => "already suspended",
+            (false, false) if before.erase_at_ms.is_none() => "already active",
+            _ => done,
+        };
         asked::<()>(&args.config, Method::POST, &path(&args.handle, action), None::<&()>)?;
         let result = serde_json::json!({ "handle": args.handle, "suspended": suspended });
         super::print(&if args.json { json(&result) } else { format!("{} is {done}", args.handle) });

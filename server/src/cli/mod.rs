@@ -277,7 +277,7 @@ pub fn main_as(release: Release) -> ExitCode {
         Command::Cluster(args) => cluster::run(&args).map_err(CliError::from),
     };
     match done {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(()) => rove_input::console::exit_code("rove-server"),
         Err(error) => {
             say(&format!("rove-server: {error}"));
             ExitCode::from(error.exit_code())

@@ -15,7 +15,7 @@ use rove_protocol::file::segments;
 use super::ConfigArgs;
 use super::admin::{AdminCliError, asked, json, runtime};
 use crate::admin::client::ask_for_bytes;
-use crate::admin::reports::Reports;
+use crate::admin::reports::{PAGE, Reports};
 use crate::readable::DescribedFile;
 
 #[derive(Debug, Subcommand)]
@@ -77,6 +77,9 @@ pub(super) fn manage(command: &ReportCommand) -> Result<(), AdminCliError> {
             let path = format!("/v1/reports?closed={closed}");
             let reports: Reports = asked(config, Method::GET, &path, None::<&()>)?;
             super::print(&if *as_json { json(&reports) } else { reports.to_string() });
+            if reports.reports.len() >= PAGE {
+                super::say(&format!("there may be more reports: the list has at most {PAGE} of each partition"));
+            }
         }
         ReportCommand::Save(args) => save(args)?,
         ReportCommand::Close(CloseArgs { report, config }) => {
@@ -91,6 +94,9 @@ pub(super) fn manage(command: &ReportCommand) -> Result<(), AdminCliError> {
 fn save(SaveArgs { report, directory, config }: &SaveArgs) -> Result<(), AdminCliError> {
     let Reports { reports } = asked(config, Method::GET, "/v1/reports", None::<&()>)?;
     let found = reports.into_iter().find(|one| one.report == *report).ok_or(SaveError::NoReport(*report))?;
+    if found.messages.iter().all(|message| message.files.is_empty()) {
+        super::say(&format!("report {report} has no files; `rove-server admin report list` shows its texts"));
+    }
     std::fs::create_dir_all(directory).map_err(|error| SaveError::Write(directory.clone(), error))?;
     let (data_dir, runtime) = (config.data_dir()?, runtime()?);
     for file in found.messages.iter().flat_map(|message| &message.files) {

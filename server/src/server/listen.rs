@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::{RunError, system};
 use crate::cluster::Nodes;
-use crate::output::{print, say};
+use crate::output::say;
 use crate::sockets::{bind_tcp, bind_udp};
 
 /// Free UDP ports to try until one is free for TCP too. Enough even if half of all ports are taken.
@@ -55,7 +55,9 @@ impl Listening {
                 .and_then(|()| std::fs::rename(&new, path))
                 .map_err(|source| RunError::ReadyFile { path: path.clone(), source })?;
         }
-        print(&line);
+        if let Err(error) = rove_input::console::print(&line) {
+            tracing::warn!(%error, "the addresses could not be written to standard output");
+        }
         tracing::info!(%quic, %https, "serving");
         if self.announce == Announce::LineAndAddress {
             say(&format!("\n  clients:  rove://{advertised}?pin={pin}"));

@@ -46,6 +46,8 @@ pub(super) fn filter(level: &str) -> Result<EnvFilter, ConfigError> {
 /// Starts logging.
 pub(crate) fn start(format: LogFormat, level: &str) -> Result<LogLevel, ConfigError> {
     let builder = tracing_subscriber::fmt().with_env_filter(filter(level)?).with_writer(std::io::stderr);
+    // The library would report a failed write with `eprintln!`, which then panics.
+    let builder = builder.log_internal_errors(false);
     // `try_init` fails only in tests, where logging was started before.
     Ok(match format {
         LogFormat::Text => {

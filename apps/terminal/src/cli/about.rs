@@ -43,9 +43,15 @@ pub async fn run(at: Option<&Path>, args: AboutArgs) -> Result<(), Failure> {
 }
 
 async fn set_and_show(client: &Client, args: AboutArgs) -> Result<(), Failure> {
-    let status = args.status.map(|text| About::Status { text, for_ms: args.for_ms });
-    for change in args.name.map(About::Name).into_iter().chain(status) {
-        change.set(client, now_ms()).await?;
+    Failure::check_length("the status", args.status.as_deref(), rove_protocol::limits::TITLE)?;
+    if let Some(name) = &args.name {
+        About::Name(name.clone()).set(client, now_ms()).await?;
+    }
+    if let Some(text) = args.status {
+        let set = About::Status { text, for_ms: args.for_ms }.set(client, now_ms()).await.map_err(Failure::from);
+        set.map_err(
+            |failure| if args.name.is_some() { failure.prefixed("only the name is changed") } else { failure },
+        )?;
     }
     let account = match &args.handle {
         Some(handle) => consent::account(client, handle).await?.account,

@@ -47,8 +47,16 @@ pub async fn log_in(at: Option<&Path>, args: LogInArgs) -> Result<(), Failure> {
         }
         client => client?,
     };
+    send_kept(&client).await;
     entered("logged in", client).await;
     Ok(())
+}
+
+/// Sends the posts that the earlier device of the profile has queued.
+async fn send_kept(client: &Client) {
+    if !client.unsent().is_empty() && !client.send_queued(target::PATIENCE).await.is_ok_and(|left| left.is_empty()) {
+        note!("rove: messages from before the log-in are still queued: `rove open` sends them");
+    }
 }
 
 fn new_profile(at: Option<&Path>, args: &DeviceArgs) -> Result<Options, Failure> {
@@ -98,7 +106,7 @@ async fn earlier_device(at: Option<&Path>) -> Result<Earlier, Failure> {
 }
 
 async fn entered(what: &str, client: Client) {
-    println!("{what} as {} (account {}, device {})", client.handle(), client.account(), client.device());
+    tell!("{what} as {} (account {}, device {})", client.handle(), client.account(), client.device());
     client.close().await;
 }
 
@@ -110,8 +118,8 @@ pub async fn change_password(at: Option<&Path>, args: &PasswordArgs) -> Result<(
     let changed = client.change_password(PasswordChange { password, new_password, log_out_others }).await;
     client.close().await;
     changed?;
-    println!("the password is changed{}", if log_out_others { ", and all other devices are logged out" } else { "" });
-    eprintln!("rove: earlier password reset codes no longer work; `rove recovery-codes` creates new ones");
+    tell!("the password is changed{}", if log_out_others { ", and all other devices are logged out" } else { "" });
+    note!("rove: earlier password reset codes no longer work; `rove recovery-codes` creates new ones");
     Ok(())
 }
 
@@ -121,15 +129,15 @@ pub async fn recovery_codes(at: Option<&Path>, args: &RecoveryCodesArgs) -> Resu
     let client = profile::open(at).await?;
     let codes = client.recovery_codes(&password).await;
     client.close().await;
-    println!("{}", codes?.join("\n"));
-    Ok(())
+    output::print_line(&codes?.join("\n"))
+        .map_err(|failure| failure.prefixed("only the new codes work, and they are lost; create others"))
 }
 
 /// Sets a new password with a code.
 pub async fn reset_password(args: &ResetPasswordArgs) -> Result<(), Failure> {
     let password = password::get(args.password_stdin, true)?;
     let handle = Client::reset_password(&args.server, &args.code, &password).await?;
-    println!("the password of {handle} is changed: log in with `rove log-in {handle} --server '{}'`", args.server);
+    tell!("the password of {handle} is changed: log in with `rove log-in {handle} --server '{}'`", args.server);
     Ok(())
 }
 
@@ -142,12 +150,14 @@ pub async fn export(at: Option<&Path>) -> Result<(), Failure> {
     let exported = loop {
         let page = match client.export(after.as_deref()).await {
             Ok(page) => page,
-            Err(error) => break Err(error),
+            Err(error) => break Err(error.into()),
         };
-        println!("{}", page.lines);
+        if let Err(failure) = output::print_line(&page.lines) {
+            break Err(failure);
+        }
         lines += page.lines.lines().count();
         if shows_progress {
-            eprint!("\r{lines} lines");
+            draw!("\r{lines} lines");
         }
         after = page.next;
         if after.is_none() {
@@ -155,10 +165,10 @@ pub async fn export(at: Option<&Path>) -> Result<(), Failure> {
         }
     };
     if shows_progress {
-        eprintln!();
+        draw!("\n");
     }
     client.close().await;
-    Ok(exported?)
+    exported
 }
 
 /// Logs this device out and deletes its data from the profile.
@@ -173,9 +183,9 @@ pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
     let handle = client.handle().to_owned();
     let is_revoked = client.log_out().await?;
     profile::remove_files(at)?;
-    println!("logged out {handle}");
+    tell!("logged out {handle}");
     if !is_revoked {
-        eprintln!(
+        note!(
             "rove: the server did not answer: this device stays in the account's list of devices \
              until you remove it on another device"
         );
@@ -187,7 +197,7 @@ pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
 pub async fn delete(at: Option<&Path>, args: &password::ProofArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let handle = client.handle().to_owned();
-    eprintln!(
+    note!(
         "This deletes the account {handle}, and logs out all its devices at once.\n\
          After a waiting period, the server erases the account and all its messages."
     );
@@ -197,6 +207,6 @@ pub async fn delete(at: Option<&Path>, args: &password::ProofArgs) -> Result<(),
     client.close().await;
     let time = output::local(deleted?, &TimeZone::system());
     profile::remove_files(at)?;
-    println!("{handle} will be erased on {time}: log in before that to keep it");
+    tell!("{handle} will be erased on {time}: log in before that to keep it");
     Ok(())
 }

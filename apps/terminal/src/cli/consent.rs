@@ -7,6 +7,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use rove_client::ids::{ConversationId, Seq};
 use rove_client::registry::Audience;
 use rove_client::{Client, ConversationSummary, Filter, TimelineItem};
+use rove_protocol::limits::{REPORT_COMMENT, REPORTED_EVENTS};
 use serde_json::json;
 
 use super::error::Failure;
@@ -160,7 +161,7 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
 /// Waits for the server's list. Without a connection, the list on this device is used.
 async fn synchronize(client: &Client) -> Result<(), Failure> {
     match target::synced(client, target::PATIENCE).await {
-        Err(failure) if !target::is_closed(client) => eprintln!("rove: {failure}; using the data on this device"),
+        Err(failure) if !target::is_closed(client) => note!("rove: {failure}; using the data on this device"),
         synced => {
             synced?;
             target::decrypted(client).await;
@@ -182,8 +183,8 @@ async fn requests(client: &Client, filter: Filter, json: bool) -> Result<(), Fai
     }
     match (json, all.is_empty()) {
         (true, _) => {}
-        (false, true) => eprintln!("no requests"),
-        (false, false) => eprintln!("answer with `rove accept`, `rove decline`, `rove block` or `rove report`"),
+        (false, true) => note!("no requests"),
+        (false, false) => note!("answer with `rove accept`, `rove decline`, `rove block` or `rove report`"),
     }
     Ok(())
 }
@@ -203,6 +204,8 @@ async fn answer(client: &Client, name: &str, decision: Decision) -> Result<(), F
 }
 
 async fn block(client: &Client, decision: Decision) -> Result<(), Failure> {
+    // Another device may have changed the block.
+    target::synced(client, target::PATIENCE).await?;
     print_line(&decision.carry_out(client, None).await?)
 }
 
@@ -220,6 +223,10 @@ async fn blocked(client: &Client, json: bool) -> Result<(), Failure> {
 }
 
 async fn report(client: &Client, args: ReportArgs) -> Result<(), Failure> {
+    Failure::check_length("the comment", args.comment.as_deref(), REPORT_COMMENT)?;
+    if args.seq.len() > REPORTED_EVENTS {
+        return Err(Failure::usage(format!("a report has at most {REPORTED_EVENTS} messages")));
+    }
     target::synced(client, target::PATIENCE).await?;
     // `target::find` with a handle would send a request to that account.
     let id = match &args.group {

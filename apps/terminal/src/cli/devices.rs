@@ -52,10 +52,10 @@ async fn remove(client: &Client, device: DeviceId) -> Result<(), Failure> {
         }
         removed => removed?,
     }
-    eprintln!("rove: device {device} is logged out");
+    note!("rove: device {device} is logged out");
     // An older server has no history codes.
     if client.recovery_status().await.is_ok_and(|status| status.is_some()) {
-        eprintln!("rove: if it was stolen, replace your history code too: `rove encryption recovery new`");
+        note!("rove: if it was stolen, replace your history code too: `rove encryption recovery new`");
     }
     Ok(())
 }

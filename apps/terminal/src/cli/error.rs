@@ -60,16 +60,22 @@ impl Failure {
         Self { message: message.into(), code: 5 }
     }
 
+    /// Fails if a text has more than `limit` bytes.
+    pub fn check_length(what: &'static str, text: Option<&str>, limit: usize) -> Result<(), Self> {
+        if text.is_some_and(|text| text.len() > limit) { Err(Error::TooLong { what, limit }.into()) } else { Ok(()) }
+    }
+
     /// Puts the context in front of the message.
     #[must_use]
     pub fn prefixed(self, about: &str) -> Self {
-        Self { message: format!("{about}: {}", self.message), ..self }
+        let message = if self.message.is_empty() { about.to_owned() } else { format!("{about}: {}", self.message) };
+        Self { message, ..self }
     }
 
     /// Prints the message to standard error, and returns the exit code.
     pub fn report(&self) -> ExitCode {
         if !self.message.is_empty() {
-            eprintln!("rove: {}", self.message);
+            note!("rove: {}", self.message);
         }
         ExitCode::from(self.code)
     }

@@ -1,7 +1,7 @@
 //! The commands `rove download` and `rove avatar`. The doc comments of the arguments are the texts
 //! of `--help`.
 
-use std::io::{IsTerminal as _, Write as _};
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
@@ -139,8 +139,7 @@ async fn pipe(conversation: &Conversation, seq: Seq, index: usize, size: u64) ->
 }
 
 fn write(bytes: &[u8]) -> Result<(), Failure> {
-    let mut out = std::io::stdout().lock();
-    out.write_all(bytes).and_then(|()| out.flush()).map_err(Failure::output)
+    rove_input::console::print_bytes(bytes).map_err(Failure::output)
 }
 
 async fn avatar(client: &Client, args: &AvatarArgs) -> Result<(), Failure> {
@@ -177,7 +176,7 @@ pub(super) async fn show(preview: Option<Preview>) -> Result<(), Failure> {
     for row in 0..cells.rows {
         let halves = picture.row(cells, row, palette);
         let line = halves.map(|(upper, lower)| "▀".with(upper.into_crossterm()).on(lower.into_crossterm()).to_string());
-        print_line(&line.collect::<String>())?;
+        write((line.collect::<String>() + "\n").as_bytes())?;
     }
     Ok(())
 }

@@ -19,6 +19,6 @@ pub fn print(client: &Client) {
     static PRINTED: Once = Once::new();
     if let Some(warning) = client.key_warning() {
         let end = if warning == KeyWarning::KeysReset { "" } else { " `rove encryption dismiss` ends this warning." };
-        PRINTED.call_once(|| eprintln!("rove: warning: {warning}{end}"));
+        PRINTED.call_once(|| note!("rove: warning: {warning}{end}"));
     }
 }

@@ -26,7 +26,7 @@ pub async fn run(at: Option<&Path>, args: &LeaveArgs) -> Result<(), Failure> {
     if is_unknown && target::synced(&client, target::PATIENCE).await.is_ok() && target::is_absent(&client, id) {
         left = Ok(());
         if client.refused_messages(id) > 0 {
-            eprintln!(
+            note!(
                 "rove: the group no longer exists; it stays in the list until you delete its unsent messages in `rove open`"
             );
         }

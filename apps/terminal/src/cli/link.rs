@@ -4,7 +4,8 @@ use std::io::IsTerminal as _;
 
 use clap::Args;
 use jiff::tz::TimeZone;
-use rove_client::{Client, GroupLink, JoinLink, Joined, LinkOptions, Preview, Right};
+use rove_client::registry::Role;
+use rove_client::{Client, GroupLink, JoinLink, Joined, LinkOptions, Preview, Right, SettingChange};
 use serde_json::json;
 
 use super::error::Failure;
@@ -70,7 +71,7 @@ pub async fn run(client: &Client, args: &LinkArgs) -> Result<(), Failure> {
     }
     let group = target::open_synced(client, &args.group).await?;
     if args.revoke {
-        return Ok(group.revoke_link().await?);
+        return super::settings::set(&group, SettingChange::Link(None)).await;
     }
     let (link, details) = if args.new {
         let until_ms = args.for_ms.map(|for_ms| now_ms().saturating_add(for_ms));
@@ -94,7 +95,7 @@ pub async fn run(client: &Client, args: &LinkArgs) -> Result<(), Failure> {
         }));
     }
     print_line(&link.to_string())?;
-    eprintln!("{}", conditions(&details));
+    note!("{}", conditions(&details));
     Ok(())
 }
 
@@ -114,11 +115,15 @@ pub async fn join(client: &Client, args: &JoinArgs) -> Result<(), Failure> {
     if args.preview {
         return preview(client, args).await;
     }
+    target::synced(client, target::PATIENCE).await?;
+    let was_member = client.summary(args.link.conversation).is_some_and(|summary| summary.role != Role::None);
     let Joined { conversation, title, asked } = client.join(&args.link).await?;
     if args.json {
         print_json(&json!({ "conversation": conversation.to_string(), "title": title, "asked": asked }))
     } else if asked {
         print_line(&format!("asked to join #{}: an admin must approve", clean_line(&title)))
+    } else if was_member {
+        print_line(&format!("you are already a member of #{}", clean_line(&title)))
     } else {
         print_line(&format!("joined #{}", clean_line(&title)))
     }

@@ -6,7 +6,7 @@ use rove_client::{Client, Error, Loss, LossReason};
 
 use super::encryption::{confirm, with_meter};
 use super::error::Failure;
-use crate::wrap::wrap;
+use crate::wrap::{clean, wrap};
 
 /// The loss from emptying a profile, and the advice that avoids it.
 pub struct Warning {
@@ -29,6 +29,9 @@ impl Warning {
             }
             Some(LossReason::Failed) => "To keep them, try again when the server works.".to_owned(),
             Some(_) => "To save their texts: `rove export`".to_owned(),
+            None if loss.unsent > loss.refused => {
+                "To send them, try again when the server works. To see them: `rove open`".to_owned()
+            }
             None => "To see them: `rove open`".to_owned(),
         };
         Ok(Self { loss, advice })
@@ -48,18 +51,18 @@ impl Warning {
 
     pub fn print(&self) {
         if !self.loss.is_empty() {
-            eprintln!("{}\n{}", wrap(&self.loss.to_string(), 80).join("\n"), self.advice);
+            note!("{}\n{}", wrap(&clean(&self.loss.to_string()), 80).join("\n"), self.advice);
         }
     }
 
     /// Prints the warning, and fails unless the user agrees. A script needs `yes` only if it loses
-    /// encrypted messages.
+    /// encrypted messages, or posts that can still be sent.
     pub fn confirm(&self, question: &str, yes: bool) -> Result<(), Failure> {
         if self.loss.is_empty() {
             Ok(())
-        } else if yes || (!has_person() && self.loss.conversations == 0) {
+        } else if yes || (!has_person() && self.loss.conversations == 0 && self.loss.unsent == self.loss.refused) {
             // Advice would come too late.
-            eprintln!("rove: {}", self.loss);
+            note!("rove: {}", clean(&self.loss.to_string()));
             Ok(())
         } else {
             self.print();

@@ -28,13 +28,13 @@ impl Meter {
     /// Makes room for other output.
     pub fn erase(&mut self) {
         if !self.shown.is_empty() {
-            eprint!("\r{:1$}\r", "", std::mem::take(&mut self.shown).len());
+            draw!("\r{:1$}\r", "", std::mem::take(&mut self.shown).len());
         }
     }
 
     fn draw(&mut self, line: String) {
         if self.is_on && line != self.shown {
-            eprint!("\r{line:<0$}", self.shown.len());
+            draw!("\r{line:<0$}", self.shown.len());
             self.shown = line;
         }
     }

@@ -79,13 +79,14 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::Replay(args) => return replay::run(args).await,
         Command::Demo(args) => {
             return match Box::pin(crate::demo::run(args)).await {
+                Ok(code) if code == ExitCode::SUCCESS => rove_input::console::exit_code("rove"),
                 Ok(code) => code,
                 Err(error) => Failure::failed(error.to_string()).report(),
             };
         }
     };
     match outcome {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(()) => rove_input::console::exit_code("rove"),
         Err(failure) => failure.report(),
     }
 }

@@ -21,7 +21,7 @@ pub async fn mute(at: Option<&Path>, args: &MuteArgs) -> Result<(), Failure> {
     let level = if args.mentions { NotifyLevel::Mentions } else { NotifyLevel::Muted };
     let mute = if args.undo { Mute::UNDO } else { Mute { level, for_ms } };
     let client = profile::open(at).await?;
-    let id = target::find(&client, &args.target).await?;
+    let id = target::find_or_start(&client, &args.target).await?;
     mute.set(&client, id, now_ms()).await?;
     let stored = tokio::time::timeout(PATIENCE, wait_until_stored(&client, id)).await;
     client.close().await;
@@ -34,7 +34,7 @@ pub async fn mute(at: Option<&Path>, args: &MuteArgs) -> Result<(), Failure> {
         }
         Ok(preference) => preference.map(|_| ()),
         Err(_) => {
-            eprintln!(
+            note!(
                 "rove: the server has not answered: the setting applies on this device, \
                  and on the others after the next connection"
             );
@@ -57,7 +57,7 @@ async fn wait_until_stored(client: &Client, id: ConversationId) -> Result<Notify
 
 pub async fn read(at: Option<&Path>, args: &ReadArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
-    let id = target::find(&client, &args.target).await?;
+    let id = target::find_existing(&client, &args.target).await?;
     let conversation = client.open_conversation(id).await?;
     history::synchronize(&client, &conversation).await?;
     conversation.mark_read(conversation.cursor()).await?;

@@ -39,7 +39,7 @@ async fn print(notifications: &mut Notifications, json: bool) -> Result<(), Fail
             Notice::Conversation(notice) => print_line(&to_text(&notice, &zone))?,
             Notice::Synced { id } if json => print_json(&json!({ "type": "synced", "id": id }))?,
             Notice::Synced { .. } => {}
-            Notice::Interrupted { error } => eprintln!("rove: {}; retrying", crate::explain::error(&error)),
+            Notice::Interrupted { error } => note!("rove: {}; retrying", crate::explain::error(&error)),
         }
     }
 }

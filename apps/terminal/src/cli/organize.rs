@@ -102,7 +102,7 @@ pub async fn flags_sent(client: &Client, id: ConversationId) -> Result<(), Failu
         Ok(())
     };
     tokio::time::timeout(PATIENCE, sent).await.unwrap_or_else(|_| {
-        eprintln!("rove: the server has not answered: your other devices follow after the next connection");
+        note!("rove: the server has not answered: your other devices follow after the next connection");
         Ok(())
     })
 }

@@ -107,7 +107,7 @@ impl Drop for Raw {
     fn drop(&mut self) {
         // If this fails, the terminal no longer exists.
         let _ = disable_raw_mode();
-        eprintln!();
+        draw!("\n");
     }
 }
 
@@ -116,7 +116,7 @@ fn ask(prompt: &str) -> Result<String, Failure> {
 }
 
 fn read_hidden(prompt: &str) -> io::Result<String> {
-    eprint!("{prompt}");
+    draw!("{prompt}");
     stderr().flush()?;
     enable_raw_mode()?;
     let _raw = Raw;

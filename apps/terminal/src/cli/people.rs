@@ -58,10 +58,10 @@ async fn list(client: &Client, args: &PeopleArgs) -> Result<(), Failure> {
         }
     };
     if !last.is_complete {
-        eprintln!("rove: your largest groups were not searched; name one with --in");
+        note!("rove: your largest groups were not searched; name one with --in");
     }
     if shown < last.total as usize {
-        eprintln!("rove: {shown} of {} people; type more of the name, or raise --limit", last.total);
+        note!("rove: {shown} of {} people; type more of the name, or raise --limit", last.total);
     }
     if shown > 0 {
         return Ok(());
@@ -69,8 +69,8 @@ async fn list(client: &Client, args: &PeopleArgs) -> Result<(), Failure> {
     let strangers = if conversation.is_none() { client.find_accounts(&[&text]).await? } else { Vec::new() };
     match strangers.first() {
         Some(info) => print(info, None, args.json)?,
-        None if conversation.is_some() => eprintln!("rove: no member has this name"),
-        None => eprintln!("rove: nobody in your conversations has this name; a stranger needs the whole handle"),
+        None if conversation.is_some() => note!("rove: no member has this name"),
+        None => note!("rove: nobody in your conversations has this name; a stranger needs the whole handle"),
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ pub fn has_person() -> bool {
 /// Prints a warning. Fails if there is a person who does not agree, unless `is_decided`.
 pub fn warn_or_ask(warning: &str, question: &str, is_decided: bool) -> Result<(), Failure> {
     if is_decided || !has_person() {
-        eprintln!("rove: warning: {warning}");
+        note!("rove: warning: {warning}");
         return Ok(());
     }
     super::encryption::confirm(warning, question, false)

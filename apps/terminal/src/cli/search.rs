@@ -66,9 +66,9 @@ async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
     let stays_local = discloses && !args.remote && !args.json && super::question::has_person();
     if stays_local {
         query.local = true;
-        eprintln!("rove: you have encrypted conversations, so only this device is searched; --remote asks the server");
+        note!("rove: you have encrypted conversations, so only this device is searched; --remote asks the server");
     } else if discloses && !args.remote {
-        eprintln!(
+        note!(
             "rove: warning: the server gets these words, although you have encrypted conversations; \
              --local keeps them on this device, and --remote ends this warning"
         );
@@ -106,7 +106,7 @@ async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
         (0, None) if is_local => Err(Failure::failed("no message found on this device")),
         (0, None) => Err(Failure::failed("no message found")),
         (_, Some(why)) => {
-            eprintln!("rove: {why}");
+            note!("rove: {why}");
             Ok(())
         }
         (_, None) => Ok(()),

@@ -3,7 +3,8 @@
 use clap::{Args, ValueEnum};
 use rove_client::ids::Seq;
 use rove_client::registry::{ConversationKind, Role};
-use rove_client::{Client, ConversationSummary, History, Right, SettingChange, describe_seconds};
+use rove_client::{Client, Conversation, ConversationSummary, History, Right, SettingChange, describe_seconds};
+use rove_protocol::limits;
 use serde_json::{Value, json};
 
 use super::error::Failure;
@@ -101,6 +102,8 @@ fn keep(text: &str) -> Result<SettingChange, String> {
 }
 
 pub async fn run(client: &Client, args: SettingsArgs) -> Result<(), Failure> {
+    Failure::check_length("the title", args.title.as_deref(), limits::TITLE)?;
+    Failure::check_length("the topic", args.topic.as_deref(), limits::TOPIC)?;
     let conversation = target::open_synced(client, &args.target).await?;
     let rights = Right::ALL.into_iter().zip([args.may_post, args.may_add, args.may_edit, args.may_mention_all]);
     let rights = rights.map(|(right, lowest)| Some(SettingChange::Right(right, lowest?.role())));
@@ -110,7 +113,10 @@ pub async fn run(client: &Client, args: SettingsArgs) -> Result<(), Failure> {
         conversation.set_history(rule.into()).await?;
     }
     if !changes.is_empty() {
-        conversation.change_settings(&changes).await?;
+        let set = conversation.change_settings(&changes).await.map_err(Failure::from);
+        set.map_err(
+            |failure| if args.history.is_some() { failure.prefixed("only --history is set") } else { failure },
+        )?;
     }
     let Some(summary) = conversation.summary() else { return Ok(()) };
     if args.json { print_json(&to_json(&summary)) } else { print_line(&to_text(&summary)) }
@@ -118,7 +124,17 @@ pub async fn run(client: &Client, args: SettingsArgs) -> Result<(), Failure> {
 
 pub async fn pin(client: &Client, args: &MessageArgs, change: fn(Seq) -> SettingChange) -> Result<(), Failure> {
     let conversation = target::open_synced(client, &args.target).await?;
-    Ok(conversation.change_settings(&[change(Seq(args.seq))]).await?)
+    set(&conversation, change(Seq(args.seq))).await
+}
+
+/// Makes a change, and says if it had no effect.
+pub async fn set(conversation: &Conversation, change: SettingChange) -> Result<(), Failure> {
+    let needless = crate::group::needless(conversation, &change);
+    conversation.change_settings(&[change]).await?;
+    if let Some(why) = needless {
+        note!("rove: {why}");
+    }
+    Ok(())
 }
 
 /// Returns the name and the value of each setting that only groups have.

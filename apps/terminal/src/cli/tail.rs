@@ -17,7 +17,7 @@ const PAGE: usize = 256;
 /// Prints events until `--count` is reached, until Ctrl-C, or until standard output is closed.
 pub async fn run(at: Option<&Path>, args: TailArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
-    let id = target::find(&client, &args.target).await?;
+    let id = target::find_or_start(&client, &args.target).await?;
     let conversation = client.open_conversation(id).await?;
     let followed = tokio::select! {
         followed = follow(&client, &conversation, &args) => followed,
@@ -37,7 +37,7 @@ async fn follow(client: &rove_client::Client, conversation: &Conversation, args:
         let after = Seq(after);
         // The device may not have all events after `after` yet.
         synchronize(client, conversation).await?;
-        history::load_from(conversation, after.next()).await?;
+        crate::recent::load_from(conversation, after.next()).await?;
         after
     } else if let Some(since) = &args.since {
         let since = history::parse_date(since, &zone)?;
@@ -65,7 +65,7 @@ async fn follow(client: &rove_client::Client, conversation: &Conversation, args:
         if let Some((_, id)) = last
             && page.next().is_none_or(|first| first.event.message_id != id)
         {
-            eprintln!("rove: the server was restored from a backup, and uses the seqs of lost events again");
+            note!("rove: the server was restored from a backup, and uses the seqs of lost events again");
             (cursor, last, old_until) = (Seq(0), None, old_until.max(Some(id)));
             continue;
         }
@@ -118,7 +118,7 @@ async fn synchronize(client: &rove_client::Client, conversation: &Conversation) 
         if target::is_closed(client) {
             return Err(failure);
         }
-        eprintln!("rove: {}; waiting for the server", target::connection_problem(client));
+        note!("rove: {}; waiting for the server", target::connection_problem(client));
         client.synced().await?;
     }
     let mut updates = conversation.updates();

@@ -85,6 +85,24 @@ pub async fn open_synced(client: &Client, target: &str) -> Result<Conversation, 
 
 /// Like [`find`], but creates no conversation: reading must not send a request to a stranger.
 pub async fn find_existing(client: &Client, target: &str) -> Result<ConversationId, Failure> {
+    if let Some(handle) = stranger(client, target).await? {
+        return Err(Failure::usage(format!("you have no conversation with {handle}: `rove send` starts one")));
+    }
+    find(client, target).await
+}
+
+/// Like [`find`], for a command that posts nothing. Says if it has created the conversation.
+pub async fn find_or_start(client: &Client, target: &str) -> Result<ConversationId, Failure> {
+    let stranger = stranger(client, target).await?;
+    let id = find(client, target).await?;
+    if let Some(handle) = stranger {
+        note!("rove: started a conversation with {handle}");
+    }
+    Ok(id)
+}
+
+/// Returns the handle, if `target` names an account with which the user has no conversation.
+async fn stranger(client: &Client, target: &str) -> Result<Option<String>, Failure> {
     let meaning = meaning(target);
     if let Meaning::Handle(handle) = &meaning
         && listed(&meaning, &client.conversation_list_of(Filter::AnyStanding)).is_empty()
@@ -94,10 +112,10 @@ pub async fn find_existing(client: &Client, target: &str) -> Result<Conversation
         synced(client, PATIENCE).await?;
         let id = ConversationId::direct(client.account(), peer.account);
         if client.summary(id).is_none() || (is_absent(client, id) && client.lost_count(id) == 0) {
-            return Err(Failure::usage(format!("you have no conversation with {handle}: `rove send` starts one")));
+            return Ok(Some(handle.clone()));
         }
     }
-    find(client, target).await
+    Ok(None)
 }
 
 /// Returns the conversation that `target` names: an id, `#TITLE` for a group, or a handle. The
@@ -169,7 +187,9 @@ pub async fn find_request(client: &Client, target: &str) -> Result<ConversationI
         }
         meaning => meaning,
     };
-    let requests = [Filter::Requests, Filter::Declined].map(|filter| client.conversation_list_of(filter)).concat();
+    let mut requests = [Filter::Requests, Filter::Declined].map(|filter| client.conversation_list_of(filter)).concat();
+    // Declining ends the user's own request to join.
+    requests.extend(client.conversation_list().into_iter().filter(|summary| summary.standing == Standing::Asked));
     match listed(&meaning, &requests).as_slice() {
         [] => Err(Failure::usage(format!("there is no request from {target}: see `rove requests`"))),
         [one] => Ok(*one),
@@ -233,7 +253,7 @@ pub async fn decrypted(client: &Client) {
     if client.device_keys() != EncryptionStatus::Off
         && tokio::time::timeout(PATIENCE, client.decrypted()).await.is_err()
     {
-        eprintln!("rove: some encrypted messages are not opened yet; the next command continues with them");
+        note!("rove: some encrypted messages are not opened yet; the next command continues with them");
     }
 }
 

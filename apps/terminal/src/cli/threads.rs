@@ -34,7 +34,7 @@ pub async fn run(client: &Client, args: &ThreadsArgs) -> Result<(), Failure> {
     target::synced(client, target::PATIENCE).await?;
     let threads = client.followed_threads(args.limit).await?;
     if threads.is_empty() && !args.json {
-        eprintln!("you follow no thread");
+        note!("you follow no thread");
     }
     for thread in &threads {
         let FollowedThread { conversation, root, last_ms, unread, .. } = *thread;

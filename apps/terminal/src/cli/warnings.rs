@@ -44,14 +44,14 @@ impl Warnings {
         _ = tokio::time::timeout(target::PATIENCE, stored).await;
         let texts = self.newest_first(conversation, posted).await;
         for text in texts.iter().flatten().rev() {
-            eprintln!("rove: {}", clean_line(text));
+            note!("rove: {}", clean_line(text));
         }
         if texts.is_err() || !is_stored() {
-            eprintln!("rove: Warning: the readers may have changed, but not all events were read; see `rove history`");
+            note!("rove: Warning: the readers may have changed, but not all events were read; see `rove history`");
         }
         for account in without_device.into_iter().flatten() {
             let name = clean_line(&author(client, account).await);
-            eprintln!(
+            note!(
                 "rove: Warning: {name} has no device with keys, and will never be able to read this post; \
                  send it again when {name} has one"
             );

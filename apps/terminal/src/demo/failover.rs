@@ -35,7 +35,7 @@ pub(super) async fn play(
         Person { name: "alice", client: &alice, conversation: at_alice },
         Person { name: "bob", client: &bob, conversation: at_bob },
     ];
-    println!(
+    tell!(
         "Alice and Bob chat through a cluster. Alice is connected to {}, Bob to {}.\n",
         node_of(&alice),
         node_of(&bob)
@@ -49,7 +49,7 @@ pub(super) async fn play(
         trips.push(line.acknowledged);
         acknowledged_messages.insert(line.seq, line.text);
     }
-    println!(
+    tell!(
         "\nBoth now post a message every {} ms. Meanwhile, this command runs: {}",
         PACE.as_millis(),
         meanwhile.unwrap_or("(none)")
@@ -79,7 +79,7 @@ pub(super) async fn play(
             in_order &= acknowledged_messages.insert(seq, text).is_none();
         }
     }
-    println!("\nlongest wait for an acknowledgement: {}", longest_waits.join(", "));
+    tell!("\nlongest wait for an acknowledgement: {}", longest_waits.join(", "));
     let reconnects = [&alice, &bob].map(|client| client.stats().reconnects);
     let moved =
         format!("alice is connected to {}, bob to {}; reconnects: {reconnects:?}", node_of(&alice), node_of(&bob));

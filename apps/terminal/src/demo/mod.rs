@@ -83,7 +83,7 @@ async fn with_server(server: &DemoServer, scripted: bool) -> Result<bool, DemoEr
     let conversation = alice.create_direct("bob").await?;
     let held = if scripted {
         if let Some(page) = server.page() {
-            println!("The web chat is at {page} while the demo runs.");
+            tell!("The web chat is at {page} while the demo runs.");
         }
         script::play(&alice, &bob, conversation).await?
     } else {

@@ -53,12 +53,12 @@ pub(super) struct Line {
 
 impl Line {
     pub(super) fn print_heading() {
-        println!("{:>4}  {:5}  {:>9}  {:>9}  text", "seq", "who", "acked", "delivered");
+        tell!("{:>4}  {:5}  {:>9}  {:>9}  text", "seq", "who", "acked", "delivered");
     }
 
     pub(super) fn print(&self, who: &str) {
         let (acknowledged, delivered) = (millis(self.acknowledged), millis(self.delivered));
-        println!("{:>4}  {who:5}  {acknowledged:>6.2} ms  {delivered:>6.2} ms  {}", self.seq, self.text);
+        tell!("{:>4}  {who:5}  {acknowledged:>6.2} ms  {delivered:>6.2} ms  {}", self.seq, self.text);
     }
 }
 
@@ -68,7 +68,7 @@ pub(super) async fn play(alice: &Client, bob: &Client, id: ConversationId) -> Re
     let (at_alice, at_bob) = tokio::try_join!(alice.open_conversation(id), bob.open_conversation(id))?;
     let alice = Person { name: "alice", client: alice, conversation: at_alice };
     let bob = Person { name: "bob", client: bob, conversation: at_bob };
-    println!("Alice and Bob chat. The server acknowledges each message when it is on the disk.\n");
+    tell!("Alice and Bob chat. The server acknowledges each message when it is on the disk.\n");
     Line::print_heading();
 
     let mut acknowledged_messages: BTreeMap<Seq, String> = BTreeMap::new();
@@ -100,7 +100,7 @@ fn move_to_another_socket(person: &Person<'_>) -> Result<(), DemoError> {
         UdpSocket::bind("127.0.0.1:0").map_err(|error| DemoError::Io { what: "could not open a UDP socket", error })?;
     let port = socket.local_addr().map_or(0, |address| address.port());
     person.client.network_changed(Some(socket))?;
-    println!("      ~~~~~  {} changes networks: her new UDP port is {port}  ~~~~~", person.name);
+    tell!("      ~~~~~  {} changes networks: her new UDP port is {port}  ~~~~~", person.name);
     Ok(())
 }
 
@@ -148,7 +148,7 @@ async fn burst(
     acknowledged_messages: &mut BTreeMap<Seq, String>,
     trips: &mut Vec<Duration>,
 ) -> Result<bool, DemoError> {
-    println!("\nNow both post {BURST} messages at once, and alice changes networks half-way.");
+    tell!("\nNow both post {BURST} messages at once, and alice changes networks half-way.");
     let mut posts = JoinSet::new();
     for number in 0..BURST {
         if number == BURST / 2 {
@@ -194,7 +194,7 @@ pub(super) async fn report(
     trips.sort_unstable();
     let at = |share: usize| trips.get(trips.len() * share / 100).copied().map_or(0.0, millis);
 
-    println!();
+    tell!("");
     let checks = [
         (format!("all {} messages were acknowledged, once and in order", acknowledged_messages.len()), in_order),
         ("alice has exactly these messages, without gaps".to_owned(), of_alice.as_ref() == Some(acknowledged_messages)),
@@ -202,9 +202,9 @@ pub(super) async fn report(
         moved,
     ];
     for (what, held) in &checks {
-        println!("{}  {what}", if *held { "ok    " } else { "FAILED" });
+        tell!("{}  {what}", if *held { "ok    " } else { "FAILED" });
     }
-    println!(
+    tell!(
         "time to acknowledgement: median {:.2} ms, 99th percentile {:.2} ms, {} messages",
         at(50),
         at(99),

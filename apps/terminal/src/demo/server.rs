@@ -87,7 +87,7 @@ impl DemoServer {
             Err(_) => return Err(DemoError::Server("the server did not stop in time".to_owned())),
         };
         if self.keep {
-            println!("The data is kept in {}", self.dir.display());
+            tell!("The data is kept in {}", self.dir.display());
         } else {
             let _ = std::fs::remove_dir_all(&self.dir);
         }

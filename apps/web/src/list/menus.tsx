@@ -110,8 +110,8 @@ export function report(conversation: Conversation, account: Account, position?: 
     const positions = position ? [position] : theirs.slice(-EVIDENCE).map((item) => item.position!);
     const about = { conversation: conversation.id, account: account.id, positions };
     await client.report({ ...about, reason: reason as Report["reason"], comment });
+    toast(positions.length > 0 ? t("The report was sent") : t("The report was sent without messages"));
     if (blocks) await client.block(account.id);
-    toast(t("The report was sent"));
   }
   show(
     <FormDialog

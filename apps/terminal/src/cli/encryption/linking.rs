@@ -86,7 +86,7 @@ pub(super) async fn run(client: &Client, command: Command) -> Result<(), Failure
         Command::UseCode { code, json } => {
             let code = if code.is_empty() { read_code()? } else { code.join(" ") };
             if !json {
-                eprintln!("getting your keys and messages; for a link code, the other device must keep showing it");
+                note!("getting your keys and messages; for a link code, the other device must keep showing it");
             }
             print_summary("this device has your keys, and", with_meter(client, client.use_code(&code)).await?, json)
         }
@@ -97,7 +97,7 @@ pub(super) async fn run(client: &Client, command: Command) -> Result<(), Failure
 async fn link(client: &Client, is_for_old_app: bool, json: bool) -> Result<(), Failure> {
     client.encryption_status().await?.check()?;
     let code = if is_for_old_app {
-        eprintln!("rove: keep this code secret after its use too: with the server's data, it opens your messages");
+        note!("rove: keep this code secret after its use too: with the server's data, it opens your messages");
         client.create_link_code_for_old_app().await?
     } else {
         client.create_link_code().await?
@@ -106,10 +106,8 @@ async fn link(client: &Client, is_for_old_app: bool, json: bool) -> Result<(), F
         print_json(&json!({ "code": code }))?;
     } else {
         print_line(&code)?;
-        eprintln!(
-            "within 10 minutes, log in on the new device, run `rove encryption use-code`, and type this link code"
-        );
-        eprintln!("waiting for the new device; Ctrl-C cancels the code");
+        note!("within 10 minutes, log in on the new device, run `rove encryption use-code`, and type this link code");
+        note!("waiting for the new device; Ctrl-C cancels the code");
     }
     tokio::select! {
         sent = with_meter(client, client.send_history(&code)) => return print_summary("sent", sent?, json),
@@ -121,7 +119,7 @@ async fn link(client: &Client, is_for_old_app: bool, json: bool) -> Result<(), F
 
 fn read_code() -> Result<String, Failure> {
     if stdin().is_terminal() {
-        eprint!("Link code or history code: ");
+        draw!("Link code or history code: ");
     }
     let mut code = String::new();
     stdin().read_line(&mut code).map_err(|error| Failure::failed(format!("could not read the code: {error}")))?;
@@ -137,15 +135,14 @@ async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), 
                 confirm(REPLACE_WARNING, "Replace the history code?", yes)?;
             }
             let code = with_meter(client, client.create_recovery_code()).await?;
+            let lost = |failure: Failure| failure.prefixed("only the new code works, and it is lost; create another");
             if json {
-                return print_json(&json!({ "code": code }));
+                return print_json(&json!({ "code": code })).map_err(lost);
             }
-            print_line(&code)?;
-            eprintln!("this is your history code: write it down, and keep it secret; it is not shown again");
-            eprintln!("on a new device, log in and run `rove encryption use-code`");
-            eprintln!(
-                "the chat saves new messages for it daily; without the chat, run `rove encryption recovery renew`"
-            );
+            print_line(&code).map_err(lost)?;
+            note!("this is your history code: write it down, and keep it secret; it is not shown again");
+            note!("on a new device, log in and run `rove encryption use-code`");
+            note!("the chat saves new messages for it daily; without the chat, run `rove encryption recovery renew`");
             return Ok(());
         }
         Recovery::Renew => return print_summary("saved", with_meter(client, client.renew_recovery()).await?, json),
@@ -154,6 +151,7 @@ async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), 
                 client.encryption_status().await?.check()?;
                 confirm(REMOVE_WARNING, "Remove the history code?", yes)?;
                 client.remove_recovery_code().await?;
+                note!("rove: the history code and its copy are removed");
             }
         }
     }
@@ -176,9 +174,7 @@ async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), 
         "this device adds new messages only after you give the code to `rove encryption use-code`"
     };
     if status.should_be_replaced {
-        eprintln!(
-            "rove: an older app has stored the key of this code; `rove encryption recovery new` makes a safer one"
-        );
+        note!("rove: an older app has stored the key of this code; `rove encryption recovery new` makes a safer one");
     }
     print_line(&format!("the history code opens a copy of your messages from {time}; {renews}"))
 }
@@ -186,8 +182,8 @@ async fn recovery(client: &Client, command: Recovery, json: bool) -> Result<(), 
 /// Leads to a history code, if the account has none.
 pub(super) async fn suggest_code(client: &Client) {
     if matches!(client.recovery_status().await, Ok(None)) {
-        eprintln!("next, create your history code: `rove encryption recovery new`");
-        eprintln!("without it, you lose your encrypted messages when you log out of your last device, or lose it");
+        note!("next, create your history code: `rove encryption recovery new`");
+        note!("without it, you lose your encrypted messages when you log out of your last device, or lose it");
     }
 }
 

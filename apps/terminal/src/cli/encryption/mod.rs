@@ -42,7 +42,7 @@ async fn keys(client: &Client, command: EncryptionCommand) -> Result<(), Failure
             client.enable_encryption().await?;
             status(client, json).await?;
             if !json {
-                eprintln!("`rove encrypt HANDLE` and `rove new-group --encrypted` begin encrypted conversations");
+                note!("`rove encrypt HANDLE` and `rove new-group --encrypted` begin encrypted conversations");
             }
             linking::suggest_code(client).await;
             Ok(())
@@ -59,11 +59,16 @@ async fn keys(client: &Client, command: EncryptionCommand) -> Result<(), Failure
         EncryptionCommand::Reset { yes, proof, json } => {
             confirm(encryption::RESET_WARNING, "Reset the keys?", yes)?;
             reset(client, &proof).await?;
-            eprintln!("rove: the new keys need a new history code: `rove encryption recovery new`");
-            eprintln!("rove: if you still have the old code, first get its messages with `rove encryption use-code`");
+            note!("rove: the new keys need a new history code: `rove encryption recovery new`");
+            note!("rove: if you still have the old code, first get its messages with `rove encryption use-code`");
             status(client, json).await
         }
-        EncryptionCommand::Dismiss => Ok(client.dismiss_key_warning().await?),
+        EncryptionCommand::Dismiss => {
+            if client.key_warning().is_none() {
+                note!("rove: there is no warning to dismiss");
+            }
+            Ok(client.dismiss_key_warning().await?)
+        }
     }
 }
 
@@ -163,7 +168,7 @@ async fn safety_number(client: &Client, args: &SafetyNumberArgs) -> Result<(), F
     print_line(&format!("{}\n{name}: {}", encryption::digit_rows(&number), encryption::verification(&number)))?;
     if !number.is_verified && !decides {
         let accept = if number.has_changed { "; or send without comparing: --accept" } else { "" };
-        eprintln!("ask {name} for the digits, and run `rove safety-number {name} --verify DIGITS`{accept}");
+        note!("ask {name} for the digits, and run `rove safety-number {name} --verify DIGITS`{accept}");
     }
     Ok(())
 }
@@ -183,7 +188,7 @@ async fn send_waiting(client: &Client) {
         _ = tokio::time::timeout(target::PATIENCE, sent).await;
     }
     if is_sending() {
-        eprintln!("rove: some messages are still queued; see `rove encryption status`");
+        note!("rove: some messages are still queued; see `rove encryption status`");
     }
 }
 
@@ -192,11 +197,11 @@ pub fn confirm(warning: &str, question: &str, yes: bool) -> Result<(), Failure> 
     if yes {
         return Ok(());
     }
-    eprintln!("{}", crate::wrap::wrap(warning, 80).join("\n"));
+    note!("{}", crate::wrap::wrap(warning, 80).join("\n"));
     if !stdin().is_terminal() || !stderr().is_terminal() {
         return Err(Failure::usage("there is no terminal to ask for a confirmation: add --yes"));
     }
-    eprint!("{question} [y/N] ");
+    draw!("{question} [y/N] ");
     let mut answer = String::new();
     stdin().read_line(&mut answer).map_err(|error| Failure::failed(format!("could not read the answer: {error}")))?;
     let agrees = ["y", "yes"].contains(&answer.trim().to_lowercase().as_str());

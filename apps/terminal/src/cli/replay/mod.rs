@@ -135,7 +135,7 @@ pub async fn replay(args: &ReplayArgs) -> Result<Report, Failure> {
         )));
     }
     for problem in plan.problems() {
-        eprintln!("rove: {problem}");
+        note!("rove: {problem}");
     }
     if plan.lines() == 0 {
         return Err(Failure::usage(format!(

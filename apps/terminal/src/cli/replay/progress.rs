@@ -1,6 +1,6 @@
 //! Prints the progress on standard error, and detects when there is none.
 
-use std::io::{IsTerminal as _, Write as _};
+use std::io::IsTerminal as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -95,7 +95,7 @@ impl Progress {
     /// Removes the line with the progress from the terminal.
     pub fn done(&self) {
         if self.0.shown && self.0.terminal {
-            eprint!("\r\x1b[K");
+            draw!("\r\x1b[K");
         }
     }
 
@@ -114,10 +114,9 @@ impl Progress {
         (line.printed, line.tenths) = (Some(Instant::now()), tenths);
         let count = if total > 0 { format!(" {done}/{total}") } else { String::new() };
         if self.0.terminal {
-            eprint!("\r\x1b[K{}{count}", line.stage);
-            let _ = std::io::stderr().flush();
+            draw!("\r\x1b[K{}{count}", line.stage);
         } else {
-            eprintln!("rove: {}{count}", line.stage);
+            note!("rove: {}{count}", line.stage);
         }
     }
 }
