@@ -84,13 +84,33 @@ impl Skipped {
     }
 }
 
+/// The doubtful guesses of an import, each with the people, chats or lines that it is about.
+#[derive(Debug, Default)]
+pub struct Doubts(Skipped);
+
+impl Doubts {
+    pub fn add(&mut self, what: &'static str, name: impl fmt::Display) {
+        self.0.add_named(what, name);
+    }
+
+    /// Returns a note of the summary for each kind of guess.
+    pub fn notes(&self) -> impl Iterator<Item = String> {
+        self.0.0.iter().map(|(what, occurrences)| format!("{what}: {}", occurrences.listed("; ")))
+    }
+}
+
+impl Occurrences {
+    fn listed(&self, separator: &str) -> String {
+        let more = (self.names.len() == NAMES).then_some("…");
+        self.names.iter().map(String::as_str).chain(more).collect::<Vec<_>>().join(separator)
+    }
+}
+
 impl fmt::Display for Skipped {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.0.is_empty() { "Nothing was skipped." } else { "Skipped:" })?;
-        for (what, Occurrences { count, first, names }) in &self.0 {
-            let more = (names.len() == NAMES).then_some("…");
-            let locations = names.iter().map(String::as_str).chain(more).collect::<Vec<_>>().join(", ");
-            let locations = if names.is_empty() { format!("first: {first}") } else { locations };
+        for (what, all @ Occurrences { count, first, names }) in &self.0 {
+            let locations = if names.is_empty() { format!("first: {first}") } else { all.listed(", ") };
             write!(f, "\n{count:>9}  {what} ({})", locations.replace(char::is_control, " "))?;
         }
         Ok(())
@@ -106,6 +126,7 @@ const DELETED: &str = "deleted messages";
 const TOPICS: &str = "topics and purposes of channels";
 const PINS: &str = "pins; their messages are imported";
 const REPAIRED: &str = "entries with invalid UTF-8, which became U+FFFD";
+const PUBLIC_AND_PRIVATE: &str = "These channels are listed as public and as private, and stay private";
 const MALFORMED: &str = "malformed entries";
 
 /// A file cannot be read, or is not a part of an export.

@@ -12,7 +12,7 @@ use crate::export::Export;
 pub use crate::message::{Attachment, Message, Reaction};
 use crate::spool::{Sorted, Spool};
 use crate::text::Text;
-use crate::{ChannelKind, EMPTY, FILES, ORPHANED, Person, PersonId, ReadError, Skipped};
+use crate::{ChannelKind, Doubts, EMPTY, FILES, ORPHANED, Person, PersonId, ReadError, Skipped};
 
 #[derive(Debug, Clone, Default)]
 pub struct Channel {
@@ -26,6 +26,52 @@ pub struct Channel {
     /// The accounts that the operator adds to public channels also join this private one. It is
     /// the only chat of its export, which does not list the members.
     pub takes_added: bool,
+    /// The people who have left, as notices say. Some have written nothing.
+    pub former: BTreeSet<PersonId>,
+    /// The names of further people who have left. The export does not have their ids.
+    pub former_names: BTreeSet<String>,
+    /// The people who may have left and so are no members, each with the line of the cause.
+    pub doubted: BTreeMap<PersonId, u64>,
+    pub recognition: Recognition,
+    /// The group from which this supergroup was made, if the export has both.
+    pub predecessor: Option<ChannelNo>,
+}
+
+/// How a later import finds the conversation of a channel.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Recognition {
+    #[default]
+    Id,
+    /// The id is only a title, which other chats may have too.
+    Title(Naming),
+    /// A group of Telegram that became a supergroup, which has another id.
+    Before(Upgrade),
+    /// The supergroup.
+    After(Upgrade),
+}
+
+/// The origin of a title.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Naming {
+    Export,
+    /// It ends like `(2)`. The id lacks this number, because a second download gets one too.
+    Numbered,
+    Operator,
+}
+
+/// All that an export says in both parts of a group that became a supergroup.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Upgrade {
+    pub second: u32,
+    /// The title at that time.
+    pub title: String,
+}
+
+impl Upgrade {
+    /// Returns the times that the other part may state. Telegram writes the two notices in turn.
+    pub fn seconds(&self) -> std::ops::RangeInclusive<u32> {
+        self.second.saturating_sub(5)..=self.second.saturating_add(5)
+    }
 }
 
 /// The position of a channel in its [`Collector`].
@@ -51,6 +97,10 @@ pub struct Collector {
     pub skipped: Skipped,
     /// Sentences for the summary about what the reader has guessed.
     pub notes: Vec<String>,
+    pub doubts: Doubts,
+    /// The people whose names identify them only within their chat. Each has the id of the contact
+    /// with that name, which version 0.1.0 gave to both.
+    pub namesakes: BTreeMap<PersonId, PersonId>,
     aliases: BTreeMap<PersonId, Alias>,
     active: BTreeSet<PersonId>,
     channels: Vec<Channel>,
@@ -86,6 +136,8 @@ impl Collector {
             people: BTreeMap::new(),
             skipped: Skipped::default(),
             notes: Vec::new(),
+            doubts: Doubts::default(),
+            namesakes: BTreeMap::new(),
             aliases: BTreeMap::new(),
             active: BTreeSet::new(),
             channels: Vec::new(),
@@ -217,7 +269,10 @@ impl Collector {
         for idle in self.people.values().filter(|_| self.counts_idle) {
             self.skipped.add("users who are in no conversation", 1, &idle.username);
         }
+        self.notes.extend(self.doubts.notes());
         Ok(Archive {
+            namesakes: self.namesakes,
+            joined: HashMap::new(),
             people,
             changes: self.changes,
             aliases: self.aliases,
@@ -239,6 +294,8 @@ pub struct Archive {
     pub people: BTreeMap<PersonId, Person>,
     /// The people that are only names.
     pub aliases: BTreeMap<PersonId, Alias>,
+    /// See [`Collector::namesakes`].
+    pub namesakes: BTreeMap<PersonId, PersonId>,
     /// Ascending by the time of the last message.
     pub channels: Vec<(ChannelNo, Channel)>,
     pub skipped: Skipped,
@@ -249,12 +306,31 @@ pub struct Archive {
     /// Contains the attached files.
     pub export: Option<Export>,
     sorted: Sorted,
+    /// The predecessors whose messages a channel has taken.
+    joined: HashMap<ChannelNo, ChannelNo>,
     changes: Changes,
 }
 
 impl Archive {
+    /// Moves the messages and the remaining members of the channel `old` to its successor.
+    pub fn join(&mut self, old: ChannelNo, successor: ChannelNo) {
+        let Some(index) = self.channels.iter().position(|(number, _)| *number == old) else { return };
+        let (_, before) = self.channels.remove(index);
+        let Some((_, after)) = self.channels.iter_mut().find(|(number, _)| *number == successor) else { return };
+        let stays = |id: &PersonId| !after.former.contains(id) && !after.doubted.contains_key(id);
+        after.members.extend(before.members.into_iter().filter(stays));
+        after.admins.extend(before.admins.intersection(&after.members).cloned());
+        after.former.extend(before.former.difference(&after.members).cloned());
+        after.doubted.extend(before.doubted.into_iter().filter(|(id, _)| !after.members.contains(id)));
+        self.joined.insert(successor, old);
+    }
+
     /// Reads the messages of a channel, ascending by time.
     pub fn messages(&self, channel: ChannelNo) -> impl Iterator<Item = Result<Message, ReadError>> {
+        self.joined.get(&channel).copied().into_iter().chain([channel]).flat_map(|part| self.part(part))
+    }
+
+    fn part(&self, channel: ChannelNo) -> impl Iterator<Item = Result<Message, ReadError>> {
         let changes = self.changes.get(&channel);
         self.sorted.messages(channel.0).filter_map(move |mut message| {
             if let Ok(message) = &mut message

@@ -1,7 +1,7 @@
 //! Splits a file into lines or into the items of a JSON list, so that only one is in memory.
 
 use std::borrow::Cow;
-use std::io::{self, BufRead, Read as _};
+use std::io::{self, BufRead, BufReader, Read};
 
 use serde::de::DeserializeOwned;
 
@@ -17,6 +17,30 @@ fn too_long(what: &str, number: u64) -> io::Error {
 
 fn too_deep(what: &str, number: u64) -> io::Error {
     invalid(format!("{what} {number} is nested deeper than the limit of {NESTING} levels"))
+}
+
+/// Ends the lines of a text with LF if most of them end with a bare CR.
+pub(crate) fn with_line_feeds<'a>(mut text: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
+    /// 256 KiB: the longest message of WhatsApp, so the sample has the end of a line.
+    const SAMPLE: u64 = 256 * 1024;
+    let mut start = Vec::new();
+    text.by_ref().take(SAMPLE).read_to_end(&mut start)?;
+    let lines = || start.trim_ascii_end().split(|byte| *byte == b'\n');
+    let returns = |line: &[u8]| line.trim_ascii_end().split(|byte| *byte == b'\r').count() - 1;
+    let is_classic = lines().next().map(returns) > Some(0) && lines().map(returns).sum::<usize>() >= lines().count();
+    let text = io::Cursor::new(start).chain(text);
+    Ok(if is_classic { Box::new(BufReader::new(ClassicMac(text))) } else { Box::new(text) })
+}
+
+/// Replaces CR, which ended lines on Mac OS 9, by LF.
+struct ClassicMac<R>(R);
+
+impl<R: Read> Read for ClassicMac<R> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let length = self.0.read(into)?;
+        into[..length].iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
+        Ok(length)
+    }
 }
 
 /// The lines of a file, each of at most [`RECORD`] bytes.

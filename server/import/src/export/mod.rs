@@ -18,6 +18,7 @@ use unicode_normalization::UnicodeNormalization as _;
 use self::zipped::Zip;
 use crate::ReadError;
 use crate::limits::{ENTRIES, WRAPPERS};
+use crate::records::{Lines, with_line_feeds};
 
 pub type Content = Box<dyn Read + Send>;
 
@@ -153,6 +154,11 @@ impl Export {
     /// Reads a file without its BOM, and converts UTF-16 to UTF-8.
     pub fn text(&self, name: &str) -> Result<Decoder<Content>, ReadError> {
         self.bytes(name).map(Decoder::new)
+    }
+
+    /// Reads the lines of a [`Self::text`]. They may end with LF, CRLF or CR.
+    pub(crate) fn lines(&self, name: &str) -> Result<Lines<Box<dyn io::BufRead>>, ReadError> {
+        with_line_feeds(self.text(name)?).map(Lines::new).map_err(|error| self.error(name, error))
     }
 
     /// Returns the path of a file for messages. A ZIP appears as a folder.

@@ -1,5 +1,6 @@
 //! Imports the logs of one channel.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use encoding_rs::Encoding;
@@ -8,7 +9,7 @@ use jiff::tz::TimeZone;
 
 use super::FORMATS;
 use super::bytes::{Decoding, Guesser};
-use super::logs::{self, Log, NO_LOGS};
+use super::logs::{self, Log, NO_LOGS, OTHER_CHANNELS, words};
 use super::parser::{Dating, Entry, Nicks, Parser, Said, Survey, WRAP, note};
 use crate::dates::{DateOrder, Timeline, WENT_BACK};
 use crate::model::{ChannelNo, Collector, Message};
@@ -18,6 +19,9 @@ use crate::{ChannelKind, EMPTY, MALFORMED, NOTICES, Person, REPAIRED, ReadError}
 pub(super) const DOUBTFUL: &str = "lines with `*` and an unknown nick, which are probably notices";
 pub(super) const UNDATED: &str = "messages whose date the log does not state";
 pub(super) const CODES: &str = "colours and styles of messages; the text is kept";
+const OTHER_NAMES: &str = "Logs with names like these are read as this channel. If some are of another channel or \
+    network, name only the right files";
+const PRIVATE: &str = "These logs look like private conversations, and are skipped. Name a file to import it";
 
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -61,11 +65,25 @@ pub fn read(title: &str, paths: &[PathBuf], options: &Options, into: &mut Collec
     title.clone_into(&mut into.channel_mut(channel).title);
     let logs = logs::find(title, paths, &mut into.skipped)?;
     let encoding = options.encoding.map_or_else(|| guess(&logs), Ok)?;
-    let mut reader = Reader { options, encoding, channel, into, authors: Nicks::new(), legacy: None, logs: 0 };
+    let mut reader = Reader {
+        options,
+        encoding,
+        channel,
+        into,
+        authors: Nicks::new(),
+        legacy: None,
+        logs: 0,
+        series: BTreeMap::new(),
+    };
     for log in &logs {
         reader.read(log)?;
     }
-    let Reader { authors, legacy, logs: count, .. } = reader;
+    let Reader { authors, legacy, logs: count, series, .. } = reader;
+    for (named, first) in &series {
+        if series.len() > 1 || !(named.is_empty() || format!(" {named}").ends_with(&format!(" {}", words(title)))) {
+            into.doubts.add(OTHER_NAMES, first);
+        }
+    }
     if let (0, Some(log)) = (count, logs.first()) {
         return Err(no_format(log));
     }
@@ -114,6 +132,8 @@ struct Reader<'a> {
     legacy: Option<(u64, String)>,
     /// The number of files in a known format.
     logs: usize,
+    /// The first of the logs in folders whose names have the same words.
+    series: BTreeMap<String, String>,
 }
 
 /// A summary of the contents of one log.
@@ -177,6 +197,18 @@ impl Reader<'_> {
             return Err(log.error("there is no date in the path or in the log; name the file like 2024-05-31.log"));
         }
         self.logs += usize::from(understood + dated > 0 || faults == 0);
+        if let Some(name) = log.name().filter(|_| dated > 0) {
+            // Clients name the log of a private conversation after the other nick.
+            let named = words(name);
+            let is_peer =
+                |nick: &String| !named.is_empty() && format!(" {named}").ends_with(&format!(" {}", words(nick)));
+            if !name.contains('#') && authors.len() <= 2 && authors.keys().any(is_peer) {
+                self.into.skipped.add(OTHER_CHANNELS, 1, log.path.display());
+                self.into.doubts.add(PRIVATE, name);
+                return Ok(());
+            }
+            self.series.entry(named).or_insert_with(|| name.to_owned());
+        }
         for nick in authors.values() {
             note(&mut self.authors, nick);
         }

@@ -13,11 +13,11 @@ use rove_input::Decoder;
 use crate::dates::{date_of, month, scan};
 use crate::export::{Content, Export};
 use crate::limits::{ENTRIES, EXPANSION, SMALL_ARCHIVE};
-use crate::records::Lines;
+use crate::records::{Lines, with_line_feeds};
 use crate::{ReadError, Skipped};
 
 pub(super) const NO_LOGS: &str = "files that are not logs";
-const OTHER_CHANNELS: &str = "logs of other channels or of private conversations";
+pub(super) const OTHER_CHANNELS: &str = "logs of other channels or of private conversations";
 
 /// Levels of folders. ZNC needs four: user, module, network and channel.
 const DEPTH: usize = 16;
@@ -70,23 +70,42 @@ fn walk(export: &Export, folder: &str, names: &mut Vec<String>, skipped: &mut Sk
         .try_for_each(|name| walk(export, &format!("{folder}{name}/"), names, skipped))
 }
 
+/// Tests the parts of a path before and after the name of the channel.
+type Test<'a> = &'a dyn Fn(&str, &str) -> bool;
+
 /// Splits the names in a folder into those of the channel and the others. Clients keep the logs of
 /// all channels and of private conversations side by side.
 fn of_channel(title: &str, names: Vec<String>) -> Result<(Vec<String>, Vec<String>), String> {
-    let title = title.trim_start_matches('#').to_lowercase();
-    let names_it = |name: &str, before: &[char]| {
+    let exact = format!("#{}", title.to_lowercase());
+    let title = exact.trim_start_matches('#');
+    // The tests go from sure to likely: `##dock` and `#dock.de` are not `#dock`, but mIRC writes
+    // `#dock.Libera.log`.
+    let tests: [Test<'_>; 3] = [
+        &|before, after| {
+            let signs = before.len() - before.trim_end_matches('#').len();
+            signs == exact.len() - title.len() && words(after.split('/').next().unwrap_or_default()).is_empty()
+        },
+        &|before, _| before.ends_with('#'),
+        &|before, _| before.ends_with(['/', '.', '_', ' ']) && !before.contains('#'),
+    ];
+    let names_it = |name: &str, test: Test<'_>| {
         let name = format!("/{}", name.to_lowercase());
-        name.match_indices(&title).any(|(at, _)| {
+        name.match_indices(title).any(|(at, _)| {
             let after = &name[at + title.len()..];
-            let is_before_date = after.strip_prefix(['_', '-']).is_some_and(|rest| rest.starts_with(char::is_numeric));
-            name[..at].ends_with(before) && (after.is_empty() || after.starts_with(['.', '/', ' ']) || is_before_date)
+            let is_before_date = after
+                .strip_prefix(['_', '-'])
+                .and_then(|rest| rest.split('/').next())
+                .is_some_and(|rest| rest.starts_with(char::is_numeric) && rest.matches(char::is_numeric).count() >= 4);
+            test(&name[..at], after) && (after.is_empty() || after.starts_with(['.', '/', ' ']) || is_before_date)
         })
     };
     // A name such as `2024/05/31.log` belongs to the folder that the operator has given.
-    let is_only_date = |name: &String| !name.split('.').next().unwrap_or_default().contains(char::is_alphabetic);
-    for before in [&['#'][..], &['/', '.', '_', ' ']] {
-        if names.iter().any(|name| names_it(name, before)) {
-            return Ok(names.into_iter().partition(|name| names_it(name, before) || is_only_date(name)));
+    let is_only_date = |name: &String| {
+        !name.contains('#') && !name.split('.').next().unwrap_or_default().contains(char::is_alphabetic)
+    };
+    for test in tests {
+        if names.iter().any(|name| names_it(name, test)) {
+            return Ok(names.into_iter().partition(|name| names_it(name, test) || is_only_date(name)));
         }
     }
     let channel = |name: &str| {
@@ -104,7 +123,26 @@ fn of_channel(title: &str, names: Vec<String>) -> Result<(Vec<String>, Vec<Strin
     }
 }
 
+/// Returns the words of a path in lower case, without dates and the endings of logs.
+pub(super) fn words(path: &str) -> String {
+    const ENDINGS: [&str; 6] = ["", "log", "txt", "gz", "weechatlog", "old"];
+    let path = path.to_lowercase();
+    // Pidgin ends a name with its zone, as in `100000+0200CEST`.
+    let parts =
+        path.split(['/', '.']).filter(|part| !matches!(part.as_bytes(), [b'0'..=b'2', _, _, _, _, _, b'+' | b'-', ..]));
+    let words = parts.flat_map(|part| part.split(|letter: char| !letter.is_alphabetic()));
+    words
+        .filter(|word| !ENDINGS.contains(word) && (word.len() != 3 || month(word).is_none()))
+        .collect::<Vec<_>>()
+        .join(" ")
+}
+
 impl Log {
+    /// Returns the name of the log within the folder or ZIP in which it was found.
+    pub(super) fn name(&self) -> Option<&str> {
+        self.found.as_ref().map(|(_, name)| name.as_str())
+    }
+
     /// Returns whether the operator has named the file itself, and not only its folder.
     pub(super) fn is_named(&self) -> bool {
         self.found.is_none()
@@ -178,8 +216,7 @@ pub(super) fn text_of<'a>(content: impl Read + 'a, size: u64) -> io::Result<Box<
     if start.get(257..262) == Some(b"ustar") {
         return Err(io::Error::other("this is a tar archive; unpack it, and name the folder"));
     }
-    let has_only_cr = !start.contains(&b'\n') && start.trim_ascii_end().contains(&b'\r');
-    Ok(if has_only_cr { Box::new(BufReader::new(ClassicMac(text))) } else { Box::new(text) })
+    with_line_feeds(text)
 }
 
 struct Limited<R> {
@@ -192,17 +229,6 @@ impl<R: Read> Read for Limited<R> {
         let length = self.inner.read(into)?;
         let too_large = || io::Error::other(format!("the file expands beyond the limit of {EXPANSION} times its size"));
         self.left = self.left.checked_sub(length as u64).ok_or_else(too_large)?;
-        Ok(length)
-    }
-}
-
-/// Replaces CR, which ended lines on Mac OS 9, by LF.
-struct ClassicMac<R>(R);
-
-impl<R: Read> Read for ClassicMac<R> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let length = self.0.read(into)?;
-        into[..length].iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
         Ok(length)
     }
 }

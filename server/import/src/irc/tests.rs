@@ -205,6 +205,21 @@ fn a_folder_gives_only_the_logs_of_the_channel() {
 }
 
 #[test]
+fn similar_channels_and_private_talks_stay_out_of_a_channel() {
+    let with = |own: &str, other: &str| {
+        let [own, other] = [own, other].map(|name| format!("{name}/2024-05-31.log"));
+        import_folder(&[(&own, b"[10:00] <ines> one"), (&other, b"\n[10:01] <maria> two")]).unwrap()
+    };
+    for (own, other) in
+        [("#dock", "##dock"), ("#dock", "#dock-2"), ("#dock", "#dock.de"), ("#dock", "#42"), ("talk", "maria")]
+    {
+        assert_eq!(with(own, other).texts(), ["one"], "{other}");
+    }
+    assert!(with("libera/#dock", "oftc/#dock").0.notes[0].contains("oftc/#dock"));
+    assert!(with("net/#dock", "net/maria").0.notes.is_empty());
+}
+
+#[test]
 fn a_day_with_only_unknown_notices_does_not_stop_the_import() {
     let files: [(&str, &[u8]); 2] =
         [("2024-05-31.log", b"[10:00] <ines> one"), ("2024-06-01.log", b"[10:00] tomo kam herein")];

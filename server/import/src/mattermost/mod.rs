@@ -14,10 +14,11 @@ use crate::cards::{self, Markup};
 use crate::export::Export;
 use crate::fields::Fields as _;
 use crate::model::{Attachment, ChannelNo, Collector, Message};
-use crate::records::{Lines, json};
+use crate::records::json;
 use crate::text::{Style, Text};
 use crate::{
-    ChannelKind, DELETED, MALFORMED, NOTICES, ORPHANED, PINS, Person, REPAIRED, ReadError, TOPICS, emoji, markdown,
+    ChannelKind, DELETED, MALFORMED, NOTICES, ORPHANED, PINS, PUBLIC_AND_PRIVATE, Person, REPAIRED, ReadError, TOPICS,
+    emoji, markdown,
 };
 
 const ADVICE: &str = "not a Mattermost export; name its ZIP, its folder or its .jsonl file";
@@ -49,7 +50,7 @@ pub fn read(path: &Path, into: &mut Collector) -> Result<(), ReadError> {
     };
     into.files_from(&export);
     into.count_idle_people();
-    let mut lines = Lines::new(export.text(name)?);
+    let mut lines = export.lines(name)?;
     let (titles, simultaneous, team) = Default::default();
     let (mut reader, mut has_version) = (Reader { export: &export, into, titles, simultaneous, team, line: 0 }, false);
     while let Some((number, line)) = lines.next_json().map_err(|error| export.error(name, error))? {
@@ -129,8 +130,12 @@ impl Reader<'_> {
         let number = self.team_channel(listed.text("team")?, name);
         let channel = self.into.channel_mut(number);
         listed.text("display_name").unwrap_or(name).clone_into(&mut channel.title);
-        channel.kind = if listed["type"] == "O" { ChannelKind::Public } else { ChannelKind::Private };
-        self.titles.insert(channel.id.clone(), channel.title.clone());
+        let is_repeated = self.titles.insert(channel.id.clone(), channel.title.clone()).is_some();
+        let kind = if listed["type"] == "O" { ChannelKind::Public } else { ChannelKind::Private };
+        if std::mem::replace(&mut channel.kind, kind) != kind && is_repeated {
+            channel.kind = ChannelKind::Private;
+            self.into.doubts.add(PUBLIC_AND_PRIVATE, name);
+        }
         self.count(TOPICS, ["header", "purpose"].iter().filter_map(|field| listed.text(field)).count() as u64);
         Some(())
     }
@@ -151,7 +156,11 @@ impl Reader<'_> {
         let names: Vec<_> = ["first_name", "last_name"].iter().filter_map(|field| user.text(field)).collect();
         let name =
             if names.is_empty() { user.first(&["display_name", "nickname"]).unwrap_or("") } else { &names.join(" ") };
-        self.into.people.insert(username.to_owned(), Person { username: username.to_owned(), name: name.to_owned() });
+        let person = Person { username: username.to_owned(), name: name.to_owned() };
+        if self.into.people.insert(username.to_owned(), person).is_some_and(|known| ![name, ""].contains(&&*known.name))
+        {
+            self.into.doubts.add("These users are listed twice with different names, and get one account", username);
+        }
         self.count("pictures of profiles", user.text("profile_image").is_some().into());
         Some(())
     }

@@ -32,6 +32,17 @@ fn text(markdown: &str) -> String {
 }
 
 #[test]
+fn lines_may_end_with_a_bare_cr() {
+    assert_eq!(lines(&read_bytes(export(&[json!({ "message": "a" })]).replace('\n', "\r").as_bytes())), ["ada: a"]);
+}
+
+#[test]
+fn a_channel_that_is_also_listed_as_private_stays_private() {
+    let archive = read_bytes((export(&[]).replace("\"O\"", "\"P\"") + &export(&[])).as_bytes());
+    assert_eq!((archive.channels[0].1.kind, archive.notes.len()), (ChannelKind::Private, 1));
+}
+
+#[test]
 fn posts_and_replies_are_sorted_by_time() {
     let archive = testing::read(read, &sample("mattermost.jsonl")).unwrap();
     let expected =

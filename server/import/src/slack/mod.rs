@@ -18,7 +18,7 @@ use crate::export::Export;
 use crate::fields::Fields as _;
 use crate::model::{ChannelNo, Collector};
 use crate::records::{Items, json};
-use crate::{ChannelKind, MALFORMED, PINS, Person, REPAIRED, ReadError, TOPICS};
+use crate::{ChannelKind, MALFORMED, PINS, PUBLIC_AND_PRIVATE, Person, REPAIRED, ReadError, TOPICS};
 
 const USERS: [&str; 2] = ["users.json", "org_users.json"];
 const USER_GROUPS: &str = "usergroups.json";
@@ -177,15 +177,21 @@ fn read_lists(
         each_listed(export, list, into, |id, listed, into| {
             let (name, number) = (rove_text::nfc(listed.text("name").unwrap_or(id)), into.channel(id));
             let folder = folders.remove(id).or_else(|| folders.remove(&name)).map(|folder| (index, folder));
+            // Other programs that write this format list private channels in `channels.json`.
+            let is_private = ["is_private", "is_im", "is_mpim"].iter().any(|flag| listed.flag(flag));
+            let kind = if is_private && kind == ChannelKind::Public { ChannelKind::Private } else { kind };
             if names.channels.insert(id.to_owned(), name.clone()).is_none() {
                 let topics = ["topic", "purpose"].iter().filter(|field| listed[**field].text("value").is_some());
                 into.skipped.add(TOPICS, topics.filter(|_| kind != ChannelKind::Direct).count() as u64, &name);
                 into.skipped.add(PINS, listed.list("pins").len() as u64, &name);
-                // Other programs that write this format list private channels in `channels.json`.
-                let is_private = ["is_private", "is_im", "is_mpim"].iter().any(|flag| listed.flag(flag));
                 let channel = into.channel_mut(number);
-                channel.kind = if is_private && kind == ChannelKind::Public { ChannelKind::Private } else { kind };
+                channel.kind = kind;
                 channel.title.clone_from(&name);
+            } else if (kind == ChannelKind::Public) != (into.channel_mut(number).kind == ChannelKind::Public) {
+                if kind != ChannelKind::Public {
+                    into.channel_mut(number).kind = ChannelKind::Private;
+                }
+                into.doubts.add(PUBLIC_AND_PRIVATE, &name);
             }
             let (channel, person) = (into.channel_mut(number), |id| names.person(id).to_owned());
             channel.members.extend(listed.texts("members").map(person));
@@ -193,6 +199,7 @@ fn read_lists(
             channels.push(Listed { number, name, folder });
         })?;
     }
+    settle_claims(&mut channels, into);
     let location = |name: &str| if index == 0 { name.to_owned() } else { format!("{TEAMS}/{team}/{name}") };
     let has_teams = index == 0 && export.list(TEAMS)?.files.is_empty();
     for folder in folders.keys().filter(|name| *name != UPLOADS && !(has_teams && *name == TEAMS)) {
@@ -207,6 +214,27 @@ fn read_lists(
         into.skipped.add_named(UNUSABLE, location(entry));
     }
     Ok(channels)
+}
+
+/// Takes a folder from its channel if it may have the messages of a private one with that name.
+fn settle_claims(channels: &mut [Listed], into: &mut Collector) {
+    const SKIPPED: &str = "Several channels have the name of these folders, which are skipped. Rename each \
+        folder to the id of its channel";
+    const GIVEN: &str = "A public channel also has the name of these folders, and gets none of their messages";
+    let mut rivals = BTreeMap::<_, Vec<_>>::new();
+    for channel in channels.iter().filter(|channel| channel.folder.is_none()) {
+        rivals.entry(channel.name.clone()).or_default().push(channel.number);
+    }
+    for Listed { number, name, folder } in channels {
+        if folder.as_ref().is_none_or(|(_, folder)| rove_text::nfc(folder) != *name) {
+            continue;
+        }
+        for rival in rivals.get(name).into_iter().flatten().filter(|rival| **rival != *number) {
+            let is_private = into.channel_mut(*rival).kind != ChannelKind::Public;
+            into.doubts.add(if is_private { SKIPPED } else { GIVEN }, &name);
+            folder.take_if(|_| is_private);
+        }
+    }
 }
 
 /// Adds the workspace to titles that several workspaces have, such as "general".

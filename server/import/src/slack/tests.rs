@@ -203,6 +203,16 @@ fn a_channel_cannot_name_a_folder_outside_of_the_export() {
 }
 
 #[test]
+fn a_folder_that_two_private_channels_claim_is_skipped() {
+    let groups = br#"[{"id": "G1", "name": "hr", "members": ["U1"]}, {"id": "G2", "name": "hr", "members": ["U2"]}]"#;
+    let day = br#"[{"ts": "1", "user": "U2", "text": "a"}]"#;
+    for (name, expected) in [("hr/1.json", (0, 1)), ("G2/1.json", (1, 0))] {
+        let archive = read_files(&[("users.json", PEOPLE), ("groups.json", groups), (name, day)]).unwrap();
+        assert_eq!((messages(&archive).len(), archive.notes.len()), expected);
+    }
+}
+
+#[test]
 fn a_damaged_day_and_another_format_are_refused() {
     let error = read_files(&[("users.json", PEOPLE), ("channels.json", CHANNELS), ("dock/1.json", b"[{")]).unwrap_err();
     assert!(error.contains("dock/1.json: the JSON list has no end"), "{error}");

@@ -1,6 +1,6 @@
 //! Converts one chat: its people, the ids and times of its messages, replies and reactions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 
 use jiff::SignedDuration;
@@ -8,9 +8,11 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use serde_json::Value;
 
+use super::members::Members;
+use super::upgrades::Part;
 use super::{Context, content, integer};
 use crate::dates::Timeline;
-use crate::model::{ChannelNo, Message, Reaction};
+use crate::model::{ChannelNo, Message, Naming, Reaction, Recognition, Upgrade};
 use crate::text::Text;
 use crate::{ChannelKind, EDITED, MALFORMED, NOTICES, PINS, PersonId, REPAIRED, ReadError};
 
@@ -19,6 +21,7 @@ pub(super) const FOREIGN: &str = "messages of the chats \"Replies\" and \"Verifi
 pub(super) const LOST_REPLIES: &str = "links of replies to messages outside of the chat's export; the text is kept";
 pub(super) const UNNAMED_REACTIONS: &str = "reactions whose people the export does not name";
 pub(super) const CUSTOM_REACTIONS: &str = "reactions with a custom emoji or with stars";
+const ONLY_NAMES: &str = "The export has no ids for these names. People who share one get one account";
 
 /// Until 2021, the bits above these told the kind of a chat or a user.
 const BARE_ID: i64 = 0xffff_ffff;
@@ -53,6 +56,11 @@ impl fmt::Display for Key {
     }
 }
 
+fn id_of(person: &Value) -> Option<PersonId> {
+    let old = |number: i64| format!("{}{}", if number >> 32 >= 2 { "channel" } else { "user" }, number & BARE_ID);
+    integer(person).map(old).or_else(|| person.as_str().map(str::to_owned))
+}
+
 pub(super) struct Chat {
     number: ChannelNo,
     has_shared_ids: bool,
@@ -64,10 +72,12 @@ pub(super) struct Chat {
     roots: BTreeMap<i32, Key>,
     /// The number of messages so far in each second.
     seconds: BTreeMap<u32, u32>,
-    members: BTreeSet<PersonId>,
+    members: Members,
     creator: Option<PersonId>,
-    /// Service messages give only names. `None` stands for several people.
-    named: BTreeMap<String, Option<PersonId>>,
+    /// The time at which the chat became a supergroup, and its title then if the notice has it.
+    upgrade: Option<(u32, Option<String>)>,
+    /// The negative ids by their second. A supergroup gives them to the messages of its old group.
+    early: BTreeMap<u32, Vec<String>>,
 }
 
 impl Chat {
@@ -83,9 +93,10 @@ impl Chat {
             timeline: Timeline::new(context.zone.cloned().unwrap_or(TimeZone::UTC)),
             roots: BTreeMap::new(),
             seconds: BTreeMap::new(),
-            members: BTreeSet::new(),
+            members: Members::default(),
             creator: None,
-            named: BTreeMap::new(),
+            upgrade: None,
+            early: BTreeMap::new(),
         }
     }
 
@@ -102,7 +113,7 @@ impl Chat {
             (Some("unsupported"), _) => UNSUPPORTED,
             (Some("service"), Some("pin_message")) => PINS,
             (Some("service"), action) if action != Some("topic_created") => {
-                self.service(action.unwrap_or_default(), &value, context);
+                self.service(action.unwrap_or_default(), &value, line, context);
                 NOTICES
             }
             _ => match self.convert(&value, &location, context) {
@@ -133,6 +144,9 @@ impl Chat {
         let is_topic = value["type"] == "service";
         let author = self.person(value, if is_topic { ["actor", "actor_id"] } else { ["from", "from_id"] }, context)?;
         let key = if let Some(id) = id.filter(|_| self.has_shared_ids) {
+            if id < 0 {
+                self.early.entry(second).or_default().push(id.to_string());
+            }
             Key::Id(id)
         } else {
             let position = self.seconds.entry(second).or_default();
@@ -180,22 +194,15 @@ impl Chat {
     /// Returns the person in two fields of `value`, who thereby is a member.
     fn person(&mut self, value: &Value, [name, id]: [&str; 2], context: &mut Context<'_>) -> Option<PersonId> {
         let name = value[name].as_str();
-        let id = match (&value[id], integer(&value[id])) {
-            (_, Some(number)) => {
-                self.is_old = true;
-                format!("{}{}", if number >> 32 >= 2 { "channel" } else { "user" }, number & BARE_ID)
-            }
-            (Value::String(id), None) => id.clone(),
-            // The first exports have only names.
-            _ => format!("name {}", name?),
-        };
+        self.is_old |= integer(&value[id]).is_some();
+        // The first exports have only names.
+        let id = id_of(&value[id]).or_else(|| {
+            context.into.doubts.add(ONLY_NAMES, name?);
+            Some(format!("name {}", name?))
+        })?;
         context.know(&id, name);
-        if self.members.insert(id.clone())
-            && let Some(name) = name
-        {
-            let known = self.named.entry(name.to_owned()).or_insert_with(|| Some(id.clone()));
-            known.take_if(|known| *known != id);
-        }
+        self.members.know(&id, name.unwrap_or_default());
+        self.members.enter(&id);
         Some(id)
     }
 
@@ -219,27 +226,28 @@ impl Chat {
     }
 
     /// Follows who leaves, because a former member must not read later messages.
-    fn service(&mut self, action: &str, value: &Value, context: &mut Context<'_>) {
-        let listed = value["members"].as_array().into_iter().flatten();
+    fn service(&mut self, action: &str, value: &Value, line: u64, context: &mut Context<'_>) {
+        let listed = value["members"].as_array().into_iter().flatten().map(|name| name.as_str().unwrap_or_default());
+        let (actor, actor_name) = (id_of(&value["actor_id"]), value["actor"].as_str().unwrap_or_default());
+        if let Some(actor) = &actor {
+            self.members.know(actor, actor_name);
+        }
         match action {
             "create_group" | "create_channel" => self.creator = self.person(value, ["actor", "actor_id"], context),
-            "invite_members" => {
-                self.members.extend(listed.filter_map(|name| self.named.get(name.as_str()?)?.clone()));
-            }
+            "invite_members" => listed.for_each(|name| self.members.invite(name, line)),
             "remove_members" => {
                 for name in listed {
-                    let id = match name.as_str() {
-                        _ if *name == value["actor"] && value["actor_id"].is_string() => value["actor_id"].as_str(),
-                        name => name.and_then(|name| self.named.get(name)?.as_deref()),
-                    };
-                    if let Some(id) = id {
-                        self.members.remove(id);
-                    }
+                    self.members.remove(name, actor.as_deref().filter(|_| name == actor_name), line);
                 }
             }
+            "migrate_to_supergroup" | "migrate_from_group" => {
+                let title = value["title"].as_str().map(str::to_owned).or(self.upgrade.take().and_then(|it| it.1));
+                self.upgrade = self.second(value, context).map(|second| (second, title));
+            }
             _ if action.starts_with("join_group") => {
-                let id = value["actor_id"].as_str().filter(|id| context.into.people.contains_key(*id));
-                self.members.extend(id.map(str::to_owned));
+                if let Some(actor) = actor.filter(|id| context.into.people.contains_key(id)) {
+                    self.members.enter(&actor);
+                }
             }
             _ => {}
         }
@@ -247,18 +255,28 @@ impl Chat {
 
     pub(super) fn finish(mut self, header: &Header, context: &mut Context<'_>) {
         let id = header.id.map(|id| if self.is_old { id & BARE_ID } else { id });
-        self.members.extend(context.owner.as_ref().filter(|_| !header.is_left).map(|owner| owner.id.clone()));
+        match &context.owner {
+            Some(owner) if !header.is_left => self.members.enter(&owner.id),
+            // The export of a chat that the owner has left may have only the owner's messages.
+            Some(owner) if self.has_shared_ids && self.members.present.iter().any(|id| *id != owner.id) => {
+                self.members.leave(&owner.id);
+            }
+            _ => {}
+        }
         let (kind, id) = match (header.kind.as_str(), id) {
             // A direct conversation without messages is dropped.
             _ if self.is_foreign => (ChannelKind::Direct, header.kind.clone()),
             ("personal_chat" | "bot_chat" | "saved_messages", _) => {
-                let is_named = header.kind == "saved_messages" || self.members.iter().any(|id| id.starts_with("name "));
-                if let Some(peer) = id.filter(|_| !is_named && self.members.len() < 2).map(|id| format!("user{id}")) {
+                let is_named =
+                    header.kind == "saved_messages" || self.members.present.iter().any(|id| id.starts_with("name "));
+                if let Some(peer) =
+                    id.filter(|_| !is_named && self.members.present.len() < 2).map(|id| format!("user{id}"))
+                {
                     context.know(&peer, header.name.as_deref());
-                    self.members.insert(peer);
+                    self.members.present.insert(peer);
                 }
                 // The id of the export is only that of the other person.
-                (ChannelKind::Direct, self.members.iter().map(String::as_str).collect::<Vec<_>>().join(" "))
+                (ChannelKind::Direct, self.members.present.iter().map(String::as_str).collect::<Vec<_>>().join(" "))
             }
             (kind, id) => {
                 let id = id.map_or_else(
@@ -274,7 +292,19 @@ impl Chat {
         };
         let channel = context.into.channel_mut(self.number);
         channel.title = header.name.clone().filter(|name| !name.trim().is_empty()).unwrap_or_else(|| id.clone());
-        channel.admins = self.creator.filter(|creator| self.members.contains(creator)).into_iter().collect();
-        (channel.id, channel.kind, channel.members, channel.takes_added) = (id, kind, self.members, header.is_alone);
+        channel.admins = self.creator.into_iter().collect();
+        (channel.id, channel.kind, channel.takes_added) = (id, kind, header.is_alone);
+        if header.id.is_none() && kind != ChannelKind::Direct {
+            channel.recognition = Recognition::Title(Naming::Export);
+        }
+        let Some((second, title)) = self.upgrade.filter(|_| kind != ChannelKind::Direct) else {
+            return self.members.finish(channel);
+        };
+        for (second, count) in self.seconds.into_iter().filter(|_| !self.has_shared_ids) {
+            self.early.insert(second, (1..=count).map(|position| Key::Time(second, position).to_string()).collect());
+        }
+        let upgrade = Upgrade { second, title: title.unwrap_or_else(|| channel.title.clone()) };
+        let Self { number, has_shared_ids: is_supergroup, members, early, .. } = self;
+        context.parts.push(Part { number, upgrade, is_supergroup, members, early });
     }
 }

@@ -5,8 +5,10 @@
 mod chat;
 mod content;
 mod json;
+mod members;
 #[cfg(test)]
 mod tests;
+mod upgrades;
 
 use std::io::{self, BufRead};
 use std::path::{Path, PathBuf};
@@ -34,7 +36,7 @@ pub fn read(path: &Path, zone: Option<&TimeZone>, into: &mut Collector) -> Resul
     }
     let [name] = &names[..] else { return Err(export.error("", format!("there is no result.json: {ADVICE}"))) };
     into.files_from(&export);
-    let context = Context { into, path: export.location(name), zone, owner: None, local_times: 0 };
+    let context = Context { into, path: export.location(name), zone, owner: None, local_times: 0, parts: Vec::new() };
     let mut reader = Reader { json: Walker::new(export.text(name)?), context };
     match reader.export() {
         Ok(true) => {}
@@ -42,7 +44,8 @@ pub fn read(path: &Path, zone: Option<&TimeZone>, into: &mut Collector) -> Resul
         Err(Failure::Json(error)) => return Err(export.error(name, error)),
         Err(Failure::Read(error)) => return Err(error),
     }
-    let local_times = reader.context.local_times;
+    let Context { local_times, parts, .. } = reader.context;
+    upgrades::pair(parts, into);
     if local_times > 0 && zone.is_none() {
         into.notes
             .push(format!("{local_times} messages have only a local time. It was read as UTC; --time-zone sets it."));
@@ -67,6 +70,7 @@ struct Context<'a> {
     owner: Option<Owner>,
     /// The number of messages without `date_unixtime`.
     local_times: u64,
+    parts: Vec<upgrades::Part>,
 }
 
 struct Owner {

@@ -176,6 +176,22 @@ fn an_account_has_chats_of_each_kind_with_their_members() {
 }
 
 #[test]
+fn the_removal_of_a_shared_name_ends_both_memberships() {
+    let ben = |id: &str| json!({ "text": "a", "from": "Ben", "from_id": id });
+    let notice = |action: &str| json!({ "type": "service", "action": action, "actor": "Ines", "members": ["Ben"] });
+    let (removal, invitation) = (notice("remove_members"), notice("invite_members"));
+    for (messages, members, doubted) in [
+        (json!([ben("user2"), ben("user3"), removal]), 0, 2),
+        (json!([ben("user2"), ben("user3"), removal, ben("user3")]), 1, 1),
+        (json!([ben("user2"), removal, invitation, ben("user3")]), 1, 1),
+        (json!([ben("user2"), removal, invitation]), 1, 0),
+    ] {
+        let shown = group(&messages);
+        assert_eq!((shown.channel().members.len(), shown.channel().doubted.len()), (members, doubted), "{messages}");
+    }
+}
+
+#[test]
 fn both_people_and_old_versions_export_the_same_ids() {
     let new = import(chat("personal_chat", 2, &json!([{ "text": "a" }, { "text": "b", "from_id": "user2" }]))).unwrap();
     let old = br#"{"name": "Ines", "type": "personal_chat", "id": 4294967297, "messages": [

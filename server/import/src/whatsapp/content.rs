@@ -8,7 +8,7 @@ use super::phrases;
 use crate::dates::is_invisible;
 
 /// iOS writes this mark of direction before each text of its own.
-const OWN: char = '\u{200e}';
+pub(super) const OWN: char = '\u{200e}';
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Content {

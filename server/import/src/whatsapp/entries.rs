@@ -2,10 +2,10 @@
 
 use std::borrow::Cow;
 
+use super::phrases::ends_in_quote;
 use crate::ReadError;
 use crate::dates::{DateOrder, Day, Stamp, is_invisible, scan};
 use crate::export::Export;
-use crate::records::Lines;
 
 /// Bytes of one message. WhatsApp allows 65,536 characters.
 const MESSAGE: usize = 1024 * 1024;
@@ -35,7 +35,7 @@ impl Layout {
     pub(super) fn of(export: &Export, name: &str) -> Result<Option<Self>, ReadError> {
         /// People add a heading or a remark before the first entry.
         const HEADING: u64 = 100;
-        let mut lines = Lines::new(export.text(name)?);
+        let mut lines = export.lines(name)?;
         let (mut layout, mut after_crlf, mut after_lf) = (None::<Self>, 0u64, 0u64);
         loop {
             let had_crlf = lines.last_had_crlf();
@@ -84,13 +84,16 @@ pub(super) fn read(
     layout: Layout,
     mut each: impl FnMut(Entry) -> Result<(), ReadError>,
 ) -> Result<Strays, ReadError> {
-    let mut lines = Lines::new(export.text(name)?);
+    let mut lines = export.lines(name)?;
     let (mut current, mut strays) = (None::<Entry>, Strays::default());
     loop {
         let had_crlf = lines.last_had_crlf();
         let Some((number, line)) = lines.next_line().map_err(|error| export.error(name, error))? else { break };
         let line = String::from_utf8_lossy(line);
         let is_damaged = matches!(line, Cow::Owned(_));
+        for _ in line.split('\r').skip(1).filter_map(head) {
+            strays.lookalikes.get_or_insert((0, number)).0 += 1;
+        }
         let head = head(&line);
         // An editor mixes the ends of lines too, so a pasted line must also be older.
         let is_pasted =
@@ -171,7 +174,6 @@ fn split_author(rest: &str) -> Option<(&str, &str)> {
     let mut colons = rest.match_indices(':').map(|(at, _)| (&rest[..at], &rest[at + 1..]));
     let (author, text) = colons.find(|(_, text)| text.is_empty() || text.starts_with([' ', '\u{a0}']))?;
     // In `Ines created group "Trip: June"`, the colon is within quotes.
-    let quotes = author.chars().filter(|letter| "\"“”„«»「」".contains(*letter)).count();
-    let is_name = quotes % 2 == 0 && author.chars().count() <= NAME && !author.trim().is_empty();
+    let is_name = !ends_in_quote(author) && author.chars().count() <= NAME && !author.trim().is_empty();
     is_name.then(|| (author, text.strip_prefix([' ', '\u{a0}']).unwrap_or(text)))
 }

@@ -7,6 +7,8 @@
 mod content;
 mod entries;
 mod markup;
+mod members;
+mod names;
 mod phrases;
 #[cfg(test)]
 mod tests;
@@ -14,20 +16,25 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use jiff::SignedDuration;
 use jiff::tz::TimeZone;
-use unicode_normalization::UnicodeNormalization as _;
 
-use self::content::{Content, Media};
+use self::content::{Content, Media, OWN};
 use self::entries::{Entry, Layout};
-use self::phrases::Change;
-use crate::dates::{DateOrder, Evidence, Timeline, WENT_BACK, at, digit, is_invisible};
+use self::members::{JITTER, Members, Notice};
+use self::names::{Names, cleaned, contact};
+use crate::dates::{DateOrder, Evidence, Timeline, WENT_BACK, at};
 use crate::export::Export;
-use crate::model::{Attachment, ChannelNo, Collector, Message};
-use crate::{ChannelKind, DELETED, EDITED, MALFORMED, NOTICES, Person, PersonId, REPAIRED, ReadError};
+use crate::model::{Attachment, ChannelNo, Collector, Message, Naming, Recognition};
+use crate::{ChannelKind, DELETED, EDITED, MALFORMED, NOTICES, REPAIRED, ReadError};
 
 const OMITTED: &str = "pictures and other media that the export has omitted";
 const WITHHELD: &str = "messages whose content WhatsApp does not export";
+const SELF_CHOSEN: &str = "Anybody can choose a name with ~, so these people are kept apart from contacts and from \
+    other chats. --same '~NAME=HANDLE' joins them";
+const SPELLINGS: &str = "These names differ only in case, and are taken as different people";
+const COLONS: &str = "All messages of these authors begin like `Name: `. If their names contain a colon, several \
+    people may share an account; rename the contacts, and export again";
+const NO_AUTHORS: &str = "These texts before a colon are taken as notices, and not as authors";
 
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -55,29 +62,58 @@ pub fn read(path: &Path, options: &Options, into: &mut Collector) -> Result<(), 
         (None, [order]) => *order,
         (None, orders) => return Err(export.error(&name, survey.evidence.problem(orders))),
     };
-    let title = options.title.as_deref().map(cleaned).filter(|title| !title.is_empty());
-    let title = title.unwrap_or_else(|| title_of(&export.location(&name), survey.announcer.as_deref()));
-    let (id, _) = person_of(&title);
+    let given = options.title.as_deref().map(cleaned).filter(|title| !title.is_empty());
+    let found = |form: fn(&str) -> &str| title_of(&export.location(&name), survey.announcer.as_deref(), form);
+    let (bare, whole) = (found(without_number), found(|name| name));
+    let (id, title, naming) = match given {
+        Some(title) => (contact(&title).0, title, Naming::Operator),
+        None if whole == bare => (contact(&bare).0, bare, Naming::Export),
+        None if survey.announcer.as_ref() == Some(&bare) => (contact(&bare).0, bare, Naming::Numbered),
+        None => (contact(&bare).0, whole, Naming::Numbered),
+    };
+    let (names, channel) = (Names::of(&survey.authors), into.channel(&id));
+    let authors: BTreeSet<_> = survey.authors.iter().map(|author| names.id(author)).collect();
     // The export of two people has the name of the other.
-    let is_direct = survey.authors.len() == 2 && survey.authors.contains(&id);
-    let channel = into.channel(&id);
-    let (timeline, members) = (Timeline::new(options.zone.clone()), BTreeSet::new());
+    let is_pair = authors.len() == 2 && survey.authors.iter().any(|author| contact(author).0 == id);
+    for author in &survey.authors {
+        let (own, (shared, person)) = (names.id(author), contact(author));
+        if own != shared {
+            into.doubts.add(if own.starts_with('~') { SELF_CHOSEN } else { SPELLINGS }, &own);
+            into.namesakes.insert(own.clone(), shared);
+        }
+        into.people.entry(own).or_insert(person);
+    }
     let mut reader = Reader {
         export: &export,
         name: &name,
+        title: &title,
+        members: Members::new(Names::of(&survey.authors)),
+        names,
         survey,
         order,
         channel,
         into,
-        timeline,
-        members,
+        timeline: Timeline::new(options.zone.clone()),
         minutes: BTreeMap::new(),
     };
     entries::read(&export, &name, layout, |entry| reader.entry(&entry))?;
-    let members = if is_direct { reader.survey.authors } else { reader.members };
+    let members = reader.members;
+    if is_pair && !members.is_group {
+        let channel = into.channel_mut(channel);
+        (channel.kind, channel.members) = (ChannelKind::Direct, authors);
+    } else {
+        into.notes.extend(members.unknown.map(|(count, line)| {
+            format!(
+                "{count} notices were not understood (first: line {line}). Each person that they name may have left."
+            )
+        }));
+        into.notes.extend(members.owner_left.map(|line| {
+            format!("The owner of the phone left in line {line}, but stays a member: the notice has no name.")
+        }));
+        members.finish(|id| authors.contains(id), into.channel_mut(channel));
+    }
     let channel = into.channel_mut(channel);
-    channel.kind = if is_direct { ChannelKind::Direct } else { ChannelKind::Private };
-    (channel.title, channel.members, channel.takes_added) = (title, members, true);
+    (channel.title, channel.recognition, channel.takes_added) = (title, Recognition::Title(naming), true);
     Ok(())
 }
 
@@ -108,45 +144,33 @@ fn chat_in(export: &mut Export) -> Result<(String, Layout), ReadError> {
 }
 
 /// Finds the name of the chat in that of its file, folder or ZIP, or else in its first notice.
-fn title_of(path: &Path, announcer: Option<&str>) -> String {
+fn title_of(path: &Path, announcer: Option<&str>, form: fn(&str) -> &str) -> String {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let names = path.iter().rev().take(3).map(|name| {
         let name = cleaned(&name.to_string_lossy());
         let stem =
             [".txt", ".zip", ".TXT", ".ZIP"].iter().find_map(|ending| name.strip_suffix(ending)).unwrap_or(&name);
-        // A second download gets a number.
-        let copy = stem.strip_suffix(')').and_then(|stem| stem.rsplit_once('('));
-        copy.filter(|(_, number)| number.parse::<u8>().is_ok()).map_or(stem, |(stem, _)| stem.trim_end()).to_owned()
+        form(stem).to_owned()
     });
     let names: Vec<String> = names.filter(|name| !name.starts_with("_chat") && !name.is_empty()).collect();
     let stated = names.iter().take(2).find_map(|name| phrases::chat_name(name));
     stated.or(announcer.map(str::to_owned)).or(names.into_iter().next()).unwrap_or_else(|| "WhatsApp".to_owned())
 }
 
-/// Removes the marks of direction, and unifies the spaces and the Unicode form.
-fn cleaned(name: &str) -> String {
-    let visible: String = name.chars().filter(|letter| !is_invisible(*letter)).nfc().collect();
-    visible.split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-/// Returns the person with a name or a phone number. The id must never change.
-fn person_of(written: &str) -> (PersonId, Person) {
-    let name = cleaned(written);
-    // `~` marks a name that is not from the address book.
-    let name = name.strip_prefix('~').map(str::trim_start).filter(|rest| !rest.is_empty()).unwrap_or(&name).to_owned();
-    let digits: String = name.chars().filter_map(digit).filter_map(|value| char::from_digit(value, 10)).collect();
-    let is_number = digits.len() >= 7 && name.chars().all(|sign| digit(sign).is_some() || "+ ()-‑.".contains(sign));
-    if is_number {
-        (digits.clone(), Person { username: digits, name })
-    } else {
-        (name.to_lowercase(), Person { username: name.clone(), name })
-    }
+/// Removes the number that a second download gets.
+fn without_number(name: &str) -> &str {
+    let copy = name.strip_suffix(')').and_then(|name| name.rsplit_once('('));
+    copy.filter(|(_, number)| number.parse::<u8>().is_ok()).map_or(name, |(name, _)| name.trim_end())
 }
 
 #[derive(Default)]
 struct Survey {
     evidence: Evidence,
-    authors: BTreeSet<PersonId>,
+    authors: BTreeSet<String>,
+    /// The beginnings of notices with a colon, such as `Ada removed Work` before `: Ben`.
+    false_authors: BTreeSet<String>,
+    /// The file has the marks of iOS, which some editors remove.
+    has_marks: bool,
     /// On iOS, the first notice has the name of the chat as its author.
     announcer: Option<String>,
 }
@@ -154,6 +178,8 @@ struct Survey {
 impl Survey {
     fn of(export: &Export, name: &str, layout: Layout, into: &mut Collector) -> Result<Self, ReadError> {
         let mut survey = Self::default();
+        // For each author, the numbers of messages without and with a label such as `Ben: `.
+        let mut labels = BTreeMap::<String, [u64; 2]>::new();
         let strays = entries::read(export, name, layout, |entry| {
             let author = match (&entry.author, content::of(&entry, &|_| false)) {
                 (Some(author), Content::Notice) if entry.index < 3 => {
@@ -164,12 +190,28 @@ impl Survey {
                 (author, _) => author.as_deref(),
             };
             survey.evidence.see(entry.day, entry.line, author.is_some());
-            if let Some((id, person)) = author.map(person_of) {
-                survey.authors.insert(id.clone());
-                into.people.entry(id).or_insert(person);
+            survey.has_marks |= entry.text.starts_with(OWN);
+            if let Some(author) = author {
+                let has_label = entry.text.split_once(": ").is_some_and(|(label, _)| label.split(' ').count() <= 3);
+                labels.entry(cleaned(author)).or_default()[usize::from(has_label && !entry.text.contains(OWN))] += 1;
             }
             Ok(())
         })?;
+        for (author, counts) in &labels {
+            let is_actor = |name: &str| labels.contains_key(name) || phrases::is_owner(name);
+            let mut changes = [phrases::LEFT, phrases::CAME].into_iter().flat_map(|all| phrases::readings(author, all));
+            let mut splits = author.match_indices(' ').map(|(at, _)| author.split_at(at));
+            if changes.any(|(actor, _)| is_actor(actor))
+                || splits.any(|(actor, deed)| is_actor(actor) && phrases::is_harmless(deed))
+            {
+                into.doubts.add(NO_AUTHORS, author);
+                survey.false_authors.insert(author.clone());
+                continue;
+            } else if counts[0] == 0 && counts[1] > 1 {
+                into.doubts.add(COLONS, author);
+            }
+            survey.authors.insert(author.clone());
+        }
         let path = export.location(name);
         into.skipped.add(MALFORMED, strays.before, format_args!("{}:1", path.display()));
         if let Some((count, line)) = strays.lookalikes {
@@ -191,7 +233,9 @@ struct Reader<'a> {
     channel: ChannelNo,
     into: &'a mut Collector,
     timeline: Timeline,
-    members: BTreeSet<PersonId>,
+    title: &'a str,
+    names: Names,
+    members: Members,
     /// The number of messages so far in each minute.
     minutes: BTreeMap<u32, u32>,
 }
@@ -200,17 +244,22 @@ impl Reader<'_> {
     fn entry(&mut self, entry: &Entry) -> Result<(), ReadError> {
         let path = self.export.location(self.name);
         let location = format_args!("{}:{}", path.display(), entry.line);
+        let local = entry.day.date(self.order, None).map(|date| at(date, entry.second));
+        let (line, time) = (entry.line, local.unwrap_or_default());
         let exists = |name: &str| self.path_of(name).is_some();
         let (Some(author), content @ (Content::Deleted | Content::Withheld | Content::Said { .. })) =
             (&entry.author, content::of(entry, &exists))
         else {
-            self.notice(&entry.text);
+            let text = &cleaned(&entry.text);
+            let is_sure =
+                !text.contains(": ") && entry.author.as_ref().is_none_or(|author| self.announces(author, text));
+            // A line after a notice is the rest of a message into which the notice was pasted.
+            let first = &cleaned(entry.text.split(['\n', '\r']).next().unwrap_or_default());
+            self.members.notice(&Notice { text: first, line, time, is_sure: is_sure && first == text });
             self.into.skipped.add(NOTICES, 1, location);
             return Ok(());
         };
-        let local = entry.day.date(self.order, None).map(|date| at(date, entry.second));
-        let Some(instant) = local.and_then(|local| self.timeline.next(local, None, SignedDuration::from_hours(1)))
-        else {
+        let Some(mut instant) = local.and_then(|local| self.timeline.next(local, None, JITTER)) else {
             self.into.skipped.add(MALFORMED, 1, location);
             return Ok(());
         };
@@ -219,13 +268,28 @@ impl Reader<'_> {
         let minute = u32::try_from(instant.written_ms / 60_000).unwrap_or(u32::MAX);
         let number = self.minutes.entry(minute).or_default();
         *number += 1;
-        let (id, (author, _)) = (format!("{minute} {number}"), person_of(author));
-        self.members.insert(author.clone());
+        let (id, written, author) = (format!("{minute} {number}"), cleaned(author), self.names.id(author));
+        if self.survey.false_authors.contains(&written) {
+            self.members.notice(&Notice { text: &written, line, time, is_sure: false });
+            self.into.skipped.add(NOTICES, 1, location);
+            return Ok(());
+        }
+        if !self.members.wrote(&author, time, line) {
+            // A former member reads up to their last message, so it must not move to a later time.
+            instant.ordered_ms = instant.written_ms;
+        }
+        // A notice of iOS can look like omitted media, or like a message if the marks are lost.
+        if entry.is_ios && (entry.text.starts_with(OWN) || !self.survey.has_marks) {
+            let text = &cleaned(&entry.text);
+            if self.announces(&written, text) {
+                self.members.departure(&Notice { text, line, time, is_sure: false });
+            }
+        }
         let Content::Said { text, media, is_edited } = content else {
             self.into.skipped.add(if content == Content::Deleted { DELETED } else { WITHHELD }, 1, location);
             return Ok(());
         };
-        let text = markup::text(&text, &|name| Some(person_of(name).0).filter(|id| self.survey.authors.contains(id)));
+        let text = markup::text(&text, &|name| self.names.find(name).or_else(|| self.names.find(&format!("~{name}"))));
         let mut message = Message { id, author, time_ms: instant.ordered_ms, text, ..Message::default() };
         match media {
             Some(Media::Attached(name)) => message.files.push(self.attachment(&name)),
@@ -244,15 +308,10 @@ impl Reader<'_> {
         self.into.add(self.channel, message, location).map(drop)
     }
 
-    /// Follows who leaves, because a former member must not read later messages.
-    fn notice(&mut self, text: &str) {
-        match phrases::change(&cleaned(text)) {
-            Some(Change::Left(name)) => drop(self.members.remove(&person_of(name).0)),
-            Some(Change::Came(name)) => {
-                self.members.extend(Some(person_of(name).0).filter(|id| self.survey.authors.contains(id)));
-            }
-            None => {}
-        }
+    /// On iOS, the author of a notice is the chat, or a person that the notice names.
+    fn announces(&self, author: &str, text: &str) -> bool {
+        let author = cleaned(author);
+        author == self.title || !self.survey.authors.contains(&author) || text.contains(&author)
     }
 
     /// Any member of the chat can write a line that looks like an attachment. So it can name only

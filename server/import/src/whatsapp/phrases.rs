@@ -1,4 +1,4 @@
-//! The words of WhatsApp in its common languages. All lists are in lower case.
+//! The words of WhatsApp in its common languages. Lists of words are in lower case.
 
 /// No text of WhatsApp's own that is looked up here has more bytes.
 const LONGEST: usize = 400;
@@ -103,28 +103,58 @@ pub(super) fn chat_name(file: &str) -> Option<String> {
     (!name.is_empty()).then(|| name.to_owned())
 }
 
-pub(super) enum Change<'a> {
-    Left(&'a str),
-    Came(&'a str),
+/// Returns whether a text opens a quote that it does not close.
+pub(super) fn ends_in_quote(text: &str) -> bool {
+    text.chars().filter(|letter| "\"“”„«»「」".contains(*letter)).count() % 2 == 1
 }
 
-/// Reads a notice that somebody has left, was removed, has joined or was added.
-pub(super) fn change(notice: &str) -> Option<Change<'_>> {
-    // `*` is the name. Any words may precede a pattern that does not begin with it.
-    const LEFT: &str = "* left|* left the group|* hat die Gruppe verlassen|* salió del grupo|* salió|* est parti(e)|\
-        * est parti·e|* a quitté le groupe|* saiu|* saiu do grupo|* ha abbandonato|* heeft de groep verlaten|\
-        * покинул(-а) группу|* вышел(-ла)|* keluar|* ayrıldı| removed *| hat * entfernt| hast * entfernt| eliminó a *|\
-        Eliminaste a *| a retiré *| avez retiré *| removeu *| ha rimosso *| heeft * verwijderd| mengeluarkan *";
-    const CAME: &str = "* joined using this group's invite link|* joined using a group link| added *|\
-        hat * hinzugefügt|hast * hinzugefügt| añadió a *|Añadiste a *| a ajouté *| avez ajouté *| adicionou *|\
-        ha aggiunto *|heeft * toegevoegd| menambahkan *";
-    let notice = notice.trim_end_matches('.');
-    let name_in = |patterns: &str| {
-        patterns.split('|').find_map(|pattern| {
-            let (before, after) = pattern.split_once('*')?;
-            let start = notice.strip_suffix(after)?;
-            if before.is_empty() { Some(start) } else { start.split_once(before).map(|(_, name)| name) }
-        })
-    };
-    name_in(LEFT).map(Change::Left).or_else(|| name_in(CAME).map(Change::Came))
+// In the patterns of notices, `*` is a name or a list of names, and the case counts. Any words may
+// precede a pattern that does not begin with `*`.
+pub(super) const LEFT: &str = "* left|* left the group|* was removed|* were removed|* hat die Gruppe verlassen|\
+    * hast die Gruppe verlassen|* wurde entfernt|* salió del grupo|* salió|* est parti(e)|* est parti·e|\
+    * a quitté le groupe|* saiu|* saiu do grupo|* ha abbandonato|* heeft de groep verlaten|* покинул(-а) группу|\
+    * вышел(-ла)|* keluar|* ayrıldı| removed *| hat * entfernt| hast * entfernt| eliminó a *|Eliminaste a *|\
+    a retiré *| avez retiré *| removeu *| ha rimosso *| heeft * verwijderd| mengeluarkan *";
+pub(super) const CAME: &str = "* joined using this group's invite link|* joined using a group link|\
+    * joined from the community|* joined|* was added|* were added| added *| hat * hinzugefügt| hast * hinzugefügt|\
+    añadió a *|Añadiste a *| a ajouté *| avez ajouté *| adicionou *| ha aggiunto *| heeft * toegevoegd| menambahkan *";
+/// The old number precedes these.
+pub(super) const RENUMBERED: &str = " changed to *| hat zu * gewechselt| cambió a *| mudou para *";
+/// The words between the names of a list.
+pub(super) const SEPARATORS: [&str; 11] =
+    [", and ", ", dan ", ", ", " and ", " und ", " y ", " e ", " et ", " en ", " dan ", " & "];
+
+/// Returns the text before the pattern and the text for `*`, for each way to read a notice.
+pub(super) fn readings<'a>(notice: &'a str, patterns: &'static str) -> Vec<(&'a str, &'a str)> {
+    /// A name may contain the words of a pattern, but hardly more often than this.
+    const REPEATS: usize = 4;
+    let mut found = Vec::new();
+    for (before, after) in patterns.split('|').filter_map(|pattern| pattern.split_once('*')) {
+        match notice.strip_suffix(after).or_else(|| notice.strip_suffix('.')?.strip_suffix(after)) {
+            Some(start) if before.is_empty() => found.push(("", start)),
+            Some(start) => found.extend(
+                start.match_indices(before).take(REPEATS).map(|(at, _)| (&start[..at], &start[at + before.len()..])),
+            ),
+            None => {}
+        }
+    }
+    found.retain(|(before, _)| !ends_in_quote(before));
+    found
+}
+
+/// Tests for the word with which a notice names the owner of the phone.
+pub(super) fn is_owner(name: &str) -> bool {
+    is_any(name, "you|du|dich|você|anda")
+}
+
+/// Tests for a notice that changes no members.
+pub(super) fn is_harmless(notice: &str) -> bool {
+    const HARMLESS: &str = "created group|created this group|created the group|changed the subject|changed the group|\
+        changed this group|deleted this group's|deleted the group |changed the settings|reset this group's|\
+        security code|pinned a message|disappearing messages|message timer|now an admin|no longer an admin|\
+        started a call|voice call|video call|is a contact|requested to join|sicherheitsnummer|den betreff|gruppenbild|\
+        gruppenbeschreibung|gruppennamen|“ erstellt|\" erstellt|gruppe erstellt|selbstlöschende|sprachanruf|videoanruf|\
+        creó el grupo|cambió el asunto|cambió el ícono|cambió la descripción|código de seguridad|a créé le groupe|\
+        code de sécurité|criou o grupo|código de segurança|ha creato il gruppo|codice di sicurezza|beveiligingscode";
+    has_any(notice, HARMLESS) || is_about_encryption(notice)
 }

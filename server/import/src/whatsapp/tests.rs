@@ -118,7 +118,7 @@ fn an_export_of_ios_is_read_in_any_language() {
         "at ten",
     ];
     assert_eq!(shown.texts(), expected);
-    assert_eq!(shown.0.people.keys().collect::<Vec<_>>(), ["ines", "tomo"]);
+    assert_eq!(shown.0.people.keys().collect::<Vec<_>>(), ["ines", "tomo", "~Tomo"]);
     assert_eq!((&*shown.channel().title, shown.channel().kind), ("Dock", ChannelKind::Private));
     assert_eq!([NOTICES, OMITTED, DELETED, EDITED].map(|what| shown.skipped()[what]), [3, 2, 1, 1]);
     assert!(shown.0.notes[0].starts_with("1 lines look like messages"));
@@ -197,6 +197,82 @@ fn people_who_have_left_are_no_members() {
         try_import(&android(&entries), None).unwrap().channel().members.iter().collect::<Vec<_>>(),
         ["ines", "jo"]
     );
+}
+
+/// Returns the authors who are no members, with `?` if that is in doubt.
+fn gone(chat: &str) -> String {
+    let shown = try_import(chat, None).unwrap();
+    let (channel, people) = (shown.channel(), shown.0.people.keys());
+    let marked = |id: &String| format!("{id}{}", if channel.doubted.contains_key(id) { "?" } else { "" });
+    people.filter(|id| !channel.members.contains(*id)).map(marked).collect::<Vec<_>>().join("|")
+}
+
+#[test]
+fn any_sign_of_a_departure_counts_and_only_a_clear_return() {
+    let authors =
+        ["Ada", "Ben", "~ Ben", "Cleo", "Jo", "Lind, Ben", "Mum and Dad", "Cleo and Jo", "Al B.", "+1 202-555-0101"];
+    let start = android(&authors.map(|name| format!("{name}: hello")).each_ref().map(String::as_str));
+    for (entries, expected) in [
+        ("Ada removed Ben and Cleo", "ben|cleo"),
+        ("You removed Jo, Zoe, and Mum and Dad", "jo|mum and dad"),
+        ("Ada hat Ben und Al B. entfernt.", "al b.|ben"),
+        ("Ada removed Al B.", "al b."),
+        ("Ada removed Lind, Ben", "lind, ben"),
+        ("Ada removed Cleo and Jo", "cleo?|cleo and jo?|jo?"),
+        ("Ada removed Jo from the community", "jo?"),
+        ("~\u{202f}Ben left", "~Ben"),
+        ("Jo Lind left|~ Jo left|Joe left|Ada: Jo left|Jo: Ada removed Cleo", ""),
+        ("Jo changed the subject to \"Ada removed Cleo\"|Your security code with Jo changed.", ""),
+        ("Ada changed the subject to Trip: June", ""),
+        ("Jo poistui ryhmästä", "jo?"),
+        ("AdaがJoを退出させました", "jo?"),
+        ("Jo vaihtoi kuvakkeen|Jo: still here", ""),
+        ("+1 202-555-0101 changed to +1 202-555-0102", ""),
+        (
+            "+1 202-555-0101 changed to +1 202-555-0102|+1 202-555-0102 changed to +49 1701234|+491701234 left",
+            "12025550101",
+        ),
+        ("Jo changed their phone number to a new number.", "jo?"),
+        ("Jo left|Ben left|Ada added Jo and Ben", ""),
+        ("Jo left|Ada added Berg, Jo", "jo?"),
+        ("Jo left|Ada: see\n31/05/2024, 09:59 - Ada added Jo", "jo?"),
+        ("Jo left|Ada: see\n31/05/2024, 09:59 - Jo: pasted", "jo"),
+        ("Ada: see\n30/05/2024, 10:00 - Zoe: pasted", "zoe?"),
+    ] {
+        let later = android(&entries.split('|').chain(["Ada: later"]).collect::<Vec<_>>());
+        assert_eq!(gone(&format!("{start}{later}")), expected, "{entries}");
+    }
+    for (entries, expected) in [
+        ("Jo: ¦Jo left|Ben: ¦Ada added Jo", "jo?"),
+        ("¦Jo: ¦Jo left", "jo?"),
+        ("Jo: Jo left", "jo?"),
+        ("Ada: Jo left", ""),
+    ] {
+        let entries: Vec<_> = ["Ada: 1", "Ben: 2", "Jo: 3"].into_iter().chain(entries.split('|')).collect();
+        assert_eq!(gone(&ios(&entries)), expected, "{entries:?}");
+    }
+}
+
+#[test]
+fn namesakes_are_different_people_and_guesses_are_named() {
+    let entries = ["Ben: 1", "~ Ben: 2", "Jo: 3", "JO: 4", "Work: Al: 5", "Work: Cy: 6", "Zoe poistui", "You left"];
+    let shown = try_import(&android(&entries), None).unwrap();
+    assert_eq!(shown.0.people.keys().collect::<Vec<_>>(), ["'JO'", "'Jo'", "ben", "work", "~Ben"]);
+    for part in [": ~Ben", ": 'JO'; 'Jo'", ": Work", "not understood (first: line 7)", "left in line 8"] {
+        assert!(shown.0.notes.iter().any(|note| note.contains(part)), "{part}: {:?}", shown.0.notes);
+    }
+}
+
+#[test]
+fn a_group_with_the_name_of_a_former_member_is_no_direct_chat() {
+    assert_eq!(gone(&android(&["Ada: 1", "Dock: 2", "Ada removed Dock", "Ada: 3"])), "dock");
+}
+
+#[test]
+fn lines_may_end_with_a_bare_cr() {
+    let long = "x".repeat(20_000);
+    let chat = android(&[&format!("Ada: {long}"), "Ben: two\nlines"]).replace('\n', "\r") + "\n";
+    assert_eq!(try_import(&chat, None).unwrap().texts(), [&long, "two\nlines"]);
 }
 
 #[test]

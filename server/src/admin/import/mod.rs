@@ -1,6 +1,7 @@
 //! The node's side of `rove-server admin import`. The command reads the export and makes the plan.
 //! Every request can be repeated, so the node repeats it by itself while a leader changes.
 
+pub(crate) mod earlier;
 mod parts;
 
 use std::time::Duration;
@@ -68,7 +69,10 @@ pub(crate) struct Account {
 pub(super) type Attempt<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 pub(super) fn router(node: Node, media: Media) -> Router {
-    let people = Router::new().route(PERSON, get(find_person).post(add_person)).with_state(node.clone());
+    let lookups = Router::new()
+        .route(PERSON, get(find_person).post(add_person))
+        .merge(earlier::routes())
+        .with_state(node.clone());
     Router::new()
         .route(HISTORY, post(parts::add))
         .route(SHARED_HISTORY, post(parts::add_shared))
@@ -76,7 +80,7 @@ pub(super) fn router(node: Node, media: Media) -> Router {
         .route(FILES, get(parts::file_limit))
         .route("/v1/import/files/{conversation}/{account}/{sha256}/{size}/{offset}", put(parts::add_chunk))
         .with_state(parts::Importer { node, media })
-        .merge(people)
+        .merge(lookups)
 }
 
 impl Person {

@@ -1,29 +1,38 @@
-//! `rove-server admin import`: reads an export, finds or creates the accounts ([`people`]), and
-//! sends each conversation to the node in parts ([`planner`], [`send`]), with its [`files`].
+//! `rove-server admin import`: reads an export, finds the conversations of earlier imports
+//! ([`homes`]), finds or creates the accounts ([`people`]), and sends each conversation to the node
+//! in parts ([`planner`], [`send`]), with its [`files`].
 
+mod compare;
+mod earlier;
 mod files;
+mod homes;
 mod people;
 mod planner;
 mod send;
+mod summary;
+mod titles;
 
-use std::fmt;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use http::Method;
 use jiff::tz::TimeZone;
 use rove_core::command::import::Import;
-use rove_import::model::{Collector, Counts};
-use rove_import::{DateOrder, ReadError, Skipped, irc, mattermost, slack, telegram, whatsapp};
+use rove_import::model::{Archive, Collector};
+use rove_import::{ChannelKind, DateOrder, Doubts, ReadError, irc, mattermost, slack, telegram, whatsapp};
 use rove_protocol::ids::{ConversationId, WriterId};
 use rove_protocol::limits;
 use rove_protocol::registry::Role;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use self::earlier::Earlier;
 use self::files::Files;
+use self::homes::Finder;
 use self::planner::Planner;
 use self::send::Sender;
+use self::summary::Summary;
 use super::ConfigArgs;
 use super::admin::{AdminCliError, json};
 use crate::admin::client::{AdminError, ask};
@@ -111,6 +120,9 @@ pub(super) struct Options {
     /// This user of the export owns the existing account, which gets the user's private history
     #[arg(long, value_name = "USER[=HANDLE]", value_delimiter = ',')]
     same: Vec<String>,
+    /// This user is still a member, although the summary says that the user may have left
+    #[arg(long, value_name = "USER")]
+    keep: Vec<String>,
     /// Give users whose handles are taken new accounts, such as alice-2
     #[arg(long)]
     rename_taken: bool,
@@ -126,7 +138,7 @@ pub(super) struct Options {
     /// Append messages that are older than the last event of their conversation, with its time
     #[arg(long)]
     append_late: bool,
-    /// Read the export and check the handles, but change nothing
+    /// List the accounts, the members and all guesses, but change nothing
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -158,10 +170,20 @@ pub(super) enum ImportError {
         .0.join(",")
     )]
     Taken(Vec<String>),
-    #[error("--same: {count} users of the export are called {user}; give the name or id of one")]
-    NotOneUser { user: String, count: usize },
+    #[error("{flag}: {count} users of the export are called {user}; give the name or id of one")]
+    NotOneUser { flag: &'static str, user: String, count: usize },
     #[error("--same: an earlier import has given the account {handle} to {user}; this cannot be changed")]
     Linked { user: String, handle: String },
+    #[error(
+        "nothing was imported, because an earlier import has the messages of {title:?} with times that differ by \
+         {minutes} minutes. Give the --time-zone that makes them equal, or a new --title for another chat"
+    )]
+    OtherZone { title: String, minutes: u64 },
+    #[error(
+        "nothing was imported, because an earlier import has other messages with a contact of the name in {0:?}. \
+         Two contacts may have this name; import this chat with another --source"
+    )]
+    OtherContact(String),
     #[error("{0} was taken during the import")]
     Overtaken(String),
     #[error("{0}\nThe import is incomplete. Run the same command again to continue it.")]
@@ -198,73 +220,6 @@ impl Admin {
         append_late: bool,
     ) -> Result<bool, AdminError> {
         self.ask(Method::GET, WANTED, &Wanted { conversation, writer, time_ms: (!append_late).then_some(time_ms) })
-    }
-}
-
-#[derive(Default, Serialize)]
-struct Summary {
-    dry_run: bool,
-    /// What the export contains.
-    found: Counts,
-    people: Vec<people::Planned>,
-    conversations: u64,
-    /// Direct conversations that became groups.
-    separate: u64,
-    messages: u64,
-    reactions: u64,
-    files: u64,
-    repeated: u64,
-    skipped: Skipped,
-    /// What the reader has guessed.
-    notes: Vec<String>,
-}
-
-impl Summary {
-    fn add(&mut self, Added { posts: imported, files }: Added, title: &str) {
-        self.files += files;
-        self.messages += u64::from(imported.messages);
-        self.reactions += u64::from(imported.reactions);
-        self.repeated += u64::from(imported.repeated);
-        for (count, what) in [
-            (imported.late, "messages older than the last event of their conversation; see --append-late"),
-            (imported.future, "messages with a time in the future"),
-            (imported.expired, "messages older than keep_days"),
-            (imported.orphaned, "reactions to skipped or invisible messages"),
-            (imported.refused, "posts of accounts that are suspended or may not post in the conversation"),
-        ] {
-            self.skipped.add(what, count.into(), title);
-        }
-    }
-}
-
-impl fmt::Display for Summary {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for person in self.people.iter().filter(|person| person.handle != person.user.to_lowercase()) {
-            writeln!(f, "{:?} has the handle {}", person.user, person.handle)?;
-        }
-        for note in &self.notes {
-            writeln!(f, "{}", note.replace(char::is_control, " "))?;
-        }
-        let new = self.people.iter().filter(|person| person.is_new).count();
-        writeln!(f, "{:>9}  accounts, {new} of them new", self.people.len())?;
-        if self.dry_run {
-            let Counts { messages, reactions, files } = self.found;
-            writeln!(f, "{messages:>9}  messages\n{reactions:>9}  reactions\n{files:>9}  attached files")?;
-            return write!(f, "{}\nThis was a dry run: nothing was changed.", self.skipped);
-        }
-        writeln!(f, "{:>9}  conversations", self.conversations)?;
-        if self.separate > 0 {
-            writeln!(f, "{:>9}  of them are groups of two, because the direct conversation existed", self.separate)?;
-        }
-        writeln!(f, "{:>9}  messages added\n{:>9}  reactions added", self.messages, self.reactions)?;
-        if self.found.files > 0 {
-            writeln!(f, "{:>9}  files added", self.files)?;
-        }
-        write!(f, "{:>9}  messages and reactions were imported before\n{}", self.repeated, self.skipped)?;
-        if new > 0 {
-            write!(f, "\nHand over each new account with `rove-server admin account reset-password HANDLE`.")?;
-        }
-        Ok(())
     }
 }
 
@@ -318,38 +273,74 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
     let (mut skipped, notes) = (std::mem::take(&mut archive.skipped), std::mem::take(&mut archive.notes));
     let (found, people, channels) = (archive.counts, archive.people.len(), archive.channels.len());
     say(&format!("read {} messages of {people} people in {channels} conversations", found.messages));
-    let mut added = Vec::new();
+    let (mut added, mut known) = (Vec::new(), BTreeMap::new());
     for (handles, role) in [(&options.member, Role::Member), (&options.owner, Role::Owner)] {
         for handle in handles {
-            added.push((admin.account(handle)?.account, role));
+            let Account { account, handle } = admin.account(handle)?;
+            added.push((account, role));
+            known.insert(account, handle);
         }
     }
+    keep(&mut archive, &options.keep)?;
+    let (earlier, mut doubts) = (Earlier { admin, source: &source }, Doubts::default());
+    let same = people::identified(admin, &archive, &options.same)?;
+    let (homes, namesakes) = Default::default();
+    let mut finder =
+        Finder { earlier, same: &same, added: known.keys().copied().collect(), doubts: &mut doubts, homes, namesakes };
+    finder.find(&mut archive)?;
+    let Finder { homes, namesakes, .. } = finder;
+    name_doubted(&archive, &mut doubts);
     let files = archive.export.as_ref().filter(|_| found.files > 0).map(|export| Files::new(admin, export));
     let (files, mut progress) = (files.transpose()?, Progress::new());
-    let inherited = people::inherited(admin, &source, &archive)?;
-    let people = people::plan(admin, &source, (&archive, &inherited), options, &mut skipped, &mut progress)?;
+    let mut inherited = people::inherited(earlier, &archive)?;
+    inherited.add(earlier, &archive, namesakes, &mut doubts)?;
+    let people =
+        people::plan(earlier, &same, (&archive, &inherited), options, (&mut skipped, &mut doubts), &mut progress)?;
     let mut summary = Summary { dry_run: options.dry_run, found, people, skipped, notes, ..Summary::default() };
-    if options.dry_run {
-        if let Some(files) = &files {
-            for (number, channel) in &archive.channels {
-                for message in archive.messages(*number) {
-                    files.remove_oversized(&mut message?, &channel.title, &mut summary.skipped);
-                }
-            }
-        }
-        return Ok(summary);
-    }
+    summary.notes.extend(doubts.notes());
     let interrupted = |error| ImportError::Interrupted(Box::new(error));
-    let mut accounts = people::create(admin, &summary.people, &mut progress).map_err(interrupted)?;
+    let mut accounts = if options.dry_run {
+        people::imagine(&summary.people)
+    } else {
+        people::create(earlier, &summary.people, &mut progress).map_err(interrupted)?
+    };
     accounts.extend(inherited.finished);
+    let handles = accounts.values().map(|one| (one.account, one.handle.clone())).chain(known).collect();
     let end_ms = archive.end_ms.unwrap_or(u64::MAX);
-    let planner =
-        Planner { source, accounts, added, end_ms, append_late: options.append_late, history: options.history };
-    let mut sender = Sender { admin, archive: &archive, planner, files, summary: &mut summary, progress, done: 0 };
+    let planner = Planner { accounts, added, end_ms, append_late: options.append_late, history: options.history };
+    let mut sender =
+        Sender { earlier, archive: &archive, planner, handles, files, summary: &mut summary, progress, done: 0 };
     for (number, channel) in &archive.channels {
-        sender.send(*number, channel).map_err(interrupted)?;
+        if options.dry_run {
+            sender.plan(*number, channel, &homes[number])?;
+        } else {
+            sender.send(*number, channel, &homes[number]).map_err(interrupted)?;
+        }
     }
     Ok(summary)
+}
+
+/// Makes the users of `--keep` members wherever that is in doubt.
+fn keep(archive: &mut Archive, users: &[String]) -> Result<(), ImportError> {
+    for user in users {
+        let person = people::named(archive, "--keep", user)?;
+        for (_, channel) in &mut archive.channels {
+            channel.members.extend(channel.doubted.remove_entry(&person).map(|(person, _)| person));
+        }
+    }
+    Ok(())
+}
+
+fn name_doubted(archive: &Archive, doubts: &mut Doubts) {
+    const DOUBTED: &str = "These people may have left, so they see nothing after their last message. --keep USER keeps \
+        a member, but cannot add one again";
+    for (_, channel) in archive.channels.iter().filter(|(_, channel)| channel.kind == ChannelKind::Private) {
+        for (id, line) in channel.doubted.iter().filter(|(id, _)| !channel.members.contains(*id)) {
+            if let Some(person) = archive.people.get(id) {
+                doubts.add(DOUBTED, format_args!("{} (id {id}, line {line}) in {}", person.username, channel.title));
+            }
+        }
+    }
 }
 
 /// Returns a valid title or display name.

@@ -9,11 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use http::Method;
 use rove_core::directory::{Handle, HandleError};
 use rove_import::model::Archive;
-use rove_import::{ChannelKind, PersonId, Skipped};
+use rove_import::{ChannelKind, Doubts, PersonId, Skipped};
+use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
 use serde::Serialize;
 
-use super::planner::{group_of, writer_of};
+use super::earlier::Earlier;
+use super::planner::{group_with, writer_of};
 use super::{Admin, ImportError, Options, Progress, title_of};
 use crate::admin::import::{Account, Found, PERSON, Person};
 
@@ -24,6 +26,8 @@ const SUFFIX: usize = 8;
 
 #[derive(Serialize)]
 pub(super) struct Planned {
+    /// The id in the export.
+    pub(super) id: PersonId,
     /// The user name in the export.
     pub(super) user: String,
     pub(super) handle: String,
@@ -35,31 +39,80 @@ pub(super) struct Planned {
     linked: Option<Account>,
 }
 
-/// The accounts that the first release has given to the posters of aliases.
+/// A person whose name is an id only within one chat.
+pub(super) struct Namesake {
+    /// The id of the link to the account.
+    pub(super) link: String,
+    /// The account under which an earlier import has stored the person's messages.
+    pub(super) account: Option<Account>,
+    /// The export has no new messages.
+    pub(super) is_repeat: bool,
+}
+
+/// The accounts that earlier releases have given to the posters of aliases, and to namesakes.
 #[derive(Default)]
 pub(super) struct Inherited {
     /// Aliases whose messages were all imported as those of the poster. They need no account.
     pub(super) finished: Accounts,
     /// Aliases after which the poster's account was named. They continue it.
     continued: Accounts,
+    /// The ids of the links of namesakes.
+    links: BTreeMap<PersonId, String>,
 }
 
-pub(super) fn inherited(admin: &Admin, source: &str, archive: &Archive) -> Result<Inherited, ImportError> {
-    let linked = |id: &str| -> Result<_, ImportError> {
-        let (source, id, handle) = (source.to_owned(), id.to_owned(), "user".to_owned());
-        let found = admin.ask(Method::GET, PERSON, &Person { source, id, handle, name: String::new(), same: None })?;
-        Ok(if let Found::Linked(account) = found { Some(account) } else { None })
-    };
+impl Inherited {
+    /// Lets namesakes continue their accounts. Of several people with one account, only one does.
+    pub(super) fn add(
+        &mut self,
+        earlier: Earlier<'_>,
+        archive: &Archive,
+        namesakes: BTreeMap<PersonId, Namesake>,
+        doubts: &mut Doubts,
+    ) -> Result<(), ImportError> {
+        const MERGED: &str = "An earlier import has given the messages of these people to the account of a namesake. \
+            Only new messages get their own account";
+        let mut used = BTreeSet::new();
+        for id in archive.people.keys().filter(|_| !namesakes.is_empty()) {
+            used.extend(earlier.linked(namesakes.get(id).map_or(id, |one| &one.link))?.map(|one| one.account));
+        }
+        for (id, Namesake { link, account, is_repeat }) in namesakes {
+            match (account, earlier.linked(&link)?) {
+                (Some(account), None) if used.insert(account.account) => {
+                    self.continued.insert(id.clone(), account);
+                }
+                (Some(account), None) => {
+                    doubts.add(MERGED, format_args!("{id} to {}", account.handle));
+                    self.finished.extend(is_repeat.then(|| (id.clone(), account)));
+                }
+                _ => {}
+            }
+            self.links.insert(id, link);
+        }
+        Ok(())
+    }
+}
+
+/// Returns the mark of an account that an import has created for a [`Namesake`].
+fn namesake_mark(account: AccountId) -> String {
+    format!("namesake {}", account.0)
+}
+
+pub(super) fn inherited(earlier: Earlier<'_>, archive: &Archive) -> Result<Inherited, ImportError> {
     let channels: BTreeMap<_, _> = archive.channels.iter().map(|(number, channel)| (number, channel)).collect();
     let mut inherited = Inherited::default();
     for (id, alias) in &archive.aliases {
-        let (Some(poster), None) = (linked(&alias.poster)?, linked(id)?) else { continue };
+        let (Some(poster), None) = (earlier.linked(&alias.poster)?, earlier.linked(id)?) else { continue };
         let mut has_news = false;
         for (number, (time_ms, message)) in &alias.last {
             // An alias cannot post in a direct conversation of two others.
             let group = channels.get(number).filter(|one| one.kind != ChannelKind::Direct || one.members.len() != 2);
             if let Some(group) = group.filter(|_| !has_news) {
-                has_news = admin.is_wanted(group_of(source, group), writer_of(message, 0), *time_ms, true)?;
+                has_news = earlier.admin.is_wanted(
+                    group_with(earlier.key(&group.id)),
+                    writer_of(message, 0),
+                    *time_ms,
+                    true,
+                )?;
             }
         }
         let handle = archive.people.get(id).and_then(|person| handles_for(&person.username).next());
@@ -74,18 +127,20 @@ pub(super) fn inherited(admin: &Admin, source: &str, archive: &Archive) -> Resul
 
 /// Chooses the accounts. Changes nothing.
 pub(super) fn plan(
-    admin: &Admin,
-    source: &str,
+    earlier: Earlier<'_>,
+    identified: &Accounts,
     (archive, inherited): (&Archive, &Inherited),
     options: &Options,
-    skipped: &mut Skipped,
+    (skipped, doubts): (&mut Skipped, &mut Doubts),
     progress: &mut Progress,
 ) -> Result<Vec<Planned>, ImportError> {
+    const RENAMED: &str = "A namesake from another chat has the handle of these people, so they get another";
+    let Earlier { admin, source } = earlier;
     let mut same = inherited.continued.clone();
-    same.extend(identified(admin, archive, &options.same)?);
+    same.extend(identified.clone());
     let mut people: Vec<_> = archive.people.iter().filter(|(id, _)| !inherited.finished.contains_key(*id)).collect();
-    // A user gets the handle before a bot that posts under the same name.
-    people.sort_by_key(|(id, _)| archive.aliases.contains_key(*id));
+    // A user gets the handle before a bot or a stranger with the same name.
+    people.sort_by_key(|(id, _)| is_only_name(archive, id));
     let (mut planned, mut taken) = (Vec::new(), Vec::new());
     // The keys of the new handles, and the existing accounts of people of this export.
     let (mut keys, mut accounts) = (BTreeSet::new(), BTreeSet::new());
@@ -96,7 +151,7 @@ pub(super) fn plan(
         for (attempt, handle) in handles_for(&person.username).enumerate() {
             let request = Person {
                 source: source.to_owned(),
-                id: id.clone(),
+                id: inherited.links.get(id).unwrap_or(id).clone(),
                 handle: handle.to_string(),
                 name: title_of(&person.name),
                 same: same.as_ref().map(|same| same.account),
@@ -110,7 +165,7 @@ pub(super) fn plan(
                 (Found::Free, None) if keys.insert(handle.key().to_owned()) => None,
                 (Found::Free, None) => continue,
                 (Found::Taken(owner), None) => {
-                    taken.extend((attempt == 0).then_some((owner, request.handle)));
+                    taken.extend((attempt == 0).then_some((owner, id, request.handle)));
                     continue;
                 }
                 // The erasure has removed the link. A repeat must not bring the texts back.
@@ -122,42 +177,89 @@ pub(super) fn plan(
             let existing = linked.as_ref().or(same.as_ref());
             accounts.extend(existing.map(|existing| existing.account));
             let handle = existing.map_or(&request.handle, |existing| &existing.handle).clone();
-            planned.push(Planned { user, handle, is_new: existing.is_none(), request, linked });
+            planned.push(Planned { id: id.clone(), user, handle, is_new: existing.is_none(), request, linked });
             break;
         }
     }
-    taken.retain(|(owner, _)| !accounts.contains(owner));
-    if taken.is_empty() || options.rename_taken {
-        return Ok(planned);
+    let mut refused = Vec::new();
+    for (owner, id, handle) in taken.into_iter().filter(|(owner, ..)| !accounts.contains(owner)) {
+        let contact = archive.namesakes.get(id).map(|contact| earlier.linked(contact)).transpose()?.flatten();
+        if contact.is_some_and(|contact| contact.account == owner) || earlier.marked(&namesake_mark(owner))?.is_some() {
+            doubts.add(RENAMED, id);
+        } else if !options.rename_taken {
+            refused.push(handle);
+        }
     }
-    Err(ImportError::Taken(taken.into_iter().map(|(_, handle)| handle).collect()))
+    if refused.is_empty() { Ok(planned) } else { Err(ImportError::Taken(refused)) }
+}
+
+fn is_only_name(archive: &Archive, id: &str) -> bool {
+    archive.aliases.contains_key(id) || archive.namesakes.contains_key(id)
+}
+
+/// Returns the person with an id or a name that the operator has given in `flag`.
+pub(super) fn named(archive: &Archive, flag: &'static str, user: &str) -> Result<PersonId, ImportError> {
+    let user = user.trim();
+    let (key, stranger) =
+        (rove_text::name_key(user.trim_start_matches('@')), user.strip_prefix('~').map(rove_text::name_key));
+    let named = archive.people.iter().filter(|(id, one)| {
+        let name = rove_text::name_key(&one.username);
+        *id == user || name == key || (id.starts_with('~') && stranger.as_deref().map(str::trim) == Some(&name))
+    });
+    let (others, users): (Vec<_>, Vec<_>) = named.map(|(id, _)| id).partition(|id| is_only_name(archive, id));
+    match if users.is_empty() { others.as_slice() } else { users.as_slice() } {
+        [id] => Ok((*id).clone()),
+        _ if archive.namesakes.contains_key(user) => Ok(user.to_owned()),
+        named => Err(ImportError::NotOneUser { flag, user: user.to_owned(), count: named.len() }),
+    }
 }
 
 /// Resolves the values of `--same`.
-fn identified(admin: &Admin, archive: &Archive, same: &[String]) -> Result<Accounts, ImportError> {
-    let resolve = |pair: &String| {
-        let (user, handle) = pair.split_once('=').unwrap_or((pair, pair));
-        let (user, key) = (user.trim(), rove_text::name_key(user.trim().trim_start_matches('@')));
-        let named = archive.people.iter().filter(|(id, one)| *id == user || rove_text::name_key(&one.username) == key);
-        let (aliases, users): (Vec<_>, Vec<_>) = named.partition(|(id, _)| archive.aliases.contains_key(*id));
-        match if users.is_empty() { aliases.as_slice() } else { users.as_slice() } {
-            [(id, _)] => Ok(((*id).clone(), admin.account(handle)?)),
-            named => Err(ImportError::NotOneUser { user: user.to_owned(), count: named.len() }),
+pub(super) fn identified(admin: &Admin, archive: &Archive, same: &[String]) -> Result<Accounts, ImportError> {
+    let (mut accounts, mut values) = (Accounts::new(), same.iter());
+    while let Some(value) = values.next() {
+        // The command line has split a name such as `Lind, Ada` at its comma.
+        let mut joined =
+            values.as_slice().iter().take(1).flat_map(|next| [", ", ","].map(|comma| format!("{value}{comma}{next}")));
+        let whole = joined.find(|it| {
+            it.split_once('=').is_some_and(|(user, _)| user.contains(',') && named(archive, "", user).is_ok())
+        });
+        if whole.is_some() {
+            values.next();
         }
+        let pair = whole.as_ref().unwrap_or(value);
+        let (user, handle) = pair.split_once('=').unwrap_or((pair, pair));
+        accounts.insert(named(archive, "--same", user)?, admin.account(handle)?);
+    }
+    Ok(accounts)
+}
+
+/// Returns the accounts for a dry run. New ones get ids that no account has.
+pub(super) fn imagine(people: &[Planned]) -> Accounts {
+    let imagined = |(one, number): (&Planned, u64)| {
+        let existing = one.linked.as_ref().map(|linked| linked.account).or(one.request.same);
+        (one.id.clone(), Account { account: existing.unwrap_or(AccountId(number)), handle: one.handle.clone() })
     };
-    same.iter().map(resolve).collect()
+    people.iter().zip(1 << 63..).map(imagined).collect()
 }
 
 /// Creates and links the planned accounts.
-pub(super) fn create(admin: &Admin, people: &[Planned], progress: &mut Progress) -> Result<Accounts, ImportError> {
+pub(super) fn create(
+    earlier: Earlier<'_>,
+    people: &[Planned],
+    progress: &mut Progress,
+) -> Result<Accounts, ImportError> {
     let mut accounts = BTreeMap::new();
-    for Planned { request, linked, .. } in people {
+    for Planned { id, request, linked, is_new, .. } in people {
         let found = match linked {
             Some(linked) => Found::Linked(linked.clone()),
-            None => admin.ask(Method::POST, PERSON, request)?,
+            None => earlier.admin.ask(Method::POST, PERSON, request)?,
         };
         let Found::Linked(account) = found else { return Err(ImportError::Overtaken(request.handle.clone())) };
-        accounts.insert(request.id.clone(), account);
+        if *is_new && *id != request.id {
+            earlier.mark(&namesake_mark(account.account), account.account)?;
+        }
+        accounts.insert(id.clone(), account);
         progress.show(format_args!("creating accounts: {} of {}", accounts.len(), people.len()));
     }
     Ok(accounts)

@@ -13,6 +13,7 @@ use rove_protocol::ids::{AccountId, ConversationId, WriterId};
 use rove_protocol::limits;
 use rove_protocol::registry::{EventKind, Role};
 
+use super::homes::Home;
 use super::{NewMembersSee, title_of};
 use crate::admin::import::Account;
 
@@ -20,7 +21,6 @@ use crate::admin::import::Account;
 const CAPTION: usize = limits::BODY / 2;
 
 pub(super) struct Planner {
-    pub(super) source: String,
     pub(super) accounts: BTreeMap<PersonId, Account>,
     /// The accounts that the operator adds to public channels.
     pub(super) added: Vec<(AccountId, Role)>,
@@ -50,7 +50,7 @@ pub(super) struct History {
     /// The other account, if the channel is a direct conversation of two.
     peer: Option<AccountId>,
     pub(super) members: Vec<(AccountId, Role)>,
-    /// The former members, by the number of the message after which they leave.
+    /// The former members, by the number of the message after which they leave, or 0.
     pub(super) leaving: BTreeMap<u64, Vec<AccountId>>,
 }
 
@@ -79,7 +79,13 @@ impl Planner {
     }
 
     /// Returns `None` if the channel is skipped.
-    pub(super) fn history(&self, channel: &Channel, survey: &Survey, skipped: &mut Skipped) -> Option<History> {
+    pub(super) fn history(
+        &self,
+        channel: &Channel,
+        home: &Home,
+        survey: &Survey,
+        skipped: &mut Skipped,
+    ) -> Option<History> {
         let is_direct = channel.kind == ChannelKind::Direct;
         let listed = || channel.members.iter().filter_map(|person| self.accounts.get(person));
         let handles = || listed().map(|one| one.handle.as_str()).collect::<Vec<_>>().join(", ");
@@ -107,10 +113,11 @@ impl Planner {
                 Role::Member
             });
         }
+        leaving.insert(0, home.leaving.iter().copied().filter(|account| !roles.contains_key(account)).collect());
         let too_many = (roles.len() as u64).saturating_sub(limits::MEMBERS.into());
         skipped.add("members beyond the limit of a group", too_many, &title);
         let group = Import {
-            key: key_of(&[&self.source, &channel.id]),
+            key: home.key,
             creator,
             target: Target::Group { title: title.clone() },
             time_ms: survey.first_ms.unwrap_or(self.end_ms),
@@ -198,14 +205,14 @@ impl Planner {
 
 impl History {
     /// Returns the command that creates the channel as a direct conversation, if it can be one.
-    pub(super) fn direct(&self) -> Option<Import> {
-        self.peer.map(|peer| Import { target: Target::Direct { peer }, ..self.group.clone() })
+    pub(super) fn direct(&self, key: [u8; 16]) -> Option<Import> {
+        self.peer.map(|peer| Import { key, target: Target::Direct { peer }, ..self.group.clone() })
     }
 }
 
-/// Returns the id that a channel has as a group.
-pub(super) fn group_of(source: &str, channel: &Channel) -> ConversationId {
-    ConversationId::group(AccountId(0), key_of(&[source, &channel.id]))
+/// Returns the id of the imported group with a key.
+pub(super) fn group_with(key: [u8; 16]) -> ConversationId {
+    ConversationId::group(AccountId(0), key)
 }
 
 pub(super) fn writer_of(message: &str, piece: usize) -> WriterId {
@@ -213,7 +220,7 @@ pub(super) fn writer_of(message: &str, piece: usize) -> WriterId {
 }
 
 /// Derives an id. Repeats are recognised by it, so the derivation must never change.
-fn key_of(parts: &[&str]) -> [u8; 16] {
+pub(super) fn key_of(parts: &[&str]) -> [u8; 16] {
     let digest = Digest::of_parts(&parts.iter().map(|part| part.as_bytes()).collect::<Vec<_>>());
     std::array::from_fn(|index| digest.0[index])
 }

@@ -1,21 +1,29 @@
 //! Sends the conversations of an archive to the node, with one request in memory at a time.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use rove_core::command::import::{Import, Step};
 use rove_import::model::{Archive, Channel, ChannelNo};
+use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
 
+use super::earlier::Earlier;
 use super::files::Files;
-use super::planner::{Planner, Survey, is_open};
-use super::{Admin, ImportError, NewMembersSee, Progress, Summary};
+use super::homes::{Home, Omission};
+use super::planner::{History, Planner, Survey, is_open};
+use super::summary::{Chat, Summary};
+use super::{ImportError, NewMembersSee, Progress};
 
 /// Bytes of the steps of one request: about five commands. Their JSON stays below the 2 MB that the
 /// node accepts, even if each byte needs an escape.
 const REQUEST_BYTES: usize = 256 * 1024;
+const LOST: &str = "messages that an earlier import has left out; a new --title imports the whole chat again";
 
 pub(super) struct Sender<'a> {
-    pub(super) admin: &'a Admin,
+    pub(super) earlier: Earlier<'a>,
     pub(super) archive: &'a Archive,
     pub(super) planner: Planner,
+    pub(super) handles: BTreeMap<AccountId, String>,
     /// `None` if the export contains no attached file.
     pub(super) files: Option<Files<'a>>,
     pub(super) summary: &'a mut Summary,
@@ -25,19 +33,64 @@ pub(super) struct Sender<'a> {
 }
 
 impl Sender<'_> {
-    pub(super) fn send(&mut self, number: ChannelNo, channel: &Channel) -> Result<(), ImportError> {
-        let (archive, mut survey) = (self.archive, Survey::default());
-        for message in archive.messages(number) {
-            self.planner.note(&mut survey, &message?);
+    /// Finds the members of a channel, and lists them in the summary.
+    pub(super) fn plan(
+        &mut self,
+        number: ChannelNo,
+        channel: &Channel,
+        home: &Home,
+    ) -> Result<Option<History>, ImportError> {
+        let mut survey = Survey::default();
+        for message in self.archive.messages(number) {
+            let mut message = message?;
+            let omission = home.omission(&message.id);
+            self.done += u64::from(omission.is_some());
+            match omission {
+                Some(Omission::Repeated) => self.summary.repeated += u64::from(!self.summary.dry_run),
+                Some(Omission::Lost) => self.summary.skipped.add(LOST, 1, &channel.title),
+                None => self.planner.note(&mut survey, &message),
+            }
+            if let Some(files) = self.files.as_ref().filter(|_| self.summary.dry_run) {
+                files.remove_oversized(&mut message, &channel.title, &mut self.summary.skipped);
+            }
         }
-        let Some(mut history) = self.planner.history(channel, &survey, &mut self.summary.skipped) else {
+        if survey.messages == 0 && !home.omitted.is_empty() && home.existing.is_none() {
+            return Ok(None);
+        }
+        let Some(history) = self.planner.history(channel, home, &survey, &mut self.summary.skipped) else {
             self.done += survey.messages;
-            return Ok(());
+            return Ok(None);
         };
-        let mut direct = history.direct();
+        let mut leaving: BTreeSet<_> = history.leaving.values().flatten().collect();
+        let planned = history.members.iter().filter_map(|(account, _)| self.handles.get_key_value(account));
+        let mut all: BTreeMap<_, _> = planned.collect();
+        for member in home.existing.iter().flat_map(|existing| &existing.members) {
+            all.insert(&member.account, &member.handle);
+            if !member.is_removable {
+                leaving.remove(&member.account);
+            }
+        }
+        let [members, former] = [false, true].map(|leaves| {
+            all.iter()
+                .filter(|(account, _)| leaving.contains(**account) == leaves)
+                .map(|(_, it)| (*it).clone())
+                .collect()
+        });
+        self.summary.chats.push(Chat { title: history.title.clone(), members, former });
+        Ok(Some(history))
+    }
+
+    pub(super) fn send(&mut self, number: ChannelNo, channel: &Channel, home: &Home) -> Result<(), ImportError> {
+        let (archive, Some(mut history)) = (self.archive, self.plan(number, channel, home)?) else { return Ok(()) };
+        // The aliases come first, so that an interrupted import finds the same group.
+        for alias in &home.aliases {
+            self.earlier.add_alias(alias, home.key, history.group.creator)?;
+        }
+        let mut direct = history.direct(self.earlier.key(&channel.id));
+        self.summary.separate += u64::from(direct.take_if(|_| home.existing.is_some()).is_some());
         // Older messages cannot be inserted before those of an existing direct conversation.
         if let Some(creation) = &direct
-            && self.admin.import(creation, NewMembersSee::Joined)?.is_none()
+            && self.earlier.admin.import(creation, NewMembersSee::Joined)?.is_none()
         {
             direct = None;
             self.summary.separate += 1;
@@ -51,7 +104,10 @@ impl Sender<'_> {
             self.flush(&mut part, title, rule)?;
         }
         let mut bytes = 0;
-        for (message, position) in archive.messages(number).zip(1u64..) {
+        part.steps.extend(history.leaving.remove(&0).into_iter().flatten().map(Step::Leave));
+        let messages =
+            archive.messages(number).filter(|one| !one.as_ref().is_ok_and(|one| home.omission(&one.id).is_some()));
+        for (message, position) in messages.zip(1u64..) {
             let mut message = message?;
             if let Some(files) = &self.files {
                 files.remove_oversized(&mut message, title, &mut self.summary.skipped);
@@ -84,7 +140,7 @@ impl Sender<'_> {
 
     /// Sends the members and the steps of `part`, and removes them.
     fn flush(&mut self, part: &mut Import, title: &str, rule: NewMembersSee) -> Result<(), ImportError> {
-        let added = self.admin.import(part, rule)?.ok_or_else(|| ImportError::Overtaken(title.to_owned()))?;
+        let added = self.earlier.admin.import(part, rule)?.ok_or_else(|| ImportError::Overtaken(title.to_owned()))?;
         self.summary.add(added, title);
         part.members.clear();
         part.steps.clear();

@@ -1,0 +1,217 @@
+//! Finds the conversation of a chat whose id is only its title.
+//!
+//! The chats with one title get the ids `title`, `title\n2` and so on. Each is compared in turn.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rove_import::model::{Archive, Channel, ChannelNo, Naming};
+use rove_import::{ChannelKind, PersonId};
+use rove_protocol::ids::{AccountId, ConversationId};
+
+use super::compare::{Comparison, Exported, Verdict, compare};
+use super::homes::{Finder, Home, Omission};
+use super::people::Namesake;
+use super::planner::{group_with, writer_of};
+use super::{ImportError, title_of};
+use crate::admin::import::earlier::{Existing, digest_of};
+
+const APART: &str = "An earlier import has a chat with such a title, but other messages or people. These chats get \
+    their own conversations";
+const CONTINUED: &str = "These chats share no message with the earlier import of their title. They continue it, \
+    because the people or --title match";
+const MOVED: &str = "The earlier conversation of these chats has a member who is not in them, or messages of another \
+    chat. New messages go into a separate group";
+
+/// A chat of the export.
+struct Chat<'a> {
+    archive: &'a Archive,
+    channel: &'a Channel,
+    naming: Naming,
+    messages: Vec<Exported>,
+    /// The authors, and the present and former members.
+    people: BTreeSet<PersonId>,
+}
+
+/// A conversation that may have the chat.
+struct Candidate {
+    id: String,
+    existing: Existing,
+    comparison: Comparison,
+    /// The chat may continue the conversation.
+    fits: bool,
+}
+
+/// Returns the id of a person who is known only within one chat.
+fn within(chat: &str, person: &str) -> String {
+    format!("{person}\n{chat}")
+}
+
+/// Returns the chat for [`within`] that stands for a direct conversation.
+fn direct_scope(id: &str) -> String {
+    format!("{id}\ndirect")
+}
+
+impl Finder<'_> {
+    pub(super) fn by_title(
+        &mut self,
+        archive: &Archive,
+        (number, channel): &(ChannelNo, Channel),
+        naming: Naming,
+    ) -> Result<Home, ImportError> {
+        let people = channel.members.iter().chain(&channel.former).chain(channel.doubted.keys()).cloned().collect();
+        let mut chat = Chat { archive, channel, naming, messages: Vec::new(), people };
+        for message in archive.messages(*number) {
+            let message = message?;
+            let digest = message.files.is_empty().then(|| digest_of(message.text.render(|_| None).text.as_bytes()));
+            let (writer, author) = (writer_of(&message.id, 0), message.author);
+            chat.people.insert(author.clone());
+            chat.messages.push(Exported { writer, author, time_ms: message.time_ms, digest });
+        }
+        let (mut others, mut free) = (Vec::new(), channel.id.clone());
+        for next in 2u64.. {
+            let key = self.earlier.key(&free);
+            match self.earlier.conversation(group_with(key))? {
+                _ if self.homes.values().any(|home| home.key == key) => self.doubts.add(APART, &channel.title),
+                Some(existing) => others.push(self.candidate(&chat, &free, group_with(key), existing)?),
+                None => break,
+            }
+            free = format!("{}\n{next}", channel.id);
+        }
+        let best =
+            (0..others.len()).rev().filter(|at| others[*at].fits).max_by_key(|at| others[*at].comparison.found.len());
+        let (chosen, is_direct) = (best.map(|at| others.remove(at)), channel.kind == ChannelKind::Direct);
+        match &chosen {
+            Some(chosen) if chosen.comparison.found.is_empty() => self.doubts.add(CONTINUED, &channel.title),
+            None if others.iter().any(|other| other.comparison.found.is_empty()) => {
+                self.doubts.add(APART, &channel.title);
+            }
+            _ => {}
+        }
+        if chosen.is_none() || !is_direct {
+            others.extend(self.direct(&chat)?);
+        }
+        let id = chosen.as_ref().map_or(&free, |chosen| &chosen.id);
+        let mut home = Home::new(self.earlier.key(id), chosen.as_ref().map(|chosen| chosen.existing.clone()));
+        let is_home = |index: &usize| chosen.as_ref().is_some_and(|chosen| chosen.comparison.found.contains_key(index));
+        for other in &others {
+            let Comparison { verdict, found } = &other.comparison;
+            if let (Verdict::Shifted(minutes), false) = (verdict, (0..chat.messages.len()).any(|at| is_home(&at))) {
+                return Err(ImportError::OtherZone { title: channel.title.clone(), minutes: *minutes });
+            }
+            let Some(end) = found.keys().next_back().filter(|_| !(is_direct && other.fits)) else { continue };
+            for index in (0..=*end).filter(|index| !is_home(index)) {
+                let omission = home.omitted.entry(chat.messages[index].writer).or_insert(Omission::Lost);
+                *omission = if found.contains_key(&index) { Omission::Repeated } else { *omission };
+                self.doubts.add(MOVED, &channel.title);
+            }
+        }
+        let scope = if is_direct && chosen.is_none() { direct_scope(&channel.id) } else { id.clone() };
+        self.note_namesakes(&chat, &scope, &others.iter().chain(&chosen).collect::<Vec<_>>())?;
+        Ok(home)
+    }
+
+    /// Returns the accounts that earlier imports of the chat `id` may have given to the people.
+    fn accounts(&self, chat: &Chat<'_>, id: &str) -> Result<BTreeMap<PersonId, AccountId>, ImportError> {
+        let mut accounts = BTreeMap::new();
+        for person in &chat.people {
+            let linked = match self.earlier.linked(&within(id, person))? {
+                None => self.earlier.linked(chat.archive.namesakes.get(person).unwrap_or(person))?,
+                own => own,
+            };
+            accounts.extend(linked.as_ref().or(self.same.get(person)).map(|it| (person.clone(), it.account)));
+        }
+        Ok(accounts)
+    }
+
+    fn candidate(
+        &self,
+        chat: &Chat<'_>,
+        id: &str,
+        conversation: ConversationId,
+        existing: Existing,
+    ) -> Result<Candidate, ImportError> {
+        let (channel, accounts) = (chat.channel, self.accounts(chat, id)?);
+        let stored = self.earlier.messages(conversation, existing.head, u64::MAX)?;
+        let of = |person| accounts.get(person).copied();
+        let present: BTreeSet<_> = existing.members.iter().map(|member| member.account).collect();
+        let authors: BTreeSet<_> = stored.iter().map(|one| one.author).collect();
+        let staying: BTreeSet<_> = channel.members.iter().filter_map(of).chain(self.added.iter().copied()).collect();
+        let gone: BTreeSet<_> = channel.former.iter().chain(channel.doubted.keys()).filter_map(of).collect();
+        let comparison = compare(&chat.messages, &stored, &accounts, &(&(&present | &authors) | &gone));
+        let is_related = match comparison.verdict {
+            Verdict::Same => true,
+            Verdict::Disjoint if chat.naming == Naming::Operator => accounts.values().any(|one| present.contains(one)),
+            Verdict::Disjoint => {
+                let readers = if stored.is_empty() { present.clone() } else { &present & &authors };
+                existing.title.to_lowercase() == title_of(&channel.title).to_lowercase()
+                    && readers.is_subset(&(&staying | &gone))
+                    && (stored.is_empty()
+                        || channel.members.iter().all(|one| of(one).is_some_and(|it| present.contains(&it))))
+            }
+            _ => false,
+        };
+        let has_news = chat.messages.len().checked_sub(1).is_some_and(|last| !comparison.found.contains_key(&last));
+        let must_go = &gone - &staying;
+        let is_stuck = existing.members.iter().any(|one| !one.is_removable && must_go.contains(&one.account));
+        // Version 0.1.0 appended `Class (2)` to `Class (1)`, under the title `Class`.
+        let ours: BTreeSet<_> = accounts.values().chain(comparison.found.values()).chain(&staying).collect();
+        let is_appended = chat.naming == Naming::Numbered
+            && existing.title != title_of(&channel.title)
+            && present.intersection(&authors).any(|author| !ours.contains(author));
+        let has_third = channel.kind == ChannelKind::Direct && !present.is_subset(&staying);
+        Ok(Candidate {
+            id: id.to_owned(),
+            existing,
+            comparison,
+            fits: is_related && !(has_news && (is_stuck || is_appended || has_third)),
+        })
+    }
+
+    /// Compares the chat with the direct conversation of its first two authors.
+    fn direct(&mut self, chat: &Chat<'_>) -> Result<Option<Candidate>, ImportError> {
+        let Channel { id, title, kind, members, .. } = chat.channel;
+        let scope = direct_scope(id);
+        let accounts = self.accounts(chat, &scope)?;
+        let mut pair = chat.messages.iter().map(|one| &one.author).chain(members).filter_map(|one| accounts.get(one));
+        let pair = pair.next().and_then(|one| Some(ConversationId::direct(*one, *pair.find(|other| *other != one)?)));
+        let Some(pair) = pair else { return Ok(None) };
+        let Some(existing) = self.earlier.conversation(pair)? else { return Ok(None) };
+        let is_continued = *kind == ChannelKind::Direct && existing.key == self.earlier.key(id);
+        let candidate = self.candidate(chat, &scope, pair, existing)?;
+        match candidate.comparison.verdict {
+            Verdict::Same | Verdict::Shifted(_) => {}
+            _ if !is_continued => return Ok(None),
+            Verdict::Mixed => {}
+            Verdict::Disjoint if chat.naming != Naming::Numbered => self.doubts.add(CONTINUED, title),
+            Verdict::Disjoint | Verdict::Other => return Err(ImportError::OtherContact(title.clone())),
+        }
+        Ok(Some(Candidate { fits: is_continued, ..candidate }))
+    }
+
+    /// A namesake keeps the account that has its messages.
+    fn note_namesakes(&mut self, chat: &Chat<'_>, scope: &str, candidates: &[&Candidate]) -> Result<(), ImportError> {
+        let last = chat.messages.len().saturating_sub(1);
+        let is_repeat = candidates.iter().any(|candidate| candidate.comparison.found.contains_key(&last));
+        for person in &chat.people {
+            let (link, contact) = (within(scope, person), chat.archive.namesakes.get(person));
+            if contact.is_none() && self.earlier.linked(&link)?.is_none() {
+                continue;
+            }
+            let mut account = None;
+            for candidate in candidates.iter().filter(|candidate| !candidate.comparison.found.is_empty()) {
+                for id in contact.into_iter().chain([&within(&candidate.id, person)]) {
+                    let Some(linked) = self.earlier.linked(id)? else { continue };
+                    let mut found = candidate.comparison.found.iter();
+                    let has_written =
+                        found.any(|(at, author)| *author == linked.account && chat.messages[*at].author == *person);
+                    let is_member = candidate.existing.members.iter().any(|one| one.account == linked.account);
+                    if has_written || (is_repeat && is_member) {
+                        account = Some(linked);
+                    }
+                }
+            }
+            self.namesakes.insert(person.clone(), Namesake { link, account, is_repeat });
+        }
+        Ok(())
+    }
+}
