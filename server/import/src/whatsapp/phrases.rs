@@ -113,7 +113,7 @@ pub(super) fn ends_in_quote(text: &str) -> bool {
 pub(super) const LEFT: &str = "* left|* left the group|* was removed|* were removed|* hat die Gruppe verlassen|\
     * hast die Gruppe verlassen|* wurde entfernt|* salió del grupo|* salió|* est parti(e)|* est parti·e|\
     * a quitté le groupe|* saiu|* saiu do grupo|* ha abbandonato|* heeft de groep verlaten|* покинул(-а) группу|\
-    * вышел(-ла)|* keluar|* ayrıldı| removed *| hat * entfernt| hast * entfernt| eliminó a *|Eliminaste a *|\
+    * вышел(-ла)|* keluar|* ayrıldı| removed *| hat * entfernt| hast * entfernt| eliminó a *|Eliminaste a *| \
     a retiré *| avez retiré *| removeu *| ha rimosso *| heeft * verwijderd| mengeluarkan *";
 pub(super) const CAME: &str = "* joined using this group's invite link|* joined using a group link|\
     * joined from the community|* joined|* was added|* were added| added *| hat * hinzugefügt| hast * hinzugefügt|\
