@@ -174,7 +174,7 @@ async fn history_and_list_make_sense_after_edits_and_a_departure() {
         alice.posts(&format!("edit #Lunch {seq} {text}"));
     }
     let history = alice.prints("history #Lunch --limit 4");
-    assert!(history.contains("alice (edited): third") && history.lines().count() == 4, "{history}");
+    assert!(history.contains("alice: third (edited)") && history.lines().count() == 4, "{history}");
     assert!(!["first", "second", "deleted"].iter().any(|word| history.contains(word)), "{history}");
     let event = alice.prints(&format!("tail #Lunch --after {own} --count 1 --json"));
     let event: Value = serde_json::from_str(&event).unwrap();
@@ -182,8 +182,5 @@ async fn history_and_list_make_sense_after_edits_and_a_departure() {
 
     bob.posts(&format!("delete #Lunch {own}"));
     let history = bob.prints("history #Lunch");
-    assert!(
-        history.contains("alice (edited): (the new text is not available") && !history.contains("bye"),
-        "{history}"
-    );
+    assert!(history.contains("alice: (the new text is not available") && !history.contains("bye"), "{history}");
 }

@@ -230,13 +230,13 @@ fn event_text(author: &str, stored: &StoredEvent, zone: &TimeZone) -> String {
             let is_replaced = event.extensions.has(PostExtension::Replaced);
             let text = if is_replaced && text.is_empty() { crate::ui::view::NO_TEXT } else { &text };
             let marks = [
-                is_replaced.then(|| " (edited)".to_owned()),
                 event.extensions.has(PostExtension::Automatic).then(|| " (automatic)".to_owned()),
                 event.extensions.is_forwarded().then(|| " (forwarded)".to_owned()),
                 event.extensions.thread().map(|root| format!(" (in thread {root})")),
             ];
             let mark: String = marks.into_iter().flatten().collect();
-            format!("{time} {author}{mark}: {text}")
+            let edited = if is_replaced { " (edited)" } else { "" };
+            format!("{time} {author}{mark}: {text}{edited}")
         }
         (kind, _, Some((text, _))) => {
             format!("{time} * {author} {} {}: {}", describe(kind), event.refers_to, clean_line(&text))
