@@ -1,7 +1,7 @@
 //! Turns a text into a post, with the accounts that it mentions and the message that it answers.
 //!
-//! A [`Message`] has checked content. [`Api::compose`](crate::api::Api::compose) looks up its
-//! accounts, and [`Client::composed`] then returns the draft.
+//! A [`Message`] has checked content, and [`Client::composed`] returns its draft. The client looks
+//! up unknown handles later, while the draft is in the outbox.
 
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::FileRef;
@@ -13,9 +13,8 @@ use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExte
 use crate::client::{Client, Command, ItemChange};
 use crate::error::{Error, not_empty};
 use crate::files::{self, Attachment};
-use crate::format::SpanKind;
 use crate::mention;
-use crate::outbox::Draft;
+use crate::outbox::{Draft, Unresolved};
 use crate::timeline::{ItemId, TimelineItem};
 
 /// The options of a new message.
@@ -120,19 +119,18 @@ impl Client {
     /// a reply answers.
     pub fn composed(&self, id: ConversationId, message: Message, answered: Option<(AccountId, Option<Seq>)>) -> Draft {
         let Message { mut draft, options, .. } = message;
-        let text = draft.caption();
-        let spans = mention::spans(&text, options.formatted, &self.handles_for(&text), true);
-        let everyone = spans.iter().any(|span| span.kind == SpanKind::Everyone);
-        draft.extensions = draft.extensions.with_flag(PostExtension::Everyone, everyone);
-        draft.mentions = mention::mentioned(&spans);
-        if let Some((author, thread)) = answered {
-            draft.extensions = draft.extensions.with_thread(options.thread.or(thread));
-            let is_group = self.conversation(id).is_some_and(|conv| conv.row.kind != ConversationKind::Direct);
-            let fits = draft.mentions.len() < limits::MENTIONS && !draft.mentions.contains(&author);
-            if is_group && fits && !options.quiet_reply && author != self.account().account {
-                draft.mentions.push(author);
-            }
+        let is_group = self.conversation(id).is_some_and(|conv| conv.row.kind != ConversationKind::Direct);
+        let mut open = Unresolved {
+            lacks_target: options.reply_to.is_some(),
+            mentions_author: is_group && !options.quiet_reply,
+            formatted: options.formatted,
+            kept: Vec::new(),
+        };
+        if let Some(answered) = answered {
+            open.answers(&mut draft, answered, self.account().account);
         }
+        let handles = self.handles_for(&draft.caption());
+        mention::apply(&mut draft, open, &handles);
         draft
     }
 }

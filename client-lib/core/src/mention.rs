@@ -5,9 +5,11 @@
 
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
+use rove_protocol::registry::PostExtension;
 use rove_text::{Candidate, EVERYONE};
 
 use crate::format::{Span, SpanKind, spans_with};
+use crate::outbox::{Draft, Unresolved};
 use crate::small;
 
 /// Limit of the candidates that the client looks up for a mention that already matches a known
@@ -42,7 +44,7 @@ pub fn named(text: &str, formatted: bool, accounts: &[(AccountId, String)]) -> V
 }
 
 /// Returns the first [`limits::MENTIONS`] accounts that spans mention, by their ids.
-pub(crate) fn mentioned(spans: &[Span]) -> Vec<AccountId> {
+fn mentioned(spans: &[Span]) -> Vec<AccountId> {
     let mut found = Vec::new();
     for span in spans {
         if let SpanKind::Mention(account) = span.kind
@@ -54,6 +56,23 @@ pub(crate) fn mentioned(spans: &[Span]) -> Vec<AccountId> {
     }
     small::sort_short(&mut found, |account| *account);
     found
+}
+
+/// Gives a draft the mentions of its text among `accounts`, and the kept ones. The draft is
+/// unresolved if the server may know more.
+pub(crate) fn apply(draft: &mut Draft, open: Unresolved, accounts: &[(AccountId, String)]) {
+    let text = draft.caption();
+    let spans = spans(&text, open.formatted, accounts, true);
+    let everyone = spans.iter().any(|span| span.kind == SpanKind::Everyone);
+    draft.extensions = std::mem::take(&mut draft.extensions).with_flag(PostExtension::Everyone, everyone);
+    draft.mentions = mentioned(&spans);
+    for account in &open.kept {
+        if draft.mentions.len() < limits::MENTIONS && !draft.mentions.contains(account) {
+            draft.mentions.push(*account);
+        }
+    }
+    let is_open = open.lacks_target || !unknown(&text, open.formatted, accounts).is_empty();
+    draft.set_unresolved(is_open.then_some(open));
 }
 
 /// Returns the handles to look up before a text is posted, because their accounts would change its

@@ -15,26 +15,15 @@ use super::{Api, Reply, Shell};
 use crate::client::{Answer, Client, Command, Conversation, ItemChange};
 use crate::compose::{Message, PostOptions, forwarded_item};
 use crate::error::Error;
-use crate::mention;
 use crate::outbox::{Cancel, Pending};
 use crate::timeline::{ItemId, LocalId, thread_of};
 use crate::types::Unsent;
 
-/// Time-out of a look-up, because the message waits. 1 s is several round trips. Accounts that are
-/// not found in time are not mentioned: a delayed message would be worse.
+/// Time-out of a look-up, because the message is not stored yet. 1 s is several round trips. After
+/// that, the client looks again while the message is in the outbox.
 const LOOK_UP_MS: u64 = 1_000;
 /// The time between two looks at the outboxes while [`Api::send_queued`] waits: a short round trip.
 const LOOK_MS: u64 = 50;
-
-/// Returns the mentioned handles that this device does not know. Without a session, there is no
-/// server to ask, and the list is empty.
-fn unknown_handles(core: &Client, message: &Message) -> Vec<String> {
-    if core.session_id().is_none() {
-        return Vec::new();
-    }
-    let text = message.draft.caption();
-    mention::unknown(&text, message.options.formatted, &core.handles_for(&text))
-}
 
 /// Returns the command for a message. `answered` is the author and the thread of the message that
 /// a reply answers.
@@ -59,18 +48,9 @@ impl<S: Shell> Api<S> {
         Ok(Message { replaces: Some(item), ..message })
     }
 
-    /// Returns the command that queues a message. Looks up the accounts that it mentions and the
-    /// message that it answers, for at most 1 s each. Without those, the first poll completes it.
+    /// Returns the command that queues a message. Looks up the message that a reply answers, for at
+    /// most 1 s. For other messages, the first poll completes it.
     pub async fn compose(&self, id: ConversationId, message: Message) -> Command {
-        let unknown = self.0.look(|core| unknown_handles(core, &message));
-        if !unknown.is_empty() && !self.is_plain(id, LOOK_UP_MS).await {
-            // The words after an `@` are a part of the text, which the server must not see.
-            self.within(LOOK_UP_MS, self.members(id)).await;
-        } else if !unknown.is_empty() {
-            let unknown: Vec<&str> = unknown.iter().map(String::as_str).collect();
-            // The client keeps the names of the response.
-            self.within(LOOK_UP_MS, self.find_accounts(&unknown)).await;
-        }
         let answered = self.author_and_thread(id, message.options.reply_to).await;
         self.0.look(|core| command(core, id, message, answered))
     }

@@ -136,7 +136,8 @@ fn an_edit_keeps_only_the_mentions_that_did_not_come_from_the_text() {
     for (text, mentions, everyone) in [
         ("@everyone", vec![answered], true),
         ("`@everyone`", vec![answered], false),
-        ("@otto!", vec![other, answered], false),
+        // The outbox adds the account of this handle after its look-up.
+        ("@otto!", vec![answered], false),
     ] {
         let (mut shell, _) = Shell::in_room(&[]);
         shell.down(StreamType::Conversation, &event(1, 1));
