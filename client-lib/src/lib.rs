@@ -77,7 +77,7 @@ pub use rove_client_core::feed::Change;
 pub use rove_client_core::files::{AvatarId, Format, Progress, clean_name};
 pub use rove_client_core::format::{Span, SpanKind, Style, spans};
 pub use rove_client_core::join::{GroupLink, GroupPreview, Joined, LinkOptions};
-pub use rove_client_core::loss::{Loss, LossReason};
+pub use rove_client_core::loss::{Loss, LossReason, UnsentItem, UnsentKind};
 pub use rove_client_core::outbox::{Cancel, Outcome};
 pub use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub use rove_client_core::preference::Flag;

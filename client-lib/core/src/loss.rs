@@ -2,19 +2,78 @@
 
 use std::fmt;
 
+use rove_protocol::ids::ConversationId;
+
+/// Limit of the items that a [`Loss`] names. 10 lines fit into a dialog of a phone.
+pub(crate) const NAMED: usize = 10;
+/// Limit of each text in the warning, in characters: about two lines.
+const EXCERPT: usize = 120;
+
 /// What only this store has, unless another device of the account has it too.
 ///
 /// It is displayed as a warning in English.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Loss {
     /// The encrypted conversations of which the history code may not restore all messages.
     pub conversations: usize,
-    /// The posts that are queued, and the messages that the server has refused.
+    /// The posts that are queued or refused: messages, edits, deletions and reactions.
     pub unsent: usize,
+    /// How many of those the server has refused.
+    pub refused: usize,
+    /// The conversations that have a draft.
+    pub drafts: usize,
+    /// The first 10 of the queued posts, refused posts and drafts, in this order. A device that
+    /// was logged out names none, because its user may be another one.
+    pub items: Vec<UnsentItem>,
     /// Why the keys and the encrypted messages are not saved. `None` if they are, or if the device
     /// has none.
     pub reason: Option<LossReason>,
+}
+
+/// A post or a draft that only this store has.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct UnsentItem {
+    pub conversation: ConversationId,
+    /// The title of the group, or the name of the other account.
+    pub title: String,
+    pub kind: UnsentKind,
+    /// The text, or the caption of the files.
+    pub text: String,
+    /// The names of the files.
+    pub files: Vec<String>,
+}
+
+/// What an [`UnsentItem`] is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum UnsentKind {
+    Message,
+    Edit,
+    Deletion,
+    Reaction,
+    Draft,
+}
+
+/// Returns the start of a text, on one line.
+fn excerpt(text: &str) -> String {
+    let start = rove_text::cut_chars(text, EXCERPT);
+    let line = start.chars().map(|letter| if letter.is_control() { ' ' } else { letter });
+    line.chain((start.len() < text.len()).then_some('…')).collect()
+}
+
+impl fmt::Display for UnsentItem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} for {}", self.kind, excerpt(&self.title))?;
+        if !self.text.is_empty() {
+            write!(f, ": {}", excerpt(&self.text))?;
+        }
+        if !self.files.is_empty() {
+            write!(f, " [{}]", excerpt(&self.files.join(", ")))?;
+        }
+        Ok(())
+    }
 }
 
 /// Why the archive of the history code lacks something that the device has.
@@ -64,6 +123,16 @@ impl fmt::Display for Loss {
         if let count @ 1.. = self.unsent {
             let space = if self.reason.is_some() { " " } else { "" };
             write!(f, "{space}{count} unsent message{} will be lost.", plural(count))?;
+        }
+        if let count @ 1.. = self.drafts {
+            let space = if self.reason.is_some() || self.unsent > 0 { " " } else { "" };
+            write!(f, "{space}{count} unsent draft{} will be lost.", plural(count))?;
+        }
+        for item in &self.items {
+            write!(f, "\n- {item}")?;
+        }
+        if (1..self.unsent + self.drafts).contains(&self.items.len()) {
+            write!(f, "\n- and {} more", self.unsent + self.drafts - self.items.len())?;
         }
         Ok(())
     }

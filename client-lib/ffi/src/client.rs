@@ -308,8 +308,9 @@ impl Client {
     /// Logs this device out, empties the store and closes the client. Returns whether the server
     /// has logged the device out. Without a connection it returns false after 5 s.
     ///
-    /// With a history code, it first saves the encrypted messages, and waits 5 s longer for a
-    /// connection. It goes on if that fails, so call `Client::prepare_log_out` before.
+    /// It first sends queued posts, and saves the encrypted messages for a history code. For that
+    /// it waits 5 s longer for a connection. It goes on if that fails, so call
+    /// `Client::prepare_log_out` before.
     pub async fn log_out(&self) -> Result<bool, RoveError> {
         // Other calls fail from here on.
         let client = self.slot.take().ok_or_else(|| RoveError::closed("the client"))?;

@@ -144,13 +144,17 @@ impl Client {
         self.api().is_logged_in().await
     }
 
-    /// Saves the encrypted messages if the account has a history code, and returns what
-    /// [`Client::log_out`] would still lose. Ask the user unless that is nothing.
+    /// Sends the queued posts for up to 30 s, saves the encrypted messages if the account has a
+    /// history code, and returns what [`Client::log_out`] would still lose. Ask the user unless
+    /// that is nothing.
     ///
     /// [`Client::history_progress`] shows the progress. The call gives up after 5 s without a
     /// connection, after 30 s without progress, and after 10 minutes.
     pub async fn prepare_log_out(&self) -> Loss {
-        self.api().prepare_log_out().await
+        let composing = self.finish_composing().await;
+        let mut loss = self.api().prepare_log_out().await;
+        loss.unsent += composing;
+        loss
     }
 
     async fn enter(server: &ServerAddress, enter: Enter, foreign: Foreign, options: Options) -> Result<Self, Error> {
@@ -266,7 +270,7 @@ impl Client {
     /// Returns a part of everything that the server has about the account: its devices, its
     /// conversations, and all events that it may see. Begin with `None`, and continue with
     /// [`ExportPage::next`] of the previous page. The device adds the texts of the encrypted
-    /// messages that it has opened.
+    /// messages that it has opened, its unsent posts and its drafts.
     pub async fn export(&self, after: Option<&str>) -> Result<ExportPage, Error> {
         self.api().export(after).await
     }

@@ -7,8 +7,11 @@ use super::Client;
 use crate::inner::Inner;
 use crate::{Error, Unsent};
 
+/// How long a log-out waits for messages that are being prepared. 10 s: encrypting a long video.
+const COMPOSE: Duration = Duration::from_secs(10);
+
 /// Counts a message that the client prepares, while this exists: it encrypts its files, looks up
-/// its mentions, or writes it to the store.
+/// the message that it answers, or writes it to the store.
 pub(super) struct Composing(Arc<Inner>);
 
 impl Composing {
@@ -32,6 +35,13 @@ impl Client {
         let mut unsent = self.inner.client().unsent();
         unsent.posts = unsent.posts.max(composing);
         unsent
+    }
+
+    /// Waits for the messages that are being prepared. Returns how many are still not queued.
+    pub(super) async fn finish_composing(&self) -> usize {
+        let mut composing = self.inner.composing.subscribe();
+        _ = tokio::time::timeout(COMPOSE, composing.wait_for(|count| *count == 0)).await;
+        *composing.borrow()
     }
 
     pub(crate) fn is_composing(&self) -> bool {

@@ -64,12 +64,13 @@ All devices of the account are logged out. Log in again with the new password.")
   rove export >my-data.jsonl
 
 Each line is a JSON object: your account, your devices, your conversations, and the messages in
-them. Encrypted messages have their text if this device can read them.")]
+them. Encrypted messages have their text if this device can read them. The unsent messages and the
+drafts of this device follow.")]
     Export,
 
     /// Log out, and delete the account's messages from this device
     LogOut {
-        /// Do not ask before encrypted messages are deleted
+        /// Do not ask before unsent or encrypted messages are deleted
         #[arg(long)]
         yes: bool,
     },

@@ -1,7 +1,7 @@
 // The questions and warnings before this browser loses what only it has.
 
 import { useMemo, useState } from "preact/hooks";
-import type { Loss, LossReason } from "rove-client";
+import type { Loss, LossReason, UnsentKind } from "rove-client";
 import { hasKeys } from "../state/encryption.ts";
 import type { Explanations } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
@@ -31,9 +31,17 @@ const REASONS: Record<LossReason, string> = {
   ),
 };
 
+const KINDS: Record<UnsentKind, (title: string) => string> = {
+  message: (title) => t("Message for {title}", { title }),
+  edit: (title) => t("Edit for {title}", { title }),
+  deletion: (title) => t("Deletion for {title}", { title }),
+  reaction: (title) => t("Reaction for {title}", { title }),
+  draft: (title) => t("Draft for {title}", { title }),
+};
+
 function LossWarning({ loss }: { loss?: Loss }) {
   if (!loss || loss.isEmpty) return null;
-  const { reason, conversations, unsent } = loss;
+  const { reason, conversations, unsent, drafts, items } = loss;
   const sentences = [
     conversations &&
       plural(
@@ -43,11 +51,19 @@ function LossWarning({ loss }: { loss?: Loss }) {
       ),
     reason && REASONS[reason],
     unsent && plural(unsent, "{count} unsent message will be lost.", "{count} unsent messages will be lost."),
+    drafts && plural(drafts, "{count} draft will be lost.", "{count} drafts will be lost."),
   ];
   return (
-    <p class="error" role="alert">
-      {sentences.filter(Boolean).join(" ")}
-    </p>
+    <>
+      <p class="error" role="alert">
+        {sentences.filter(Boolean).join(" ")}
+      </p>
+      {items.map(({ kind, title, text, files }) => (
+        <p>
+          <small class="hint">{KINDS[kind](title)}</small> <bdi>{[text, ...files].filter(Boolean).join(" · ")}</bdi>
+        </p>
+      ))}
+    </>
   );
 }
 
@@ -72,7 +88,7 @@ export function useSaving() {
       if (loss?.reason === "failed") return;
       const now = await (loss ? save() : saving);
       setLater(now);
-      const isNamed = loss && now.reason === loss.reason && now.unsent <= loss.unsent;
+      const isNamed = loss && now.reason === loss.reason && now.unsent <= loss.unsent && now.drafts <= loss.drafts;
       if (!now.isEmpty && !isNamed) throw new Error(t("Read the warning, and confirm again."));
     },
   };

@@ -1,11 +1,11 @@
-//! The calls after which the shell empties the store. They save the history first.
+//! The calls after which the shell empties the store. They send and save what they can first.
 
 use rove_protocol::registry::ErrorCode;
 
 use crate::api::account::CONNECT_MS;
 use crate::api::opened::if_built;
 use crate::api::reply::only;
-use crate::api::{Api, Shell};
+use crate::api::{Api, Shell, unsent};
 use crate::archive::HistoryStep;
 use crate::client::{Answer, Client, Command, Proof};
 use crate::encryption::EncryptionStatus;
@@ -29,16 +29,18 @@ fn has_keys(core: &Client) -> bool {
 fn loss(core: &Client, reason: Option<LossReason>) -> Loss {
     Loss {
         conversations: core.conversations().filter(|conv| reason.is_some() && conv.is_encrypted()).count(),
-        unsent: core.conversations().map(|conv| conv.outbox.queued() + conv.outbox.refused_messages()).sum(),
         reason,
+        ..unsent::loss(core)
     }
 }
 
 impl<S: Shell> Api<S> {
-    /// Saves the history if the account has a code for it, and returns what a log-out still loses.
+    /// Sends the queued posts, saves the history if the account has a code for it, and returns what
+    /// a log-out still loses.
     pub async fn prepare_log_out(&self) -> Loss {
-        let needs_session = self.0.look(|core| !core.was_logged_out() && (has_keys(core) || !core.unsent().is_empty()));
-        let is_connected = needs_session && self.connects().await;
+        let is_connected = self.send_while_advancing().await
+            && self.0.look(|core| !core.was_logged_out() && has_keys(core))
+            && self.connects().await;
         if is_connected {
             self.settle().await;
         }
@@ -60,11 +62,11 @@ impl<S: Shell> Api<S> {
             .look(|core| loss(core, reason.map(|why| if core.was_logged_out() { LossReason::LoggedOut } else { why })))
     }
 
-    /// Saves the history if it can. Returns whether the server has then revoked this device within
+    /// Sends and saves what it can. Returns whether the server has then revoked this device within
     /// 5 s, or had done so before. The shell closes the client and empties the store.
     pub async fn log_out(&self) -> bool {
         // The store is emptied in any case. `prepare_log_out` tells an app of a failure.
-        _ = if_built(|| self.while_advancing(Box::pin(self.save_news()))).await;
+        self.send_and_save().await;
         let revoked = self.within(LOG_OUT_MS, self.run(Command::LogOut)).await;
         revoked.is_some_and(|revoked| revoked.err().is_none_or(|error| error.is_signed_out()))
     }
@@ -73,8 +75,14 @@ impl<S: Shell> Api<S> {
     /// then closes the client and empties the store.
     pub async fn delete_account(&self, proof: Proof) -> Result<u64, Error> {
         // A log-in cancels the deletion, and then needs the history.
-        _ = if_built(|| self.while_advancing(Box::pin(self.save_news()))).await;
+        self.send_and_save().await;
         self.ask(Ok(Command::DeleteAccount(proof)), only!(Answer::EraseAt(time_ms) => time_ms)).await
+    }
+
+    async fn send_and_save(&self) {
+        if self.send_while_advancing().await {
+            _ = if_built(|| self.while_advancing(Box::pin(self.save_news()))).await;
+        }
     }
 
     async fn connects(&self) -> bool {
