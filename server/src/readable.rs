@@ -27,6 +27,26 @@ pub struct DescribedFile {
     pub sealed_size: u64,
     /// The key, in base64url.
     pub key: String,
+    /// The width of a picture or video, in pixels.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub width: u32,
+    /// Its height.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub height: u32,
+    /// The length of a video or sound.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub duration_ms: u32,
+    /// The address of a web page.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub url: String,
+    /// The summary of a web page.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub description: String,
+}
+
+/// Returns whether JSON leaves a member out.
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// Returns whether an event has a ciphertext or a commit of MLS. Neither is ever shown as content.
@@ -52,6 +72,11 @@ pub(crate) fn files(event: &Event) -> Vec<DescribedFile> {
         sha256: file.sha256.to_string(),
         sealed_size: file.size,
         key: URL_SAFE_NO_PAD.encode(info.key.0),
+        width: info.width,
+        height: info.height,
+        duration_ms: info.duration_ms,
+        url: info.url,
+        description: info.description,
     });
     described.collect()
 }

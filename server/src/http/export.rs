@@ -3,6 +3,9 @@
 //! An export can have gigabytes, so it comes in pages. Each page ends with the place where the next
 //! one begins. The server keeps nothing between two pages, and any node can answer.
 
+mod fields;
+mod line;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::State;
@@ -11,121 +14,39 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header;
 use rove_core::command::{Actor, privacy_home};
-use rove_core::conversation::{ReadError, content, read};
-use rove_core::directory::DirectoryError;
+use rove_core::conversation::{ReadError, View, content, read, vault};
+use rove_core::directory::{DirectoryError, PushTargetRow};
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
-use rove_protocol::message::{AvatarId, Body as _, Event};
-use rove_protocol::registry::ErrorCode;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use rove_protocol::limits;
+use rove_protocol::message::{
+    AvatarId, Body as _, Created, Event, Field, MemberChange, MembersChanged, SettingsChanged,
+};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, PushService, Setting};
+use serde::Deserialize;
+use serde_json::json;
 
+use self::line::handles;
+pub(super) use self::line::{ExportLine, ExportedMember};
 use super::accounts::read as read_directory;
 use super::api::Api;
 use super::error::{ApiError, ErrorBody};
 use super::extract::{Bearer, Parameters};
 use crate::limits::table::EXPORT_CALLS;
-use crate::readable::{self, DescribedFile};
+use crate::readable;
 
-/// The size of a page, in bytes. The last event may exceed it by 100 kB.
+/// The size of a page, in bytes. The last event may exceed it by 130 kB. Clients take 256 KiB.
 const PAGE: usize = 96 * 1024;
-/// The size of a line without texts, in bytes.
-const LINE: usize = 256;
 /// How many conversations are looked up at once.
 const CONVERSATIONS: usize = 256;
 /// The most members that are listed for a conversation.
 const MEMBERS: usize = 100;
+/// The most members that are listed for an event: those of one request, and a group's creator.
+const CHANGED_MEMBERS: usize = limits::MEMBERS_PER_REQUEST + 1;
 
 #[derive(Deserialize)]
 pub(super) struct ExportQuery {
     after: Option<String>,
-}
-
-/// A member of a conversation.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-pub(super) struct ExportedMember {
-    account: u64,
-    handle: String,
-}
-
-/// A line of an export.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-#[serde(tag = "type", rename_all = "lowercase")]
-pub(super) enum ExportLine {
-    /// The account.
-    Account {
-        account: u64,
-        handle: String,
-        name: String,
-        /// In milliseconds of the Unix epoch, as all times.
-        created_ms: u64,
-        /// The path of the account's avatar, if it has one.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        avatar: Option<String>,
-        /// The public identity key for end-to-end encryption, in base64url, if the account has one.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        identity_key: Option<String>,
-    },
-    /// The account's privacy settings.
-    Privacy { presence: String, activity: bool },
-    /// An account that this one blocks.
-    Block { account: u64, handle: String },
-    /// The last status of the account, even if it has ended.
-    Status {
-        text: String,
-        /// 0 for no end.
-        until_ms: u64,
-    },
-    /// A device that is logged in.
-    Device {
-        device: u64,
-        name: String,
-        created_ms: u64,
-        /// Its public key for end-to-end encryption, in base64url, if it has one.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        leaf_key: Option<String>,
-    },
-    /// A conversation. Its events follow.
-    Conversation {
-        /// The id, in hexadecimal.
-        conversation: String,
-        kind: String,
-        title: String,
-        role: String,
-        /// The last event that the account has read.
-        read: u64,
-        /// The first 100 members. Empty if the account has left.
-        members: Vec<ExportedMember>,
-    },
-    /// An event that the account may see.
-    Event {
-        conversation: String,
-        seq: u64,
-        kind: String,
-        time_ms: u64,
-        author: u64,
-        /// The handle of the author.
-        from: String,
-        /// The seq of the event that this one answers, edits, deletes or reacts to; otherwise 0.
-        refers_to: u64,
-        /// True if the event is end-to-end encrypted. The server then has no `text`, `body` or
-        /// `files`. The export of a client with the keys adds them.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        encrypted: bool,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        text: Option<String>,
-        /// A body that is not text, in base64url.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        body: Option<String>,
-        /// The files of a message. `text` is their caption.
-        #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        files: Vec<DescribedFile>,
-    },
-    /// The last line of a page, unless the export is complete.
-    Next {
-        /// The value of `after` for the next page.
-        after: String,
-    },
 }
 
 /// The last event that was exported. Conversations come in the order of their partitions and ids.
@@ -151,16 +72,20 @@ impl Position {
 struct Page {
     lines: Vec<ExportLine>,
     bytes: usize,
+    /// The last conversation or event among the lines.
+    end: Option<Position>,
 }
 
 impl Page {
-    fn is_full(&self) -> bool {
-        self.bytes >= PAGE
+    /// Returns the end of a full page. The caller asks only before a further line, because clients
+    /// reject an empty page.
+    fn full_at(&self) -> Option<Position> {
+        self.end.filter(|_| self.bytes >= PAGE)
     }
 
-    fn add(&mut self, line: ExportLine, text: &str) {
-        let escaped = text.bytes().filter(u8::is_ascii_control).count() * 5;
-        self.bytes += LINE + text.len() + escaped;
+    fn add(&mut self, mut line: ExportLine) {
+        self.bytes +=
+            serde_json::to_vec(&line).map_or(0, |json| json.len()) + handles(&mut line).len() * limits::HANDLE;
         self.lines.push(line);
     }
 
@@ -183,8 +108,8 @@ impl Page {
             })?;
             for id in &ids {
                 let after = position.filter(|position| position.conversation == *id).map(|position| position.seq);
-                if let Some(seq) = self.conversation(state, partition, account, *id, after)? {
-                    return Ok(Some(Position { conversation: *id, seq }));
+                if let Some(end) = self.conversation(state, partition, account, *id, after)? {
+                    return Ok(Some(end));
                 }
             }
             if ids.len() < CONVERSATIONS {
@@ -194,7 +119,7 @@ impl Page {
         }
     }
 
-    /// Adds a conversation, or the rest of it after `after`. Returns the last seq if the page is
+    /// Adds a conversation, or the rest of it after `after`. Returns the end of the page if it is
     /// full.
     fn conversation(
         &mut self,
@@ -203,45 +128,72 @@ impl Page {
         account: AccountId,
         id: ConversationId,
         after: Option<Seq>,
-    ) -> Result<Option<Seq>, ReadError> {
+    ) -> Result<Option<Position>, ReadError> {
         let Some(row) = read::conversation(state, partition, id)? else { return Ok(None) };
         let Some(member) = read::member(state, partition, id, account)? else { return Ok(None) };
         let mut last = after.unwrap_or_default();
         if after.is_none() {
-            let (kind, role) = (row.kind.to_string(), member.role.to_string());
-            let (conversation, title, read) = (id.to_string(), row.title_for(&member), member.read.0);
-            let limit = if member.is_member() { MEMBERS } else { 0 };
-            let members = read::members(state, partition, id, AccountId(0), limit)?;
-            let named = |(account, _): (AccountId, _)| ExportedMember { account: account.0, handle: String::new() };
-            let members: Vec<_> = members.into_iter().map(named).collect();
-            self.bytes += members.len() * LINE / 2;
-            self.add(ExportLine::Conversation { conversation, kind, title, role, read, members }, &row.title);
-            if row.is_blocked_by(account) {
-                self.add(ExportLine::Block { account: row.peer_of(account).0, handle: String::new() }, "");
+            if let Some(end) = self.full_at() {
+                return Ok(Some(end));
             }
-            // Conversations without visible events fill a page too.
-            if self.is_full() {
-                return Ok(Some(last));
-            }
+            self.describe(state, (partition, id), account, &View { row: row.clone(), member: member.clone() })?;
         }
         for (first, end) in read::visible(&member, row.head) {
             while last < end {
-                if self.is_full() {
-                    return Ok(Some(last));
-                }
-                for stored in read::events(state, partition, id, first.max(last.next()), end, PAGE - self.bytes)? {
+                for stored in
+                    read::events(state, partition, id, first.max(last.next()), end, PAGE.saturating_sub(self.bytes))?
+                {
                     last = stored.seq;
+                    if read::is_withheld(&member, &stored.body) {
+                        continue;
+                    }
                     let event = Event::decode_body(stored.body);
-                    self.event(id, &event.map_err(|_| ReadError::Inconsistent("an event does not decode"))?);
+                    let event = event.map_err(|_| ReadError::Inconsistent("an event does not decode"))?;
+                    if let Some(end) = self.full_at() {
+                        return Ok(Some(end));
+                    }
+                    let is_root = event.kind == EventKind::Message && event.extensions.thread().is_none();
+                    self.event(id, &event, is_root && read::follows(state, (partition, id), event.seq, account)?);
                 }
             }
         }
         Ok(None)
     }
 
-    fn event(&mut self, id: ConversationId, event: &Event) {
+    /// Adds the line of a conversation. Only present members see its members and settings.
+    fn describe(
+        &mut self,
+        state: &impl StateRead,
+        (partition, id): (PartitionId, ConversationId),
+        account: AccountId,
+        view: &View,
+    ) -> Result<(), ReadError> {
+        let View { row, member } = view;
+        let members = read::members(state, partition, id, AccountId(0), if member.is_member() { MEMBERS } else { 0 })?;
+        let settings = member.is_member().then(|| row.settings_for(member));
+        self.add(ExportLine::Conversation {
+            conversation: id.to_string(),
+            kind: row.kind.to_string(),
+            title: row.title_for(member),
+            role: member.role.to_string(),
+            read: member.read.0,
+            members: members.into_iter().map(|(account, row)| ExportedMember::new(account, Some(row.role))).collect(),
+            member_count: if member.is_member() { row.member_count } else { 0 },
+            standing: view.standing(account, |_| false).map(|it| it.standing.to_string()).unwrap_or_default(),
+            settings: fields::settings(settings.unwrap_or_default().fields.into_vec()),
+            preferences: fields::preferences(member.preferences.iter().map(Field::from)),
+        });
+        if row.is_blocked_by(account) {
+            self.add(ExportLine::Block { account: row.peer_of(account).0, handle: String::new() });
+        }
+        self.end = Some(Position { conversation: id, seq: Seq(0) });
+        Ok(())
+    }
+
+    fn event(&mut self, id: ConversationId, event: &Event, followed: bool) {
         let (text, files) = (readable::text(event), readable::files(event));
-        self.bytes += files.len() * LINE;
+        let (members, settings) = changes(event).unwrap_or_default();
+        let members = members.iter().take(CHANGED_MEMBERS).map(|one| ExportedMember::new(one.account, Some(one.role)));
         let body = text.is_none() && !event.body.is_empty() && !readable::is_sealed(event);
         let line = ExportLine::Event {
             conversation: id.to_string(),
@@ -255,9 +207,38 @@ impl Page {
             text,
             body: body.then(|| URL_SAFE_NO_PAD.encode(&event.body)),
             files,
+            message_id: event.message_id.to_string(),
+            thread: event.extensions.thread().unwrap_or_default().0,
+            followed,
+            expires_ms: event.expires_ms().unwrap_or_default(),
+            erased: event.content_type == ContentType::Erased,
+            mentions: event.mentions.iter().map(|one| ExportedMember::new(one.account, None)).collect(),
+            replaced: event.extensions.has(PostExtension::Replaced),
+            everyone: event.extensions.has(PostExtension::Everyone),
+            forwarded: event.extensions.is_forwarded(),
+            formatted: event.extensions.is_formatted() && !readable::is_sealed(event),
+            automatic: event.extensions.has(PostExtension::Automatic),
+            members: members.collect(),
+            settings: fields::settings(settings),
         };
-        self.add(line, &String::from_utf8_lossy(&event.body));
+        self.add(line);
+        self.end = Some(Position { conversation: id, seq: event.seq });
     }
+}
+
+/// Returns the members and the settings that an event changes.
+fn changes(event: &Event) -> Option<(Vec<MemberChange>, Vec<Field>)> {
+    let title = |title: &str| Vec::from_iter((!title.is_empty()).then(|| Setting::Title.to_text(title)));
+    let body = event.body.clone();
+    Some(match (event.kind, event.extensions.changed_settings()) {
+        (EventKind::Created, _) => {
+            Created::decode_body(body).ok().map(|it| (it.members.into_vec(), title(&it.title)))?
+        }
+        (EventKind::MembersChanged, _) => (MembersChanged::decode_body(body).ok()?.changes.into_vec(), Vec::new()),
+        (EventKind::SettingsChanged, Some(changed)) => (Vec::new(), changed.fields.into_vec()),
+        (EventKind::SettingsChanged, None) => (Vec::new(), title(&SettingsChanged::decode_body(body).ok()?.title)),
+        _ => return None,
+    })
 }
 
 /// Returns everything that the server has about the account, in pages.
@@ -303,11 +284,29 @@ async fn about(api: &Api, actor: Actor) -> Result<Page, ApiError> {
         let Some(account) = directory.account(actor.account)? else { return Ok(None) };
         let avatar = directory.avatar(actor.account)?;
         let keys = (directory.identity_key(actor.account)?, directory.leaves_of(actor.account)?);
-        Ok(Some((account, avatar, keys, directory.status(actor.account)?, directory.devices_of(actor.account)?)))
+        let more = (directory.usage(actor.account)?, directory.push_targets_of(actor.account)?);
+        Ok(Some((account, avatar, keys, more, directory.status(actor.account)?, directory.devices_of(actor.account)?)))
     });
-    let (account, avatar, (identity, leaves), status, devices) =
+    let (account, avatar, (identity, leaves), (usage, targets), status, devices) =
         found.await?.ok_or_else(|| ApiError::new(ErrorCode::NotFound, "the account does not exist any more"))?;
+    let (partition, now_ms) = (api.node().partition_of(privacy_home(actor.account)), api.node().now_ms());
+    api.node().catch_up(partition).await?;
+    let node = api.node_for(actor.account);
+    let own = node.read(move |state| {
+        Ok::<_, ReadError>((
+            read::privacy(state, partition, actor.account)?,
+            vault(state, partition, actor, None, now_ms)?,
+        ))
+    });
+    let (privacy, saved) = own.await?.map_err(|error| ApiError::internal(&error))?;
+    let push = |target: &PushTargetRow| {
+        let service = PushService(target.service.into()).to_string();
+        json!({ "service": service, "preview": target.options.preview, "quiet": target.options.quiet })
+    };
     let mut lines = vec![ExportLine::Account {
+        bot: account.is_bot(),
+        history_saved_ms: saved.map_or(0, |vault| vault.written_ms),
+        usage: usage.map(|row| json!({ "day": row.day, "bytes": row.posted, "quota": row.quota })).into(),
         account: account.id.0,
         handle: account.handle,
         name: account.name,
@@ -321,14 +320,15 @@ async fn about(api: &Api, actor: Actor) -> Result<Page, ApiError> {
         name: device.name,
         created_ms: device.created_ms,
         leaf_key: leaves.iter().find(|leaf| leaf.device == device.id).map(|leaf| URL_SAFE_NO_PAD.encode(leaf.key)),
+        push: targets.iter().find(|target| target.device == device.id).map(push).into(),
     };
     lines.extend(devices.into_iter().map(device));
-    let partition = api.node().partition_of(privacy_home(actor.account));
-    api.node().catch_up(partition).await?;
-    let privacy = api.node_for(actor.account).read(move |state| read::privacy(state, partition, actor.account)).await?;
-    let privacy = privacy.map_err(|error| ApiError::internal(&error))?;
     lines.push(ExportLine::Privacy { presence: privacy.presence.to_string(), activity: privacy.activity });
-    Ok(Page { bytes: lines.len() * LINE, lines })
+    let mut page = Page::default();
+    for line in lines {
+        page.add(line);
+    }
+    Ok(page)
 }
 
 /// Adds the handles of members and authors.
@@ -346,16 +346,4 @@ async fn with_names(api: &Api, mut lines: Vec<ExportLine>) -> Result<Vec<ExportL
         *handle = names.get(&account).cloned().unwrap_or_default();
     }
     Ok(lines)
-}
-
-/// Returns the accounts in a line, with the places for their handles.
-fn handles(line: &mut ExportLine) -> Vec<(u64, &mut String)> {
-    match line {
-        ExportLine::Event { author, from, .. } => vec![(*author, from)],
-        ExportLine::Block { account, handle } => vec![(*account, handle)],
-        ExportLine::Conversation { members, .. } => {
-            members.iter_mut().map(|member| (member.account, &mut member.handle)).collect()
-        }
-        _ => Vec::new(),
-    }
 }

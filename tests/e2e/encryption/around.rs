@@ -208,21 +208,22 @@ async fn rove_7_11_2_only_a_device_with_keys_exports_encrypted_texts() {
     let world = World::start();
     let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));
     let (at_alice, _) = encrypted_direct(&alice, &bob).await;
-    let first = say(&at_alice, "a \"quoted\"\nline").await;
+    let first = say(&at_alice, "typo").await;
     // The device has to catch up first, and the export has several pages.
     bob.close().await;
     let long = "x".repeat(15_000);
     for _ in 0..8 {
         say(&at_alice, &long).await;
     }
-    posted(at_alice.edit(first, "better").await).await;
+    posted(at_alice.edit(first, "a \"quoted\"\nline").await).await;
     posted(at_alice.react(first, "👍").await).await;
     let file = send_file(&at_alice, "plan.txt", "north", "the plan").await;
 
     let events = exported(&world.reopen("bob").await).await;
     let sealed: Vec<&Value> = events.iter().filter(|event| event["encrypted"] == true).collect();
     let texts: Vec<_> = sealed.iter().map(|event| event["text"].as_str().unwrap_or_default()).collect();
-    assert_eq!(texts, [&["a \"quoted\"\nline"][..], &[long.as_str(); 8], &["better", "👍", "the plan"]].concat());
+    assert_eq!(texts, [&[""][..], &[long.as_str(); 8], &["a \"quoted\"\nline", "👍", "the plan"]].concat());
+    assert_eq!(sealed[0]["replaced"], true);
     // A file has the same members as in a plain conversation, where the server describes it.
     let plain = open(&alice, alice.create_group("plain", &[]).await.unwrap()).await;
     posted(plain.forward_files(&at_alice, file).await).await;

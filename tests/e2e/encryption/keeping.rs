@@ -8,7 +8,7 @@ use super::*;
 use crate::healing::{back_up, restore};
 
 impl World {
-    async fn revoke(&self, handle: &str, device: DeviceId) {
+    pub(super) async fn revoke(&self, handle: &str, device: DeviceId) {
         let options = Options::new(StoreLocation::Memory);
         let other = Client::log_in(&self.server.address(), handle, PASSWORD, options).await.unwrap();
         other.revoke_device(device).await.unwrap();
@@ -26,7 +26,7 @@ impl World {
 }
 
 /// Waits until the server has rejected a device, and closes its client.
-async fn rejected(client: Client) {
+pub(super) async fn rejected(client: Client) {
     until("the rejection", async || client.was_logged_out()).await;
     assert!(!client.is_logged_in().await);
     client.close().await;

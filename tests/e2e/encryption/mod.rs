@@ -19,6 +19,7 @@ mod leaks;
 mod linking;
 mod lost;
 mod nodes;
+mod own_work;
 mod pushes;
 mod readers;
 mod stolen_session;
