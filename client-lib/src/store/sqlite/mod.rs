@@ -1,6 +1,7 @@
 //! The store on disk: an SQLite database in WAL mode.
 
 mod changes;
+mod checkpoints;
 mod keys;
 mod load;
 mod outbox;
@@ -20,10 +21,11 @@ use rove_protocol::registry::ErrorCode;
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::secrets::Secrets;
-use super::sidecar::{Sidecar, StoreLock, open_private};
+use super::sidecar::{Sidecar, StoreLock};
 use crate::Error;
 use crate::system::disk_error;
 use changes::{apply, change_conversation, conversation_key};
+use checkpoints::Checkpoints;
 #[cfg(feature = "encryption")]
 pub(crate) use peek::Peek;
 use rove_client_core::store::{Change, Loaded};
@@ -31,6 +33,8 @@ use values::{failed, int, sixteen, uint};
 
 struct Inner {
     connection: Connection,
+    /// After the connection, which must close first.
+    checkpoints: Checkpoints,
     sidecar: Sidecar,
     /// The number of commits that assigned post numbers, as in the database and in the writer file.
     commits: u64,
@@ -60,11 +64,9 @@ impl State {
     }
 }
 
-fn connect(path: &Path) -> Result<(StoreLock, Connection), Error> {
+fn connect(path: &Path) -> Result<(StoreLock, Checkpoints, Connection), Error> {
     let lock = StoreLock::take(path)?;
-    // Created before SQLite does it, to restrict access: the database contains the device's secret.
-    // SQLite's other files inherit the permissions.
-    drop(open_private(path)?);
+    let checkpoints = Checkpoints::open(path)?;
     let mut connection = Connection::open(path).map_err(failed)?;
     connection.set_prepared_statement_cache_capacity(40);
     connection.pragma_update(None, "journal_mode", "WAL").map_err(failed)?;
@@ -74,8 +76,9 @@ fn connect(path: &Path) -> Result<(StoreLock, Connection), Error> {
     connection.pragma_update(None, "foreign_keys", false).map_err(failed)?;
     // Overwrites deleted secrets and messages with zeros.
     connection.pragma_update(None, "secure_delete", true).map_err(failed)?;
+    Checkpoints::take_over(&connection).map_err(failed)?;
     schema::migrate(&mut connection)?;
-    Ok((lock, connection))
+    Ok((lock, checkpoints, connection))
 }
 
 /// Returns the store's writer and the number of commits that assigned post numbers.
@@ -95,7 +98,7 @@ impl SqliteStore {
         if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
             std::fs::create_dir_all(folder).map_err(|error| disk_error(folder.display(), &error))?;
         }
-        let (lock, connection) = connect(path)?;
+        let (lock, checkpoints, connection) = connect(path)?;
         let mut loaded = load::load(&connection).map_err(failed)?;
         let (mut sidecar, beside) = Sidecar::open(path)?;
         let (writer, commits) = match (numbers(&connection)?, beside) {
@@ -114,10 +117,11 @@ impl SqliteStore {
             }
         };
         loaded.writer = writer;
-        let inner = Inner { connection, sidecar, commits, writer, synchronous: None, _lock: lock };
+        let has_old_pages = loaded.account.is_some() && checkpoints.wal_bytes() > 0;
+        let inner = Inner { connection, checkpoints, sidecar, commits, writer, synchronous: None, _lock: lock };
         let store = Self { path: path.to_owned(), secrets, state: Mutex::new(State::Open(inner)) };
         store.load_secrets(&mut loaded)?;
-        if !loaded.keys.is_empty() {
+        if has_old_pages || !loaded.keys.is_empty() {
             // A crash leaves the WAL behind. A full disk must not keep the store from opening.
             _ = store.scrub();
         }
@@ -135,7 +139,8 @@ impl SqliteStore {
         match &self.secrets {
             Some(_) if !row.secret.is_empty() => {
                 self.write(&[Change::Account(Box::new(row.clone()))])?;
-                vacuum(&self.inner()?.connection)
+                let inner = self.inner()?;
+                vacuum(&inner.connection, &inner.checkpoints)
             }
             Some(secrets) => secrets.fill_in(row),
             None if row.secret.is_empty() => Err(Error::Store(
@@ -166,14 +171,15 @@ impl SqliteStore {
     pub(in crate::store) fn resume(&self) -> Result<(), Error> {
         let mut state = self.state.lock();
         let State::Paused(writer, commits) = *state else { return Ok(()) };
-        let (lock, connection) = connect(&self.path)?;
+        let (lock, checkpoints, connection) = connect(&self.path)?;
         let (sidecar, beside) = Sidecar::open(&self.path)?;
         if [numbers(&connection)?, beside] != [Some((writer, commits)); 2] {
             let changed =
                 "another program has changed it while the client was paused: close the client and open it again";
             return Err(Error::Store(changed.to_owned()));
         }
-        *state = State::Open(Inner { connection, sidecar, commits, writer, synchronous: None, _lock: lock });
+        *state =
+            State::Open(Inner { connection, checkpoints, sidecar, commits, writer, synchronous: None, _lock: lock });
         Ok(())
     }
 
@@ -202,22 +208,21 @@ impl SqliteStore {
     /// still reads them.
     pub(in crate::store) fn scrub(&self) -> Result<bool, Error> {
         let Ok(inner) = self.inner() else { return Ok(true) };
-        let is_busy = inner.connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get::<_, bool>(0));
-        is_busy.map(|is_busy| !is_busy).map_err(failed)
+        inner.checkpoints.scrub(&inner.connection)
     }
 
     /// Deletes all data and leaves the store closed, so that remaining handles of the client cannot
     /// write to it.
     pub(in crate::store) fn wipe(&self) -> Result<(), Error> {
         self.pause();
-        let (_lock, mut connection) = connect(&self.path)?;
+        let (_lock, checkpoints, mut connection) = connect(&self.path)?;
         let account = load::account(&connection).map_err(failed)?;
         let forgotten = match (&self.secrets, account) {
             (Some(secrets), Some(row)) => secrets.forget(&row),
             _ => Ok(()),
         };
         schema::empty(&mut connection)?;
-        vacuum(&connection)?;
+        vacuum(&connection, &checkpoints)?;
         match std::fs::remove_dir_all(super::files_of(&self.path)) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Error::Store(error.to_string())),
             _ => forgotten,
@@ -226,8 +231,18 @@ impl SqliteStore {
 }
 
 /// Removes deleted data from the files.
-fn vacuum(connection: &Connection) -> Result<(), Error> {
-    connection.execute_batch("VACUUM; PRAGMA wal_checkpoint(TRUNCATE)").map_err(failed)
+fn vacuum(connection: &Connection, checkpoints: &Checkpoints) -> Result<(), Error> {
+    connection.execute_batch("VACUUM").map_err(failed)?;
+    checkpoints.scrub(connection).map(drop)
+}
+
+impl Drop for Inner {
+    fn drop(&mut self) {
+        // SQLite would run its own checkpoint when it closes.
+        if self.checkpoints.wal_bytes() > 0 {
+            _ = self.checkpoints.run(&self.connection, "PASSIVE");
+        }
+    }
 }
 
 impl Inner {
@@ -264,6 +279,7 @@ impl Inner {
             // If this fails as well, the next opening takes a new writer without need.
             Err(_) => _ = self.sidecar.write(self.writer, self.commits),
         }
+        self.checkpoints.after_write(&self.connection);
         result
     }
 

@@ -217,7 +217,10 @@ impl SqliteStore {
             return Ok(Vec::new());
         }
         // The store is unlocked after each batch.
-        while catch_up(&mut self.inner()?.connection).map_err(failed)? {}
+        while catch_up(&mut self.inner()?.connection).map_err(failed)? {
+            let inner = self.inner()?;
+            inner.checkpoints.after_write(&inner.connection);
+        }
         search(&self.inner()?.connection, wanted, &query).map_err(failed)
     }
 }
