@@ -1,13 +1,13 @@
 //! Error messages with advice for the user.
 
-use rove_client::registry::{ErrorCode, Role};
+use rove_client::registry::ErrorCode;
 use rove_client::{Conversation, ConversationSummary, Error, Right, Standing};
 use rove_protocol::limits::REACTION;
 
 /// Explains why a reaction was refused.
 pub fn refused_reaction(conversation: &Conversation, code: ErrorCode) -> String {
     let only_reads =
-        |it: ConversationSummary| it.role != Role::None && it.standing == Standing::Normal && !it.can(Right::Post);
+        |it: ConversationSummary| it.role.may_post() && it.standing == Standing::Normal && !it.can(Right::Post);
     match code {
         ErrorCode::BodyTooLarge => format!("a reaction has at most {REACTION} bytes: send a reply instead"),
         ErrorCode::Forbidden if conversation.summary().is_some_and(only_reads) => {

@@ -105,9 +105,10 @@ impl Erasure {
 }
 
 /// Returns what remains of a message or one of its edits. An edit that no timeline would show
-/// erases nothing.
+/// erases nothing, and neither does one under other keys than the verified ones.
 fn after_edit(edit: &Event, event: &Event) -> Option<Event> {
-    let is_live = event.author == edit.author && event.content_type != ContentType::Erased;
+    let is_doubtful = (Protection::of(edit), Protection::of(event)) == (Protection::Unverified, Protection::Encrypted);
+    let is_live = !is_doubtful && event.author == edit.author && event.content_type != ContentType::Erased;
     let text = is_live.then(|| edited_text(edit.content_type, &edit.body)).flatten()?;
     let is_comparable = || {
         !Protection::of(event).is_encrypted()
@@ -126,6 +127,7 @@ fn after_edit(edit: &Event, event: &Event) -> Option<Event> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::encryption::unverified;
     use crate::timeline::tests::event;
 
     #[test]
@@ -137,6 +139,7 @@ mod tests {
         assert_eq!(changes(sealed(by(2, 3, EventKind::Edit))), [true; 2]);
         assert_eq!(changes(by(2, 3, EventKind::Edit)), [false; 2]);
         assert_eq!(changes(sealed(by(3, 3, EventKind::Edit))), [false; 2]);
+        assert_eq!(changes(unverified(sealed(by(2, 3, EventKind::Edit)))), [false; 2]);
         let told = |kind| Erasure::of_journal(message::Erasure::new(kind, Seq(1), Seq(3)), true);
         assert_eq!(told(ErasureKind::Edited), None);
         assert_eq!(told(ErasureKind::Purged).unwrap().apply(&old[0]), old[0].erased(), "a line stays");

@@ -35,12 +35,11 @@ async fn scripts_send_read_and_search_encrypted_messages() {
 
     for (rove, other) in [(&alice, "bob"), (&bob, "alice")] {
         let history = rove.prints(&format!("history {other}"));
-        let expected =
-            [&format!("* Messages are encrypted for you and {other}"), "alice: zebra crossing", "alice: second"];
+        let expected = [&format!("* Messages are encrypted for you and {other}"), "zebra herd", "alice: second"];
         assert!(expected.iter().all(|line| history.contains(line)) && !history.contains("newer version"), "{history}");
         let events = json(rove, &format!("tail {other} --after 0 --count {last}"));
         let texts = events.iter().filter(|event| event["encrypted"] == true).filter_map(|event| event["text"].as_str());
-        assert_eq!(texts.collect::<Vec<_>>(), ["zebra crossing", "zebra herd", "second", "+"]);
+        assert_eq!(texts.collect::<Vec<_>>(), ["zebra herd", "zebra herd", "second", "+"]);
         assert!(events.iter().any(|event| event["notice"]["kind"] == "keys"), "{events:?}");
     }
 
@@ -166,4 +165,22 @@ async fn a_script_is_warned_when_the_server_gets_encrypted_words() {
     for line in ["search zebra --local", "search zebra --remote", "search zebra --in alice", &forward] {
         assert!(!warns(line), "{line}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_blocker_takes_back_encrypted_reactions_and_messages() {
+    let world = World::start();
+    let [alice, bob] = alice_and_bob(&world);
+    let (hers, his) = (alice.posts("send bob zebra"), bob.posts("send alice okapi"));
+    bob.posts(&format!("react alice {hers} tapir"));
+    bob.posts(&format!("react alice {hers} lemur"));
+    let shown = |rove: &Rove, other| {
+        let history = rove.prints(&format!("history {other}"));
+        ["zebra", "okapi", "tapir", "lemur"].map(|word| history.contains(word))
+    };
+    assert_eq!([shown(&alice, "bob"), shown(&bob, "alice")], [[true; 4]; 2]);
+    bob.prints("block alice");
+    bob.posts(&format!("react alice {hers} --undo"));
+    bob.posts(&format!("delete alice {his}"));
+    assert_eq!([shown(&alice, "bob"), shown(&bob, "alice")], [[true, false, false, false]; 2]);
 }

@@ -9,8 +9,9 @@ use rove_protocol::message::{Event, KnownEvent};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
 
 use super::item::ACKNOWLEDGED;
-use super::{Change, Draft, Effects, Item, Kept, LocalId, Outbox, Outcome};
+use super::{Change, Delivery, Draft, Effects, Item, Kept, LocalId, Outbox, Outcome};
 use crate::encryption::TARGET;
+use crate::files::with_text;
 
 const LOST: Outcome = Outcome::Refused(ErrorCode::LogReplaced);
 
@@ -29,6 +30,7 @@ impl Draft {
                 .extensions
                 .with_flag(PostExtension::Tag, false)
                 .with_flag(TARGET, false)
+                .with_flag(PostExtension::Replaced, false)
                 .with_flag(PostExtension::Forwarded, false),
         }
     }
@@ -98,7 +100,19 @@ impl Outbox {
     /// message has none.
     pub fn keep_lost(&mut self, (local, tag): (LocalId, PostTag), message: Event, effects: &mut Effects) {
         let (tag, created_ms) = (message.extensions.tag().or(Some(tag)), message.time_ms);
-        let draft = Draft::of(message);
+        let (seq, mut draft) = (message.seq, Draft::of(message));
+        // A retry must not post what the user has replaced or deleted since.
+        for post in self.pending().iter().filter(|post| post.draft.refers_to == seq) {
+            match post.draft.kind {
+                _ if matches!(post.delivery, Delivery::Refused(_)) => {}
+                EventKind::Deletion => return,
+                EventKind::Edit => {
+                    (draft.content_type, draft.body) = with_text(draft.content_type, &draft.body, post.draft.caption());
+                    draft.mentions.clone_from(&post.draft.mentions);
+                }
+                _ => {}
+            }
+        }
         let item = Item { local, tag, writer: self.writer, number: None, draft, created_ms, void: None };
         effects.changes.extend([Change::Put(item.clone()), Change::Refused(local, ErrorCode::LogReplaced)]);
         self.keep(Kept { item, outcome: LOST }, effects);

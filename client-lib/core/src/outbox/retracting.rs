@@ -37,6 +37,12 @@ impl Outbox {
         retracts
     }
 
+    /// Returns whether an edit or a retraction is in the log, and the old text still in the store.
+    pub(crate) fn awaits_erasure(&self) -> bool {
+        let erases = |draft: &Draft| draft.kind == EventKind::Edit || draft.kind.retracts(&draft.body);
+        self.kept.values().any(|kept| matches!(kept.outcome, Outcome::Posted { .. }) && erases(&kept.item.draft))
+    }
+
     /// Removes the retractions that are in the log, and returns what they erase.
     pub(crate) fn end_retractions(&mut self, author: AccountId, effects: &mut Effects) -> Vec<Erasure> {
         let mut erasures = Vec::new();

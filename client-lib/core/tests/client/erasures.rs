@@ -3,9 +3,9 @@
 use rove_client_core::client::{Command, Event as Input};
 use rove_client_core::consent::Standing;
 use rove_client_core::erasure::Erasure;
-use rove_client_core::outbox::Draft;
-use rove_client_core::store::{Change, Loaded};
-use rove_protocol::ids::{ConversationId, MessageId, PostNo, RequestId, Seq};
+use rove_client_core::outbox::{Draft, Effects, LocalId, Outbox};
+use rove_client_core::store::{Change, ConversationRow, Loaded};
+use rove_protocol::ids::{ConversationId, MessageId, PartitionId, PostNo, PostTag, RequestId, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::message::{
     self, Body as _, Closed, Confirmed, ControlUp, ConversationUp, Erasures, Event, GetErasures, InboxLine,
@@ -142,4 +142,41 @@ fn a_queued_deletion_outlives_the_removal_from_its_group() {
         let outbox = &shell.client.conversation(ROOM).unwrap().outbox;
         assert_eq!((outbox.queued(), outbox.pending().len()), (0, 1 + usize::from(is_old_server)));
     }
+}
+
+#[test]
+fn a_row_of_an_earlier_release_asks_for_its_journal_once() {
+    let mut row = ConversationRow { partition: PartitionId(1), ..ConversationRow::new(ROOM) };
+    for expected in [[1, 1, 0], [0; 3]] {
+        let mut shell = Shell::with(&["a"], Loaded { conversations: vec![row], ..Loaded::default() });
+        shell.command(0, Command::Start);
+        session(&mut shell, MINOR);
+        assert_eq!([(); 3].map(|()| answer(&mut shell, 7, ErasureKind::Deleted)), expected);
+        assert_eq!(erased(&mut shell).len(), expected[0]);
+        row = shell.client.conversation(ROOM).unwrap().row.clone();
+    }
+}
+
+#[test]
+fn a_lost_message_follows_its_queued_edit_or_deletion() {
+    for (kind, offered) in [(EventKind::Edit, Some("new")), (EventKind::Deletion, None)] {
+        let (mut outbox, effects) = (Outbox::new(WriterId([1; 16]), 9), &mut Effects::default());
+        outbox.enqueue((LocalId(1), PostTag([1; 16])), Draft::text(kind, Seq(1), "new"), 0, effects).unwrap();
+        outbox.keep_lost((LocalId(2), PostTag([2; 16])), event(1, 5), effects);
+        assert_eq!(outbox.pending().get(1).map(|post| &post.draft.body[..]), offered.map(str::as_bytes));
+    }
+}
+
+#[test]
+fn a_client_settles_only_when_it_has_the_event_of_its_edit() {
+    let (mut shell, _) = Shell::in_room(&[]);
+    shell.down(StreamType::Conversation, &event(1, 5));
+    shell.command(1, Command::Post(ROOM, Draft::text(EventKind::Edit, Seq(1), "new")));
+    shell.store();
+    let posted = Posted { post_no: PostNo(1), seq: Seq(2), message_id: MessageId(2), time_ms: 2 };
+    shell.down(StreamType::Conversation, &posted);
+    shell.command(2, Command::Settle);
+    assert!(shell.done(2).is_none());
+    shell.down(StreamType::Conversation, &Event { kind: EventKind::Edit, refers_to: Seq(1), ..event(2, 3) });
+    assert!(shell.done(2).is_some());
 }

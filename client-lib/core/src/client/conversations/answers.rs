@@ -138,6 +138,7 @@ impl Conversations {
             }
             ReadTicket::Comparison => self.healing.read(io, &mut self.base, rows),
             ReadTicket::LastMessage => last_messages::read(io, &mut self.base, read.conversation, rows),
+            ReadTicket::Edit => erasures::edit_read(io, read.conversation, rows),
             ReadTicket::Target => self.encryption.target_read(&mut self.base, rows),
         }
     }

@@ -18,6 +18,8 @@ pub(crate) enum ReadTicket {
     Target,
     /// The list, whose last message only the store has in readable form.
     LastMessage,
+    /// The erasure of the texts that an encrypted edit replaces.
+    Edit,
 }
 
 impl ReadTicket {
@@ -28,6 +30,7 @@ impl ReadTicket {
             Self::Comparison => CallId(u64::MAX - 3),
             Self::Target => CallId(u64::MAX - 4),
             Self::LastMessage => CallId(u64::MAX - 5),
+            Self::Edit => CallId(u64::MAX - 6),
         }
     }
 }

@@ -9,15 +9,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{self, Body as _, GetErasures, JournalCursor, JournalPage, Response};
-use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::registry::{ErasureKind, ErrorCode, Method};
 
 use super::Feature;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{FetchTicket, RequestTicket};
-use crate::client::conversations::table::Changed;
 use crate::client::conversations::table::erasing::{self, Progress};
-use crate::client::io::{Io, LinkEvent};
+use crate::client::conversations::table::{Changed, view};
+use crate::client::io::{Io, LinkEvent, ReadTicket};
+use crate::client::{Query, Rows};
+use crate::encryption::IS_BUILT;
 use crate::erasure::Erasure;
+use crate::error::Error;
 use crate::outbox::Pending;
 use crate::store::Change;
 
@@ -47,6 +50,8 @@ pub(crate) struct Erasures {
     /// The conversations in which a text was erased for an edit that the device lacks.
     edited: BTreeSet<ConversationId>,
     is_fetching: bool,
+    /// The encrypted edits of the last answer. Only their stored events prove them.
+    unproven: Vec<(ConversationId, Seq)>,
     /// True once the first erasures of the session are done. `is_up_to_date` waits for it.
     is_done_once: bool,
 }
@@ -57,7 +62,13 @@ impl Erasures {
     }
 
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
-        if !self.asked.is_empty() || !base.exchange.has_all_lines() {
+        if IS_BUILT
+            && !io.has_read(ReadTicket::Edit)
+            && let Some((id, edit)) = self.unproven.pop()
+        {
+            io.read(ReadTicket::Edit, id, Query::After(Seq(edit.0.saturating_sub(1)), 1));
+        }
+        if !self.asked.is_empty() || io.has_read(ReadTicket::Edit) || !base.exchange.has_all_lines() {
             return;
         }
         if base.exchange.has_minor(WITH_JOURNAL) {
@@ -114,6 +125,9 @@ impl Erasures {
                 (Some(page), _) if page.conversation == id && page.until > after => self.take(io, base, after, page),
                 (page, Some(due)) if page.is_some() || pages.is_empty() => {
                     due.at_ms = io.now_ms() + RETRY_MS.max(response.retry_after_ms.into());
+                    if page.is_some() {
+                        erasing::exhausted(&mut base.table, io, id);
+                    }
                 }
                 // The response was full.
                 _ => {}
@@ -129,6 +143,9 @@ impl Erasures {
             (conv.row.held.cursor, conv.is_encrypted(), Progress::of(&conv.row).done == after);
         let mut highest = Seq(0);
         for entry in page.erasures.iter() {
+            if IS_BUILT && is_encrypted && entry.kind == ErasureKind::Edited && entry.before <= cursor {
+                self.unproven.push((id, entry.before));
+            }
             let Some(erasure) = Erasure::of_journal(*entry, is_encrypted) else { continue };
             highest = highest.max(entry.seq);
             if matches!(erasure, Erasure::Edited { message, before, is_visible: true } if message <= cursor && cursor < before)
@@ -149,6 +166,14 @@ impl Erasures {
     /// Handles the end of the fetch for missing edits.
     pub(crate) fn fetched(&mut self) {
         self.is_fetching = false;
+    }
+}
+
+/// Erases what a stored edit replaces. An earlier release or an archive may have stored it.
+pub(crate) fn edit_read(io: &mut Io, conversation: ConversationId, rows: Result<Rows, Error>) {
+    let Ok(Rows::Events(rows)) = rows else { return };
+    for erasure in view::decode(&rows).unwrap_or_default().iter().filter_map(Erasure::of) {
+        io.write(Change::Erase { conversation, erasure });
     }
 }
 

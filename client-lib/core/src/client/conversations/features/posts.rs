@@ -14,9 +14,10 @@ use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Conversation, Location, mentions, view};
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
+use crate::encryption::IS_BUILT;
 use crate::error::{Error, not_empty};
 use crate::files;
-use crate::outbox::{Cancel, Delivery, Draft, Unresolved};
+use crate::outbox::{Cancel, Delivery, Draft, Effects, Unresolved};
 use crate::preference::Flag;
 use crate::timeline::{ItemId, LocalId};
 
@@ -43,7 +44,7 @@ pub(crate) struct Origin {
 
 #[derive(Debug, Default)]
 pub(crate) struct Posts {
-    /// Edits that wait until their message is loaded.
+    /// Edits and removals of reactions that wait until their message is loaded.
     edits: Vec<(Origin, Draft)>,
 }
 
@@ -94,7 +95,14 @@ impl Posts {
                 post(io, base, origin, id, Draft::text(EventKind::Deletion, seq, ""));
             }
             (Location::Log(seq), ItemChange::React(text)) => {
-                post(io, base, origin, id, Draft::text(EventKind::Reaction, seq, &rove_text::emoji(&text)));
+                let draft = Draft::text(EventKind::Reaction, seq, &rove_text::emoji(&text));
+                let cannot_seal =
+                    |conv: &Conversation| conv.is_encrypted() && !(conv.gets_events() && conv.row.role.may_post());
+                if IS_BUILT && text.is_empty() && base.table.get(id).is_some_and(cannot_seal) {
+                    self.edits.push((origin, draft));
+                    return shown.1.read_message(io, origin.call, id, seq);
+                }
+                post(io, base, origin, id, draft);
             }
             (Location::Outbox(local, Delivery::Refused(_)), ItemChange::Retry) if !base.table.has_retry(id, local) => {
                 retry(io, base, origin, id, local);
@@ -154,7 +162,12 @@ impl Posts {
     ) -> bool {
         let Some(at) = self.edits.iter().position(|(origin, _)| origin.call == call) else { return false };
         let (origin, draft) = self.edits.swap_remove(at);
-        post_edit(io, base, Origin { expects_keys, ..origin }, message.conversation, draft, message.newest().as_ref());
+        let origin = Origin { expects_keys, ..origin };
+        if IS_BUILT && draft.kind == EventKind::Reaction {
+            delete_reactions(io, base, origin, message, draft);
+        } else {
+            post_edit(io, base, origin, message.conversation, draft, message.newest().as_ref());
+        }
         true
     }
 
@@ -222,6 +235,21 @@ pub(crate) fn mark_read(io: &mut Io, base: &mut Base, call: CallId, id: Conversa
     base.table.set_flag(io, id, Flag::MarkedUnread, 0);
     base.table.mark_read(io, id, seq);
     io.done_when_stored(call, Answer::Done);
+}
+
+/// Deletes the account's reactions one by one, in place of an empty one. The server cannot see that
+/// a sealed reaction is empty, and would demand the right to react.
+fn delete_reactions(io: &mut Io, base: &mut Base, origin: Origin, message: &LoadedMessage, empty: Draft) {
+    let (id, me, mut effects) = (message.conversation, base.table.me().account, Effects::default());
+    let mut deletions = message.reactions_of(me).map(|seq| Draft::text(EventKind::Deletion, seq, ""));
+    let last = deletions.next().unwrap_or(empty);
+    for deletion in deletions {
+        let ids = (base.table.next_local(), PostTag(io.random_bytes()));
+        // A full outbox refuses the last one too, which the command reports.
+        _ = base.table.outbox(id).enqueue(ids, deletion, io.wall_ms(), &mut effects);
+    }
+    base.table.outbox_effects(io, id, effects);
+    post(io, base, origin, id, last);
 }
 
 fn post_edit(

@@ -172,7 +172,9 @@ impl Conversation {
     }
 
     pub(crate) fn has_unsent(&self) -> bool {
-        self.outbox.needs_stream() || (self.row.role != Role::None && self.row.read > self.row.read_sent)
+        self.outbox.needs_stream()
+            || (self.gets_events() && self.outbox.awaits_erasure())
+            || (self.row.role != Role::None && self.row.read > self.row.read_sent)
     }
 
     pub(crate) fn is_settled(&self) -> bool {

@@ -1,7 +1,7 @@
 //! How texts leave the store and the list, and how far the device has followed the server's journal
 //! of erasures. The row stores that as a setting that the app does not see.
 
-use rove_protocol::ids::{ConversationId, MessageId, Seq};
+use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::registry::Setting;
 use rove_protocol::wire::Wire as _;
 
@@ -24,8 +24,12 @@ pub(crate) struct Progress {
 stored!(Progress { done, newest });
 
 impl Progress {
+    /// The end of a journal whose last inbox entry an earlier release has taken.
+    const UNKNOWN: MessageId = MessageId(u64::MAX);
+
     pub(crate) fn of(row: &ConversationRow) -> Self {
-        row.settings.get(PROGRESS).and_then(Self::from_bytes).unwrap_or_default()
+        let newest = if row.partition == PartitionId(0) { MessageId(0) } else { Self::UNKNOWN };
+        row.settings.get(PROGRESS).and_then(Self::from_bytes).unwrap_or(Self { done: MessageId(0), newest })
     }
 
     pub(crate) fn is_behind(self) -> bool {
@@ -33,7 +37,7 @@ impl Progress {
     }
 
     fn store(self, row: &mut ConversationRow) {
-        row.settings.set(if self == Self::default() { PROGRESS.to_default() } else { PROGRESS.to(&self) });
+        row.settings.set(PROGRESS.to(&self));
     }
 }
 
@@ -50,6 +54,15 @@ pub(crate) fn followed(table: &mut Table, io: &mut Io, id: ConversationId, done:
     let row = &mut table.all.untracked(id).row;
     Progress { done, ..Progress::of(row) }.store(row);
     io.write_row(id);
+}
+
+/// Notes that the server has no more erasures. That ends a journal whose end was unknown.
+pub(crate) fn exhausted(table: &mut Table, io: &mut Io, id: ConversationId) {
+    let row = &mut table.all.untracked(id).row;
+    if let Progress { done, newest: Progress::UNKNOWN } = Progress::of(row) {
+        Progress { done, newest: done }.store(row);
+        io.write_row(id);
+    }
 }
 
 /// Follows the journal again from its beginning, because an archive has brought old texts.

@@ -199,6 +199,9 @@ impl Table {
     fn import_event(&mut self, io: &mut Io, id: ConversationId, event: &Event) {
         let (encoded, me) = (self.store_event(io, id, event), self.me.account);
         let conv = self.all.edit(id);
+        if let Some(erasure) = Erasure::of(event).filter(|_| event.kind.adds_text()) {
+            erasing::in_store(conv, io, erasure);
+        }
         if event.seq > conv.row.read {
             conv.unread.replace(event, me);
         }

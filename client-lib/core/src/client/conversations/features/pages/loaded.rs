@@ -1,7 +1,8 @@
 //! What the store or the server has delivered for a command.
 
-use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::Event;
+use rove_protocol::registry::EventKind;
 
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::view;
@@ -49,6 +50,14 @@ impl LoadedMessage {
     /// Returns the message with the text of its last edit.
     pub(crate) fn newest(&self) -> Option<Event> {
         self.event.as_ref().map(|event| timeline::newest(event, self.references.iter()))
+    }
+
+    /// Returns the seqs of an account's reactions to the message that have their texts.
+    pub(crate) fn reactions_of(&self, author: AccountId) -> impl Iterator<Item = Seq> {
+        let wanted = (EventKind::Reaction, author, self.event.as_ref().map(|message| message.seq));
+        let is_wanted =
+            move |one: &&Event| (one.kind, one.author, Some(one.refers_to)) == wanted && !one.body.is_empty();
+        self.references.iter().filter(is_wanted).map(|reaction| reaction.seq)
     }
 
     /// Answers a command with the message's item.
