@@ -165,7 +165,8 @@ impl World {
             self.note(at, format_args!("shows {text} as {protection:?} at {seq} in {}", name(id)));
             if is_forged {
                 self.judge_forgery((at, id), item, protection)?;
-            } else {
+            // A message that the server can forge has no text if it edits it, and loses the edit.
+            } else if !(text.is_empty() && item.edited && !is_encrypted) {
                 self.judge_text((at, id), item, is_encrypted)?;
             }
         }

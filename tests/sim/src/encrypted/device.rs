@@ -187,7 +187,9 @@ impl World {
                     });
                     self.post_refused(at, put.or(stored), *code)?;
                 }
-                Change::Outbox { change: outbox::Change::Cancel(local), .. } => self.post_cancelled(*local, changes),
+                Change::Outbox { change: outbox::Change::Cancel(local), .. } => {
+                    self.post_cancelled(at, *local, changes);
+                }
                 Change::Remove { .. } => self.count(Case::KeptTexts),
                 _ => {}
             }

@@ -58,6 +58,8 @@ pub(super) struct Entry {
     pub(super) outsiders: BTreeSet<usize>,
     /// True if its text was erased before the cluster was restored.
     pub(super) was_erased: bool,
+    /// True if an edit has replaced its text, also in a log that was lost.
+    pub(super) was_edited: bool,
     pub(super) record: Option<CommitRecord>,
     /// True for a commit that only its author can follow.
     is_invalid: bool,
@@ -171,10 +173,14 @@ impl World {
             excused: BTreeSet::new(),
             outsiders: BTreeSet::new(),
             was_erased: false,
+            was_edited: false,
             record: None,
             is_invalid: false,
             last_resorts: BTreeSet::new(),
         };
+        for earlier in self.ledger.logs.get_mut(&id).into_iter().flatten() {
+            earlier.was_edited |= (entry.event.kind, entry.event.refers_to) == (EventKind::Edit, earlier.event.seq);
+        }
         match command {
             ConversationCommand::Commit { commit, .. } => {
                 self.committed(&mut entry, Commit::decode_body(commit.clone())?)?;
@@ -275,7 +281,8 @@ impl World {
                 continue;
             };
             let is_registered = self.ledger.members.contains(&at) && !(is_resetting && device.actor.account == author);
-            if device.is_honest() && is_registered && member.may_see(entry.event.seq) {
+            let sees_message = !entry.event.kind.adds_text() || member.may_see(entry.event.refers_to);
+            if device.is_honest() && is_registered && member.may_see(entry.event.seq) && sees_message {
                 let is_excused =
                     is_repeat || [None, Some(id)].iter().any(|of| self.ledger.excuses.contains(&(at, *of)));
                 if is_excused { &mut entry.excused } else { &mut entry.readers }.insert(at);

@@ -13,7 +13,7 @@
 //! The three in the middle end with the first calm that the device spends online.
 
 use rove_client_core::outbox::{self, Item, LocalId};
-use rove_client_core::store::{Change, RESTORE};
+use rove_client_core::store::{Change, OutboxRow, RESTORE};
 use rove_core::conversation::read;
 use rove_core::directory::DirectoryRead as _;
 use rove_protocol::ids::{ConversationId, PostTag, Seq};
@@ -59,8 +59,19 @@ impl World {
         Ok(())
     }
 
-    /// Handles a post that the core takes back, because its first write has failed.
-    pub(super) fn post_cancelled(&mut self, local: LocalId, changes: &[Change]) {
+    /// Handles a post that the core takes back, because its first write has failed, or because the
+    /// message that it changes is gone.
+    pub(super) fn post_cancelled(&mut self, at: usize, local: LocalId, changes: &[Change]) {
+        let rows = &self.devices[at].disk.written;
+        if let Some(OutboxRow { conversation, item, .. }) = rows.outbox.get(&local)
+            && item.draft.kind.adds_text()
+            && rows
+                .event(*conversation, item.draft.refers_to)
+                .is_some_and(|one| one.content_type == ContentType::Erased)
+            && let Some(post) = item.tag.and_then(|tag| self.ledger.posts.get_mut(&tag))
+        {
+            post.is_waiting = false;
+        }
         for change in changes {
             if let Change::Outbox { change: outbox::Change::Put(item), .. } = change
                 && let Some(post) =
@@ -117,7 +128,8 @@ impl World {
         let Some(post) = self.ledger.post_of(event).filter(|post| !post.text.is_empty()) else { return Ok(false) };
         let stored = self.devices[at].disk.written.event(id, event.seq);
         if let Some(stored) = stored.as_ref().filter(|stored| stored.content_type == ContentType::Text) {
-            let sent = (event.message_id, event.kind, event.author, event.refers_to, post.text.as_bytes());
+            let text = if entry.was_edited && stored.body.is_empty() { "" } else { &post.text };
+            let sent = (event.message_id, event.kind, event.author, event.refers_to, text.as_bytes());
             if (stored.message_id, stored.kind, stored.author, stored.refers_to, &stored.body[..]) != sent {
                 return broken(format!("d{at} has another post as {}", name()));
             }

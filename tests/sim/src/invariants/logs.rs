@@ -39,6 +39,12 @@ impl Logs {
         events.map(|((_, seq), event)| (*seq, *event)).filter(move |(seq, event)| event.kind == kind && was_in(*seq))
     }
 
+    /// Returns the seq of the last edit of a message.
+    pub(super) fn last_edit(&self, id: ConversationId, message: Seq) -> Option<Seq> {
+        let mut later = self.events.range((id, message)..(id, Seq(u64::MAX)));
+        later.rfind(|(_, event)| event.kind == LoggedKind::Edit(message)).map(|((_, seq), _)| *seq)
+    }
+
     /// Returns how often the account has left after a seq.
     pub(super) fn departures(&self, member: (ConversationId, AccountId), after: Seq) -> usize {
         self.members.get(&member).map_or(0, |changes| changes.range(after..).filter(|(_, inside)| !**inside).count())

@@ -1,10 +1,12 @@
 //! An older page, a jump and a timeline show exactly the messages of the log that the account may
-//! see, in order. No text is older than an edit that the device had passed before the call.
+//! see, in order. No text is older than an edit that the device had passed before the call. A text
+//! is empty only if the device lacks its last edit.
 
 use rove_protocol::ids::Seq;
 
 use super::Invariant;
 use super::logs::Logs;
+use crate::client::digest;
 use crate::journal::{CallEnd, LoggedKind, Record, Shown};
 
 #[derive(Default)]
@@ -28,12 +30,15 @@ impl Pages {
     /// Returns the texts that a message may show.
     fn texts(&self, shown: &Shown, seq: Seq, first: u64) -> Vec<u64> {
         let (member, mut texts) = ((shown.conversation, shown.account), vec![first]);
+        let mut lacked = self.0.last_edit(shown.conversation, seq);
         for (at, edit) in self.0.visible(member, (seq, Seq(u64::MAX - 1)), LoggedKind::Edit(seq)) {
             if at <= shown.known {
                 texts.clear();
+                lacked.take_if(|last| *last == at);
             }
             texts.push(edit.digest);
         }
+        texts.extend(lacked.map(|_| digest(b"")));
         texts
     }
 }
@@ -75,6 +80,7 @@ mod tests {
     fn a_page_has_the_visible_messages_with_their_known_edits() {
         assert!(holds(4, &[(3, 3), (4, 4)]) && holds(4, &[(3, 5), (4, 4)]) && holds(5, &[(3, 5), (4, 4)]));
         assert!(!holds(5, &[(3, 3), (4, 4)]), "an old text");
+        assert_eq!([4, 5].map(|known| holds(known, &[(3, digest(b"")), (4, 4)])), [true, false]);
         assert!(!holds(4, &[(3, 3)]), "a gap");
         assert!(!holds(4, &[(3, 3), (4, 4), (4, 4)]), "twice");
         assert!(!holds(4, &[(1, 1), (3, 3), (4, 4)]), "from before the account joined");
