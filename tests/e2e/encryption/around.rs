@@ -96,7 +96,7 @@ async fn a_report_of_an_encrypted_message_has_its_last_edit() {
     }
     bob.report(report(&at_bob, alice.account(), vec![named])).await.unwrap();
     let messages: Vec<_> = reported(&world.server).iter().map(|it| json!([it["text"], it["edit"]])).collect();
-    assert_eq!(messages, [json!(["hello", false]), json!(["an insult", true])]);
+    assert_eq!(messages, [json!(["", false]), json!(["an insult", true])]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -11,7 +11,6 @@ use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
 use super::item::ACKNOWLEDGED;
 use super::{Change, Delivery, Draft, Effects, Item, Kept, LocalId, Outbox, Outcome};
 use crate::encryption::TARGET;
-use crate::files::with_text;
 
 const LOST: Outcome = Outcome::Refused(ErrorCode::LogReplaced);
 
@@ -107,7 +106,8 @@ impl Outbox {
                 _ if matches!(post.delivery, Delivery::Refused(_)) => {}
                 EventKind::Deletion => return,
                 EventKind::Edit => {
-                    (draft.content_type, draft.body) = with_text(draft.content_type, &draft.body, post.draft.caption());
+                    (draft.content_type, draft.body) = (post.draft.content_type, post.draft.body.clone());
+                    draft.extensions = draft.extensions.with_files(&post.draft.files());
                     draft.mentions.clone_from(&post.draft.mentions);
                 }
                 _ => {}

@@ -3,11 +3,10 @@
 //! The server closes the stream of an account that has left, and the client refuses its queued
 //! posts. Retractions get one more stream, which stays open. Their events never arrive.
 
-use rove_protocol::ids::AccountId;
+use rove_protocol::ids::Seq;
 use rove_protocol::registry::EventKind;
 
 use super::{Change, Draft, Effects, Outbox, Outcome, Privacy};
-use crate::erasure::Erasure;
 
 impl Outbox {
     /// Returns whether the server can see that a post only takes a text back.
@@ -43,24 +42,18 @@ impl Outbox {
         self.kept.values().any(|kept| matches!(kept.outcome, Outcome::Posted { .. }) && erases(&kept.item.draft))
     }
 
-    /// Removes the retractions that are in the log, and returns what they erase.
-    pub(crate) fn end_retractions(&mut self, author: AccountId, effects: &mut Effects) -> Vec<Erasure> {
-        let mut erasures = Vec::new();
+    /// Removes the retractions that are in the log, and returns them with their seqs.
+    pub(crate) fn end_retractions(&mut self, effects: &mut Effects) -> Vec<(Seq, Draft)> {
+        let mut ended = Vec::new();
         for (local, kept) in std::mem::take(&mut self.kept) {
-            let (draft, message) = (&kept.item.draft, kept.item.draft.refers_to);
             match kept.outcome {
-                Outcome::Posted { seq: before, .. } if self.is_retraction(draft) => {
-                    let deletes = draft.kind == EventKind::Deletion;
-                    erasures.push(if deletes {
-                        Erasure::Deleted(message)
-                    } else {
-                        Erasure::Unreacted { message, before, author }
-                    });
+                Outcome::Posted { seq, .. } if self.is_retraction(&kept.item.draft) => {
+                    ended.push((seq, kept.item.draft));
                     effects.changes.push(Change::Remove(local));
                 }
                 _ => _ = self.kept.insert(local, kept),
             }
         }
-        erasures
+        ended
     }
 }

@@ -2,14 +2,15 @@
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Confirmed, Mark, Open, Opened};
-use rove_protocol::registry::{ErrorCode, Role, StreamMode};
+use rove_protocol::registry::{ErrorCode, EventKind, Role, StreamMode};
 
 use super::conversation::Conversation;
 use super::log::Next;
 use super::{Table, erasing};
 use crate::client::ConnectionId;
 use crate::client::io::Io;
-use crate::outbox::{self, Effects};
+use crate::erasure::Erasure;
+use crate::outbox::{self, Draft, Effects};
 use crate::store::Change;
 
 impl Table {
@@ -72,10 +73,13 @@ impl Table {
         let Some(conv) = self.all.edit_known(id) else { return };
         let mut effects = Effects::default();
         conv.outbox.caught_up(conv.row.held.cursor, &mut effects);
-        let taken_back =
-            if conv.gets_events() { Vec::new() } else { conv.outbox.end_retractions(self.me.account, &mut effects) };
+        let taken_back = if conv.gets_events() { Vec::new() } else { conv.outbox.end_retractions(&mut effects) };
         self.outbox_effects(io, id, effects);
-        for erasure in taken_back {
+        for (before, Draft { kind, refers_to: message, .. }) in taken_back {
+            let erasure = match kind {
+                EventKind::Deletion => Erasure::Deleted(message),
+                _ => Erasure::Unreacted { message, before, author: self.me.account },
+            };
             erasing::without_event(self, io, id, erasure);
         }
         self.store_row(io, id);
