@@ -52,7 +52,7 @@ async fn use_everything(group: &Conversation, round: u64) -> Vec<String> {
     texts
 }
 
-async fn assert_equal_hashes(cluster: &Cluster) {
+pub(crate) async fn assert_equal_hashes(cluster: &Cluster) {
     for partition in 0..PARTITIONS {
         let name = |what| format!("rove_partition_{what}{{partition=\"{partition}\"}}");
         let hashes = answered("all nodes resting at one index", async || {

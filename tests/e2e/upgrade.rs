@@ -7,11 +7,18 @@
     reason = "a test fails if something that it needs is missing"
 )]
 
+use std::path::Path;
+
+use rove_client::registry::Role;
+use rove_client::{Conversation, Error, Outcome, PostHandle};
 use rove_core::apply_version::ApplyVersions;
 use rove_tests::people::sign_up;
-use rove_tests::talk::{say, texts};
-use rove_tests::{Cluster, within_patience};
+use rove_tests::server::binary;
+use rove_tests::talk::{say, texts, wait_for_events};
+use rove_tests::{Cluster, until, within_patience};
 use serde_json::{Value, json};
+
+use crate::old_release::assert_equal_hashes;
 
 /// The newest apply version of the server, and that of `rove-server-next`.
 const OLD: u16 = ApplyVersions::THIS.highest;
@@ -132,4 +139,56 @@ async fn a_single_node_raises_the_apply_version_after_an_upgrade() {
     assert_eq!(ended.code(), Some(1));
     let needed = format!("apply version {NEW} is in force, and this binary has 1 to {OLD}");
     assert!(server.log().contains(&needed), "{}", server.log());
+}
+
+async fn is_posted(post: Result<PostHandle, Error>) -> bool {
+    matches!(within_patience("an outcome", post.unwrap().outcome()).await.unwrap(), Outcome::Posted { .. })
+}
+
+/// Edits, deletes and reacts in the ways that apply version 10 changes. Returns whether Bob could
+/// delete his message while he was read-only.
+async fn change_messages(alice: &Conversation, bob: &Conversation) -> bool {
+    let (edited, deleted, own) = (say(alice, "a typo").await, say(alice, "a mistake").await, say(bob, "mine").await);
+    tokio::join!(wait_for_events(alice, own), wait_for_events(bob, own));
+    for seq in [edited, deleted] {
+        assert!(is_posted(alice.edit(seq, "better").await).await && is_posted(alice.edit(seq, "best").await).await);
+        assert!(is_posted(bob.react(seq, "👍").await).await && is_posted(alice.react(seq, "yes").await).await);
+    }
+    assert!(is_posted(bob.react(edited, "").await).await && is_posted(alice.delete(deleted).await).await);
+    let set = async |role| alice.client().change_members(alice.id(), &[(bob.client().account(), role)]).await.unwrap();
+    set(Role::ReadOnly).await;
+    let could_delete = is_posted(bob.delete(own).await).await;
+    set(Role::Member).await;
+    wait_for_events(bob, say(alice, "that is all").await).await;
+    could_delete
+}
+
+/// With `ROVE_OLD_PROGRAMS`, the nodes begin with the server of that release.
+#[tokio::test(flavor = "multi_thread")]
+async fn edits_and_reactions_keep_equal_hashes_during_an_upgrade() {
+    let released = std::env::var_os("ROVE_OLD_PROGRAMS").map(|dir| Path::new(&dir).join("rove-server"));
+    let (dir, old) =
+        (tempfile::tempdir().unwrap(), released.unwrap_or_else(|| binary("examples/rove-server-previous")));
+    let mut cluster = Cluster::start_program(&old, dir.path(), 3, "", |_| {});
+    let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
+    let id = within_patience("a group", alice.create_group("Lunch", &[bob.account()])).await.unwrap();
+    let (alice, bob) = tokio::try_join!(alice.open_conversation(id), bob.open_conversation(id)).unwrap();
+    let early = say(&alice, "from before the upgrade").await;
+    tokio::join!(wait_for_events(&alice, early), wait_for_events(&bob, early));
+    assert!(is_posted(alice.edit(early, "edited before").await).await && is_posted(bob.react(early, "👍").await).await);
+
+    for node in cluster.ids() {
+        assert!(!change_messages(&alice, &bob).await, "the old rules hold until node {node} is upgraded");
+        assert_equal_hashes(&cluster).await;
+        tokio::task::block_in_place(|| {
+            assert!(cluster.node_mut(node).terminate().success());
+            cluster.node_mut(node).restart();
+        });
+        cluster.status_until(node, "all three being ready", all_ready).await;
+    }
+    // The version rises between these posts.
+    until("the new rules", async || change_messages(&alice, &bob).await).await;
+    assert!(change_messages(&alice, &bob).await);
+    assert!(is_posted(alice.edit(early, "edited after").await).await && is_posted(alice.delete(early).await).await);
+    assert_equal_hashes(&cluster).await;
 }
