@@ -193,14 +193,23 @@ impl Server {
 
     /// Like [`Server::start_with`], with these environment variables.
     pub fn start_with_variables(dir: &Path, keys: &str, variables: &[(&str, &str)]) -> Self {
+        Self::start_program(&binary("rove-server"), dir, keys, variables)
+    }
+
+    /// Like [`Server::start_with_variables`], with another server. A restart uses the usual one.
+    pub fn start_program(program: &Path, dir: &Path, keys: &str, variables: &[(&str, &str)]) -> Self {
         configure_single(dir, Ipv4Addr::LOCALHOST.into(), keys);
-        Self::start_configured(dir, variables)
+        Self::spawn_program(program, dir, variables)
     }
 
     /// Starts the server with the configuration that `dir` has, and these environment variables.
     /// It gets a reserved port for clients.
     pub fn start_configured(dir: &Path, variables: &[(&str, &str)]) -> Self {
-        let mut command = Command::new(binary("rove-server"));
+        Self::spawn_program(&binary("rove-server"), dir, variables)
+    }
+
+    fn spawn_program(program: &Path, dir: &Path, variables: &[(&str, &str)]) -> Self {
+        let mut command = Command::new(program);
         command.envs(variables.iter().copied());
         let clients = reserve(1);
         Starting::spawn_as(command, dir.to_owned(), Some((clients, clients))).listening()
