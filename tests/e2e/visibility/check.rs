@@ -80,7 +80,7 @@ async fn play_in(world: &mut World, steps: &[Step]) -> Result<(), Vec<Fault>> {
 /// Connects the laptops and a fresh device of each person, and lets them open everything.
 async fn finish(world: &mut World) -> Result<(), Vec<Fault>> {
     let server = &world.server;
-    join_all(world.people.values_mut().map(async |person| {
+    join_all(world.people.values_mut().map(|person| async move {
         person.set_laptop_online(true).await;
         let fresh = link(server, &person.devices[&Kind::Desk].client, &person.dir(Kind::Fresh)).await;
         person.devices.insert(Kind::Fresh, fresh);

@@ -41,7 +41,7 @@ fn describe(seed: u64, steps: &[Step], failure: &Failure) -> String {
 }
 
 async fn play_seeds(seeds: RangeInclusive<u64>) {
-    let runs = futures::stream::iter(seeds).map(async |seed| {
+    let runs = futures::stream::iter(seeds).map(|seed| async move {
         let steps = history(seed, |_, _| true);
         let failure = play(&binary("rove-server"), &steps).await.err()?;
         let repeat = format!("SEED={seed} make test NAME=more_histories_agree_with_the_model");
