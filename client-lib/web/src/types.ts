@@ -106,8 +106,17 @@ export interface Unsent {
 export interface Loss {
   /** The encrypted conversations of which the history code may not restore all messages. */
   readonly conversations: number;
-  /** The posts that are queued, and the messages that the server has refused. */
+  /** The posts that are queued or refused: messages, edits, deletions and reactions. */
   readonly unsent: number;
+  /** How many of those the server has refused. */
+  readonly refused: number;
+  /** The conversations that have a draft. */
+  readonly drafts: number;
+  /**
+   * The first 10 of the queued posts, refused posts and drafts, in this order. A device that was
+   * logged out names none, because its user may be another one.
+   */
+  readonly items: readonly UnsentItem[];
   /** Why the keys and the encrypted messages are not saved, if they are not. */
   readonly reason?: LossReason;
   /** True if nothing is lost. */
@@ -115,6 +124,21 @@ export interface Loss {
   /** All this as a warning in English. */
   readonly warning: string;
 }
+
+/** A post or a draft that only this store has. */
+export interface UnsentItem {
+  readonly conversation: string;
+  /** The title of the group, or the name of the other account. */
+  readonly title: string;
+  readonly kind: UnsentKind;
+  /** The text, or the caption of the files. */
+  readonly text: string;
+  /** The names of the files. */
+  readonly files: readonly string[];
+}
+
+/** What an `UnsentItem` is. */
+export type UnsentKind = "edit" | "deletion" | "reaction" | "draft" | "message";
 
 /**
  * Why the archive of the history code lacks something that the device has.
@@ -576,7 +600,10 @@ export interface TimelineItem {
   readonly files: readonly FileInfo[];
   /** The progress of an own message, while its files are uploaded. */
   readonly upload?: { readonly sent: number; readonly total: number };
-  /** One line for a list or a quote: the text, or English such as "Photo: our boat". */
+  /**
+   * One line for a list or a quote: the text, or English such as "Photo: our boat" and "The members
+   * have changed".
+   */
   readonly summary: string;
   /** The id of the author's avatar, like `avatar` of an account. */
   readonly authorAvatar?: string;
