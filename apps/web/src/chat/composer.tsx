@@ -7,7 +7,7 @@ import { FirstThumbnail } from "../files/thumbnail.tsx";
 import type { Attached } from "../files/tray.ts";
 import { type Extras, Later, extras, withExtras } from "../later.tsx";
 import { touch } from "../platform/files.ts";
-import { useNewest } from "../state/copies.ts";
+import { useNewest } from "./newest.ts";
 import { ignore } from "../state/errors.ts";
 import { IconButton } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";

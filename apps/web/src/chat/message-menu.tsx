@@ -10,7 +10,7 @@ import { report } from "../list/menus.tsx";
 import { copy } from "../platform/files.ts";
 import { accountOf } from "../state/accounts.ts";
 import { conversations, titleOf } from "../state/conversations.ts";
-import { useNewest } from "../state/copies.ts";
+import { useNewest } from "./newest.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { addressOf } from "../state/route.ts";

@@ -1,7 +1,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import type { TimelineItem } from "rove-client";
 import { FirstThumbnail } from "../files/thumbnail.tsx";
-import { useNewest } from "../state/copies.ts";
+import { useNewest } from "./newest.ts";
 import { ignore } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { t } from "../ui/language.ts";

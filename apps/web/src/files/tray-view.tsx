@@ -7,7 +7,8 @@ import { Switch } from "../ui/form.tsx";
 import { formatLength, formatSize } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
 import { plural, t } from "../ui/language.ts";
-import { type Attached, type Tray, isMedia, locationWarning, prepare } from "./tray.ts";
+import { isMedia, locationWarning, prepare } from "./preparing.ts";
+import type { Attached, Tray } from "./tray.ts";
 
 /** Shows the waiting files. `onChange` follows each addition and removal. */
 export function TrayView({ tray, onChange }: { tray: Tray; onChange: () => void }) {

@@ -2,10 +2,10 @@
 
 import { signal } from "@preact/signals";
 import type { OutgoingFile, SendOptions } from "rove-client";
+import { loadExtras } from "../later.tsx";
 import { use } from "../list/actions.tsx";
 import { attempt } from "../state/errors.ts";
 import { client } from "../state/session.ts";
-import { confirm } from "../ui/dialog.tsx";
 import { plural, t } from "../ui/language.ts";
 import { announce, toast } from "../ui/notices.tsx";
 
@@ -25,43 +25,6 @@ export interface Preparation {
 
 /** A tray lasts as long as the page, so the user can look at another conversation meanwhile. */
 const trays = new Map<string, Tray>();
-
-export const isMedia = ({ data }: Attached) => /^(image|video)\//.test(data.type);
-
-const prepared = new WeakMap<Attached, Promise<OutgoingFile>>();
-let lastPrepared: Promise<unknown> = Promise.resolve();
-
-/** Scales a picture and makes its preview, once. One runs at a time: each needs up to 200 MB. */
-export function prepare(file: Attached): Promise<OutgoingFile> {
-  if (!prepared.has(file)) {
-    // If the file cannot be read, sending it shows the error.
-    const result = lastPrepared.then(() => client.prepare(file)).catch(() => file);
-    prepared.set(file, (lastPrepared = result));
-  }
-  return prepared.get(file)!;
-}
-
-/** Names the prepared files that may keep their location. The page's own recordings have none. */
-export function locationWarning(files: readonly OutgoingFile[]): string | undefined {
-  const names = files.filter((it) => it.locationWarning && it.described?.kind !== "voice").map(({ name }) => name);
-  return names.length > 0
-    ? t("Rove could not remove all location data that may be in: {files}", { files: names.join(", ") })
-    : undefined;
-}
-
-/** The files that the user sends although they may keep their location. */
-const accepted = new WeakSet<OutgoingFile>();
-
-/** Cancels the sending if a file may keep its location, and asks the user. */
-function askAboutLocation(files: OutgoingFile[], controller: AbortController, sendAgain: () => void): OutgoingFile[] {
-  const text = locationWarning(files.filter((file) => !accepted.has(file)));
-  if (text && !controller.signal.aborted) {
-    controller.abort();
-    const action = async () => (files.forEach((file) => accepted.add(file)), sendAgain());
-    confirm({ title: t("Send with a possible location?"), text, submit: t("Send anyway"), action });
-  }
-  return files;
-}
 
 export class Tray {
   readonly files = signal<readonly Attached[]>([]);
@@ -101,9 +64,7 @@ export class Tray {
     const label = files.length === 1 ? files[0]!.name : plural(files.length, "{count} file", "{count} files");
     const preparation = { label, share: signal(0), cancel: () => controller.abort() };
     const onProgress = (done: number, total: number) => void (preparation.share.value = done / (total || 1));
-    const outgoing = Promise.all(
-      files.map((file) => (asFiles && isMedia(file) ? { ...file, asFile: true } : prepare(file))),
-    ).then((all) => askAboutLocation(all, controller, sendAgain));
+    const outgoing = loadExtras().then((it) => it.prepareAll(files, asFiles, controller, sendAgain));
 
     this.preparations.value = [...this.preparations.value, preparation];
     // The user may leave the conversation meanwhile, which closes the page's own handle.

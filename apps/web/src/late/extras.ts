@@ -35,3 +35,5 @@ export { NotificationOffer } from "../settings/notifications.tsx";
 export { Settings } from "../settings/settings.tsx";
 export { KeyWarningBanner } from "../encryption/warning.tsx";
 export { askToDeleteKept } from "../encryption/loss.tsx";
+export { prepareAll } from "../files/preparing.ts";
+export { watch } from "../state/copies.ts";

@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { ConversationSummary, FoundMessage } from "rove-client";
 import { Caution } from "../chat/caution.tsx";
 import { titleOf } from "../state/conversations.ts";
-import { useNewest } from "../state/copies.ts";
+import { useNewest } from "../chat/newest.ts";
 import { describe, ignore } from "../state/errors.ts";
 import { useFeed, useLoad } from "../state/hooks.ts";
 import { addressOf, go } from "../state/route.ts";

@@ -5,7 +5,7 @@ import type { ConversationSummary, FollowedThread, TimelineItem } from "rove-cli
 import { Caution } from "../chat/caution.tsx";
 import { summarize } from "../chat/text.tsx";
 import { titleOf } from "../state/conversations.ts";
-import { useNewest } from "../state/copies.ts";
+import { useNewest } from "../chat/newest.ts";
 import { describe, ignore } from "../state/errors.ts";
 import { useFeed, useLoad } from "../state/hooks.ts";
 import { addressOf, route } from "../state/route.ts";

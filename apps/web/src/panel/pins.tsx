@@ -3,7 +3,7 @@
 import { Caution } from "../chat/caution.tsx";
 import { useChat } from "../chat/model.ts";
 import { summarize } from "../chat/text.tsx";
-import { useNewest } from "../state/copies.ts";
+import { useNewest } from "../chat/newest.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { Empty, IconButton } from "../ui/basics.tsx";

@@ -1,6 +1,5 @@
 // Follows the messages that the page holds outside of feeds: quotes, pins, results, notifications.
 
-import { useEffect, useState } from "preact/hooks";
 import type { TimelineItem } from "rove-client";
 import { ignore } from "./errors.ts";
 import { client } from "./session.ts";
@@ -60,15 +59,4 @@ async function look(id: string): Promise<void> {
 async function load(id: string, position: number): Promise<TimelineItem | undefined> {
   const conversation = await client.conversation(id);
   return conversation.message(position).finally(() => conversation.close());
-}
-
-/** Returns the newest version of a message, or nothing once it is gone. */
-export function useNewest(conversation: string, first: TimelineItem | undefined): TimelineItem | undefined {
-  const [newest, setNewest] = useState<{ first?: TimelineItem; item?: TimelineItem }>({});
-  useEffect(() => {
-    const { position, expiresMs } = first ?? {};
-    if (!position) return;
-    return watch({ conversation, position, expiresMs, onLoad: (item) => setNewest({ first, item }) });
-  }, [first]);
-  return newest.first === first ? newest.item : first;
 }

@@ -1,0 +1,55 @@
+// Prepares the files of a tray, and asks about their locations.
+
+import type { OutgoingFile } from "rove-client";
+import { client } from "../state/session.ts";
+import { confirm } from "../ui/dialog.tsx";
+import { t } from "../ui/language.ts";
+import type { Attached } from "./tray.ts";
+
+export const isMedia = ({ data }: Attached) => /^(image|video)\//.test(data.type);
+
+const prepared = new WeakMap<Attached, Promise<OutgoingFile>>();
+let lastPrepared: Promise<unknown> = Promise.resolve();
+
+/** Scales a picture and makes its preview, once. One runs at a time: each needs up to 200 MB. */
+export function prepare(file: Attached): Promise<OutgoingFile> {
+  if (!prepared.has(file)) {
+    // If the file cannot be read, sending it shows the error.
+    const result = lastPrepared.then(() => client.prepare(file)).catch(() => file);
+    prepared.set(file, (lastPrepared = result));
+  }
+  return prepared.get(file)!;
+}
+
+/** Names the prepared files that may keep their location. The page's own recordings have none. */
+export function locationWarning(files: readonly OutgoingFile[]): string | undefined {
+  const names = files.filter((it) => it.locationWarning && it.described?.kind !== "voice").map(({ name }) => name);
+  return names.length > 0
+    ? t("Rove could not remove all location data that may be in: {files}", { files: names.join(", ") })
+    : undefined;
+}
+
+/** The files that the user sends although they may keep their location. */
+const accepted = new WeakSet<OutgoingFile>();
+
+/** Cancels the sending if a file may keep its location, and asks the user. */
+function askAboutLocation(files: OutgoingFile[], controller: AbortController, sendAgain: () => void): OutgoingFile[] {
+  const text = locationWarning(files.filter((file) => !accepted.has(file)));
+  if (text && !controller.signal.aborted) {
+    controller.abort();
+    const action = async () => (files.forEach((file) => accepted.add(file)), sendAgain());
+    confirm({ title: t("Send with a possible location?"), text, submit: t("Send anyway"), action });
+  }
+  return files;
+}
+
+/** Returns the files as they are sent. `controller` cancels the sending while the user is asked. */
+export async function prepareAll(
+  files: readonly Attached[],
+  asFiles: boolean,
+  controller: AbortController,
+  sendAgain: () => void,
+): Promise<OutgoingFile[]> {
+  const all = files.map((file) => (asFiles && isMedia(file) ? { ...file, asFile: true } : prepare(file)));
+  return askAboutLocation(await Promise.all(all), controller, sendAgain);
+}
