@@ -45,6 +45,10 @@ fn whatsapp_chats_and_strangers_with_one_name_stay_apart() {
         ("Class (1)", "0 Tea: welcome|1 Gus: a|2 ~ Ben: b|3 Tea left|4 Gus: i", "0 [ben,gus]"),
         ("Gus", "0 Tea: j|2 Gus: k", "2 [gus,tea]"),
         ("Gus (1)", "0 Tea: j|2 Gus: k|3 Gus: l", "1 [gus,tea]"),
+        // A group with the name of the contact. In the direct chat, it would make `q` too late.
+        ("Gus", "5 Tea added Uma|5 Tea: o|6 Gus: p", "2 [gus,tea]"),
+        ("Gus", "0 Tea: j|2 Gus: k|3 Gus: l", "0 [gus,tea]"),
+        ("Gus", "0 Tea: j|2 Gus: k|3 Gus: l|4 Gus: q", "1 [gus,tea]"),
     ] {
         assert_eq!(outcome(whatsapp(&server, title, entries, &[])), expected, "{entries}");
     }
@@ -78,8 +82,40 @@ fn what_a_release_has_merged_is_not_imported_twice() {
         ("Year", "0 Jo: a|1 Gus: b|2 Jo: c|3 Ivy: d", "4 [gus,ivy,jo]"),
         ("Year (2)", "2 Jo: c|3 Ivy: d|4 Ivy: e", "1 [ivy,jo]"),
         ("Year (2)", "2 Jo: c|3 Ivy: d|4 Ivy: e", "0 [ivy,jo]"),
+        ("Dock", "0 Ada: a|1 Cleo: b", "2 [ada,cleo]"),
+        ("Fam", "0 Ada: a|1 Eva: b|3 Ada: c|4 Gus: d|5 Cleo: e", "5 [ada,cleo,eva,gus]"),
+        ("Fam", "3 Ada: c|4 Gus: d|5 ~ Cleo: e", "0 [ada,cleo,eva,gus]"),
+        ("Fam", "3 Ada: c|4 Gus: d|5 ~ Cleo: e|6 Ada: f", "1 [ada,cleo-2,gus]"),
+        ("Fam", "3 Ada: c|4 Gus: d|5 ~ Cleo: e|6 Ada: f", "0 [ada,cleo-2,gus]"),
+        ("Fam", "0 Ada: a|1 Eva: b|7 Eva: g", "1 [ada,eva]"),
     ] {
         assert_eq!(outcome(whatsapp(&server, title, entries, &[])), expected, "{entries}");
+    }
+    for _ in 0..2 {
+        let notes = whatsapp(&server, "Dock", "0 Ada: a|1 ~ Cleo: b|2 ~ Zoe: c", &[]).unwrap()["notes"].to_string();
+        assert!(notes.contains("separates them: ~Cleo as cleo\"") && notes.contains("joins them: ~Zoe\""), "{notes}");
+    }
+    let without_beginning = whatsapp(&server, "Dock", "2 ~ Zoe: c|3 Ada: d", &["--title", "Dock"]);
+    assert_eq!(outcome(without_beginning), "1 [ada,cleo,zoe]");
+}
+
+#[test]
+fn a_message_in_the_place_of_a_deleted_one_is_added_or_named() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    for title in ["Crew", "Fay"] {
+        for (entries, added, is_named) in [
+            ("2 Fay: c|2 Ada: d", 4, false),
+            ("2 Ada: d|2 Ada: new", 1, false),
+            ("2 Ada: d|2 Ada: new", 0, false),
+            ("2 Fay: c|2 Ada: d|2 Ada: new", 0, false),
+            ("2 Fay: edited|2 Ada: d|2 Ada: new", 0, true),
+        ] {
+            let entries = format!("0 Ada: {title}|1 Fay: {title}|{entries}");
+            let summary = whatsapp(&server, title, &entries, &[]).unwrap();
+            assert_eq!(summary["messages"], added, "{entries}");
+            assert_eq!(summary["notes"].to_string().contains("fay at 2024-05-13T09:02"), is_named, "{summary}");
+        }
     }
 }
 

@@ -34,7 +34,7 @@ pub(super) struct Members {
     old_numbers: BTreeMap<PersonId, PersonId>,
     /// The time and the author of the newest message.
     newest: (DateTime, PersonId),
-    /// A notice has said that somebody came or left.
+    /// The chat has a notice that only groups have.
     pub(super) is_group: bool,
     /// The line in which the owner of the phone has left.
     pub(super) owner_left: Option<u64>,
@@ -74,6 +74,7 @@ impl Members {
 
     pub(super) fn notice(&mut self, notice: &Notice<'_>) {
         let notice = &Notice { text: rove_text::cut(notice.text, NOTICE), ..*notice };
+        self.is_group |= notice.is_sure && phrases::is_about_group(notice.text);
         if self.departure(notice) || self.arrival(notice) || self.new_number(notice) {
             return;
         }
@@ -116,7 +117,6 @@ impl Members {
             let list = self.names.list(names);
             // With an unknown part, the whole may be the name of somebody else.
             let is_clear = notice.is_sure && list.rest.is_empty() && !phrases::is_harmless(notice.text);
-            self.is_group |= is_clear;
             let others: Vec<_> = list.rest.iter().map(|name| self.names.id(name.trim_end_matches('.'))).collect();
             self.owner_left.take_if(|_| list.rest.iter().any(|name| phrases::is_owner(name)));
             for (ids, is_clear) in [(list.sure, is_clear), (list.possible, false), (others, notice.is_sure)] {

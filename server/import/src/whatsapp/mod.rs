@@ -29,8 +29,6 @@ use crate::{ChannelKind, DELETED, EDITED, MALFORMED, NOTICES, REPAIRED, ReadErro
 
 const OMITTED: &str = "pictures and other media that the export has omitted";
 const WITHHELD: &str = "messages whose content WhatsApp does not export";
-const SELF_CHOSEN: &str = "Anybody can choose a name with ~, so these people are kept apart from contacts and from \
-    other chats. --same '~NAME=HANDLE' joins them";
 const SPELLINGS: &str = "These names differ only in case, and are taken as different people";
 const COLONS: &str = "All messages of these authors begin like `Name: `. If their names contain a colon, several \
     people may share an account; rename the contacts, and export again";
@@ -78,7 +76,9 @@ pub fn read(path: &Path, options: &Options, into: &mut Collector) -> Result<(), 
     for author in &survey.authors {
         let (own, (shared, person)) = (names.id(author), contact(author));
         if own != shared {
-            into.doubts.add(if own.starts_with('~') { SELF_CHOSEN } else { SPELLINGS }, &own);
+            if !own.starts_with('~') {
+                into.doubts.add(SPELLINGS, &own);
+            }
             into.namesakes.insert(own.clone(), shared);
         }
         into.people.entry(own).or_insert(person);
@@ -99,6 +99,12 @@ pub fn read(path: &Path, options: &Options, into: &mut Collector) -> Result<(), 
     entries::read(&export, &name, layout, |entry| reader.entry(&entry))?;
     let members = reader.members;
     if is_pair && !members.is_group {
+        into.notes.extend(members.unknown.map(|(count, line)| {
+            format!(
+                "{count} notices were not understood (first: line {line}). The chat is taken as a direct one. If it is \
+                 a group, give another --title."
+            )
+        }));
         let channel = into.channel_mut(channel);
         (channel.kind, channel.members) = (ChannelKind::Direct, authors);
     } else {

@@ -147,6 +147,15 @@ pub(super) fn is_owner(name: &str) -> bool {
     is_any(name, "you|du|dich|você|anda")
 }
 
+/// Tests for a notice that no direct chat has. The word "group" alone may be a part of a name.
+pub(super) fn is_about_group(notice: &str) -> bool {
+    const GROUP: &str = "created group|this group|the group|changed the subject|now an admin|no longer an admin|\
+        requested to join|die gruppe|diese gruppe|den betreff|gruppenbild|gruppenbeschreibung|gruppennamen|el grupo|\
+        este grupo|cambió el asunto|le groupe|ce groupe|criou o grupo|il gruppo|questo gruppo|de groep|deze groep|\
+        membuat grup|grubunu oluştur|группу";
+    has_any(notice, GROUP) || (!is_harmless(notice) && [LEFT, CAME].iter().any(|all| !readings(notice, all).is_empty()))
+}
+
 /// Tests for a notice that changes no members.
 pub(super) fn is_harmless(notice: &str) -> bool {
     const HARMLESS: &str = "created group|created this group|created the group|changed the subject|changed the group|\

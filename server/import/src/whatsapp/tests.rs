@@ -258,7 +258,7 @@ fn namesakes_are_different_people_and_guesses_are_named() {
     let entries = ["Ben: 1", "~ Ben: 2", "Jo: 3", "JO: 4", "Work: Al: 5", "Work: Cy: 6", "Zoe poistui", "You left"];
     let shown = try_import(&android(&entries), None).unwrap();
     assert_eq!(shown.0.people.keys().collect::<Vec<_>>(), ["'JO'", "'Jo'", "ben", "work", "~Ben"]);
-    for part in [": ~Ben", ": 'JO'; 'Jo'", ": Work", "not understood (first: line 7)", "left in line 8"] {
+    for part in [": 'JO'; 'Jo'", ": Work", "not understood (first: line 7)", "left in line 8"] {
         assert!(shown.0.notes.iter().any(|note| note.contains(part)), "{part}: {:?}", shown.0.notes);
     }
 }
@@ -266,6 +266,24 @@ fn namesakes_are_different_people_and_guesses_are_named() {
 #[test]
 fn a_group_with_the_name_of_a_former_member_is_no_direct_chat() {
     assert_eq!(gone(&android(&["Ada: 1", "Dock: 2", "Ada removed Dock", "Ada: 3"])), "dock");
+}
+
+#[test]
+fn a_notice_of_a_group_rules_out_a_direct_chat() {
+    for (notice, kind, notes) in [
+        ("Ada created group \"Dock\"", ChannelKind::Private, 0),
+        ("Ada hat die Gruppe „Dock“ erstellt.", ChannelKind::Private, 0),
+        ("Ada added Uma", ChannelKind::Private, 0),
+        ("Uma left", ChannelKind::Private, 0),
+        ("Your security code with Dock changed.", ChannelKind::Direct, 0),
+        ("Ada loi ryhmän", ChannelKind::Direct, 1),
+    ] {
+        for chat in [android(&[notice, "Ada: 1", "Dock: 2"]), ios(&[&format!("Dock: ¦{notice}"), "Ada: 1", "Dock: 2"])]
+        {
+            let shown = try_import(&chat, None).unwrap();
+            assert_eq!((shown.channel().kind, shown.0.notes.len()), (kind, notes), "{chat}");
+        }
+    }
 }
 
 #[test]

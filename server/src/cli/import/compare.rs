@@ -42,6 +42,19 @@ pub(super) struct Comparison {
     pub(super) verdict: Verdict,
     /// The positions of the export's messages that the conversation has, with their authors there.
     pub(super) found: BTreeMap<usize, AccountId>,
+    /// The messages of the export whose ids do not tell whether the conversation has them.
+    pub(super) conflicts: BTreeMap<usize, Conflict>,
+}
+
+/// An id is a position in a minute. A deletion on the phone changes the positions after it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Conflict {
+    /// The conversation has the message under another id.
+    Moved,
+    /// The message is new, but its id is in use.
+    New,
+    /// The id is in use, and the message may be an edited or erased one.
+    Unclear,
 }
 
 /// `accounts` has the people of the export whom earlier imports know. `members` has the accounts
@@ -56,13 +69,57 @@ pub(super) fn compare(
     let agreement = |(index, one): (usize, &Exported)| {
         let other = by_writer.get(&one.writer)?;
         let has_author = accounts.get(&one.author) == Some(&other.author);
-        one.digest.zip(other.digest).map_or(has_author, |(one, other)| one == other).then_some((index, other.author))
+        one.digest.zip(other.digest).map_or(has_author, |(one, other)| one == other).then_some((index, *other))
     };
-    let mut found: BTreeMap<_, _> = export.iter().enumerate().filter_map(agreement).collect();
-    let sides = Sides { export, stored, by_writer: &by_writer, accounts, members, found: &found };
+    let mut pairs: BTreeMap<_, _> = export.iter().enumerate().filter_map(agreement).collect();
+    let mut conflicts = pair_moved(export, stored, accounts, &mut pairs);
+    let mut found: BTreeMap<_, _> = pairs.iter().map(|(index, other)| (*index, other.author)).collect();
+    let equal: HashSet<_> = pairs.values().map(|other| other.writer).collect();
+    let sides = Sides { export, stored, by_writer: &by_writer, accounts, members, found: &found, equal: &equal };
     let verdict = sides.verdict();
     found.retain(|_, _| [Verdict::Same, Verdict::Mixed].contains(&verdict));
-    Comparison { verdict, found }
+    for conflict in conflicts.values_mut().filter(|one| **one == Conflict::New && verdict != Verdict::Same) {
+        *conflict = Conflict::Unclear;
+    }
+    Comparison { verdict, found, conflicts }
+}
+
+/// Adds the messages to `pairs` that have moved within their minute, and returns all conflicts.
+fn pair_moved<'a>(
+    export: &[Exported],
+    stored: &'a [Stored],
+    accounts: &BTreeMap<PersonId, AccountId>,
+    pairs: &mut BTreeMap<usize, &'a Stored>,
+) -> BTreeMap<usize, Conflict> {
+    let paired: HashSet<_> = pairs.values().map(|other| other.writer).collect();
+    let mut unpaired = HashMap::<u64, Vec<&Stored>>::new();
+    for other in stored.iter().filter(|other| !paired.contains(&other.writer)) {
+        unpaired.entry(other.time_ms / MINUTE_MS).or_default().push(other);
+    }
+    let has_author = |one: &Exported, other: &Stored| accounts.get(&one.author) == Some(&other.author);
+    let open: Vec<_> = export.iter().enumerate().filter(|(index, _)| !pairs.contains_key(index)).collect();
+    let mut conflicts = BTreeMap::new();
+    for &(index, one) in open.iter().filter(|(_, one)| one.digest.is_some()) {
+        if let Some(others) = unpaired.get_mut(&(one.time_ms / MINUTE_MS))
+            && let Some(at) = others.iter().position(|other| other.digest == one.digest && has_author(one, other))
+        {
+            pairs.insert(index, others.remove(at));
+            conflicts.insert(index, Conflict::Moved);
+        }
+    }
+    let minutes: HashMap<_, _> = stored.iter().map(|other| (other.writer, other.time_ms / MINUTE_MS)).collect();
+    let ours: BTreeSet<_> = accounts.values().collect();
+    for (index, one) in open {
+        let Some(minute) = minutes.get(&one.writer) else { continue };
+        // An author whom the export lacks may be a renamed contact.
+        let may_be_it =
+            |other: &&Stored| other.digest.is_none() || has_author(one, other) || !ours.contains(&other.author);
+        // `--append-late` stores messages with another time.
+        let is_unclear =
+            *minute != one.time_ms / MINUTE_MS || unpaired.get(minute).into_iter().flatten().any(may_be_it);
+        conflicts.entry(index).or_insert(if is_unclear { Conflict::Unclear } else { Conflict::New });
+    }
+    conflicts
 }
 
 struct Sides<'a> {
@@ -72,11 +129,13 @@ struct Sides<'a> {
     accounts: &'a BTreeMap<PersonId, AccountId>,
     members: &'a BTreeSet<AccountId>,
     found: &'a BTreeMap<usize, AccountId>,
+    /// The ids that the found messages have in the conversation.
+    equal: &'a HashSet<WriterId>,
 }
 
 impl Sides<'_> {
     fn verdict(&self) -> Verdict {
-        let Self { export, stored, accounts, found, .. } = *self;
+        let Self { export, stored, accounts, found, equal, .. } = *self;
         let (Some(first), Some(last)) = (export.first().zip(stored.first()), export.last().zip(stored.last())) else {
             return Verdict::Disjoint;
         };
@@ -93,13 +152,12 @@ impl Sides<'_> {
 
         // The texts that only one side has, although both cover their time.
         let is_shared = |time_ms: u64| shared.contains(&(time_ms / MINUTE_MS));
-        let equal: HashSet<_> = found.keys().map(|index| export[*index].writer).collect();
         let writers: HashSet<_> = export.iter().map(|one| one.writer).collect();
-        let is_missing = |one: &&Exported| {
+        let is_missing = |(index, one): &(usize, &Exported)| {
             let is_covered = self.by_writer.get(&one.writer).map_or(is_shared(one.time_ms), |it| it.digest.is_some());
-            is_covered && one.digest.is_some() && !equal.contains(&one.writer)
+            is_covered && one.digest.is_some() && !found.contains_key(index)
         };
-        let missing: Vec<_> = export.iter().filter(is_missing).collect();
+        let missing: Vec<_> = export.iter().enumerate().filter(is_missing).map(|(_, one)| one).collect();
         let others = stored.iter().filter(|one| one.digest.is_some() && !equal.contains(&one.writer));
         let (extra, beyond): (Vec<&Stored>, Vec<_>) =
             others.partition(|one| is_shared(one.time_ms) || writers.contains(&one.writer));

@@ -30,6 +30,8 @@ pub(super) struct Home {
     pub(super) aliases: Vec<String>,
     /// The messages that do not go into this conversation.
     pub(super) omitted: HashMap<WriterId, Omission>,
+    /// Replacements for the ids of new messages that other messages have in this conversation.
+    pub(super) new_ids: HashMap<String, String>,
     /// The members of the existing group who have left, as the export says.
     pub(super) leaving: BTreeSet<AccountId>,
 }
@@ -45,7 +47,14 @@ pub(super) enum Omission {
 impl Home {
     pub(super) fn new(key: Key, existing: Option<Existing>) -> Self {
         let key = existing.as_ref().map_or(key, |existing| existing.key);
-        Self { key, existing, aliases: Vec::new(), omitted: HashMap::new(), leaving: BTreeSet::new() }
+        Self {
+            key,
+            existing,
+            aliases: Vec::new(),
+            omitted: HashMap::new(),
+            new_ids: HashMap::new(),
+            leaving: BTreeSet::new(),
+        }
     }
 
     pub(super) fn omission(&self, message: &str) -> Option<Omission> {
@@ -186,7 +195,8 @@ impl Finder<'_> {
         for message in archive.messages(*number) {
             let message = message?;
             posters.extend(message.people().cloned());
-            last = Some(writer_of(&message.id, 0));
+            let id = home.and_then(|home| home.new_ids.get(&message.id)).unwrap_or(&message.id);
+            last = Some(writer_of(id, 0));
         }
         let present: BTreeSet<_> = group.members.iter().map(|member| member.account).collect();
         let is_new = |last| self.earlier.admin.is_wanted(group_with(group.key), last, 0, true);

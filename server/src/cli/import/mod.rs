@@ -296,6 +296,7 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
     inherited.add(earlier, &archive, namesakes, &mut doubts)?;
     let people =
         people::plan(earlier, &same, (&archive, &inherited), options, (&mut skipped, &mut doubts), &mut progress)?;
+    people::name_namesakes(earlier, &archive, &people, &same, &mut doubts)?;
     let mut summary = Summary { dry_run: options.dry_run, found, people, skipped, notes, ..Summary::default() };
     summary.notes.extend(doubts.notes());
     let interrupted = |error| ImportError::Interrupted(Box::new(error));

@@ -193,6 +193,29 @@ pub(super) fn plan(
     if refused.is_empty() { Ok(planned) } else { Err(ImportError::Taken(refused)) }
 }
 
+/// Tells the operator which namesakes are kept apart, and which have the account of their name.
+pub(super) fn name_namesakes(
+    earlier: Earlier<'_>,
+    archive: &Archive,
+    people: &[Planned],
+    identified: &Accounts,
+    doubts: &mut Doubts,
+) -> Result<(), ImportError> {
+    const APART: &str = "Anybody can choose a name with ~, so these people are kept apart from contacts and from \
+        other chats. --same '~NAME=HANDLE' joins them";
+    const SHARED: &str = "These people keep an account from an earlier import, which others with their name may \
+        share. It reads the new messages of all its chats. A new --source separates them";
+    for one in people.iter().filter(|one| !identified.contains_key(&one.id)) {
+        let Some(contact) = archive.namesakes.get(&one.id) else { continue };
+        if earlier.linked(contact)?.is_some_and(|contact| contact.handle == one.handle) {
+            doubts.add(SHARED, format_args!("{} as {}", one.id, one.handle));
+        } else if one.id.starts_with('~') {
+            doubts.add(APART, &one.id);
+        }
+    }
+    Ok(())
+}
+
 fn is_only_name(archive: &Archive, id: &str) -> bool {
     archive.aliases.contains_key(id) || archive.namesakes.contains_key(id)
 }

@@ -109,6 +109,9 @@ impl Sender<'_> {
             archive.messages(number).filter(|one| !one.as_ref().is_ok_and(|one| home.omission(&one.id).is_some()));
         for (message, position) in messages.zip(1u64..) {
             let mut message = message?;
+            if let Some(id) = home.new_ids.get(&message.id) {
+                message.id.clone_from(id);
+            }
             if let Some(files) = &self.files {
                 files.remove_oversized(&mut message, title, &mut self.summary.skipped);
             }

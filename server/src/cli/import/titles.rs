@@ -2,13 +2,15 @@
 //!
 //! The chats with one title get the ids `title`, `title\n2` and so on. Each is compared in turn.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
+use jiff::Timestamp;
 use rove_import::model::{Archive, Channel, ChannelNo, Naming};
 use rove_import::{ChannelKind, PersonId};
-use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::ids::{AccountId, ConversationId, WriterId};
+use rove_protocol::limits;
 
-use super::compare::{Comparison, Exported, Verdict, compare};
+use super::compare::{Comparison, Conflict, Exported, Verdict, compare};
 use super::homes::{Finder, Home, Omission};
 use super::people::Namesake;
 use super::planner::{group_with, writer_of};
@@ -21,6 +23,8 @@ const CONTINUED: &str = "These chats share no message with the earlier import of
     because the people or --title match";
 const MOVED: &str = "The earlier conversation of these chats has a member who is not in them, or messages of another \
     chat. New messages go into a separate group";
+const UNCLEAR: &str = "An earlier import has another message in the place of these. They may be edited or new, and are \
+    counted as imported before. A new --source imports the whole chat again";
 
 /// A chat of the export.
 struct Chat<'a> {
@@ -28,6 +32,8 @@ struct Chat<'a> {
     channel: &'a Channel,
     naming: Naming,
     messages: Vec<Exported>,
+    /// The id of each message.
+    ids: Vec<String>,
     /// The authors, and the present and former members.
     people: BTreeSet<PersonId>,
 }
@@ -37,6 +43,8 @@ struct Candidate {
     id: String,
     existing: Existing,
     comparison: Comparison,
+    /// The ids of the conversation's messages.
+    writers: HashSet<WriterId>,
     /// The chat may continue the conversation.
     fits: bool,
 }
@@ -59,13 +67,16 @@ impl Finder<'_> {
         naming: Naming,
     ) -> Result<Home, ImportError> {
         let people = channel.members.iter().chain(&channel.former).chain(channel.doubted.keys()).cloned().collect();
-        let mut chat = Chat { archive, channel, naming, messages: Vec::new(), people };
+        let mut chat = Chat { archive, channel, naming, messages: Vec::new(), ids: Vec::new(), people };
         for message in archive.messages(*number) {
             let message = message?;
-            let digest = message.files.is_empty().then(|| digest_of(message.text.render(|_| None).text.as_bytes()));
+            let text = message.text.render(|_| None).text;
+            // A longer text is stored in pieces.
+            let digest = (message.files.is_empty() && text.len() <= limits::BODY).then(|| digest_of(text.as_bytes()));
             let (writer, author) = (writer_of(&message.id, 0), message.author);
             chat.people.insert(author.clone());
             chat.messages.push(Exported { writer, author, time_ms: message.time_ms, digest });
+            chat.ids.push(message.id);
         }
         let (mut others, mut free) = (Vec::new(), channel.id.clone());
         for next in 2u64.. {
@@ -94,7 +105,7 @@ impl Finder<'_> {
         let mut home = Home::new(self.earlier.key(id), chosen.as_ref().map(|chosen| chosen.existing.clone()));
         let is_home = |index: &usize| chosen.as_ref().is_some_and(|chosen| chosen.comparison.found.contains_key(index));
         for other in &others {
-            let Comparison { verdict, found } = &other.comparison;
+            let Comparison { verdict, found, .. } = &other.comparison;
             if let (Verdict::Shifted(minutes), false) = (verdict, (0..chat.messages.len()).any(|at| is_home(&at))) {
                 return Err(ImportError::OtherZone { title: channel.title.clone(), minutes: *minutes });
             }
@@ -105,9 +116,34 @@ impl Finder<'_> {
                 self.doubts.add(MOVED, &channel.title);
             }
         }
+        if let Some(own) = chosen.as_ref().or(others.last().filter(|other| is_direct && other.fits)) {
+            self.resolve_conflicts(&chat, own, &mut home);
+        }
         let scope = if is_direct && chosen.is_none() { direct_scope(&channel.id) } else { id.clone() };
-        self.note_namesakes(&chat, &scope, &others.iter().chain(&chosen).collect::<Vec<_>>())?;
+        let is_new_group = chosen.is_none() && !is_direct;
+        self.note_namesakes(&chat, &scope, &others.iter().chain(&chosen).collect::<Vec<_>>(), is_new_group)?;
         Ok(home)
+    }
+
+    fn resolve_conflicts(&mut self, chat: &Chat<'_>, own: &Candidate, home: &mut Home) {
+        for (index, conflict) in &own.comparison.conflicts {
+            let Exported { writer, author, time_ms, .. } = &chat.messages[*index];
+            match conflict {
+                Conflict::Moved => {
+                    home.omitted.insert(*writer, Omission::Repeated);
+                }
+                Conflict::New => {
+                    let id = &chat.ids[*index];
+                    let mut spares = (1..u32::MAX).map(|number| format!("{id} {number}"));
+                    let free = spares.find(|spare| !own.writers.contains(&writer_of(spare, 0)));
+                    home.new_ids.extend(free.map(|free| (id.clone(), free)));
+                }
+                Conflict::Unclear => {
+                    let time = Timestamp::from_millisecond(time_ms.cast_signed()).unwrap_or_default();
+                    self.doubts.add(UNCLEAR, format_args!("{author} at {time}"));
+                }
+            }
+        }
     }
 
     /// Returns the accounts that earlier imports of the chat `id` may have given to the people.
@@ -138,12 +174,15 @@ impl Finder<'_> {
         let staying: BTreeSet<_> = channel.members.iter().filter_map(of).chain(self.added.iter().copied()).collect();
         let gone: BTreeSet<_> = channel.former.iter().chain(channel.doubted.keys()).filter_map(of).collect();
         let comparison = compare(&chat.messages, &stored, &accounts, &(&(&present | &authors) | &gone));
+        let has_title = existing.title.to_lowercase() == title_of(&channel.title).to_lowercase();
         let is_related = match comparison.verdict {
             Verdict::Same => true,
+            // A group that holds a direct chat has both handles as its title.
+            Verdict::Disjoint if channel.kind == ChannelKind::Direct && has_title => false,
             Verdict::Disjoint if chat.naming == Naming::Operator => accounts.values().any(|one| present.contains(one)),
             Verdict::Disjoint => {
                 let readers = if stored.is_empty() { present.clone() } else { &present & &authors };
-                existing.title.to_lowercase() == title_of(&channel.title).to_lowercase()
+                has_title
                     && readers.is_subset(&(&staying | &gone))
                     && (stored.is_empty()
                         || channel.members.iter().all(|one| of(one).is_some_and(|it| present.contains(&it))))
@@ -153,16 +192,17 @@ impl Finder<'_> {
         let has_news = chat.messages.len().checked_sub(1).is_some_and(|last| !comparison.found.contains_key(&last));
         let must_go = &gone - &staying;
         let is_stuck = existing.members.iter().any(|one| !one.is_removable && must_go.contains(&one.account));
-        // Version 0.1.0 appended `Class (2)` to `Class (1)`, under the title `Class`.
+        // Version 0.1.0 appended a chat to any other with its title. The result looks like one
+        // chat whose beginning the export lacks, so only the operator can tell them apart.
         let ours: BTreeSet<_> = accounts.values().chain(comparison.found.values()).chain(&staying).collect();
-        let is_appended = chat.naming == Naming::Numbered
-            && existing.title != title_of(&channel.title)
-            && present.intersection(&authors).any(|author| !ours.contains(author));
+        let is_appended =
+            chat.naming != Naming::Operator && present.intersection(&authors).any(|author| !ours.contains(author));
         let has_third = channel.kind == ChannelKind::Direct && !present.is_subset(&staying);
         Ok(Candidate {
             id: id.to_owned(),
             existing,
             comparison,
+            writers: stored.iter().map(|one| one.writer).collect(),
             fits: is_related && !(has_news && (is_stuck || is_appended || has_third)),
         })
     }
@@ -176,20 +216,29 @@ impl Finder<'_> {
         let pair = pair.next().and_then(|one| Some(ConversationId::direct(*one, *pair.find(|other| *other != one)?)));
         let Some(pair) = pair else { return Ok(None) };
         let Some(existing) = self.earlier.conversation(pair)? else { return Ok(None) };
-        let is_continued = *kind == ChannelKind::Direct && existing.key == self.earlier.key(id);
+        let has_key = existing.key == self.earlier.key(id);
+        let is_continued = *kind == ChannelKind::Direct && has_key;
         let candidate = self.candidate(chat, &scope, pair, existing)?;
         match candidate.comparison.verdict {
             Verdict::Same | Verdict::Shifted(_) => {}
+            // Version 0.1.0 also put a group of two authors here.
+            Verdict::Mixed if has_key => {}
             _ if !is_continued => return Ok(None),
-            Verdict::Mixed => {}
             Verdict::Disjoint if chat.naming != Naming::Numbered => self.doubts.add(CONTINUED, title),
-            Verdict::Disjoint | Verdict::Other => return Err(ImportError::OtherContact(title.clone())),
+            _ => return Err(ImportError::OtherContact(title.clone())),
         }
         Ok(Some(Candidate { fits: is_continued, ..candidate }))
     }
 
-    /// A namesake keeps the account that has its messages.
-    fn note_namesakes(&mut self, chat: &Chat<'_>, scope: &str, candidates: &[&Candidate]) -> Result<(), ImportError> {
+    /// A namesake keeps the account that has its messages. A new group does not get the account
+    /// that version 0.1.0 gave to everybody with the name.
+    fn note_namesakes(
+        &mut self,
+        chat: &Chat<'_>,
+        scope: &str,
+        candidates: &[&Candidate],
+        is_new_group: bool,
+    ) -> Result<(), ImportError> {
         let last = chat.messages.len().saturating_sub(1);
         let is_repeat = candidates.iter().any(|candidate| candidate.comparison.found.contains_key(&last));
         for person in &chat.people {
@@ -197,10 +246,15 @@ impl Finder<'_> {
             if contact.is_none() && self.earlier.linked(&link)?.is_none() {
                 continue;
             }
+            let avoided = contact.filter(|_| is_new_group && !is_repeat);
+            let avoided = avoided.map(|id| self.earlier.linked(id)).transpose()?.flatten();
             let mut account = None;
             for candidate in candidates.iter().filter(|candidate| !candidate.comparison.found.is_empty()) {
                 for id in contact.into_iter().chain([&within(&candidate.id, person)]) {
                     let Some(linked) = self.earlier.linked(id)? else { continue };
+                    if avoided.as_ref() == Some(&linked) {
+                        continue;
+                    }
                     let mut found = candidate.comparison.found.iter();
                     let has_written =
                         found.any(|(at, author)| *author == linked.account && chat.messages[*at].author == *person);
