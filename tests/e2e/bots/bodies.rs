@@ -17,7 +17,15 @@ async fn rove_7_14_4_a_form_is_decoded_or_refused() {
         event(&alice, id, Seq(answer["seq"].as_u64().unwrap())).await
     };
 
-    for text in ["50% of a+b & c", "status=ok", "payload=42 bytes", "url=https://x/a%20b", r#"{"text":"x","pid":1}"#] {
+    for text in [
+        "50% of a+b & c",
+        "status=ok",
+        "a=1&b=2 is the query",
+        "https://x/?a=1&b=2&c=3",
+        "payload=42 bytes",
+        "url=https://x/a%20b",
+        r#"{"text":"x","pid":1}"#,
+    ] {
         assert_eq!(posted(&["-d", text]).await.body, text);
     }
     for (body, text) in [
@@ -37,6 +45,9 @@ async fn rove_7_14_4_a_form_is_decoded_or_refused() {
     let many = "mentions=a&".repeat(100) + "text=a";
     for (body, why) in [
         (&["-d", "message=disk+full"][..], "unknown field `message`"),
+        (&["-d", "token=SECRET&message=hi"], "form without `text`"),
+        (&["-d", "message=hi there&token=SECRET"], "form without `text`"),
+        (&["-d", "a=1&b=&flag\n"], "form without `text`"),
         (&["-d", "text=this & that"], "%26"),
         (&["-d", "text=Zo%EB"], "UTF-8"),
         (&["-d", "text=a&text=b"], "twice"),

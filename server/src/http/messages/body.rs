@@ -48,8 +48,23 @@ pub(super) async fn read(request: Request) -> Result<NewMessage, ApiError> {
         if let Some(fields) = rove_input::form(&text).map_err(unreadable)? {
             return of_fields(fields);
         }
+        if has_several_fields(&text) {
+            return Err(unreadable("the body is a form without `text`, and without JSON in `payload`"));
+        }
     }
     Ok(NewMessage { text, ..NewMessage::default() })
+}
+
+/// Returns whether a body is clearly a form: several `name=value` pairs, and no spaces. With a
+/// field `token` it may have spaces, because posting it would publish a secret.
+fn has_several_fields(body: &str) -> bool {
+    let body = body.trim_start_matches('\u{feff}').trim();
+    let is_letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.%[]".contains(&byte);
+    let is_name = |name: &&str| !name.is_empty() && name.bytes().all(is_letter);
+    let names = || body.split('&').map(|part| part.split_once('=').map(|(name, _)| name).filter(is_name));
+    names().next().flatten().is_some()
+        && names().flatten().count() > 1
+        && (!body.contains(char::is_whitespace) || names().any(|name| name == Some("token")))
 }
 
 fn unreadable(cause: impl Display) -> ApiError {
