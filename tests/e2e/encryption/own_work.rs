@@ -118,12 +118,46 @@ async fn a_script_loses_queued_posts_only_with_yes() {
     world.server.pause();
     alice.fails("send bob --timeout 1 medlar", 4, "queued");
     alice.fails("log-out", 2, "Message for bob: medlar");
+    let partial = alice.run("export", 4);
+    assert_eq!(serde_json::from_slice::<Value>(&partial.stdout).unwrap()["text"], "medlar");
+    assert!(String::from_utf8(partial.stderr).unwrap().contains("the export is partial"));
     world.server.resume();
+    assert_eq!(alice.run("export", 3).stdout, b"");
     let at_server = |line: &str| format!("{line} --server {}", world.server.address());
     let error = String::from_utf8(alice.run(&at_server("log-in bob"), 2).stderr).unwrap();
     assert!(error.contains("1 unsent message") && !error.contains("medlar"), "{error}");
     alice.prints(&at_server("log-in alice"));
     assert_eq!(bob.prints("history alice").matches("alice: medlar").count(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_log_out_and_a_log_in_name_the_posts_that_are_refused() {
+    let world = World::start();
+    let [alice, bob, pia] = ["alice", "bob", "pia"].map(|name| Rove::sign_up(&world.server, world.dir.path(), name));
+    bob.prints("encryption on");
+    let id = alice.prints("new-group Crew bob pia").trim().to_owned();
+    let own = pia.prints("new-group Own").trim().to_owned();
+    let posts = [(&bob, &id), (&pia, &id), (&pia, &own)];
+    for (rove, id) in posts {
+        rove.prints(&format!("history {id}"));
+    }
+    alice.prints("members #Crew remove bob");
+    alice.prints("members #Crew remove pia");
+    let other = world.log_in("pia", "other").await;
+    let first = other.devices().await.unwrap().into_iter().find(|info| info.device != other.device()).unwrap();
+    other.revoke_device(first.device).await.unwrap();
+    world.server.pause();
+    for (rove, id) in posts {
+        rove.fails(&format!("send {id} --timeout 1 medlar"), 4, "queued");
+    }
+    world.server.resume();
+
+    bob.fails("log-out", 2, "medlar\nTo save the unsent texts, also offline: `rove export`\nTo keep the keys");
+    assert!(bob.prints("export").contains("medlar"));
+    bob.prints("log-out --yes");
+    let outcomes = "sent 1 message from before the log-in\nrove: not sent to Crew (Forbidden): 1 message";
+    pia.fails(&format!("log-in pia --server {}", world.server.address()), 0, outcomes);
+    pia.fails("log-out", 0, "Message for Crew: medlar");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,6 +10,7 @@ use rove_client::{Client, EncryptionStatus, Error, Options, PasswordChange, Proo
 use super::args::{DeviceArgs, LogInArgs, PasswordArgs, RecoveryCodesArgs, ResetPasswordArgs, SignUpArgs};
 use super::error::Failure;
 use super::loss::Warning;
+use super::unsent::{self, Outbox};
 use super::{output, password, profile, target};
 
 /// Creates an account and logs in.
@@ -26,7 +27,7 @@ pub async fn sign_up(at: Option<&Path>, args: SignUpArgs) -> Result<(), Failure>
 /// Logs in as a new device. The profile keeps the messages of the same account.
 pub async fn log_in(at: Option<&Path>, args: LogInArgs) -> Result<(), Failure> {
     let (server, options) = (&args.device.server, new_profile(at, &args.device)?);
-    let (earlier, handle) = (earlier_device(at).await?, args.handle.as_deref().unwrap_or_default());
+    let (mut earlier, handle) = (earlier_device(at).await?, args.handle.as_deref().unwrap_or_default());
     let proof = match &args.id_token_file {
         Some(path) => Proof::IdToken(password::id_token(path)?),
         None => Proof::Password(password::get(args.device.password_stdin, false)?),
@@ -34,6 +35,7 @@ pub async fn log_in(at: Option<&Path>, args: LogInArgs) -> Result<(), Failure> {
     let client = match Client::log_in_again(server, handle, proof.clone(), options.clone()).await {
         Err(error) if error.code() == ErrorCode::Forbidden && !matches!(earlier, Earlier::None) => {
             earlier.confirm_deletion(args.device.yes)?;
+            earlier = Earlier::None;
             profile::remove_files(at)?;
             match &proof {
                 Proof::IdToken(token) => Client::log_in_with_id_token(server, token, None, options).await?,
@@ -47,16 +49,11 @@ pub async fn log_in(at: Option<&Path>, args: LogInArgs) -> Result<(), Failure> {
         }
         client => client?,
     };
-    send_kept(&client).await;
+    if let Earlier::LoggedOut(_, kept) | Earlier::Replaced(kept) = earlier {
+        kept.send_after_log_in(&client).await?;
+    }
     entered("logged in", client).await;
     Ok(())
-}
-
-/// Sends the posts that the earlier device of the profile has queued.
-async fn send_kept(client: &Client) {
-    if !client.unsent().is_empty() && !client.send_queued(target::PATIENCE).await.is_ok_and(|left| left.is_empty()) {
-        note!("rove: messages from before the log-in are still queued: `rove open` sends them");
-    }
 }
 
 fn new_profile(at: Option<&Path>, args: &DeviceArgs) -> Result<Options, Failure> {
@@ -68,9 +65,9 @@ fn new_profile(at: Option<&Path>, args: &DeviceArgs) -> Result<Options, Failure>
 /// The device that a profile has before a log-in.
 enum Earlier {
     None,
-    LoggedOut(Warning),
+    LoggedOut(Warning, Outbox),
     /// A copy of the profile goes on as this device.
-    Replaced,
+    Replaced(Outbox),
 }
 
 impl Earlier {
@@ -78,8 +75,10 @@ impl Earlier {
     fn confirm_deletion(&self, yes: bool) -> Result<(), Failure> {
         match self {
             Self::None => Ok(()),
-            Self::LoggedOut(warning) => warning.confirm("Empty the profile for the other account?", yes),
-            Self::Replaced => Err(Error::AlreadyLoggedIn.into()),
+            Self::LoggedOut(warning, outbox) => {
+                warning.confirm(outbox, "Empty the profile for the other account?", yes)
+            }
+            Self::Replaced(_) => Err(Error::AlreadyLoggedIn.into()),
         }
     }
 }
@@ -90,14 +89,15 @@ async fn earlier_device(at: Option<&Path>) -> Result<Earlier, Failure> {
         Err(Error::NotLoggedIn) => return Ok(Earlier::None),
         client => client?,
     };
+    let outbox = Outbox::of(&client).await?;
     if !client.was_logged_out() {
         // After a reset of the password, the device does not know yet that it was logged out.
         _ = target::synced(&client, target::PATIENCE).await;
     }
     let earlier = if client.was_logged_out() {
-        Warning::after_saving(&client).await.map(Earlier::LoggedOut)
+        Warning::after_saving(&client).await.map(|warning| Earlier::LoggedOut(warning, outbox))
     } else if client.device_keys() == EncryptionStatus::Replaced {
-        Ok(Earlier::Replaced)
+        Ok(Earlier::Replaced(outbox))
     } else {
         Err(Error::AlreadyLoggedIn)
     };
@@ -142,17 +142,27 @@ pub async fn reset_password(args: &ResetPasswordArgs) -> Result<(), Failure> {
 }
 
 /// Prints everything that the server has about the account. Shows the progress if standard output
-/// is not the terminal.
+/// is not the terminal. If the server fails, it still prints the unsent posts and the drafts.
 pub async fn export(at: Option<&Path>) -> Result<(), Failure> {
     let shows_progress = std::io::stderr().is_terminal() && !std::io::stdout().is_terminal();
     let client = profile::open(at).await?;
-    let (mut after, mut lines) = (None, 0);
+    let (mut after, mut lines, mut outcome) = (None, 0, Ok::<(), Failure>(()));
     let exported = loop {
         let page = match client.export(after.as_deref()).await {
             Ok(page) => page,
-            Err(error) => break Err(error.into()),
+            Err(error) if outcome.is_err() || error.is_signed_out() || client.was_logged_out() => {
+                break Err(error.into());
+            }
+            Err(error) => {
+                let partial = "the export is partial; only this device's unsent messages and drafts are complete";
+                outcome = Err(Failure::from(error).prefixed(partial));
+                after = Some(unsent::EXPORT_CURSOR.to_owned());
+                continue;
+            }
         };
-        if let Err(failure) = output::print_line(&page.lines) {
+        if !page.lines.is_empty()
+            && let Err(failure) = output::print_line(&page.lines)
+        {
             break Err(failure);
         }
         lines += page.lines.lines().count();
@@ -161,7 +171,7 @@ pub async fn export(at: Option<&Path>) -> Result<(), Failure> {
         }
         after = page.next;
         if after.is_none() {
-            break Ok(());
+            break outcome;
         }
     };
     if shows_progress {
@@ -174,9 +184,10 @@ pub async fn export(at: Option<&Path>) -> Result<(), Failure> {
 /// Logs this device out and deletes its data from the profile.
 pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
     let client = Client::open(profile::existing(at)?).await?;
+    let before = Outbox::of(&client).await?;
     // After a suspension, the server accepts the device again, which can then save its history.
     client.is_logged_in().await;
-    if let Err(failure) = Warning::save_and_confirm(&client, "Log out?", yes).await {
+    if let Err(failure) = Warning::save_and_confirm(&client, &before, "Log out?", yes).await {
         client.close().await;
         return Err(failure);
     }

@@ -65,7 +65,8 @@ All devices of the account are logged out. Log in again with the new password.")
 
 Each line is a JSON object: your account, your devices, your conversations, and the messages in
 them. Encrypted messages have their text if this device can read them. The unsent messages and the
-drafts of this device follow.")]
+drafts of this device follow. If the server does not answer, they are still printed, and the
+command then fails.")]
     Export,
 
     /// Log out, and delete the account's messages from this device

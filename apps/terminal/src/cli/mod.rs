@@ -35,6 +35,7 @@ pub mod tail;
 pub mod target;
 pub mod threads;
 pub mod trace;
+pub mod unsent;
 pub mod warnings;
 
 use std::process::ExitCode;

@@ -1,0 +1,64 @@
+//! The posts and drafts that only this profile has.
+
+use std::collections::BTreeMap;
+
+use rove_client::{Client, Error};
+use serde_json::Value;
+
+use super::target;
+use crate::wrap::clean_line;
+
+/// The cursor of the export's last part: the unsent posts and the drafts. It needs no server.
+pub const EXPORT_CURSOR: &str = "unsent.00000000000000000000000000000000.0";
+
+/// The numbers of unsent posts at one moment.
+#[derive(Default)]
+pub struct Outbox {
+    queued: usize,
+    /// By the title of the conversation and the error code.
+    refused: BTreeMap<(String, String), usize>,
+}
+
+impl Outbox {
+    /// Counts without waiting for the server.
+    pub async fn of(client: &Client) -> Result<Self, Error> {
+        let (mut outbox, mut next) = (Self::default(), Some(EXPORT_CURSOR.to_owned()));
+        while let Some(after) = next {
+            let page = client.export(Some(&after)).await?;
+            for line in page.lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
+                match line["title"].as_str().zip(line["refused"].as_str()) {
+                    Some((title, code)) => *outbox.refused.entry((title.into(), code.into())).or_default() += 1,
+                    None => outbox.queued += usize::from(line["type"] == "unsent"),
+                }
+            }
+            next = page.next;
+        }
+        Ok(outbox)
+    }
+
+    pub fn refused(&self) -> usize {
+        self.refused.values().sum()
+    }
+
+    /// Sends these posts of the profile's earlier device, and prints their outcomes.
+    pub async fn send_after_log_in(&self, client: &Client) -> Result<(), Error> {
+        // After a failure, the posts are still queued.
+        _ = client.send_queued(target::PATIENCE).await;
+        let left = Self::of(client).await?;
+        let kept =
+            |count: usize| format!("{count} message{} from before the log-in", if count == 1 { "" } else { "s" });
+        if let sent @ 1.. = self.queued.saturating_sub(left.queued + left.refused().saturating_sub(self.refused())) {
+            note!("rove: sent {}", kept(sent));
+        }
+        if left.queued > 0 {
+            note!("rove: still queued: {}; `rove open` goes on sending", kept(left.queued));
+        }
+        for ((title, code), count) in &left.refused {
+            note!("rove: not sent to {} ({code}): {}", clean_line(title), kept(*count));
+        }
+        if !left.refused.is_empty() {
+            note!("rove: retry or delete refused messages in `rove open`; `rove export` has their texts");
+        }
+        Ok(())
+    }
+}
