@@ -112,7 +112,19 @@ fn output_has_no_control_characters_and_its_loss_is_a_failure() {
     }
     assert!(otto.command("requests").env("ROVE_LOG", "trace").stderr(closed_pipe()).status().unwrap().success());
     if cfg!(target_os = "linux") {
-        for (line, why) in [("--version", "standard output"), ("send nila hi", "is posted")] {
+        let changes = [
+            "new-group Z",
+            "link #Z --new",
+            "settings #Z --topic t --json",
+            "profile --name O",
+            "privacy --presence nobody",
+            "block nila",
+            "encryption on",
+        ];
+        let changes = changes.map(|line| (line, "the change is made"));
+        let reads = ["link #Z", "settings #Z", "profile", "privacy"].map(|line| (line, "rove: could not write"));
+        let others = [("--version", "standard output"), ("send nila hi", "is posted")];
+        for (line, why) in others.into_iter().chain(changes).chain(reads) {
             let output = otto.command(line).stdout(std::fs::File::create("/dev/full").unwrap()).output().unwrap();
             assert!(
                 output.status.code() == Some(1) && String::from_utf8(output.stderr).unwrap().contains(why),

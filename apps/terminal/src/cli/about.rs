@@ -47,12 +47,16 @@ async fn set_and_show(client: &Client, args: AboutArgs) -> Result<(), Failure> {
     if let Some(name) = &args.name {
         About::Name(name.clone()).set(client, now_ms()).await?;
     }
-    if let Some(text) = args.status {
+    if let Some(text) = args.status.clone() {
         let set = About::Status { text, for_ms: args.for_ms }.set(client, now_ms()).await.map_err(Failure::from);
         set.map_err(
             |failure| if args.name.is_some() { failure.prefixed("only the name is changed") } else { failure },
         )?;
     }
+    show(client, &args).await.map_err(Failure::after_change_if(args.name.is_some() || args.status.is_some()))
+}
+
+async fn show(client: &Client, args: &AboutArgs) -> Result<(), Failure> {
     let account = match &args.handle {
         Some(handle) => consent::account(client, handle).await?.account,
         None => client.account(),

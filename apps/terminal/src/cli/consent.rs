@@ -200,13 +200,13 @@ fn request_text(summary: &ConversationSummary, caution: Option<Caution>) -> Stri
 
 async fn answer(client: &Client, name: &str, decision: Decision) -> Result<(), Failure> {
     let conversation = client.open_conversation(target::find_request(client, name).await?).await?;
-    print_line(&decision.carry_out(client, Some(&conversation)).await?)
+    print_line(&decision.carry_out(client, Some(&conversation)).await?).map_err(Failure::after_change)
 }
 
 async fn block(client: &Client, decision: Decision) -> Result<(), Failure> {
     // Another device may have changed the block.
     target::synced(client, target::PATIENCE).await?;
-    print_line(&decision.carry_out(client, None).await?)
+    print_line(&decision.carry_out(client, None).await?).map_err(Failure::after_change)
 }
 
 async fn blocked(client: &Client, json: bool) -> Result<(), Failure> {
@@ -248,7 +248,7 @@ async fn report(client: &Client, args: ReportArgs) -> Result<(), Failure> {
         comment: args.comment.unwrap_or_default(),
         seqs: args.seq.into_iter().map(Seq).collect(),
     };
-    print_line(&report.carry_out(client, Some(&conversation)).await?)
+    print_line(&report.carry_out(client, Some(&conversation)).await?).map_err(Failure::after_change)
 }
 
 async fn privacy(client: &Client, args: &PrivacyArgs) -> Result<(), Failure> {
@@ -261,12 +261,15 @@ async fn privacy(client: &Client, args: &PrivacyArgs) -> Result<(), Failure> {
     };
     let activity = args.activity.map_or(before.activity, |switch| switch == Switch::On);
     let privacy = rove_client::Privacy { presence, activity };
-    if privacy != before {
+    let has_changed = privacy != before;
+    if has_changed {
         client.set_privacy(privacy).await?;
     }
     let presence = presence.to_string().to_lowercase();
     if args.json {
-        return print_json(&json!({ "presence": presence, "activity": activity }));
+        return print_json(&json!({ "presence": presence, "activity": activity }))
+            .map_err(Failure::after_change_if(has_changed));
     }
     print_line(&format!("presence: {presence}\nactivity: {}", if activity { "on" } else { "off" }))
+        .map_err(Failure::after_change_if(has_changed))
 }

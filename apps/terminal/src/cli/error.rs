@@ -72,6 +72,17 @@ impl Failure {
         Self { message, ..self }
     }
 
+    /// Says that the command has made its change before this failure, so that nobody repeats it.
+    #[must_use]
+    pub fn after_change(self) -> Self {
+        self.prefixed("the change is made, but its result is not printed")
+    }
+
+    /// Returns [`Self::after_change`] for a command that changes something only with some flags.
+    pub fn after_change_if(has_changed: bool) -> impl Fn(Self) -> Self {
+        move |failure| if has_changed { failure.after_change() } else { failure }
+    }
+
     /// Prints the message to standard error, and returns the exit code.
     pub fn report(&self) -> ExitCode {
         if !self.message.is_empty() {

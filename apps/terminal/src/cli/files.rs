@@ -12,7 +12,7 @@ use rove_client::{Client, Conversation, FileKind, Preview};
 
 use super::error::Failure;
 use super::meter::Meter;
-use super::output::{file_json, print_json, print_line};
+use super::output::file_json;
 use super::{history, profile, target};
 use crate::ui::Look;
 use crate::ui::picture::Picture;
@@ -121,9 +121,9 @@ async fn download(client: &Client, args: &DownloadArgs) -> Result<(), Failure> {
         if args.json {
             let mut value = file_json(&file.info);
             value["path"] = path.to_string_lossy().into();
-            print_json(&value)?;
+            tell!("{value}");
         } else {
-            print_line(&files::shown(&path))?;
+            tell!("{}", files::shown(&path));
         }
     }
     Ok(())

@@ -92,9 +92,10 @@ pub async fn run(client: &Client, args: &LinkArgs) -> Result<(), Failure> {
             "max_uses": (details.max_uses > 0).then_some(details.max_uses),
             "used": details.used,
             "approval": details.approval,
-        }));
+        }))
+        .map_err(Failure::after_change_if(args.new));
     }
-    print_line(&link.to_string())?;
+    print_line(&link.to_string()).map_err(Failure::after_change_if(args.new))?;
     note!("{}", conditions(&details));
     Ok(())
 }
@@ -118,7 +119,7 @@ pub async fn join(client: &Client, args: &JoinArgs) -> Result<(), Failure> {
     target::synced(client, target::PATIENCE).await?;
     let was_member = client.summary(args.link.conversation).is_some_and(|summary| summary.role != Role::None);
     let Joined { conversation, title, asked } = client.join(&args.link).await?;
-    if args.json {
+    let printed = if args.json {
         print_json(&json!({ "conversation": conversation.to_string(), "title": title, "asked": asked }))
     } else if asked {
         print_line(&format!("asked to join #{}: an admin must approve", clean_line(&title)))
@@ -126,7 +127,8 @@ pub async fn join(client: &Client, args: &JoinArgs) -> Result<(), Failure> {
         print_line(&format!("you are already a member of #{}", clean_line(&title)))
     } else {
         print_line(&format!("joined #{}", clean_line(&title)))
-    }
+    };
+    printed.map_err(Failure::after_change_if(!was_member))
 }
 
 async fn preview(client: &Client, args: &JoinArgs) -> Result<(), Failure> {

@@ -211,11 +211,11 @@ pub async fn new_group(at: Option<&Path>, args: &NewGroupArgs) -> Result<(), Fai
     };
     let client = profile::open(at).await?;
     let id = crate::group::create(&client, &args.title, &args.handles, kind).await?;
-    if args.json {
-        print_json(&json!({ "conversation": id.to_string(), "encrypted": args.encrypted }))?;
-    } else {
-        print_line(&id.to_string())?;
-    }
     client.close().await;
-    Ok(())
+    let printed = if args.json {
+        print_json(&json!({ "conversation": id.to_string(), "encrypted": args.encrypted }))
+    } else {
+        print_line(&id.to_string())
+    };
+    printed.map_err(Failure::after_change)
 }

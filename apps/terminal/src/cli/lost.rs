@@ -42,4 +42,5 @@ pub async fn remove(conversation: &Conversation, which: &str) -> Result<(), Fail
     }
     conversation.remove_lost(item).await?;
     print_line(&format!("lost messages deleted from this device: {}", item.map_or(count, |_| 1)))
+        .map_err(Failure::after_change)
 }

@@ -59,7 +59,7 @@ async fn carry_out(client: &Client, args: MembersArgs) -> Result<(), Failure> {
     // Requests to join come with the list of conversations.
     target::synced(client, target::PATIENCE).await?;
     if let Some(action) = args.action {
-        return print_line(&action.carry_out(client, id).await?);
+        return print_line(&action.carry_out(client, id).await?).map_err(Failure::after_change);
     }
     let listed = if args.invited {
         let invited = client.open_conversation(id).await?.invitations().await?;

@@ -119,7 +119,8 @@ pub async fn run(client: &Client, args: SettingsArgs) -> Result<(), Failure> {
         )?;
     }
     let Some(summary) = conversation.summary() else { return Ok(()) };
-    if args.json { print_json(&to_json(&summary)) } else { print_line(&to_text(&summary)) }
+    let printed = if args.json { print_json(&to_json(&summary)) } else { print_line(&to_text(&summary)) };
+    printed.map_err(Failure::after_change_if(args.history.is_some() || !changes.is_empty()))
 }
 
 pub async fn pin(client: &Client, args: &MessageArgs, change: fn(Seq) -> SettingChange) -> Result<(), Failure> {

@@ -102,10 +102,11 @@ async fn link(client: &Client, is_for_old_app: bool, json: bool) -> Result<(), F
     } else {
         client.create_link_code().await?
     };
+    let lost = |failure: Failure| failure.prefixed("the link code is created, but lost; create another");
     if json {
-        print_json(&json!({ "code": code }))?;
+        print_json(&json!({ "code": code })).map_err(lost)?;
     } else {
-        print_line(&code)?;
+        print_line(&code).map_err(lost)?;
         note!("within 10 minutes, log in on the new device, run `rove encryption use-code`, and type this link code");
         note!("waiting for the new device; Ctrl-C cancels the code");
     }
@@ -190,12 +191,13 @@ pub(super) async fn suggest_code(client: &Client) {
 fn print_summary(done: &str, summary: HistorySummary, json: bool) -> Result<(), Failure> {
     let HistorySummary { conversations, messages, is_complete, .. } = summary;
     if json {
-        return print_json(&json!({ "conversations": conversations, "messages": messages, "complete": is_complete }));
+        return print_json(&json!({ "conversations": conversations, "messages": messages, "complete": is_complete }))
+            .map_err(Failure::after_change);
     }
     let count = |number: u64, what: &str| format!("{number} {what}{}", if number == 1 { "" } else { "s" });
     let (messages, conversations) = (count(messages, "message"), count(conversations.into(), "encrypted conversation"));
     let rest = if is_complete { "" } else { "; the oldest messages did not fit" };
-    print_line(&format!("{done} {messages} of {conversations}{rest}"))
+    print_line(&format!("{done} {messages} of {conversations}{rest}")).map_err(Failure::after_change)
 }
 
 /// Shows the progress of a transfer until it ends.

@@ -40,7 +40,7 @@ async fn keys(client: &Client, command: EncryptionCommand) -> Result<(), Failure
     match command {
         EncryptionCommand::On { json } => {
             client.enable_encryption().await?;
-            status(client, json).await?;
+            status(client, json).await.map_err(Failure::after_change)?;
             if !json {
                 note!("`rove encrypt HANDLE` and `rove new-group --encrypted` begin encrypted conversations");
             }
@@ -61,7 +61,7 @@ async fn keys(client: &Client, command: EncryptionCommand) -> Result<(), Failure
             reset(client, &proof).await?;
             note!("rove: the new keys need a new history code: `rove encryption recovery new`");
             note!("rove: if you still have the old code, first get its messages with `rove encryption use-code`");
-            status(client, json).await
+            status(client, json).await.map_err(Failure::after_change)
         }
         EncryptionCommand::Dismiss => {
             if client.key_warning().is_none() {
@@ -132,8 +132,9 @@ async fn encrypt(client: &Client, name: &str, json: bool) -> Result<(), Failure>
     _ = tokio::time::timeout(target::PATIENCE, arrives).await;
     if json {
         print_json(&json!({ "conversation": conversation.id().to_string(), "encrypted": true }))
+            .map_err(Failure::after_change)
     } else {
-        print_line("new messages in this conversation are encrypted end to end")
+        print_line("new messages in this conversation are encrypted end to end").map_err(Failure::after_change)
     }
 }
 
@@ -162,10 +163,12 @@ async fn safety_number(client: &Client, args: &SafetyNumberArgs) -> Result<(), F
             "digits": number.digits,
             "verified": number.is_verified,
             "changed": number.has_changed,
-        }));
+        }))
+        .map_err(Failure::after_change_if(decides));
     }
     let name = consent::name(&other);
-    print_line(&format!("{}\n{name}: {}", encryption::digit_rows(&number), encryption::verification(&number)))?;
+    print_line(&format!("{}\n{name}: {}", encryption::digit_rows(&number), encryption::verification(&number)))
+        .map_err(Failure::after_change_if(decides))?;
     if !number.is_verified && !decides {
         let accept = if number.has_changed { "; or send without comparing: --accept" } else { "" };
         note!("ask {name} for the digits, and run `rove safety-number {name} --verify DIGITS`{accept}");
