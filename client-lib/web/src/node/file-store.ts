@@ -9,7 +9,8 @@
 // bad record before a mark is damage: the store then does not open, and the file stays as it is.
 //
 // When the log has grown, a file with the present rows replaces it.
-// That also happens soon after a secret has changed, because an old key opens old messages.
+// That also happens soon after a text was erased or a secret has changed: an old key opens old
+// messages.
 
 import { createHash } from "node:crypto";
 import { type FileHandle, mkdir, open, readFile, rename } from "node:fs/promises";

@@ -65,6 +65,11 @@ impl Transaction {
         self.delete_range(prefix, &prefix.end());
     }
 
+    /// Deletes a row like a secret: old values must leave the disk soon.
+    fn destroy(&mut self, key: &Key) {
+        self.0.push(record! { "type": "delete", "from": key, "to": &key.end(), "secret": true });
+    }
+
     /// Raises a counter. A lower number leaves a row that loading ignores, until the next rise.
     fn raise(&mut self, counter: &Key, number: u64, value: Bytes) {
         let key = counter.number(number);
@@ -187,6 +192,8 @@ impl Transaction {
     /// Removes the texts that `erasure` names: from the store, and from the `earlier` changes of
     /// this transaction.
     async fn erase(&mut self, io: &Io, id: ConversationId, erasure: &Erasure, earlier: &[Change]) -> Result<()> {
+        // No event has this seq. The text may also be in earlier rows of the list or the outbox.
+        self.destroy(&Table::Event.of(id).number(0));
         let forgotten = earlier.iter().rposition(|change| matches!(change, Change::Forget(of) if *of == id));
         let message = erasure.message();
         let prefixes = match message {
