@@ -17,7 +17,7 @@ use super::machine::Applier;
 use super::rows::event::EventRow;
 use super::rows::{EditedRow, Erased, Row};
 use super::{ReadError, content, keys};
-use crate::apply_version::{WITH_ERASURE, WITH_THREADS};
+use crate::apply_version::{FIRST, WITH_ERASURE, WITH_THREADS};
 use crate::command::Effect;
 use crate::store::StateRead;
 
@@ -128,7 +128,10 @@ impl<S: StateRead> Applier<'_, S> {
 
     /// Replaces the event in `row` by one without its text.
     pub(super) fn replace_event(&mut self, id: ConversationId, row: &EventRow, stub: &Event) {
-        let row = EventRow::new(stub, row.messages(stub.seq), self.row.apply_version);
+        // By its format, the search knows that a message may have edits without an index.
+        let keeps_format = row.is_first_version() && stub.content_type != ContentType::Erased;
+        let row =
+            EventRow::new(stub, row.messages(stub.seq), if keeps_format { FIRST } else { self.row.apply_version });
         self.append_row(keys::event(self.rows.partition, id, stub.seq), row.bytes.to_vec());
         self.effects.push(Effect::Erased { conversation: id });
     }

@@ -59,6 +59,10 @@ impl EventRow {
         }
     }
 
+    pub(crate) fn is_first_version(&self) -> bool {
+        self.messages.is_none()
+    }
+
     pub(crate) fn body(&self) -> Bytes {
         self.bytes.slice(self.start..)
     }
