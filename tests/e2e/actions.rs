@@ -164,7 +164,7 @@ async fn history_and_list_make_sense_after_edits_and_a_departure() {
     let [alice, bob] = ["alice", "bob"].map(|handle| Rove::sign_up(&server, dir.path(), handle));
     alice.prints("new-group Lunch bob");
     let (own, seq) = (bob.posts("send #Lunch bye"), alice.posts("send #Lunch first"));
-    alice.prints("members #Lunch role bob read-only");
+    alice.prints("settings #Lunch --may-post admin");
     bob.fails(&format!("react #Lunch {seq} words"), 5, "emoji");
     alice.prints("members #Lunch remove bob");
     let list = alice.prints("list");
