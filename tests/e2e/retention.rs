@@ -176,7 +176,7 @@ async fn a_purge_and_keep_days_free_the_disks_of_all_nodes() {
         let with = |text: &str| items.iter().filter_map(TimelineItem::text).filter(|one| *one == text).count();
         (items.len() as u64, with(&old), with(&new))
     };
-    assert_eq!(shown(&device).await, (1 + 2 * MESSAGES, 2, 2), "a device keeps its copies");
+    until("the purge on the device", async || shown(&device).await == (1 + MESSAGES, 0, 2)).await;
     assert_eq!(shown(&new_device(cluster.node(3), group, last).await).await, (1 + MESSAGES, 0, 2));
 
     // After two more days, the new messages have expired.

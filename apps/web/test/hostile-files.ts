@@ -68,7 +68,7 @@ export async function resist({ step, alice, bob, saved }: World): Promise<void> 
     await alice.sees("location data that may be in: page.png", ".tray p");
     await alice.click("Send");
     await alice.sees("page.png", "dialog p");
-    await alice.sees("page.png", ".tray li");
+    await alice.until("the file in the tray again", () => alice.page.$('.tray li[title="page.png"]'));
     await alice.click("Send anyway");
     for (const trap of traps) await alice.sees(trap.name, ".mine[data-delivery=posted] .file");
     await alice.click("Settings");

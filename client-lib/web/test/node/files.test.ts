@@ -117,7 +117,7 @@ describe("files", () => {
 
   it("avatars and pictures of groups are small JPEGs", async () => {
     const { alice, bob } = await pair();
-    const jpeg = jpegHeader(64, 64);
+    const jpeg = new Blob([jpegHeader(64, 64), Uint8Array.of(0, 8, 1, 1, 0, 0, 63, 0, 0xff, 0xd9)]);
     assert.equal(await kindOf(alice.setAvatar(hostileFiles()[0])), "damaged");
     await alice.setAvatar(jpeg);
     const avatar = await until("the avatar", async () => (await bob.profile(alice.account)).account.avatar);
