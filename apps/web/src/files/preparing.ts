@@ -50,6 +50,6 @@ export async function prepareAll(
   controller: AbortController,
   sendAgain: () => void,
 ): Promise<OutgoingFile[]> {
-  const all = files.map((file) => (asFiles && isMedia(file) ? { ...file, asFile: true } : prepare(file)));
+  const all = files.map(async (file) => (asFiles && isMedia(file) ? { ...file, asFile: true } : prepare(file)));
   return askAboutLocation(await Promise.all(all), controller, sendAgain);
 }

@@ -51,8 +51,8 @@ impl Outbox {
         self.stream = None;
     }
 
-    /// Returns whether the stream has to be closed, and opened again: for another writer, or because
-    /// it was only for retractions.
+    /// Returns whether the stream has to be closed, and opened again: for another writer, or
+    /// because it was only for retractions.
     pub fn wants_reopen(&self) -> bool {
         let is_outdated =
             |stream: &Stream| stream.writer != self.open_writer() || (stream.retracts && !self.only_retracts());

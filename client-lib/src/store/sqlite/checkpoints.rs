@@ -2,9 +2,9 @@
 //!
 //! When SQLite moves a row to another page, a copy can stay between the cell pointers and the cells
 //! of the old page, in spite of `secure_delete`. That copy would outlive the row. `VACUUM` removes
-//! it, but rewrites the whole store. So the store runs each checkpoint itself, and then writes zeros
-//! into the gaps of the pages that the WAL names. SQLite never reads a gap, and the store's lock
-//! keeps other writers away.
+//! it, but rewrites the whole store. So the store runs each checkpoint itself, and then writes
+//! zeros into the gaps of the pages that the WAL names. SQLite never reads a gap, and the store's
+//! lock keeps other writers away.
 
 use std::collections::BTreeSet;
 use std::fs::File;

@@ -18,7 +18,7 @@ test("erased texts leave the store of a running former member", { timeout: 3 * P
   await (await hers.send("quince")).posted();
   const his = await bob.conversation(hers.id);
   await textsUntil(his, "quince");
-  await his.changeMembers([bob.account]);
+  await his.changeMembers([{ account: bob.account, role: "none" }]);
   const stored = () =>
     ["kumquat", "jujube", "lychee", "quince"].filter((it) => readFileSync(join(store, "log")).includes(it));
   await until("the stored texts", () => stored().length === 3);

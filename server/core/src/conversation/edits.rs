@@ -1,7 +1,8 @@
 //! Applies the mentions of edits.
 //!
-//! An edit with the extension `Mentions` replaces the mentions of its message. An unread mention always names the message and never the edit, so an
-//! account is mentioned once, and only until it has read the message.
+//! An edit with the extension `Mentions` replaces the mentions of its message. An unread mention
+//! always names the message and never the edit, so an account is mentioned once, and only until it
+//! has read the message.
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;

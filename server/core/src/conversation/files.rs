@@ -49,7 +49,7 @@ impl<S: StateRead> Applier<'_, S> {
         let Ok(files) = post.extensions.files() else { return Ok(INVALID) };
         if post.kind == EventKind::Edit && self.row.apply_version >= WITH_FILES {
             let message = decoded(&self.event(id, post.refers_to)?)?;
-            // The author's device and the server may differ about the previews that an edit has removed.
+            // Device and server may differ about the previews that an edit has removed.
             let is_valid = message.content_type == ContentType::Erased
                 || files_of(&message) == files
                 || (self.has_journal() && self.is_edited(id, message.seq)?);
