@@ -81,7 +81,7 @@ class Scenario:
         self.rove("bob", "list", shows="Lunch")
         first = self.rove("alice", "send '#Lunch' --file notes.txt Noodles")["seq"]
         second = self.rove("alice", f"send '#Lunch' --thread {first} --expires 1h 'Soup, @bob?'")["seq"]
-        self.rove("alice", f"edit '#Lunch' {second} Rice")
+        self.rove("alice", f"edit '#Lunch' {second} 'Rice, @bob?'")
         self.rove("alice", f"react '#Lunch' {first} +")
         self.rove("alice", f"forward '#Lunch' {first} bob")
         self.rove("alice", f"delete '#Lunch' {self.rove('alice', 'send #Lunch Wrong')['seq']}")
