@@ -1,4 +1,4 @@
-//! What remains of an event after an edit or a deletion, on servers and devices (spec, 6.8).
+//! Removes the text of an event after an edit or a deletion, on servers and devices (spec, 6.8).
 //!
 //! The state machines of the server depend on these rules, so a change needs a new apply version.
 

@@ -45,7 +45,7 @@ pub struct UnsentItem {
     pub files: Vec<String>,
 }
 
-/// What an [`UnsentItem`] is.
+/// The kind of an [`UnsentItem`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum UnsentKind {

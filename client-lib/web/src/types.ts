@@ -137,7 +137,7 @@ export interface UnsentItem {
   readonly files: readonly string[];
 }
 
-/** What an `UnsentItem` is. */
+/** The kind of an `UnsentItem`. */
 export type UnsentKind = "edit" | "deletion" | "reaction" | "draft" | "message";
 
 /**

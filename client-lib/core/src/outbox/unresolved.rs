@@ -10,14 +10,14 @@ use rove_protocol::wire::{Reader, Wire};
 use super::item::UNRESOLVED;
 use super::{Change, Draft, Effects, Item, LocalId, Outbox};
 
-/// What the client needs to complete a draft. It is stored with the draft.
+/// The look-ups that a draft waits for. The store keeps them with the draft.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Unresolved {
     /// The device lacks the message that the post answers or edits.
     pub(crate) lacks_target: bool,
     /// The post is a reply that mentions the author of that message.
     pub(crate) mentions_author: bool,
-    /// Whether the text has marks. An edit has the format of its message.
+    /// True if the text has marks such as `**bold**`. An edit has the format of its message.
     pub(crate) formatted: bool,
     /// The mentions that do not come from the text.
     pub(crate) kept: Vec<AccountId>,

@@ -40,7 +40,7 @@ pub struct ConversationStream<T> {
     raises_fence: bool,
     /// `member.left`, once a linearizable read has confirmed it.
     left: Option<Seq>,
-    /// Whether the stream stays open after that, so that the account can delete its messages.
+    /// True if the stream stays open after the account has left, for its deletions.
     retracts: bool,
     posts: Posts<T>,
     /// Whether the client gets the receipts of other members, and the newest version that it got.

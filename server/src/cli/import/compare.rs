@@ -12,7 +12,7 @@ use crate::admin::import::earlier::Stored;
 
 /// Android states no seconds, so times are compared in minutes.
 const MINUTE_MS: u64 = 60_000;
-/// So many equal messages are no accident, even if all authors have new names.
+/// Ten equal messages identify a chat, even if all authors have new names.
 const MANY: usize = 10;
 /// One message in 50 may be of an author whom only one side has: people delete messages.
 const STRAYS: usize = 50;

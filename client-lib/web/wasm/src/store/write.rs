@@ -221,7 +221,7 @@ impl Transaction {
         Ok(())
     }
 
-    /// What one of the changes `since` has erased or removed must not come back.
+    /// Erases the text of one event, without undoing the erasures and removals in `since`.
     fn erase_event(&mut self, id: ConversationId, erasure: &Erasure, encoded: &Bytes, since: &[Change]) {
         let Some(mut rest) = Event::decode_body(encoded.clone()).ok().and_then(|event| erasure.apply(&event)) else {
             return;

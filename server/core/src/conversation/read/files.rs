@@ -91,7 +91,7 @@ pub fn visible_file(
         return Ok(picture.map(|row| FileRef { sha256, size: row.size }));
     }
     let Some(stored) = event(store, partition, id, seq)?.filter(|_| member.may_see(seq)) else { return Ok(None) };
-    // A later member may see an edit of a message from before its time.
+    // A later member may see the seq of an edit, but not its message.
     let message = Some(stored.decode()?).filter(|event| event.kind == EventKind::Message);
     Ok(message.and_then(|message| files_of(&message).into_iter().find(|file| file.sha256 == sha256)))
 }

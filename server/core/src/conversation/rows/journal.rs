@@ -51,7 +51,7 @@ impl Erased {
     }
 }
 
-/// What one change has erased.
+/// The erasures of one change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct JournalRow {
     pub(crate) erased: Vec<Erased>,
