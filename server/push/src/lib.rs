@@ -12,6 +12,8 @@
 //!    attempt whether the push is still wanted, and receive the [`Verdict`].
 //! 4. [`Sender::stop`] stops all tasks.
 //!
+//! [`Caller`] makes single signed calls to an app's back end, and returns their answers.
+//!
 //! Users supply the URLs of WebPush endpoints and webhooks. The crate connects only to public
 //! addresses and to those that the operator allows, and checks this for every connection. It
 //! follows no redirects and reads at most 8 KiB of a response. Logs and Debug output contain hosts,
@@ -40,7 +42,7 @@ pub use endpoint::{Endpoint, MAX_URL, UrlError};
 pub use gateway::{Gateway, Outcome};
 pub use key::{KeyError, PushKey};
 pub use message::{Excerpt, MAX_CONTENT, MAX_EXCERPT, MAX_TTL, Message, TooLarge, Urgency};
-pub use net::{DocumentError, Documents};
+pub use net::{CallError, Caller, DocumentError, Documents, Reply, Traffic};
 pub use seal::{Seal, SealError};
 pub use sender::{Counters, Job, Limits, Sender, SubmitError, TIMES_MS, Verdict, Wanted};
 pub use target::{Environment, Service, Target, TargetError, Token};

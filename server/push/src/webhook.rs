@@ -34,14 +34,19 @@ impl Webhook {
         let mut json = message.to_json(true);
         json["id"] = hex::encode(message.id()).into();
         let body = json.to_string();
-        let mut headers = HeaderMap::new();
-        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        headers.insert(header::USER_AGENT, HeaderValue::from_static("rove"));
-        if let Ok(value) = HeaderValue::try_from(signature(secret.as_bytes(), now, &body)) {
-            headers.insert(HeaderName::from_static("rove-signature"), value);
-        }
+        let headers = signed_headers(secret.as_bytes(), now, &body);
         Ok(Post { endpoint: url.clone(), headers, body: body.into() })
     }
+}
+
+pub(crate) fn signed_headers(secret: &[u8], now: u64, body: &str) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    headers.insert(header::USER_AGENT, HeaderValue::from_static("rove"));
+    if let Ok(value) = HeaderValue::try_from(signature(secret, now, body)) {
+        headers.insert(HeaderName::from_static("rove-signature"), value);
+    }
+    headers
 }
 
 fn signature(secret: &[u8], now: u64, body: &str) -> String {

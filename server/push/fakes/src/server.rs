@@ -23,8 +23,8 @@ use tokio::sync::{Notify, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_rustls::TlsAcceptor;
 
-/// 1 MiB, far above the limits of all services.
-const MAX_BODY: usize = 1 << 20;
+/// 16 MiB, far above the limits of all services and a batch of events.
+const MAX_BODY: usize = 16 << 20;
 
 type Body = BoxBody<Bytes, Infallible>;
 type Answers = dyn Fn(&Parts, &[u8]) -> Response<String> + Send + Sync;

@@ -31,14 +31,20 @@ pub struct Webhook {
 
 impl Webhook {
     pub async fn start(http: Http) -> Self {
+        Self::answering(http, |_| (204, String::new())).await
+    }
+
+    /// Starts a receiver that gets the status and the body of each response from `answer`.
+    pub async fn answering(http: Http, answer: impl Fn(&WebhookCall) -> (u16, String) + Send + Sync + 'static) -> Self {
         let calls = Arc::new(Inbox::default());
         let inbox = calls.clone();
         let expected = Arc::new(Mutex::new(SECRET.to_owned()));
         let secret = expected.clone();
         let server = Server::start(http, move |head, body| match take(head, body, &secret.lock()) {
             Some(call) => {
+                let (code, body) = answer(&call);
                 inbox.add(call);
-                status(204, "")
+                status(code, &body)
             }
             None => status(400, "the signature is wrong"),
         })

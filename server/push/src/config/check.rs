@@ -13,7 +13,7 @@ use super::{Apns, Config, Fcm, Web, Webhook};
 use crate::endpoint::Endpoint;
 use crate::gateway::Gateway;
 use crate::key::{PushKey, p256_from_pem};
-use crate::net::{Allowed, Client, Http, Reach, Roots, RootsError};
+use crate::net::{Allowed, Caller, Client, Http, Reach, Roots, RootsError};
 use crate::target::{Environment, Service, Target};
 use crate::{apns, fcm, web_push, webhook};
 
@@ -22,6 +22,7 @@ const APPLE_SANDBOX: &str = "https://api.sandbox.push.apple.com";
 const GOOGLE: &str = "https://fcm.googleapis.com";
 /// The contact of a node without a public name. It gets no warning, because no operator wrote it.
 const NO_CONTACT: &str = "mailto:rove@localhost";
+const CA_ADVICE: &str = "give a file with certificates in PEM, or leave it out for public services";
 
 /// An error in the configuration, with advice.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -37,11 +38,12 @@ pub struct ConfigError {
 pub struct Gateways {
     key: Arc<PushKey>,
     all: BTreeMap<Service, Arc<dyn Gateway>>,
+    caller: Option<Arc<Caller>>,
 }
 
 impl Gateways {
     pub fn new(key: PushKey) -> Self {
-        Self { key: Arc::new(key), all: BTreeMap::new() }
+        Self { key: Arc::new(key), all: BTreeMap::new(), caller: None }
     }
 
     #[must_use]
@@ -52,6 +54,11 @@ impl Gateways {
 
     pub fn key(&self) -> &Arc<PushKey> {
         &self.key
+    }
+
+    /// Returns `None` unless webhooks are enabled.
+    pub fn caller(&self) -> Option<&Arc<Caller>> {
+        self.caller.as_ref()
     }
 
     pub(crate) fn all(&self) -> &BTreeMap<Service, Arc<dyn Gateway>> {
@@ -114,7 +121,8 @@ impl Config {
             gateways = gateways.with(Service::Fcm, Arc::new(fcm.gateway(&roots)?));
         }
         if let Some(webhook) = self.webhook.as_ref().filter(|webhook| webhook.enabled) {
-            gateways = gateways.with(Service::Webhook, Arc::new(webhook.gateway(&roots, reach)?));
+            gateways = gateways.with(Service::Webhook, Arc::new(webhook.gateway(&roots, reach.clone())?));
+            gateways.caller = Some(Arc::new(webhook.caller(&roots, reach)?));
         }
         Ok(gateways)
     }
@@ -129,8 +137,7 @@ fn client(
     reach: Reach,
 ) -> Result<Client, ConfigError> {
     let file = ca_file.unwrap_or(Path::new("")).display();
-    let advice = "give a file with certificates in PEM, or leave it out for public services";
-    let entry = Entry { key, value: &file, advice };
+    let entry = Entry { key, value: &file, advice: CA_ADVICE };
     Ok(Client::new(roots.client(ca_file, http).map_err(|error| entry.wrong(error))?, reach))
 }
 
@@ -205,6 +212,10 @@ impl Apns {
         let advice = "give the bundle id of the app, such as org.example.chat";
         let entry = Entry { key: "push.apns.topic", value: &self.topic, advice };
         Target::apns("00", &self.topic, Environment::Production).map_err(|error| entry.wrong(error))?;
+        for topic in &self.more_topics {
+            let entry = Entry { key: "push.apns.more_topics", value: topic, advice };
+            Target::apns("00", topic, Environment::Production).map_err(|error| entry.wrong(error))?;
+        }
 
         let url = |usual| base("push.apns.url", self.url.as_deref().unwrap_or(usual));
         let urls = (url(APPLE)?, url(APPLE_SANDBOX)?);
@@ -213,7 +224,7 @@ impl Apns {
             key,
             key_id: self.key_id.clone(),
             team_id: self.team_id.clone(),
-            topic: self.topic.clone(),
+            topics: [&self.topic].into_iter().chain(&self.more_topics).cloned().collect(),
             sandbox: self.sandbox,
         };
         Ok(apns::Apns::new(client, account, urls, self.placeholder.clone()))
@@ -269,5 +280,12 @@ impl Webhook {
         check_ports("push.webhook.ports", &self.ports)?;
         let client = client("push.webhook.ca_file", self.ca_file.as_deref(), roots, Http::Any, reach)?;
         Ok(webhook::Webhook::new(client, self.ports.clone()))
+    }
+
+    fn caller(&self, roots: &Roots, reach: Reach) -> Result<Caller, ConfigError> {
+        let file = self.ca_file.as_deref().unwrap_or(Path::new("")).display();
+        let entry = Entry { key: "push.webhook.ca_file", value: &file, advice: CA_ADVICE };
+        let tls = roots.client(self.ca_file.as_deref(), Http::Any).map_err(|error| entry.wrong(error))?;
+        Caller::new(tls, reach, self.ports.clone()).map_err(|error| entry.wrong(error))
     }
 }

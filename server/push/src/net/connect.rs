@@ -99,6 +99,13 @@ impl Connector {
         Ok(url)
     }
 
+    /// Returns the addresses of a name, if all of them are allowed.
+    pub(super) async fn addresses(&self, name: &str) -> Result<Vec<SocketAddr>, Failure> {
+        let addresses = self.look_up(name.into()).await?;
+        self.check(name, &addresses)?;
+        Ok(addresses)
+    }
+
     /// Rejects a name if any of its addresses is not allowed.
     fn check(&self, host: &str, addresses: &[SocketAddr]) -> Result<(), Failure> {
         let Reach::Public(allowed) = &self.reach else { return Ok(()) };
@@ -142,8 +149,7 @@ impl Resolve for Connector {
     fn resolve(&self, name: Name) -> Resolving {
         let connector = self.clone();
         Box::pin(async move {
-            let addresses = connector.look_up(name.as_str().into()).await?;
-            connector.check(name.as_str(), &addresses)?;
+            let addresses = connector.addresses(name.as_str()).await?;
             Ok(Box::new(addresses.into_iter().take(ADDRESSES)) as Addrs)
         })
     }

@@ -2,6 +2,7 @@
 
 mod address;
 mod answer;
+mod caller;
 mod client;
 mod connect;
 mod documents;
@@ -9,6 +10,7 @@ mod tls;
 
 pub(crate) use address::Allowed;
 pub(crate) use answer::Answer;
+pub use caller::{CallError, Caller, Reply, Traffic};
 pub(crate) use client::{Client, Post};
 pub(crate) use connect::{Failure, Reach};
 pub use documents::{DocumentError, Documents};

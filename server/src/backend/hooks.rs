@@ -1,0 +1,72 @@
+//! Calls the hooks of back ends. The directory has their addresses, encrypted with the push key.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rove_core::directory::backends::{HookKind, HookRow};
+use rove_protocol::ids::AccountId;
+use rove_push::{CallError, Caller, Reply, Seal, Target, Traffic};
+use tokio::sync::watch;
+
+use crate::engine::Node;
+use crate::push::Push;
+
+const NOT_ENABLED: &str = "webhooks are not enabled on this node: see [push.webhook] in docs/backend/check.md";
+const OTHER_KEY: &str = "the hook was set with another push key: give every node the same push.key_file, \
+                         or set the hook again with --new-secret";
+
+/// The hooks that this node knows. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Hooks {
+    rows: watch::Receiver<Vec<HookRow>>,
+    /// `None` also in a rehearsal.
+    push: Option<Arc<Push>>,
+}
+
+impl Hooks {
+    pub(crate) fn new(node: &Node, push: Option<Arc<Push>>) -> Self {
+        Self { rows: node.hooks(), push }
+    }
+
+    pub(crate) fn get(&self, backend: AccountId, kind: HookKind) -> Option<HookRow> {
+        self.rows.borrow().iter().find(|row| (row.backend, row.kind) == (backend, kind)).cloned()
+    }
+
+    pub(super) fn any(&self, is_wanted: impl Fn(&HookRow) -> bool) -> bool {
+        self.rows.borrow().iter().any(is_wanted)
+    }
+
+    /// Posts signed JSON to a hook, and returns the response with any status.
+    pub(crate) async fn call(&self, hook: &HookRow, body: String, within: Duration) -> Result<Reply, CallError> {
+        let traffic = match hook.kind {
+            HookKind::Check => Traffic::Urgent,
+            HookKind::Events => Traffic::Bulk,
+        };
+        let ((caller, _), target) = (self.means()?, self.open(hook)?);
+        caller.call(&target, body, traffic, within).await
+    }
+
+    /// Returns the URL and the secret of a hook.
+    pub(crate) fn open(&self, hook: &HookRow) -> Result<Target, CallError> {
+        let (_, seal) = self.means()?;
+        seal.open(&owner(hook.backend), &hook.address).map_err(|_| CallError::Impossible(OTHER_KEY.to_owned()))
+    }
+
+    /// Returns the [`HookRow::address`] of a target, if this node may call it.
+    pub(crate) async fn seal(&self, backend: AccountId, target: &Target) -> Result<Vec<u8>, CallError> {
+        let (caller, seal) = self.means()?;
+        if let Some(endpoint) = target.endpoint() {
+            caller.accepts(endpoint).await?;
+        }
+        seal.seal(&owner(backend), target).map_err(|error| CallError::Impossible(error.to_string()))
+    }
+
+    fn means(&self) -> Result<(&Caller, &Seal), CallError> {
+        self.push.as_deref().and_then(Push::caller).ok_or_else(|| CallError::Impossible(NOT_ENABLED.to_owned()))
+    }
+}
+
+/// Returns the bytes to which a sealed address is bound. They differ from those of every device.
+fn owner(backend: AccountId) -> Vec<u8> {
+    [&b"hook"[..], &backend.0.to_be_bytes()].concat()
+}

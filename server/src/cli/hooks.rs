@@ -1,0 +1,78 @@
+//! `rove-server admin bot events`, `check` and `hooks`: the addresses of a back end.
+
+use clap::{Args, Subcommand};
+use http::Method;
+
+use super::ConfigArgs;
+use super::account::escaped;
+use super::admin::{AdminCliError, asked, json};
+use crate::admin::bots::WebhookSecret;
+use crate::admin::hooks::{HookList, OnFailure, SetHook};
+
+/// Limit of the file with a secret, which has at most 64 bytes.
+const SECRET_FILE: usize = 1_024;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum HookCommand {
+    /// Send all events of a back end to a URL, and print the secret of their signatures
+    Events(HookArgs),
+    /// Let a URL allow or refuse each message of a back end's users, and print the secret
+    Check {
+        #[command(flatten)]
+        hook: HookArgs,
+        /// What happens without an answer [default: as before, or hold]
+        #[arg(long, value_enum)]
+        on_failure: Option<OnFailure>,
+    },
+    /// Print where events and checks go, without secrets
+    Hooks {
+        #[command(flatten)]
+        config: ConfigArgs,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(super) struct HookArgs {
+    /// The handle of the back end's bot
+    handle: String,
+    /// An https URL, or `off`
+    url: String,
+    /// Replace the secret with a random one. By default, a hook keeps its secret
+    #[arg(long)]
+    new_secret: bool,
+    /// Take the secret from a file: 16 to 64 bytes
+    #[arg(long = "secret-file", value_name = "FILE", value_parser = read_secret, conflicts_with = "new_secret")]
+    secret: Option<String>,
+    #[command(flatten)]
+    config: ConfigArgs,
+}
+
+fn read_secret(path: &str) -> std::io::Result<String> {
+    Ok(rove_input::read_text(path, SECRET_FILE)?.trim().to_owned())
+}
+
+/// Runs a command, and returns its output.
+pub(super) fn manage(command: &HookCommand) -> Result<String, AdminCliError> {
+    match command {
+        HookCommand::Events(hook) => change(hook, "events", None),
+        HookCommand::Check { hook, on_failure } => change(hook, "check", *on_failure),
+        HookCommand::Hooks { config, json: as_json } => {
+            let hooks: HookList = asked(config, Method::GET, "/v1/hooks", None::<&()>)?;
+            Ok(if *as_json { json(&hooks) } else { hooks.to_string() })
+        }
+    }
+}
+
+fn change(hook: &HookArgs, kind: &str, on_failure: Option<OnFailure>) -> Result<String, AdminCliError> {
+    let HookArgs { handle, url, new_secret, secret, config } = hook;
+    let path = format!("/v1/bots/{}/hooks/{kind}", escaped(handle));
+    if url.eq_ignore_ascii_case("off") {
+        asked::<()>(config, Method::DELETE, &path, None::<&()>)?;
+        return Ok(format!("the {kind} hook of {handle} is off"));
+    }
+    let set = SetHook { url: url.clone(), on_failure, secret: secret.clone(), new_secret: *new_secret };
+    Ok(asked::<WebhookSecret>(config, Method::PUT, &path, Some(&set))?.secret)
+}
