@@ -71,4 +71,6 @@ kinds! {
     BlockBeforeCounts = "block-before-counts",
     /// A device loses the edits in the pages that it fetches.
     FetchedEditsLost = "fetched-edits-lost",
+    /// The partitions accept unchecked posts from a node that does not know the check yet.
+    CheckGateIgnored = "check-gate-ignored",
 }

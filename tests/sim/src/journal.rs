@@ -304,6 +304,16 @@ pub enum Record {
         /// Whether the account is suspended.
         suspended: bool,
     },
+    /// The directory switches the check of the clients' groups. Comes before any partition does.
+    CheckGate {
+        number: u64,
+        is_on: bool,
+    },
+    /// The back end has allowed a post, perhaps only one of its repeats.
+    Allowed {
+        conversation: ConversationId,
+        digest: u64,
+    },
     /// All partitions have applied the gates up to this number.
     GatesDone {
         number: u64,

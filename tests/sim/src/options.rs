@@ -16,6 +16,13 @@ pub const FOUNDERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 /// The account of the user who browses.
 pub const READER: AccountId = AccountId(98);
 
+/// The account of the back end that checks posts.
+pub const BACKEND: AccountId = AccountId(97);
+
+/// Only the multiples of this seed choose [`Fault::Check`]. Its groups need the newest apply
+/// version, so its runs have no posts during an upgrade.
+pub const CHECK_EVERY: u64 = 5;
+
 /// Faults that need snapshots. Most runs with one of them keep short logs, so that snapshots are
 /// sent.
 const WITH_SNAPSHOTS: [Fault; 7] = [
@@ -29,7 +36,8 @@ const WITH_SNAPSHOTS: [Fault; 7] = [
 ];
 
 /// Faults that need a directory: for gates, or for the newest apply version.
-const WITH_DIRECTORY: [Fault; 4] = [Fault::Gate, Fault::RestoredStore, Fault::SideGroups, Fault::Browsing];
+const WITH_DIRECTORY: [Fault; 5] =
+    [Fault::Check, Fault::Gate, Fault::RestoredStore, Fault::SideGroups, Fault::Browsing];
 
 /// One of the simulated worlds.
 pub trait Simulation: Copy + Eq + std::fmt::Debug {
@@ -155,7 +163,9 @@ impl Plan {
         // switched off.
         let mut chosen = Faults::NONE;
         for fault in Fault::ALL {
-            if rng.chance(600) {
+            let is_chosen =
+                if *fault == Fault::Check { options.seed.is_multiple_of(CHECK_EVERY) } else { rng.chance(600) };
+            if is_chosen {
                 chosen = chosen.with(*fault);
             }
         }

@@ -7,7 +7,7 @@ use rove_sim::actions::hash;
 use rove_sim::batch::{Batch, actions, run};
 use rove_sim::faults::{Fault, Faults};
 use rove_sim::journal::{CallEnd, Record, Way};
-use rove_sim::options::{DEFAULT_STEPS, Options};
+use rove_sim::options::{CHECK_EVERY, DEFAULT_STEPS, Options};
 use rove_sim::world::World;
 
 /// Runs with all faults in `make test`, which does not optimise.
@@ -47,6 +47,9 @@ const OLD_DISK_RUNS: u64 = 40;
 
 /// Runs in which the lists of conversations change and inboxes are disturbed: a few seconds.
 const INBOX_RUNS: u64 = 40;
+
+/// Runs in which a back end checks the posts: about a second.
+const CHECK_RUNS: u64 = 12;
 
 /// Runs these seeds. Every invariant must hold, and each fault of `needed` must take effect.
 ///
@@ -151,6 +154,13 @@ fn gates_hold_in_every_partition_while_leaders_nodes_and_members_change() {
     let faults = "gate,add,remove,replace,absence,kill,power-loss-all,partition,pause,transfer,link-cut";
     let batch = batch_of(Faults::parse(faults).unwrap(), GATE_RUNS, 2 * DEFAULT_STEPS);
     assert!(batch.fired.of(Fault::Gate) > batch.runs, "{} gates", batch.fired.of(Fault::Gate));
+}
+
+#[test]
+fn a_post_has_one_outcome_although_its_repeats_get_other_verdicts() {
+    let faults = Faults::parse("check,client-cut,link-cut,kill,partition,slow-store,transfer,restored-store").unwrap();
+    let batch = checked(1..=CHECK_RUNS, faults, |seed, _| Options { faults, ..Options::new(seed * CHECK_EVERY) });
+    assert!(batch.fired.of(Fault::Check) > 10 * batch.runs, "{} refusals", batch.fired.of(Fault::Check));
 }
 
 #[test]

@@ -77,6 +77,7 @@ is_found! {
     an_inbox_cursor_that_passes_a_missing_last_message_is_found: CursorBeforeLastMessage, "I16 lists equal the logs", "side-groups,browsing,client-cut", 40;
     an_unblock_that_returns_before_the_counts_is_found: BlockBeforeCounts, "an unblock returns with its mentions", "side-groups,browsing", 60;
     a_fetched_message_without_its_edit_is_found: FetchedEditsLost, "pages equal the log", "side-groups,browsing", 100;
+    an_unchecked_post_of_a_lagging_node_is_found: CheckGateIgnored, "only allowed posts appear", "check,slow-store", 100;
 }
 
 #[test]

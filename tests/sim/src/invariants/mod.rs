@@ -2,6 +2,7 @@
 //! visible only at the end of the journal.
 
 mod blocks;
+mod checks;
 mod commands_once;
 mod heartbeats;
 mod i11_receipts;
@@ -66,6 +67,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(pages::Pages::default()),
         Box::new(last_messages::LastMessages::default()),
         Box::new(blocks::Blocks::default()),
+        Box::new(checks::Checks::default()),
         Box::new(heartbeats::Heartbeats),
         Box::new(sound::Sound),
     ]

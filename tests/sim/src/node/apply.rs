@@ -151,13 +151,16 @@ fn planted(
     store: &MemoryStore,
     context: &mut Context<'_>,
 ) -> bytes::Bytes {
-    let Some(bug @ (Bug::OrderSwapped | Bug::DedupSkipped | Bug::GateInOnePartition)) = context.bug else {
+    let Some(bug @ (Bug::OrderSwapped | Bug::DedupSkipped | Bug::GateInOnePartition | Bug::CheckGateIgnored)) =
+        context.bug
+    else {
         return data.clone();
     };
     let Ok(mut batch) = Batch::decode(data) else { return data.clone() };
     match bug {
         Bug::DedupSkipped => batch.commands.iter_mut().for_each(|envelope| renumber(partition, envelope, store)),
         Bug::GateInOnePartition if partition != PartitionId(1) => batch.commands.iter_mut().for_each(ignore_gate),
+        Bug::CheckGateIgnored => batch.commands.iter_mut().filter(|one| is_check_gate(one)).for_each(ignore_gate),
         // Each command still gets its own answer, so the clients do not notice at once.
         Bug::OrderSwapped if id == NodeId(2) => batch.commands.reverse(),
         _ => {}
@@ -179,6 +182,13 @@ fn renumber(partition: PartitionId, envelope: &mut Envelope, store: &MemoryStore
     }
     let post = decoded.encode_body().into();
     envelope.command = ConversationCommand::FencedPost { conversation, actor, writer, post, fence }.encode().into();
+}
+
+fn is_check_gate(envelope: &Envelope) -> bool {
+    matches!(
+        ConversationCommand::decode(&envelope.command),
+        Ok(ConversationCommand::Gate { gate: Gate::Check { .. }, .. })
+    )
 }
 
 /// Replaces a gate with one for a device that does not exist.

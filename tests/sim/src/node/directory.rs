@@ -14,6 +14,7 @@ use rove_protocol::ids::AccountId;
 
 use super::engine::{Outcome, Served};
 use super::{Action, Context, Node, Running};
+use crate::options::BACKEND;
 
 /// The number of outbox entries that the core gets at once. Small, so that it needs several rounds.
 pub(super) const GATES: usize = 3;
@@ -49,7 +50,7 @@ pub fn founded(accounts: &BTreeSet<AccountId>) -> Result<MemoryDirectory, Direct
             handle: handle.clone(),
             handle_key: handle,
             name: String::new(),
-            password_hash: String::new(),
+            password_hash: if *id == BACKEND { AccountRow::BOT.to_owned() } else { String::new() },
             state: AccountState::Active,
             created_ms: 0,
         };
@@ -93,6 +94,7 @@ impl Running {
                 DirectoryEffect::Answer { .. }
                 | DirectoryEffect::DeviceRevoked(_)
                 | DirectoryEffect::ProfileChanged(_)
+                | DirectoryEffect::HooksChanged
                 | DirectoryEffect::AvatarChanged { .. }
                 | DirectoryEffect::ApplyVersion(_) => {}
             }

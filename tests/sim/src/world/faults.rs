@@ -88,6 +88,7 @@ impl World {
             Fault::Add => self.add(),
             Fault::Remove => self.remove(id),
             Fault::Gate => self.turn_gate(),
+            Fault::Check => self.turn_check(),
             Fault::SnapshotCut => {
                 for node in &mut self.nodes {
                     node.cuts_snapshot = true;

@@ -1,11 +1,12 @@
-//! Operators who upgrade the cluster, and who suspend and restore accounts. They repeat a command
-//! until it is done.
+//! Operators who upgrade the cluster, suspend and restore accounts, and switch the check. They
+//! repeat a command until it is done.
 
 use std::collections::BTreeSet;
 
 use rove_core::apply_version::ApplyVersions;
 use rove_core::cluster::placement::DIRECTORY;
 use rove_core::command::Gate;
+use rove_core::directory::backends::{BackendChange, HookKind};
 use rove_core::directory::{DirectoryCommand, MemoryDirectory};
 use rove_protocol::ids::AccountId;
 
@@ -14,6 +15,7 @@ use crate::client::Client;
 use crate::faults::Fault;
 use crate::journal::Record;
 use crate::node::{NodeEvent, founded};
+use crate::options::BACKEND;
 
 /// How long an operator waits before the next attempt, perhaps at another node.
 const AGAIN_US: u64 = 700_000;
@@ -28,6 +30,8 @@ pub(super) struct Gates {
     raised: Option<u64>,
     /// Accounts that are suspended in the directory.
     suspended: BTreeSet<AccountId>,
+    /// Whether the check is on in the directory. `None` before its first switch.
+    checks: Option<bool>,
 }
 
 impl Gates {
@@ -43,7 +47,7 @@ impl Gates {
 
 /// Returns the directory before its first entry, with all accounts.
 pub(super) fn directory(clients: &[Client]) -> MemoryDirectory {
-    founded(&clients.iter().map(Client::account).collect()).unwrap_or_default()
+    founded(&clients.iter().map(Client::account).chain([BACKEND]).collect()).unwrap_or_default()
 }
 
 impl World {
@@ -64,6 +68,19 @@ impl World {
         } else {
             DirectoryCommand::SuspendAccount { account }
         });
+    }
+
+    /// Raises the apply version. Once this is done, switches the check.
+    pub(super) fn turn_check(&mut self) {
+        if self.gates.raised.is_none() {
+            return self.raise_apply_version();
+        }
+        let change = if self.gates.checks == Some(true) {
+            BackendChange::RemoveHook { kind: HookKind::Check }
+        } else {
+            BackendChange::SetHook { kind: HookKind::Check, address: Vec::new(), allows_on_failure: false }
+        };
+        self.operate(&DirectoryCommand::Backend { backend: BACKEND, change });
     }
 
     /// Sends a command of an operator to a random node.
@@ -94,6 +111,11 @@ impl World {
                     self.gates.raised = Some(*number);
                     continue;
                 }
+                Gate::Check { is_on, .. } => {
+                    self.gates.checks = Some(*is_on);
+                    self.record(Record::CheckGate { number: *number, is_on: *is_on });
+                    continue;
+                }
                 Gate::DeviceRevoked(_) | Gate::Leaves { .. } => continue,
             };
             if suspended {
@@ -114,8 +136,11 @@ impl World {
         }
     }
 
-    /// Restores all accounts after the last fault.
+    /// Switches the check on at the start, and restores all accounts after the last fault.
     pub(super) fn look_after_gates(&mut self) {
+        if self.plan.faults.has(Fault::Check) && self.gates.checks.is_none() && self.rng.chance(200) {
+            self.turn_check();
+        }
         if !self.healed || !self.asks_again() {
             return;
         }

@@ -6,7 +6,9 @@ use std::rc::{Rc, Weak};
 
 use bytes::Bytes;
 use rove_core::apply_version::ApplyVersions;
-use rove_core::command::{ConversationCommand, Effect};
+use rove_core::command::{ConversationCommand, Effect, Verdict};
+use rove_core::conversation::check::Question;
+use rove_core::directory::DirectoryRead as _;
 use rove_core::fanout::Held;
 use rove_core::marks::Marks;
 use rove_core::streams::{
@@ -21,6 +23,7 @@ use rove_protocol::registry::{ErrorCode, StreamMode};
 
 use super::{Context, Edge, Key, Running, Served, WINDOW, send};
 use crate::bugs::Bug;
+use crate::faults::Fault;
 use crate::journal::Record;
 use crate::node::engine::Outcome;
 use crate::wire::{Frames, SessionId};
@@ -184,6 +187,21 @@ impl<'a, 'b> Shell<'a, 'b> {
         self.node.later(delay_us, self.context, move |node, (), context| node.drive(key, context, work));
     }
 
+    /// Draws a verdict anew for each call, so that the repeats of a post get different ones.
+    fn call_backend(&mut self, number: u64, digest: u64) {
+        let verdict = if self.context.rng.chance(10) {
+            Err(ErrorCode::Unavailable)
+        } else if self.context.rng.chance(250) {
+            self.context.fired.count(Fault::Check);
+            Ok(Verdict::Refused)
+        } else {
+            self.context.record(Record::Allowed { conversation: self.io.id, digest });
+            Ok(Verdict::Allowed)
+        };
+        let delay_us = self.context.rng.below(20_000);
+        self.later(delay_us, move |machine, shell| machine.judged(number, verdict, shell));
+    }
+
     /// Carries out a step of the confirmation with this number, unless a newer one has begun.
     fn confirm_step(&mut self, confirmation: Confirmation, number: u64, step: Step) {
         let (key, partition) = (self.io.key, self.node.shards.of_conversation(self.io.id));
@@ -280,6 +298,22 @@ impl Host for Shell<'_, '_> {
 
     fn check_files(&mut self, _: Vec<FileRef>) {
         self.context.record(Record::Wrong { what: "a post has files, which no simulated app sends".to_owned() });
+    }
+
+    fn has_check(&self, backend: AccountId) -> bool {
+        self.node.directory.hooks().is_ok_and(|hooks| hooks.iter().any(|hook| hook.backend == backend))
+    }
+
+    fn ask(&mut self, number: u64, question: Question) {
+        let (key, partition) = (self.io.key, self.node.shards.of_conversation(self.io.id));
+        let digest = xxhash_rust::xxh3::xxh3_64(&question.post.body);
+        let read = move |node: &Running| Ok(Ok(question.read(&node.store, partition)?));
+        self.node.read(self.context, read, move |node, found, context| {
+            node.drive(key, context, |machine, shell| match found {
+                Ok(Some(_)) => shell.call_backend(number, digest),
+                other => machine.judged(number, other.map(|_| Verdict::Unasked), shell),
+            })
+        });
     }
 
     fn propose(&mut self, command: &ConversationCommand) -> Result<Ticket, ErrorCode> {

@@ -17,7 +17,9 @@ use rove_protocol::wire::List;
 
 use super::{Context, Key, Running, Served, Then, send};
 use crate::bugs::Bug;
+use crate::faults::Fault;
 use crate::node::engine::Outcome;
+use crate::options::BACKEND;
 use crate::wire::{Frames, account_of, alternatives};
 
 /// A request that waits for its response.
@@ -51,6 +53,13 @@ impl Running {
                 Some(ControlUp::Request(wire::Request { id, method, body })) => {
                     let call = Call { key, id, actor: sent.actor, method };
                     match command_of(call, body.clone(), sent.adds_strangers)? {
+                        Some(create @ Command::CreateGroup { .. }) if context.plan.faults.has(Fault::Check) => {
+                            self.change(
+                                call,
+                                &Command::OfBackend { backend: BACKEND, command: Box::new(create) },
+                                context,
+                            )?;
+                        }
                         Some(command) => self.change(call, &command, context)?,
                         None => self.request(call, body, context)?,
                     }
