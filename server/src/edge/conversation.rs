@@ -9,9 +9,11 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use rove_core::command::{ConversationCommand, ConversationOutcome, FileCheck};
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
+use rove_core::command::{ConversationCommand, ConversationOutcome, FileCheck, Verdict};
+use rove_core::conversation::check::Question;
 use rove_core::marks::Marks;
 use rove_core::streams::{
     Confirmation, ConversationStream, EventRange, Events, Host, Live, Opening, Outcome, RETRY_AFTER_MS, Refusal,
@@ -41,6 +43,12 @@ type Ticket = oneshot::Receiver<ConversationOutcome>;
 
 /// Work in progress. Boxed, because an idle stream has none.
 type Work<T> = Option<BoxFuture<'static, Result<T, ErrorCode>>>;
+
+/// The number of a question to the back end, and its result.
+type Judged = (u64, Result<Verdict, ErrorCode>);
+
+/// The open questions. `None` before the first one, because the set allocates.
+type Questions = Option<FuturesUnordered<BoxFuture<'static, Judged>>>;
 
 pub(super) async fn serve(session: Arc<Session>, duplex: Box<Duplex>) -> Result<(), ReadError> {
     let Duplex { mut incoming, mut outgoing, counted: _counted } = *duplex;
@@ -83,6 +91,7 @@ struct Shell<'a> {
     events: Work<Events>,
     confirmation: Work<(View, PostNo)>,
     check: Work<FileCheck>,
+    questions: Questions,
     turn: Option<Pin<Box<Sleep>>>,
     opened: Instant,
     /// When each unanswered post was read, oldest first.
@@ -108,6 +117,7 @@ impl<'a> Stream<'a> {
             events: None,
             confirmation: None,
             check: None,
+            questions: None,
             turn: None,
             opened: Instant::now(),
             received: VecDeque::new(),
@@ -136,7 +146,7 @@ impl<'a> Stream<'a> {
                 return Ok(());
             }
             if machine.is_closed() {
-                shell.events = None;
+                (shell.events, shell.questions) = (None, None);
             }
             let may_answer = shell.answers_fit() && !machine.is_closed();
             tokio::select! {
@@ -150,6 +160,8 @@ impl<'a> Stream<'a> {
                     shell.ready_answers(machine);
                 }
                 check = result_of(&mut shell.check), if may_answer => machine.files_checked(check, shell),
+                // Always polled: a client that reads no answers must not let a call time out.
+                (number, verdict) = next_verdict(&mut shell.questions) => machine.judged(number, verdict, shell),
                 read = result_of(&mut shell.confirmation), if may_answer => machine.confirmed(read, shell),
                 read = result_of(&mut shell.events) => {
                     shell.session.edge.stats().events_sent.inc_by(read.as_ref().map_or(0, |events| events.count));
@@ -245,6 +257,16 @@ impl Host for Shell<'_> {
         self.check = Some(files::check(self.session.clone(), self.id, files).boxed());
     }
 
+    fn has_check(&self, backend: AccountId) -> bool {
+        self.session.edge.config.checks.as_ref().is_some_and(|checks| checks.is_on(backend))
+    }
+
+    fn ask(&mut self, number: u64, question: Question) {
+        if let Some(checks) = self.session.edge.config.checks.clone() {
+            self.questions.get_or_insert_default().push(async move { (number, checks.ask(question).await) }.boxed());
+        }
+    }
+
     fn propose(&mut self, command: &ConversationCommand) -> Result<Ticket, ErrorCode> {
         let node = &self.session.edge.node;
         node.propose_conversation(node.partition_of(self.id), command).map_err(ProposeError::code)
@@ -292,6 +314,16 @@ fn now_ms() -> u64 {
 async fn next_outcome(machine: &mut ConversationStream<Ticket>) -> Outcome {
     let Some(ticket) = machine.oldest_post() else { return std::future::pending().await };
     ticket?.await.map_err(|_| ErrorCode::Unavailable.into())
+}
+
+/// Waits for the result of any question. Never returns if none is open. Cancel safe.
+async fn next_verdict(questions: &mut Questions) -> Judged {
+    if let Some(open) = questions
+        && let Some(judged) = open.next().await
+    {
+        return judged;
+    }
+    std::future::pending().await
 }
 
 /// Waits for some work, and removes it. Never returns if there is none. Cancel safe.

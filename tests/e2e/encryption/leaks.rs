@@ -4,7 +4,7 @@
 //! nodes and a client are killed. Each place is searched for the secrets of both. Those of the
 //! plain group must be where they belong, which shows that the search can read that place.
 
-mod stores;
+pub(crate) mod stores;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -15,7 +15,7 @@ mod devices;
 mod direct;
 mod groups;
 mod keeping;
-mod leaks;
+pub(crate) mod leaks;
 mod linking;
 mod lost;
 mod nodes;

@@ -6,7 +6,8 @@
 //!
 //! So a restore compares both sides, and replaces the directory's outbox with a gate for each
 //! difference. The restored node delivers these gates like any others. If the sides disagree about
-//! access, the side that denies it wins.
+//! access, the side that denies it wins. About the check of a back end the directory wins, because
+//! only the directory has the address.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +17,7 @@ use super::keys::reconcile_keys;
 use crate::apply_version::FIRST;
 use crate::command::Gate;
 use crate::conversation::{ReadError, read};
+use crate::directory::backends::HookKind;
 use crate::directory::{AccountRow, AccountState, DeviceRow, DirectoryError, DirectoryTx, OutboxRow};
 use crate::store::StateRead;
 
@@ -54,6 +56,7 @@ pub fn reconcile(
     let mut meta = directory.meta()?;
     let mut revoked_in: BTreeMap<DeviceId, u16> = blocked.devices.iter().map(|device| (*device, 0)).collect();
     let mut accounts: BTreeMap<_, _> = blocked.accounts.iter().map(|account| (*account, Known::default())).collect();
+    let mut checked_in: BTreeMap<AccountId, u16> = BTreeMap::new();
     let (mut last_gate, mut lowest_version) = (meta.last_gate, meta.apply_version);
     for partition in (1..=partitions).map(PartitionId) {
         let version = read::partition(state, partition)?.map_or(FIRST, |row| row.apply_version);
@@ -68,6 +71,7 @@ pub fn reconcile(
                     known.suspended_in += u16::from(suspends);
                     known.newest = known.newest.max((number, suspends));
                 }
+                Gate::Check { backend, is_on } => *checked_in.entry(backend).or_default() += u16::from(is_on),
                 Gate::ApplyVersion(_) | Gate::Leaves { .. } => {}
             }
         })?;
@@ -75,6 +79,7 @@ pub fn reconcile(
 
     let mut gates =
         Vec::from_iter((lowest_version < meta.apply_version).then_some(Gate::ApplyVersion(meta.apply_version)));
+    gates.extend(check_gates(directory, &checked_in, partitions)?);
     let mut lost_leaves = Vec::new();
     for (device, count) in revoked_in {
         if let Some(leaf) = directory.leaf(device)? {
@@ -111,6 +116,19 @@ pub fn reconcile(
     }
     meta.last_gate = reconcile_keys(directory, state, partitions, &lost_leaves, last_gate)?;
     Ok(directory.put_meta(&meta)?)
+}
+
+/// Returns the gates after which the partitions demand exactly the checks that have a hook.
+/// `checked_in` has the number of partitions in which each check is on.
+fn check_gates(
+    directory: &impl DirectoryTx,
+    checked_in: &BTreeMap<AccountId, u16>,
+    partitions: u16,
+) -> Result<Vec<Gate>, DirectoryError> {
+    let mut wanted: BTreeMap<_, _> = checked_in.keys().map(|backend| (*backend, false)).collect();
+    wanted.extend(directory.hooks()?.iter().filter(|row| row.kind == HookKind::Check).map(|row| (row.backend, true)));
+    wanted.retain(|backend, is_on| checked_in.get(backend) != Some(&if *is_on { partitions } else { 0 }));
+    Ok(wanted.into_iter().map(|(backend, is_on)| Gate::Check { backend, is_on }).collect())
 }
 
 fn revoke(directory: &mut impl DirectoryTx, device: DeviceId, time_ms: u64) -> Result<(), DirectoryError> {

@@ -13,6 +13,7 @@ use super::*;
 use crate::apply_version::ApplyVersions;
 use crate::command::{Actor, Batch, ConversationCommand, ConversationOutcome, Effect, Envelope, Gate, Origin};
 use crate::conversation::{PartitionMachine, partition_range};
+use crate::directory::backends::{HookKind, HookRow};
 use crate::directory::{
     AccountRow, AccountState, DeviceRow, Digest, DirectoryRead as _, DirectoryTx as _, IdentityKeyRow, LeafRow,
     MemoryDirectory, Meta, OutboxRow,
@@ -295,6 +296,24 @@ fn a_suspension_counts_unless_the_directory_has_ended_it() {
         state.gate(ONE, number, suspend);
         assert_eq!(reconciled(&mut rows, &Blocked::default(), &state), [wanted]);
         assert_eq!(rows.admits(ALICE.device).unwrap(), wanted.1 != suspend);
+    }
+}
+
+#[test]
+fn all_partitions_demand_a_check_exactly_if_it_has_a_hook() {
+    let backend = ALICE.account;
+    for (kind, is_on) in [(HookKind::Check, true), (HookKind::Events, false)] {
+        for before in [[false, false], [true, false], [true, true]] {
+            let (mut state, mut rows) = (State::raised(), directory(AccountState::Active));
+            rows.put_hook(&HookRow { backend, kind, address: Vec::new(), allows_on_failure: false, since_ms: 0 })
+                .unwrap();
+            for (partition, is_on) in [ONE, TWO].into_iter().zip(before) {
+                state.gate(partition, 8, Gate::Check { backend, is_on });
+            }
+            let wanted = Vec::from_iter((before != [is_on; 2]).then_some((9, Gate::Check { backend, is_on })));
+            assert_eq!(reconciled(&mut rows, &Blocked::default(), &state), wanted);
+            assert_eq!(reconciled(&mut rows, &Blocked::default(), &State::raised()).len(), usize::from(is_on));
+        }
     }
 }
 

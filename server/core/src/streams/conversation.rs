@@ -17,7 +17,7 @@ use super::posts::{Posts, frame_of};
 use super::reads::{Next, next, unavailable};
 use super::{Confirmation, EventRange, Events, Host, Outcome, Refusal};
 use crate::apply_version::WITH_FENCES;
-use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck};
+use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck, Verdict};
 use crate::conversation::{MemberRow, View};
 use crate::fanout::Held;
 use crate::marks::Marks;
@@ -82,7 +82,7 @@ impl<T> ConversationStream<T> {
             raises_fence: false,
             left: None,
             retracts: open.retracts(),
-            posts: Posts::new(actor, open),
+            posts: Posts::new(actor, open, view.row.backend()),
             receipts,
             receipts_version: 0,
             marks: Marks::new(view.member.read),
@@ -182,6 +182,11 @@ impl<T> ConversationStream<T> {
     /// Handles the result of [`Host::check_files`].
     pub fn files_checked(&mut self, result: Result<FileCheck, ErrorCode>, host: &mut impl Host<Ticket = T>) {
         self.posts.checked(result, host);
+    }
+
+    /// Handles a result of [`Host::ask`]. An error leaves the number of the post free.
+    pub fn judged(&mut self, number: u64, result: Result<Verdict, ErrorCode>, host: &mut impl Host<Ticket = T>) {
+        self.posts.judged(number, result, host);
     }
 
     /// Returns the ticket of the post that is answered next, or why that post was not proposed.

@@ -7,6 +7,7 @@ use rove_protocol::registry::ErrorCode;
 
 use super::{Confirmation, EventRange, Live};
 use crate::command::ConversationCommand;
+use crate::conversation::check::Question;
 use crate::marks::Marks;
 
 /// Retry delay in milliseconds, sent with `Busy` and `Unavailable`. An election usually takes less
@@ -60,6 +61,12 @@ pub trait Host {
 
     /// Asks the voters for files. The result goes to `files_checked`.
     fn check_files(&mut self, files: Vec<FileRef>);
+
+    /// Returns whether the check of a back end is on, as far as this node knows.
+    fn has_check(&self, backend: AccountId) -> bool;
+
+    /// Asks a back end about a post. The results go to `judged` with their numbers, in any order.
+    fn ask(&mut self, number: u64, question: Question);
 
     fn propose(&mut self, command: &ConversationCommand) -> Result<Self::Ticket, ErrorCode>;
 

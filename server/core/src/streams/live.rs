@@ -280,6 +280,7 @@ impl<L: Deref<Target: Borrow<Live<T>>>, T: Copy> Publication<L, T> {
             | Effect::Privacy { .. }
             | Effect::FilesAttached { .. }
             | Effect::FilesFreed { .. }
+            | Effect::EventListed { .. }
             | Effect::Purged => return,
         };
         let pointer = match self.changed.entry(id) {

@@ -28,5 +28,5 @@ pub use fetch::{FetchStep, FetchStream, PagePlan, PageQuery};
 pub use host::{Host, RETRY_AFTER_MS, Refusal};
 pub use live::{Live, Publication, Tail};
 pub use opening::{OpenQuery, OpenRows, Opening};
-pub use posts::Outcome;
+pub use posts::{OPEN_QUESTIONS, Outcome};
 pub use reads::{BEHIND_WAIT_MS, CONFIRM_EVERY_MS, Confirmation, EventRange, Events, Lookup};

@@ -1,19 +1,24 @@
 //! The posts of a conversation stream that wait for their outcomes, and the answers to them.
 //!
 //! Posts must reach the log in the order of their numbers. So while the voters are asked for the
-//! files of a post, the later posts of its stream are held back. Other streams are not affected.
+//! files of a post, or a back end for its verdict, the later posts of its stream are held back.
+//! Other streams are not affected. The questions to a back end overlap.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 use rove_protocol::file::FileRef;
-use rove_protocol::ids::{ConversationId, PostNo, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, PostNo, WriterId};
 use rove_protocol::message::{Fence, Message as _, Open, Post, Posted, Refused};
 use rove_protocol::registry::{ErrorCode, EventKind};
 
 use super::{Host, Refusal};
 use crate::apply_version::{WITH_FENCES, WITH_FILES};
-use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck};
+use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck, Verdict};
+use crate::conversation::check::{Question, needs_verdict, with_verdict};
+
+/// Limit of the open questions of a stream. A full outbox takes eight round trips to the back end.
+pub const OPEN_QUESTIONS: usize = 8;
 
 /// The outcome of a post in the log, or why it has none.
 pub type Outcome = Result<ConversationOutcome, Refusal>;
@@ -31,8 +36,11 @@ pub(super) struct Posts<T> {
     limited: Option<PostNo>,
     /// The posts that were proposed or refused, oldest first.
     decided: VecDeque<(PostNo, Result<T, Refusal>)>,
-    /// The posts after them, oldest first. The files of the first one are being checked.
+    /// The posts after them, oldest first. The first one waits for its verdict or its files.
     held: VecDeque<(PostNo, Result<Proposal, Refusal>)>,
+    backend: Option<AccountId>,
+    /// The number of the last question.
+    asked: u64,
 }
 
 #[derive(Debug)]
@@ -40,10 +48,22 @@ struct Proposal {
     command: ConversationCommand,
     /// The files that must be checked first.
     files: Vec<FileRef>,
+    verdict: Option<Verdict>,
+    wait: Wait,
+}
+
+#[derive(Debug)]
+enum Wait {
+    Nothing,
+    /// The post needs one of the [`OPEN_QUESTIONS`].
+    Place(Box<Question>),
+    /// The question with this number is open.
+    Verdict(u64),
+    Files,
 }
 
 impl<T> Posts<T> {
-    pub(super) fn new(actor: Actor, open: &Open) -> Self {
+    pub(super) fn new(actor: Actor, open: &Open, backend: Option<AccountId>) -> Self {
         Self {
             conversation: open.conversation,
             actor,
@@ -52,6 +72,8 @@ impl<T> Posts<T> {
             limited: None,
             decided: VecDeque::new(),
             held: VecDeque::new(),
+            backend,
+            asked: 0,
         }
     }
 
@@ -71,12 +93,61 @@ impl<T> Posts<T> {
     /// unused.
     pub(super) fn push(&mut self, post: &Post, body: Bytes, host: &mut impl Host<Ticket = T>) {
         host.post_arrived();
-        let proposal = self.command(post, body, host).map(|command| Proposal { command, files: files_of(post, host) });
+        let proposal = self.command(post, body, host).map(|command| Proposal {
+            command,
+            files: files_of(post, host),
+            verdict: None,
+            wait: self.wait_of(post, host),
+        });
         if self.held.is_empty() {
             self.start(post.post_no, proposal, host);
         } else {
             self.held.push_back((post.post_no, proposal));
         }
+        self.ask(host);
+    }
+
+    fn wait_of(&self, post: &Post, host: &impl Host) -> Wait {
+        let (conversation, actor, writer) = (self.conversation, self.actor, self.writer);
+        match self.backend {
+            Some(backend) if needs_verdict(backend, actor.account, post) && host.has_check(backend) => {
+                Wait::Place(Box::new(Question { backend, conversation, actor, writer, post: post.clone() }))
+            }
+            _ => Wait::Nothing,
+        }
+    }
+
+    /// Asks the back end about the oldest posts without a verdict.
+    fn ask(&mut self, host: &mut impl Host) {
+        let waits = self.held.iter_mut().filter_map(|(_, post)| Some(&mut post.as_mut().ok()?.wait));
+        for wait in waits.filter(|wait| matches!(wait, Wait::Place(_) | Wait::Verdict(_))).take(OPEN_QUESTIONS) {
+            if let Wait::Place(question) = wait {
+                self.asked += 1;
+                host.ask(self.asked, Question::clone(question));
+                *wait = Wait::Verdict(self.asked);
+            }
+        }
+    }
+
+    /// Records the answer to a question, and proposes the posts whose turn has come.
+    pub(super) fn judged(
+        &mut self,
+        number: u64,
+        verdict: Result<Verdict, ErrorCode>,
+        host: &mut impl Host<Ticket = T>,
+    ) {
+        for (_, held) in &mut self.held {
+            let Ok(post) = held else { continue };
+            let is_meant = matches!(post.wait, Wait::Verdict(open) if open == number);
+            match verdict {
+                Ok(verdict) if is_meant => (post.verdict, post.wait) = (Some(verdict), Wait::Nothing),
+                // The log would reject the later posts as a gap, so they cause no more calls.
+                Err(code) if is_meant || matches!(post.wait, Wait::Place(_)) => *held = Err(code.into()),
+                _ => {}
+            }
+        }
+        self.release(host);
+        self.ask(host);
     }
 
     /// Returns the command for a post, unless a limit refuses it.
@@ -97,12 +168,20 @@ impl<T> Posts<T> {
         })
     }
 
-    /// Proposes the first held post, and the later ones up to the next one with files.
+    /// Records the answer about the files of the first held post, and proposes the posts whose turn
+    /// has come.
     pub(super) fn checked(&mut self, check: Result<FileCheck, ErrorCode>, host: &mut impl Host<Ticket = T>) {
-        if let Some((post_no, Ok(Proposal { command, .. }))) = self.held.pop_front() {
-            let command = check.map(|check| ConversationCommand::WithFiles { check, command: Box::new(command) });
-            self.decide(post_no, command.map_err(Refusal::from), host);
+        if let Some((post_no, Ok(post))) = self.held.pop_front() {
+            let post = check.map(|check| Proposal {
+                command: ConversationCommand::WithFiles { check, command: Box::new(post.command) },
+                ..post
+            });
+            self.decide(post_no, post.map_err(Refusal::from), host);
         }
+        self.release(host);
+    }
+
+    fn release(&mut self, host: &mut impl Host<Ticket = T>) {
         while let Some((post_no, post)) = self.held.pop_front() {
             if !self.start(post_no, post, host) {
                 break;
@@ -110,27 +189,33 @@ impl<T> Posts<T> {
         }
     }
 
-    /// Decides a post whose turn has come. Returns false if it must wait for its files.
-    fn start(&mut self, post_no: PostNo, post: Result<Proposal, Refusal>, host: &mut impl Host<Ticket = T>) -> bool {
-        match post {
-            Ok(post) if !post.files.is_empty() => {
-                host.check_files(post.files.clone());
-                self.held.push_front((post_no, Ok(post)));
-                false
-            }
-            post => {
-                self.decide(post_no, post.map(|post| post.command), host);
-                true
-            }
-        }
-    }
-
-    fn decide(
+    /// Decides a post whose turn has come. Returns false if it must wait.
+    fn start(
         &mut self,
         post_no: PostNo,
-        command: Result<ConversationCommand, Refusal>,
+        mut held: Result<Proposal, Refusal>,
         host: &mut impl Host<Ticket = T>,
-    ) {
+    ) -> bool {
+        match &mut held {
+            Ok(post) if !matches!(post.wait, Wait::Nothing) => {}
+            Ok(post) if !post.files.is_empty() && matches!(post.verdict, None | Some(Verdict::Allowed)) => {
+                host.check_files(std::mem::take(&mut post.files));
+                post.wait = Wait::Files;
+            }
+            _ => {
+                self.decide(post_no, held, host);
+                return true;
+            }
+        }
+        self.held.push_front((post_no, held));
+        false
+    }
+
+    fn decide(&mut self, post_no: PostNo, post: Result<Proposal, Refusal>, host: &mut impl Host<Ticket = T>) {
+        let command = post.map(|post| match post.verdict {
+            Some(verdict) => with_verdict(post.command, verdict),
+            None => post.command,
+        });
         self.decided.push_back((post_no, command.and_then(|command| Ok(host.propose(&command)?))));
     }
 }

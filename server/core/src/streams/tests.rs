@@ -1,5 +1,6 @@
 //! Tests of both streams, on a partition with a group of alice and bob.
 
+mod check;
 mod conversation;
 mod fetch;
 mod shell;

@@ -113,7 +113,7 @@ impl raft_engine::MessageExt for Entries {
 }
 
 /// Returns the entries of all Raft logs of a stopped node, decompressed.
-pub(super) fn raft_log(home: &Path) -> Vec<u8> {
+pub(crate) fn raft_log(home: &Path) -> Vec<u8> {
     // Opening a log changes it.
     let copy = tempfile::tempdir().unwrap();
     rove_tests::files::copy(&home.join("data/raft"), copy.path());

@@ -53,7 +53,7 @@ pub(crate) fn age(key: &[u8], value: &[u8]) -> Age {
     event().or_else(page).unwrap_or(Age::Unknown)
 }
 
-/// Visits the newest gate about each device and account, with its number.
+/// Visits the newest gate about each device, account and check, with its number.
 pub(crate) fn gates(
     store: &impl StateRead,
     partition: PartitionId,
@@ -64,6 +64,7 @@ pub(crate) fn gates(
             (Some((keys::GATE_DEVICE, id)), true) => visit(number, Gate::DeviceRevoked(DeviceId(id))),
             (Some((keys::GATE_ACCOUNT, id)), true) => visit(number, Gate::AccountSuspended(AccountId(id))),
             (Some((keys::GATE_ACCOUNT, id)), false) => visit(number, Gate::AccountRestored(AccountId(id))),
+            (Some((keys::GATE_CHECK, id)), is_on) => visit(number, Gate::Check { backend: AccountId(id), is_on }),
             _ => {}
         }
         true

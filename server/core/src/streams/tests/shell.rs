@@ -11,6 +11,7 @@ use rove_protocol::registry::{ErrorCode, Role, StreamMode};
 use super::{group, raw, view_of_bob};
 use crate::apply_version::ApplyVersions;
 use crate::command::ConversationCommand;
+use crate::conversation::check::Question;
 use crate::conversation::tests::support::{PARTITION, World, alice, bob, writer_of};
 use crate::marks::Marks;
 use crate::streams::{Confirmation, ConversationStream, EventRange, Host, Live, Opening, Publication, Refusal};
@@ -23,6 +24,8 @@ pub(super) struct Shell {
     pub(super) range: Option<EventRange>,
     pub(super) confirmation: Option<Confirmation>,
     pub(super) checks: usize,
+    /// The open questions. `None` while the node knows no check.
+    pub(super) questions: Option<Vec<(u64, Question)>>,
     pub(super) proposed: Vec<ConversationCommand>,
     pub(super) is_limited: bool,
     pub(super) hides_activity: bool,
@@ -70,6 +73,14 @@ impl Host for Shell {
         self.checks += 1;
     }
 
+    fn has_check(&self, _: AccountId) -> bool {
+        self.questions.is_some()
+    }
+
+    fn ask(&mut self, number: u64, question: Question) {
+        self.questions.as_mut().unwrap().push((number, question));
+    }
+
     fn propose(&mut self, command: &ConversationCommand) -> Result<ConversationCommand, ErrorCode> {
         self.proposed.push(command.clone());
         Ok(command.clone())
@@ -104,7 +115,15 @@ pub(super) struct Bob {
 impl Bob {
     /// Opens a group with some messages, after its first event.
     pub(super) fn open(messages: u64, mode: StreamMode, change: fn(Open) -> Open) -> Result<Self, ErrorCode> {
-        let (world, id) = group(messages);
+        Self::open_in(group(messages), mode, change)
+    }
+
+    pub(super) fn open_in(
+        (world, id): (World, ConversationId),
+        mode: StreamMode,
+        change: fn(Open) -> Open,
+    ) -> Result<Self, ErrorCode> {
+        let head = world.conversation(id).head;
         let open = change(Open::new(id, Seq(1), Seq(1), writer_of(bob())).with_fence(0));
         let opening = Opening::new(bob(), &Limits::default(), raw(&open)).unwrap().unwrap();
         let view = view_of_bob(&world, id);
@@ -112,7 +131,7 @@ impl Bob {
         let mut shell = Shell { window: 1_000, hides_activity: true, ..Shell::default() };
         let stream = opening.accept((view, rows), |_| Seq(0), &mut shell)?;
         let mut bob = Self { world, id, stream, shell, unread: None };
-        assert_eq!(bob.gets(), format!("opened {}", messages + 1));
+        assert_eq!(bob.gets(), format!("opened {head}"));
         Ok(bob)
     }
 

@@ -1,0 +1,33 @@
+//! The verdict of a back end about a post, as it travels in the log.
+
+use serde::{Deserialize, Serialize};
+
+use super::ConversationCommand;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Verdict {
+    Allowed,
+    Refused,
+    /// The back end was not asked, because the post is a repeat or its author may not post. If the
+    /// log disagrees, the number of the post stays free.
+    Unasked,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PostCheck {
+    pub verdict: Verdict,
+    /// The digest of a post that is not allowed. The command has a void in place of the post.
+    pub digest: Option<u64>,
+}
+
+impl PostCheck {
+    pub const ALLOWED: Self = Self { verdict: Verdict::Allowed, digest: None };
+}
+
+impl ConversationCommand {
+    /// Returns the command of a post, with or without files, as one that its back end has allowed.
+    #[must_use]
+    pub fn allowed(self) -> Self {
+        Self::Checked { check: PostCheck::ALLOWED, command: Box::new(self) }
+    }
+}
