@@ -1,12 +1,14 @@
-//! Background tasks that erase deleted accounts, deleted and expired messages, and expired vaults.
+//! Background tasks that erase what is deleted or has expired: accounts, groups, messages, vaults.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use rove_core::apply_version::{FIRST, WITH_ENCRYPTION};
 use rove_core::cluster::placement::DIRECTORY;
-use rove_core::command::{Actor, ConversationCommand, ConversationOutcome, Gate, VaultChange, privacy_home};
-use rove_core::conversation::{ReadError, erasure_step, expired_vaults, read};
+use rove_core::command::{
+    Actor, ConversationCommand, ConversationOutcome, Gate, GroupChange, VaultChange, privacy_home,
+};
+use rove_core::conversation::{ReadError, erasure_step, expired_vaults, read, unfinished_deletions};
 use rove_core::directory::{DirectoryCommand, DirectoryError, DirectoryOutcome};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, Seq};
 use tokio_util::sync::CancellationToken;
@@ -19,6 +21,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(2);
 const EXPIRED_AT_ONCE: usize = 128;
 /// Accounts of a partition whose expired vaults one round frees. Messages wait meanwhile.
 const VAULTS_AT_ONCE: usize = 16;
+/// Deleted groups of a partition that take turns, so that a huge one does not delay the others.
+const GROUPS_AT_ONCE: usize = 16;
 
 #[derive(Debug, thiserror::Error)]
 enum Interrupted {
@@ -37,7 +41,12 @@ enum Interrupted {
 /// Runs until `stop` is cancelled.
 pub(crate) async fn watch(node: Node, within: EraseWithin, stop: CancellationToken) {
     stop.run_until_cancelled(async {
-        tokio::join!(erase_accounts(&node), expire_messages(&node), advance_logs(&node, within.append_every()))
+        tokio::join!(
+            erase_accounts(&node),
+            erase_groups(&node),
+            expire_messages(&node),
+            advance_logs(&node, within.append_every())
+        )
     })
     .await;
 }
@@ -86,6 +95,33 @@ async fn change_vaults(node: &Node, account: AccountId, change: VaultChange) -> 
     let command = ConversationCommand::Vault { actor: Actor { account, device: DeviceId(0) }, change };
     let outcome = node.propose_conversation(node.partition_of(privacy_home(account)), &command)?.await;
     if outcome == Ok(ConversationOutcome::Done) { Ok(()) } else { Err(Interrupted::NotApplied) }
+}
+
+async fn erase_groups(node: &Node) {
+    loop {
+        let mut steps = 0;
+        for partition in node.led().into_iter().filter(|partition| *partition != DIRECTORY) {
+            match continue_deletions(node, partition).await {
+                Ok(count) => steps += count,
+                Err(error) => tracing::info!(%partition, %error, "deleted groups are erased later"),
+            }
+        }
+        if steps == 0 {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+}
+
+/// Takes one step for each of some deleted groups. Returns their number.
+async fn continue_deletions(node: &Node, partition: PartitionId) -> Result<usize, Interrupted> {
+    let ids = node.read(move |state| unfinished_deletions(state, partition, GROUPS_AT_ONCE)).await??;
+    for conversation in ids.iter().copied() {
+        let command = ConversationCommand::Group { conversation, change: GroupChange::Erase };
+        if node.propose_conversation(partition, &command)?.await != Ok(ConversationOutcome::Done) {
+            return Err(Interrupted::NotApplied);
+        }
+    }
+    Ok(ids.len())
 }
 
 async fn erase_accounts(node: &Node) {

@@ -1,6 +1,7 @@
 //! Output of the program outside of its log.
 
 use std::fmt;
+use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
 pub(crate) use rove_input::console::{print_and_continue as print, say};
@@ -24,6 +25,16 @@ impl Progress {
             say(&line.to_string());
         }
     }
+}
+
+/// Asks the operator before a destructive step. Input that is no terminal never counts as consent.
+pub(crate) fn confirmed(question: &str) -> bool {
+    let (input, mut answer) = (std::io::stdin(), String::new());
+    if !input.is_terminal() {
+        return false;
+    }
+    say(&format!("{question} This cannot be undone. Type yes:"));
+    input.read_line(&mut answer).is_ok() && answer.trim().eq_ignore_ascii_case("yes")
 }
 
 /// Returns a path or URL as one word of a command that the operator may paste into a shell.

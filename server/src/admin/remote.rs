@@ -2,7 +2,7 @@
 //! must name the token of the node.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use axum::Router;
 use axum::extract::{Request, State};
@@ -15,6 +15,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::server::failure;
+use crate::audit::{Audit, AuditKind};
 use crate::config::read_token;
 use crate::http::{TcpTls, TrustedProxies, serve_tcp};
 
@@ -25,9 +26,12 @@ pub struct Remote {
     pub token_file: PathBuf,
 }
 
+/// The audit log, once the node runs.
+pub(super) type AuditSlot = Arc<OnceLock<Arc<Audit>>>;
+
 impl Remote {
-    pub(super) fn serve(self, router: Router, stop: CancellationToken) -> JoinHandle<()> {
-        let router = router.layer(middleware::from_fn_with_state(Arc::new(self.token_file), authenticate));
+    pub(super) fn serve(self, router: Router, audit: AuditSlot, stop: CancellationToken) -> JoinHandle<()> {
+        let router = router.layer(middleware::from_fn_with_state((Arc::new(self.token_file), audit), authenticate));
         // The limits for connections are those of clients, but with places of their own. So
         // refusals do not count as those of clients either.
         let tls = TcpTls { config: self.tls, optional_on_loopback: false };
@@ -35,7 +39,11 @@ impl Remote {
     }
 }
 
-async fn authenticate(State(file): State<Arc<PathBuf>>, request: Request, next: Next) -> Response {
+async fn authenticate(
+    State((file, audit)): State<(Arc<PathBuf>, AuditSlot)>,
+    request: Request,
+    next: Next,
+) -> Response {
     let read = tokio::task::spawn_blocking(move || read_token(&file)).await;
     let token = match read.map_err(|error| error.to_string()).flatten() {
         Ok(token) => token,
@@ -48,6 +56,11 @@ async fn authenticate(State(file): State<Arc<PathBuf>>, request: Request, next: 
     let given = given.and_then(|value| value.strip_prefix(b"Bearer ")).unwrap_or_default();
     if given.ct_eq(token.as_bytes()).into() {
         return next.run(request).await;
+    }
+    if let Some(audit) = audit.get() {
+        let trace = audit.trace(AuditKind::FailedLogIn, &request.into_parts().0);
+        trace.note("credential", &"admin-token");
+        trace.answered(StatusCode::UNAUTHORIZED);
     }
     let advice = "send the header `Authorization: Bearer TOKEN`, with the token of admin.token_file";
     let mut refused = failure(StatusCode::UNAUTHORIZED, advice);

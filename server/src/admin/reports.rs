@@ -19,6 +19,7 @@ use rove_protocol::registry::{ErrorCode, EventKind};
 use serde::{Deserialize, Serialize};
 
 use super::accounts::time;
+use super::pages::unavailable;
 use super::server::failure;
 use crate::http::Api;
 use crate::media::Scope;
@@ -216,8 +217,4 @@ async fn find(
         Ok(found)
     });
     read.await.map_err(|error| unavailable(&error))?.map_err(|error| unavailable(&error))
-}
-
-fn unavailable(error: &dyn fmt::Display) -> Response {
-    failure(StatusCode::SERVICE_UNAVAILABLE, error.to_string())
 }

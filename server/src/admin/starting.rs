@@ -10,6 +10,7 @@ use axum::response::Response;
 use http::{HeaderValue, Method, StatusCode, header};
 use tower::ServiceExt as _;
 
+use super::remote::AuditSlot;
 use super::server::{failure, router, start};
 use super::{Admin, AdminServer, Remote, SOCKET};
 use crate::cluster::Waiting;
@@ -21,13 +22,14 @@ pub struct Starting {
     /// The routes of the running node.
     routes: Arc<OnceLock<Router>>,
     remote: Option<Remote>,
+    audit: AuditSlot,
     is_open: bool,
     server: Option<AdminServer>,
 }
 
 impl Starting {
     pub fn new(data_dir: PathBuf, remote: Option<Remote>, waiting: Arc<Waiting>) -> Self {
-        Self { data_dir, waiting, routes: Arc::default(), remote, is_open: false, server: None }
+        Self { data_dir, waiting, routes: Arc::default(), remote, audit: Arc::default(), is_open: false, server: None }
     }
 
     pub fn waiting(&self) -> &Waiting {
@@ -42,7 +44,7 @@ impl Starting {
         }
         let (routes, waiting) = (self.routes.clone(), self.waiting.clone());
         let router = Router::new().fallback(move |request| answer(routes, waiting, request));
-        match start(&self.data_dir, router, self.remote.take()) {
+        match start(&self.data_dir, router, self.remote.take(), self.audit.clone()) {
             Ok(server) => self.server = Some(server),
             Err(error) => tracing::error!(
                 path = %self.data_dir.join(SOCKET).display(), %error,
@@ -54,6 +56,7 @@ impl Starting {
 
     /// Passes all later requests to the running node.
     pub fn serve(mut self, admin: Admin) -> Option<AdminServer> {
+        self.audit.get_or_init(|| admin.api.audit().clone());
         // This cannot fail, because it takes `self`.
         let _ = self.routes.set(router(admin));
         self.open();

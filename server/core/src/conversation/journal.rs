@@ -81,7 +81,7 @@ impl<S: StateRead> Applier<'_, S> {
     }
 
     /// Returns the next accounts that have a row, in the store or in this round.
-    fn accounts_after(&self, id: ConversationId, after: AccountId) -> Result<Vec<AccountId>, ReadError> {
+    pub(super) fn accounts_after(&self, id: ConversationId, after: AccountId) -> Result<Vec<AccountId>, ReadError> {
         let (partition, first, mut all) = (self.rows.partition, AccountId(after.0.saturating_add(1)), BTreeSet::new());
         self.store.scan(
             &keys::member(partition, id, first),

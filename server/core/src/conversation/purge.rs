@@ -24,7 +24,7 @@ use crate::store::StateRead;
 
 /// The expiry of a purged message: the shortest one. Clients hide an expired message, and would
 /// otherwise show a line "deleted" for each.
-const EXPIRED_S: u64 = 1;
+pub(super) const EXPIRED_S: u64 = 1;
 
 /// What a search has found.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

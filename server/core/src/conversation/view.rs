@@ -27,7 +27,7 @@ impl View {
     ) -> Result<Option<Self>, ReadError> {
         let Some(row) = read::conversation(store, partition, id)? else { return Ok(None) };
         let member = read::member(store, partition, id, account)?;
-        Ok(member.map(|member| Self { row, member }))
+        Ok(member.map(|member| Self { member: row.effective(member), row }))
     }
 
     /// Returns the last seq that this account may see.

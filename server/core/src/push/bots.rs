@@ -10,7 +10,7 @@ use rove_protocol::ids::{AccountId, ConversationId, MessageId, PartitionId, Seq}
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExtension};
 
-use crate::conversation::{ConversationRow, ReadError, SERVICES, read};
+use crate::conversation::{ConversationRow, ReadError, SERVICES, View, read};
 use crate::store::StateRead;
 
 /// The number under which the settled id of bots is stored. Push services count up from 1.
@@ -110,8 +110,8 @@ fn is_addressee(
     account: AccountId,
     seq: Seq,
 ) -> Result<bool, ReadError> {
-    Ok(read::member(store, partition, id, account)?
-        .is_some_and(|member| member.is_member() && member.was_present(seq) && member.may_see(seq)))
+    Ok(View::read(store, partition, id, account)?
+        .is_some_and(|View { member, .. }| member.is_member() && member.was_present(seq) && member.may_see(seq)))
 }
 
 fn decode(stored: read::StoredEvent) -> Result<Event, ReadError> {

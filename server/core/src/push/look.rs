@@ -5,7 +5,7 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind};
 
 use super::rules::{Facts, Look, Verdict, level, verdict};
-use crate::conversation::{ConversationRow, MemberRow, ReadError, read};
+use crate::conversation::{ConversationRow, MemberRow, ReadError, View, read};
 use crate::store::StateRead;
 
 /// The most events read from the end of the log. If there are more new messages, the newest decide.
@@ -110,6 +110,7 @@ impl News {
             }
         };
         for (account, member) in rows {
+            let member = self.row.effective(member);
             let level = level(&member.preferences, now_ms);
             let wants_all = level.allows(self.row.member_count, false);
             let Some(recipient) = self.unread(account, &member, wants_all, people) else { continue };
@@ -185,7 +186,7 @@ pub fn is_wanted(
     account: AccountId,
     seq: Seq,
 ) -> Result<bool, ReadError> {
-    let member = read::member(store, partition, id, account)?;
+    let member = View::read(store, partition, id, account)?.map(|view| view.member);
     let Some(event) = read::event(store, partition, id, seq)? else { return Ok(false) };
     let event = event.decode()?;
     let thread = read::thread_of(store, (partition, id), &event)?;

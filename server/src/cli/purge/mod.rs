@@ -1,7 +1,5 @@
 //! `rove-server admin purge`: counts the messages from before a date, asks, and erases them.
 
-use std::io::IsTerminal as _;
-
 use clap::Args;
 use http::Method;
 use jiff::Timestamp;
@@ -14,7 +12,7 @@ use super::admin::{AdminCliError, json, runtime};
 use crate::admin::client::{AdminError, ask};
 use crate::admin::purge::{PURGE, Purge, Purged};
 use crate::admin::size::Size;
-use crate::output::{Progress, print, say};
+use crate::output::{Progress, confirmed, print, say};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
@@ -93,8 +91,8 @@ pub(super) fn run(args: &PurgeArgs) -> Result<(), AdminCliError> {
     } else {
         say(&result);
         let total = found.messages;
-        if !args.yes && total + found.reactions > 0 {
-            confirm()?;
+        if !args.yes && total + found.reactions > 0 && !confirmed("Erase them on all nodes?") {
+            return Err(PurgeError::Unconfirmed.into());
         }
         let erased = pass(Method::POST, &|sum| format!("erased {} of {total} messages", sum.messages));
         found = erased.map_err(PurgeError::Interrupted)?;
@@ -111,16 +109,4 @@ fn table(PurgeCount { messages, reactions, files, file_bytes, kept }: &PurgeCoun
     };
     let size = Size(*file_bytes);
     format!("{messages:>9}  messages\n{reactions:>9}  reactions\n{files:>9}  files, {size}\n{rest}")
-}
-
-/// Asks the operator. Input that is no terminal never counts as consent.
-fn confirm() -> Result<(), PurgeError> {
-    let (input, mut answer) = (std::io::stdin(), String::new());
-    if input.is_terminal() {
-        say("Erase them on all nodes? This cannot be undone. Type yes:");
-        if input.read_line(&mut answer).is_ok() && answer.trim().eq_ignore_ascii_case("yes") {
-            return Ok(());
-        }
-    }
-    Err(PurgeError::Unconfirmed)
 }

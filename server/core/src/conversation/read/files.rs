@@ -66,6 +66,7 @@ pub fn may_upload(
     else {
         return Ok(Err(ErrorCode::NotFound));
     };
+    let member = row.effective(member);
     let may_set_picture = row.kind != ConversationKind::Direct && row.allows(Right::Edit, member.role);
     let is_wanted = row.asker() != Some(account) && !row.lacks_consent(account, EventKind::Message);
     if !(is_wanted && (row.allows(Right::Post, member.role) || may_set_picture)) {
@@ -86,6 +87,9 @@ pub fn visible_file(
     sha256: FileHash,
 ) -> Result<Option<FileRef>, ReadError> {
     let Some(member) = member(store, partition, id, account)? else { return Ok(None) };
+    if conversation(store, partition, id)?.is_some_and(|row| row.is_deleted()) {
+        return Ok(None);
+    }
     if seq == Seq(0) {
         let picture = file(store, partition, id, sha256)?.filter(|row| row.is_picture && member.is_member());
         return Ok(picture.map(|row| FileRef { sha256, size: row.size }));

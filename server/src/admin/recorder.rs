@@ -1,0 +1,91 @@
+//! Records the requests of operators in the audit log. A new route is recorded unless it is listed
+//! here, and a text in its body only if it is listed here.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::body::Bytes;
+use axum::extract::{ConnectInfo, FromRequest as _, MatchedPath, Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use http::request::Parts;
+use serde_json::Value;
+
+use super::import::PERSON;
+use crate::audit::{Audit, AuditKind, Trace};
+
+/// Reads that show nothing of any conversation. Monitoring and waiting commands repeat them.
+const PLAIN_READS: [&str; 18] = [
+    "/metrics",
+    "/v1/accounts",
+    "/v1/accounts/{handle}",
+    "/v1/acme/renew",
+    "/v1/audit",
+    "/v1/backup",
+    "/v1/bots",
+    "/v1/bots/{handle}/keys",
+    "/v1/bots/{handle}/lag",
+    "/v1/drain",
+    "/v1/hooks",
+    "/v1/import/files",
+    "/v1/media",
+    "/v1/members",
+    "/v1/purge",
+    "/v1/push",
+    "/v1/settings",
+    "/v1/status",
+];
+/// The fields of bodies whose texts are recorded. Numbers and switches always are.
+const TEXT_FIELDS: [&str; 5] = ["handle", "owner", "scopes", "what", "on_failure"];
+/// The settings whose texts are recorded. Others can contain a secret, for example in a URL.
+const TEXT_SETTINGS: [&str; 2] = ["/v1/settings/accounts.", "/v1/settings/policy."];
+/// Parameters that differ between the many requests for the files of one report or conversation.
+const PARTS_OF_FILES: [&str; 5] = ["account", "sha256", "size", "offset", "index"];
+
+pub(super) async fn record(State(audit): State<Arc<Audit>>, request: Request, next: Next) -> Response {
+    let is_read = request.method().is_safe();
+    let route = request.extensions().get::<MatchedPath>().cloned();
+    let Some(route) = route.filter(|route| !(is_read && PLAIN_READS.contains(&route.as_str()))) else {
+        return next.run(request).await;
+    };
+    let ((mut head, body), route) = (request.into_parts(), route.as_str());
+    let actor = if head.extensions.get::<ConnectInfo<SocketAddr>>().is_some() { "remote" } else { "local" };
+    let mut trace = audit.trace(AuditKind::Operator, &head).by(Some(actor.to_owned()), None);
+    trace.note_path(&mut head, if route.contains("/files/") { &PARTS_OF_FILES } else { &[] }).await;
+    // An import makes thousands of requests, which would displace all other records.
+    let response = if is_read || (route.starts_with("/v1/import/") && route != PERSON) {
+        trace.skip_repeats();
+        next.run(Request::from_parts(head, body)).await
+    } else {
+        match Bytes::from_request(Request::new(body), &()).await {
+            Ok(body) => {
+                note_body(&trace, &head, &body);
+                next.run(Request::from_parts(head, body.into())).await
+            }
+            Err(refusal) => refusal.into_response(),
+        }
+    };
+    trace.answered(response.status());
+    drop(trace);
+    audit.settle(&[AuditKind::Operator]).await;
+    response
+}
+
+fn note_body(trace: &Trace, head: &Parts, body: &[u8]) {
+    let note = |name: &str, value: &Value, with_text: bool| match value {
+        Value::Bool(_) | Value::Number(_) => trace.note(name, value),
+        Value::String(text) if with_text => trace.note(name, text),
+        Value::Array(all) if with_text => {
+            trace.note(name, &all.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(","));
+        }
+        _ => {}
+    };
+    match serde_json::from_slice(body).unwrap_or_default() {
+        Value::Object(fields) => {
+            for (name, value) in &fields {
+                note(name, value, TEXT_FIELDS.contains(&name.as_str()));
+            }
+        }
+        value => note("value", &value, TEXT_SETTINGS.iter().any(|prefix| head.uri.path().starts_with(prefix))),
+    }
+}
