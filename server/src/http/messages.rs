@@ -5,15 +5,16 @@
 //! must depend only on the request, also in later releases.
 
 mod body;
+pub(super) mod data;
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Request, State};
 use http::StatusCode;
 use rove_core::apply_version::WITH_BOTS;
-use rove_core::command::{ConversationCommand, ConversationOutcome};
+use rove_core::command::{ConversationCommand, ConversationOutcome, PostedOutcome};
 use rove_core::conversation::{ReadError, read};
-use rove_core::directory::{Digest, DirectoryError, HandleLookup};
+use rove_core::directory::{AccountRow, Digest, DirectoryError, HandleLookup};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostNo, Seq, WriterId};
 use rove_protocol::limits;
@@ -21,12 +22,13 @@ use rove_protocol::message::{AccountRef, Body as _, Post};
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension};
 use rove_protocol::wire::List;
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
 use super::api::Api;
 use super::error::{ApiError, ErrorBody};
 use super::extract::{IdempotencyKey, authorise};
-use crate::engine::CallError;
+use crate::engine::{CallError, Node};
 
 /// A message to post.
 #[derive(Default, Deserialize, ToSchema)]
@@ -34,17 +36,22 @@ use crate::engine::CallError;
 pub(super) struct NewMessage {
     /// The text. It must not be empty.
     #[schema(example = "The build has failed.")]
-    text: String,
+    pub(super) text: String,
     /// The seq of the message that this one answers.
-    reply_to: Option<u64>,
+    pub(super) reply_to: Option<u64>,
     /// The seq of the first message of a thread, to post in that thread.
-    thread: Option<u64>,
+    pub(super) thread: Option<u64>,
     /// The handles of at most 64 accounts to notify.
     #[serde(default)]
-    mentions: Vec<String>,
+    pub(super) mentions: Vec<String>,
     /// True if the text has marks such as `**bold**`.
     #[serde(default)]
-    format: bool,
+    pub(super) format: bool,
+    /// The app's name for the sort of `data`: 1 to 64 bytes.
+    pub(super) data_type: Option<String>,
+    /// Any JSON of at most 4 KiB. Lists, notifications and older apps show `text` instead.
+    #[schema(value_type = Option<Value>)]
+    pub(super) data: Option<Box<RawValue>>,
 }
 
 /// A message that is durable on a majority of the nodes.
@@ -68,10 +75,11 @@ impl NewMessage {
         Ok(message)
     }
 
-    fn into_post(self, mentions: List<AccountRef>) -> Post {
+    pub(super) fn into_post(self, mentions: List<AccountRef>) -> Result<Post, ApiError> {
+        let data = data::of_message(self.data_type, self.data.as_deref())?;
         let [reply_to, thread] = [self.reply_to, self.thread].map(|seq| seq.filter(|seq| *seq > 0).map(Seq));
         let extensions = Extensions::default().with_thread(thread).with_format(self.format);
-        Post {
+        Ok(Post {
             post_no: PostNo(1),
             kind: EventKind::Message,
             // Clients that do not know threads show a reply to the root.
@@ -80,8 +88,8 @@ impl NewMessage {
             crypto_epoch: 0,
             mentions,
             body: self.text.into(),
-            extensions: extensions.with_flag(PostExtension::Automatic, true),
-        }
+            extensions: extensions.with_flag(PostExtension::Automatic, true).with_data(data.as_ref()),
+        })
     }
 }
 
@@ -113,17 +121,32 @@ pub(super) async fn post_message(
     let message = NewMessage::read(Request::from_parts(head, body)).await?;
     let mentions = find(&api, actor.account, &message.mentions).await?;
     let mentioned = mentions.len();
-    let post = message.into_post(mentions).encode_body();
+    let post = message.into_post(mentions)?.encode_body();
     let node = api.node();
     api.hub().limits().post(actor.account, conversation, post.len(), node.now_ms())?;
     api.hub().limits().mentioned(actor.account, mentioned, node.now_ms());
     let writer = key.map_or_else(|| WriterId(rand::random()), |key| writer_of(actor.device, &key));
     let command = ConversationCommand::Post { conversation, actor, writer, post: post.into() };
-    let answer = node.propose_conversation(node.partition_of(conversation), &command).map_err(CallError::from)?;
-    match answer.await.map_err(|_| CallError::Unknown)? {
-        ConversationOutcome::Posted(posted) => {
-            Ok((StatusCode::CREATED, Json(MessagePosted { seq: posted.seq.0, time_ms: posted.time_ms })))
-        }
+    let command = api.checks().checked(command).await.map_err(refused)?;
+    let posted = accepted(propose(node, conversation, &command).await?, refused)?;
+    Ok((StatusCode::CREATED, Json(MessagePosted { seq: posted.seq.0, time_ms: posted.time_ms })))
+}
+
+pub(super) async fn propose(
+    node: &Node,
+    id: ConversationId,
+    command: &ConversationCommand,
+) -> Result<ConversationOutcome, CallError> {
+    node.propose_conversation(node.partition_of(id), command)?.await.map_err(|_| CallError::Unknown)
+}
+
+/// Returns the outcome of an accepted post. `refused` explains a refusal.
+pub(super) fn accepted(
+    outcome: ConversationOutcome,
+    refused: impl FnOnce(ErrorCode) -> ApiError,
+) -> Result<PostedOutcome, ApiError> {
+    match outcome {
+        ConversationOutcome::Posted(posted) => Ok(posted),
         ConversationOutcome::Refused(outcome) => Err(refused(outcome.code)),
         ConversationOutcome::Failed(code) => Err(refused(code)),
         other => Err(ApiError::internal(&format!("unexpected outcome of a post: {other:?}"))),
@@ -157,7 +180,12 @@ async fn find(api: &Api, account: AccountId, handles: &[String]) -> Result<List<
     let found = node.read_directory_linearizable(absent, move |directory| {
         lookups.iter().map(|lookup| lookup.as_ref().map_or(Ok(None), |lookup| lookup.find(directory))).collect()
     });
-    let found = found.await?.map_err(|error| ApiError::internal(&error))?;
+    let mut found: Vec<Option<AccountRow>> = found.await?.map_err(|error| ApiError::internal(&error))?;
+    let ids = found.iter().flatten().map(|row| row.id).collect();
+    let shown = super::policy::findable(api, account, ids).await?;
+    for row in &mut found {
+        row.take_if(|row| !shown.contains(&row.id));
+    }
     api.hub().limits().search(account, found.iter().filter(|row| row.is_none()).count(), node.now_ms())?;
     let accounts = found.into_iter().zip(handles).map(|(row, handle)| {
         let unknown = || ApiError::invalid(format!("mentions: there is no account with the handle {handle}"));
@@ -166,7 +194,7 @@ async fn find(api: &Api, account: AccountId, handles: &[String]) -> Result<List<
     accounts.collect()
 }
 
-fn refused(code: ErrorCode) -> ApiError {
+pub(super) fn refused(code: ErrorCode) -> ApiError {
     let message = match code {
         ErrorCode::PostNoReused | ErrorCode::WriterTaken => {
             let message = "the Idempotency-Key was used for another message; use a new key for each message";
@@ -177,7 +205,10 @@ fn refused(code: ErrorCode) -> ApiError {
             return ApiError::new(ErrorCode::Forbidden, message);
         }
         ErrorCode::NotFound => "the account is not in this conversation; a member must add it",
-        ErrorCode::Forbidden => "the account may not post here; ask an admin, then use a new Idempotency-Key",
+        ErrorCode::Forbidden => {
+            "the account may not post here, or the app has refused the message; ask an admin, then use a new \
+             Idempotency-Key"
+        }
         ErrorCode::InvalidArgument => "reply_to and thread must be the seqs of messages that the account can see",
         ErrorCode::Revoked => "the device was revoked or the account is suspended",
         ErrorCode::BodyTooLarge => "the text is too long; split it into several messages",
@@ -195,7 +226,7 @@ mod tests {
     fn the_writer_of_a_key_and_the_bytes_of_its_post_never_change() {
         assert_eq!(writer_of(DeviceId(7), "build-42").to_string(), "73657276657204048416760ceb266056");
         let message = NewMessage { text: "hi".to_owned(), thread: Some(9), format: true, ..NewMessage::default() };
-        let bytes = message.into_post(List::default()).encode_body();
+        let bytes = message.into_post(List::default()).unwrap().encode_body();
         assert_eq!(bytes, [1, 1, 9, 1, 0, 0, 2, b'h', b'i', 4, 1, 9, 6, 1, 1, 12, 0]);
     }
 }

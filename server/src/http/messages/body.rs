@@ -11,7 +11,8 @@ use super::NewMessage;
 use crate::http::error::ApiError;
 use crate::http::extract::Body;
 
-/// The members of [`NewMessage`].
+/// The members of [`NewMessage`] that need no content type. A released server takes other
+/// undeclared JSON for a text, so this list never grows.
 const OWN: [&str; 5] = ["text", "reply_to", "thread", "mentions", "format"];
 /// Members for Slack without content. The token and the path name the bot and the conversation.
 const IGNORED: [&str; 11] = [
@@ -128,6 +129,10 @@ fn of_object(mut object: Map<String, Value>) -> Result<NewMessage, ApiError> {
         if object.remove(name).is_some_and(|it| !it.is_null() && !it.as_array().is_some_and(Vec::is_empty)) {
             return Err(unreadable(format!("`{name}` cannot be shown")));
         }
+    }
+    // A `Value` has rounded the large numbers.
+    if object.contains_key("data") || object.contains_key("data_type") {
+        return Err(ApiError::invalid("data and data_type need a JSON body with Content-Type: application/json"));
     }
     object.retain(|name, _| !IGNORED.contains(&name.as_str()));
     serde_json::from_value(object.into()).map_err(unreadable)

@@ -1,0 +1,183 @@
+//! Applies the commands of a back end, and keeps the index of its conversations.
+//!
+//! A group with a key is an ordinary group that the back end owns. Its members get no invitations.
+//! No command here reads the other conversations of the back end.
+
+use std::collections::BTreeSet;
+
+use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::limits;
+use rove_protocol::message::{Event, Field, Right};
+use rove_protocol::registry::{ContentType, ConversationKind, ErrorCode, EventKind, Role, Setting};
+
+use super::erase::decoded;
+use super::machine::{Applier, End, advance, failed};
+use super::members::{is_account, system_event};
+use super::rows::{MembershipRow, Row as _};
+use super::settings::Values;
+use super::{ConversationRow, MemberRow, ReadError, keys};
+use crate::command::app::{AppChange, AppGroup};
+use crate::command::{Actor, ConversationOutcome};
+use crate::store::StateRead;
+
+/// The settings of [`AppGroup`] beside the rights. The others need checks of events, files or keys.
+const SETTINGS: [Setting; 5] = [Setting::Title, Setting::Topic, Setting::Data, Setting::History, Setting::Keep];
+
+impl ConversationRow {
+    /// Returns whether the account is the back end that has created this group.
+    pub(super) fn is_controlled_by(&self, account: AccountId) -> bool {
+        self.backend() == Some(account) && self.app_key().is_some()
+    }
+}
+
+/// Checks a request. Returns the new settings, and the changes that are not in effect yet.
+fn plan(
+    row: &ConversationRow,
+    backend: AccountId,
+    group: &AppGroup,
+    apply: u16,
+) -> Result<(Values, Vec<Field>), ErrorCode> {
+    if group.members.len() > limits::MEMBERS_PER_REQUEST || group.settings.len() > limits::SETTINGS {
+        return Err(ErrorCode::LimitExceeded);
+    }
+    let mut seen = BTreeSet::from([backend]);
+    if !group.members.iter().all(|(account, role)| is_account(*account) && *role < Role::Owner && seen.insert(*account))
+    {
+        return Err(ErrorCode::InvalidArgument);
+    }
+    let (mut values, mut made) = (Values { title: row.title.clone(), settings: row.settings() }, Vec::new());
+    for field in group.settings.iter().map(Field::from) {
+        if !SETTINGS.into_iter().chain(Right::ALL.map(Right::setting)).any(|setting| setting.0 == field.id) {
+            return Err(ErrorCode::InvalidArgument);
+        }
+        let before = values.clone();
+        let shown = values.change(field, apply)?;
+        made.extend((values != before).then_some(shown));
+    }
+    Ok((values, made))
+}
+
+impl<S: StateRead> Applier<'_, S> {
+    pub(super) fn change_for_app(&mut self, actor: Actor, change: AppChange) -> Result<ConversationOutcome, ReadError> {
+        if self.is_actor_blocked(actor)? {
+            return Ok(failed(ErrorCode::Revoked));
+        }
+        let mut id = change.conversation(actor.account);
+        if matches!(change, AppChange::Put(_)) {
+            let first = self.rows.conversations.get(self.store, self.rows.partition, id)?;
+            id = first.and_then(ConversationRow::successor).unwrap_or(id);
+        }
+        let row = self.rows.conversations.get(self.store, self.rows.partition, id)?.cloned();
+        let is_taken = row.is_some();
+        match (change, row.filter(|row| row.backend() == Some(actor.account) && !row.is_deleted())) {
+            (AppChange::Put(group), Some(row)) => self.update_for_app(actor, id, &row, *group),
+            (AppChange::Put(group), None) if group.may_create && !is_taken => {
+                self.create_for_app(actor.account, id, *group)
+            }
+            (AppChange::DeleteMessage { seq, .. }, Some(row)) => self.delete_for_app(actor, id, End::of(&row), seq),
+            (_, None) => Ok(failed(ErrorCode::NotFound)),
+        }
+    }
+
+    /// The first settings have no event, so the timeline begins without notices about them.
+    fn create_for_app(
+        &mut self,
+        backend: AccountId,
+        id: ConversationId,
+        group: AppGroup,
+    ) -> Result<ConversationOutcome, ReadError> {
+        let mut row = ConversationRow::empty(ConversationKind::Group, [AccountId(0); 2]);
+        let Values { title, settings } = match plan(&row, backend, &group, self.row.apply_version) {
+            Ok((values, _)) => values,
+            Err(code) => return Ok(failed(code)),
+        };
+        row.title = title;
+        row.store_settings(&settings);
+        row.share_history(settings.shares_history(), Seq(1));
+        row.set_backend(backend, Some(&group.key));
+        let others = group.members.into_iter().filter(|(_, role)| *role != Role::None);
+        self.create(id, backend, row, std::iter::once((backend, Role::Owner)).chain(others).collect())?;
+        Ok(ConversationOutcome::Conversation(id))
+    }
+
+    /// Members leave first, so they do not learn the new settings. Members join last, so the new
+    /// setting for the history holds for them.
+    fn update_for_app(
+        &mut self,
+        actor: Actor,
+        id: ConversationId,
+        row: &ConversationRow,
+        group: AppGroup,
+    ) -> Result<ConversationOutcome, ReadError> {
+        let (values, made) = match plan(row, actor.account, &group, self.row.apply_version) {
+            Ok(planned) => planned,
+            Err(code) => return Ok(failed(code)),
+        };
+        if self.find_member(id, actor.account)?.is_none_or(|own| own.role != Role::Owner) {
+            return Ok(failed(ErrorCode::Forbidden));
+        }
+        let mut count = i64::from(row.member_count);
+        for (account, role) in &group.members {
+            let is_member = self.find_member(id, *account)?.is_some_and(MemberRow::is_member);
+            count += i64::from(*role != Role::None) - i64::from(is_member);
+        }
+        if count > i64::from(limits::MEMBERS) {
+            return Ok(failed(ErrorCode::TooManyMembers));
+        }
+        // After these checks, an owner of a plain group is refused no change of its members.
+        let (leaving, staying): (Vec<_>, Vec<_>) = group.members.into_iter().partition(|(_, role)| *role == Role::None);
+        if !leaving.is_empty() {
+            self.change_members(actor, id, leaving, None)?;
+        }
+        if !made.is_empty() {
+            self.commit_settings(actor.account, id, values, made)?;
+        }
+        if !staying.is_empty() {
+            self.change_members(actor, id, staying, None)?;
+        }
+        Ok(ConversationOutcome::Done)
+    }
+
+    fn delete_for_app(
+        &mut self,
+        actor: Actor,
+        id: ConversationId,
+        end: End,
+        seq: Seq,
+    ) -> Result<ConversationOutcome, ReadError> {
+        let target = self.find_event(id, seq)?.as_ref().map(decoded).transpose()?;
+        let Some(message) = target.filter(|event| event.kind == EventKind::Message) else {
+            return Ok(failed(ErrorCode::NotFound));
+        };
+        if message.content_type == ContentType::Erased {
+            return Ok(ConversationOutcome::Done);
+        }
+        let event = system_event(EventKind::Deletion, actor.account, Vec::new());
+        let event = Event { device: actor.device, refers_to: seq, content_type: ContentType::None, ..event };
+        let (draft, time_ms) = (self.draft(id, end, event), self.row.last_time_ms);
+        self.change_conversation(id, |row| advance(row, &draft, time_ms, true))?;
+        self.append(id, draft)?;
+        self.refer(id, EventKind::Deletion, seq, end.head.next())?;
+        Ok(ConversationOutcome::Done)
+    }
+
+    /// Adds a new conversation to the index of its back end, if it has one.
+    pub(super) fn enlist(&mut self, id: ConversationId, row: &mut ConversationRow) {
+        if let Some(backend) = self.creates_for {
+            row.set_backend(backend, None);
+        }
+        if let Some(backend) = row.backend() {
+            let apply = self.row.apply_version;
+            self.hash.row(&id.0, &row.encode(apply));
+            self.append_row(keys::of_backend(self.rows.partition, backend, id), MembershipRow.encode(apply));
+        }
+    }
+
+    /// Removes a deleted conversation from the index of its back end, if it has one.
+    pub(super) fn unlist(&mut self, id: ConversationId) -> Result<(), ReadError> {
+        if let Some(backend) = self.conversation(id)?.backend() {
+            self.delete_row(keys::of_backend(self.rows.partition, backend, id));
+        }
+        Ok(())
+    }
+}

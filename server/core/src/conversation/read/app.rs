@@ -1,0 +1,181 @@
+//! Reads the conversations of a back end, and their messages in their present state.
+
+use bytes::Bytes;
+use rove_protocol::file::Attachments;
+use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
+use rove_protocol::message::{Body as _, Event};
+use rove_protocol::registry::{ContentType, EventKind, PostExtension};
+
+use super::{conversation, event, events, last_edit, member, memberships_after};
+use crate::conversation::{ConversationRow, ReadError, content, keys};
+use crate::store::StateRead;
+
+/// Limit of the bytes of events that one page reads: some milliseconds.
+const PAGE_BYTES: usize = 1 << 20;
+/// Limit of the memberships of a user that one page examines: some 10 ms.
+const PAGE_MEMBERSHIPS: usize = 4_096;
+
+/// A page of a list. It may be short or empty although more follows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Page<T, Position> {
+    pub found: Vec<T>,
+    /// The next page begins after this position. `None` at the end.
+    pub next: Option<Position>,
+}
+
+/// Returns a conversation if it belongs to the back end, and is not deleted.
+pub fn owned(
+    store: &impl StateRead,
+    (partition, id): (PartitionId, ConversationId),
+    backend: AccountId,
+) -> Result<Option<ConversationRow>, ReadError> {
+    Ok(conversation(store, partition, id)?.filter(|row| row.backend() == Some(backend) && !row.is_deleted()))
+}
+
+/// Returns the id that a key stands for now. `first` is the id of its first group.
+pub fn current(
+    store: &impl StateRead,
+    partition: PartitionId,
+    first: ConversationId,
+) -> Result<ConversationId, ReadError> {
+    Ok(conversation(store, partition, first)?.and_then(|row| row.successor()).unwrap_or(first))
+}
+
+/// Returns the conversations of a back end, or those of which `user` is a member, by partition and
+/// id. `after` is in the first of the partitions.
+pub fn conversations(
+    store: &impl StateRead,
+    partitions: impl Iterator<Item = PartitionId>,
+    (backend, user): (AccountId, Option<AccountId>),
+    mut after: Option<ConversationId>,
+    limit: usize,
+) -> Result<Page<(ConversationId, ConversationRow), ConversationId>, ReadError> {
+    let (mut found, mut next, mut budget) = (Vec::new(), None, PAGE_MEMBERSHIPS);
+    for partition in partitions {
+        let ids = match user {
+            Some(user) => memberships_after(store, partition, user, after.take(), budget + 1)?,
+            None => indexed(store, partition, backend, after.take(), limit - found.len() + 1)?,
+        };
+        for id in ids {
+            if found.len() == limit || budget == 0 {
+                return Ok(Page { found, next });
+            }
+            (next, budget) = (Some(id), budget - 1);
+            if let Some(user) = user
+                && !member(store, partition, id, user)?.is_some_and(|row| row.is_member())
+            {
+                continue;
+            }
+            match owned(store, (partition, id), backend)? {
+                Some(row) => found.push((id, row)),
+                // It was deleted since the scan, which may therefore have ended too early.
+                None if user.is_none() => return Ok(Page { found, next }),
+                None => {}
+            }
+        }
+    }
+    Ok(Page { found, next: None })
+}
+
+fn indexed(
+    store: &impl StateRead,
+    partition: PartitionId,
+    backend: AccountId,
+    after: Option<ConversationId>,
+    limit: usize,
+) -> Result<Vec<ConversationId>, ReadError> {
+    let behind = |id| [keys::of_backend(partition, backend, id), vec![0]].concat();
+    let from = after.map_or_else(|| keys::of_backend(partition, backend, ConversationId([0; 16])), behind);
+    let mut ids = Vec::new();
+    store.scan(&from, &behind(ConversationId([0xff; 16])), false, &mut |key, _| {
+        ids.extend(keys::conversation_of(key));
+        ids.len() < limit
+    })?;
+    Ok(ids)
+}
+
+/// A message with the text, the data and the mentions of its last edit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Present {
+    pub message: Event,
+    pub edited_ms: Option<u64>,
+}
+
+impl Present {
+    /// Returns `None` unless the event is a message that is neither deleted nor expired.
+    fn of(
+        store: &impl StateRead,
+        located: (PartitionId, ConversationId),
+        mut message: Event,
+        now_ms: u64,
+    ) -> Result<Option<Self>, ReadError> {
+        let is_gone =
+            message.content_type == ContentType::Erased || message.expires_ms().is_some_and(|at| at <= now_ms);
+        if message.kind != EventKind::Message || is_gone {
+            return Ok(None);
+        }
+        let Some(edit) = last_edit(store, located, message.seq)? else {
+            return Ok(Some(Self { message, edited_ms: None }));
+        };
+        let edit = edit.decode()?;
+        if let Some(text) = content::text(&edit) {
+            message.body = with_text(&message, text);
+        }
+        message.extensions =
+            message.extensions.with_flag(PostExtension::Replaced, false).with_data(edit.extensions.data().as_ref());
+        if edit.extensions.has(PostExtension::Mentions) {
+            let everyone = edit.extensions.has(PostExtension::Everyone);
+            message.extensions = message.extensions.with_flag(PostExtension::Everyone, everyone);
+            message.mentions = edit.mentions;
+        }
+        Ok(Some(Self { message, edited_ms: Some(edit.time_ms) }))
+    }
+}
+
+/// Returns the body of a message with another text, and the same files.
+pub fn with_text(message: &Event, text: String) -> Bytes {
+    let files = (message.content_type == ContentType::Files).then(|| Attachments::decode_body(message.body.clone()));
+    let Some(Ok(mut files)) = files else { return text.into() };
+    files.caption = text;
+    files.encode_body().into()
+}
+
+/// Returns the message at `seq`, unless it is deleted or expired.
+pub fn message(
+    store: &impl StateRead,
+    (partition, id): (PartitionId, ConversationId),
+    seq: Seq,
+    now_ms: u64,
+) -> Result<Option<Present>, ReadError> {
+    let Some(stored) = event(store, partition, id, seq)? else { return Ok(None) };
+    Present::of(store, (partition, id), stored.decode()?, now_ms)
+}
+
+/// Returns the messages in `after + 1 ..= head`, without deleted and expired ones.
+pub fn messages(
+    store: &impl StateRead,
+    (partition, id): (PartitionId, ConversationId),
+    (mut after, head): (Seq, Seq),
+    limit: usize,
+    now_ms: u64,
+) -> Result<Page<Present, Seq>, ReadError> {
+    let (mut found, mut bytes) = (Vec::new(), 0);
+    while after < head && found.len() < limit && bytes < PAGE_BYTES {
+        let to = head.min(Seq(after.0 + (limit - found.len()) as u64));
+        let part = events(store, partition, id, after.next(), to, PAGE_BYTES - bytes)?;
+        if part.is_empty() {
+            return Err(ReadError::Inconsistent("an event is missing"));
+        }
+        for stored in part {
+            let present = Present::of(store, (partition, id), stored.decode()?, now_ms)?;
+            let edited = present.as_ref().filter(|present| present.edited_ms.is_some());
+            bytes += edited.map_or(stored.body.len(), |present| present.message.encode_body().len());
+            after = stored.seq;
+            found.extend(present);
+            if bytes >= PAGE_BYTES {
+                break;
+            }
+        }
+    }
+    Ok(Page { found, next: (after < head).then_some(after) })
+}

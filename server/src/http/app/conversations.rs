@@ -1,0 +1,262 @@
+//! The conversations of a back end, by the app's own keys.
+
+use std::collections::BTreeMap;
+
+use axum::Json;
+use futures::future::try_join_all;
+use http::StatusCode;
+use rove_core::command::app::{AppChange, AppGroup};
+use rove_core::command::{ConversationCommand, ConversationOutcome, GroupChange};
+use rove_core::conversation::{ConversationRow, read};
+use rove_core::versioned::RowField;
+use rove_protocol::ids::{ConversationId, PartitionId};
+use rove_protocol::limits;
+use rove_protocol::message::{Field, Right};
+use rove_protocol::registry::{ErrorCode, Role, Setting};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::value::RawValue;
+use utoipa::{IntoParams, ToSchema};
+
+use super::Backend;
+use super::input::{Object, Segments, check_id, page_size};
+use super::members::MemberRole;
+use super::place::{KeyPath, Place, no_conversation, parse_id};
+use crate::http::accounts::short;
+use crate::http::error::{ApiError, ErrorBody};
+use crate::http::extract::Parameters;
+use crate::http::messages::data;
+
+/// The lowest role that has a right.
+#[derive(Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+enum LowestRole {
+    Member,
+    Admin,
+    Backend,
+}
+
+impl LowestRole {
+    fn of(role: Role) -> Self {
+        match role {
+            Role::Owner => Self::Backend,
+            Role::Admin => Self::Admin,
+            _ => Self::Member,
+        }
+    }
+
+    fn role(self) -> Role {
+        match self {
+            Self::Member => Role::Member,
+            Self::Admin => Role::Admin,
+            Self::Backend => Role::Owner,
+        }
+    }
+}
+
+/// The lowest role for each right. A right that is left out keeps its value.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct Rights {
+    /// Post and edit messages. The default is `member`.
+    post: Option<LowestRole>,
+    /// Add members. Only admins make join links. The default is `admin`.
+    add_members: Option<LowestRole>,
+    /// Change the title, the topic, the picture, the pins and the timer. The default is `admin`.
+    edit: Option<LowestRole>,
+    /// Notify all members with `@everyone`. The default is `member`, and `admin` above 100 members.
+    mention_all: Option<LowestRole>,
+}
+
+/// The wanted state of a conversation. Fields and members that are left out stay as they are.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct PutConversation {
+    /// At most 256 bytes, without control characters.
+    #[schema(max_length = 256, example = "Ride 81")]
+    title: Option<String>,
+    /// At most 512 bytes.
+    #[schema(max_length = 512)]
+    topic: Option<String>,
+    /// Any JSON of at most 512 bytes, which all members can read. Null removes it.
+    #[serde(default, deserialize_with = "even_null")]
+    #[schema(value_type = Value)]
+    data: Option<Box<RawValue>>,
+    /// The roles of at most 500 users, by their ids. Null is the same as `none`.
+    #[serde(default)]
+    members: BTreeMap<String, Option<MemberRole>>,
+    /// Whether later members see what is written while this is true. The default is false.
+    share_history: Option<bool>,
+    /// The seconds after which new messages disappear. 0, the default, keeps them.
+    disappear_after_s: Option<u32>,
+    #[serde(default)]
+    rights: Rights,
+}
+
+fn even_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Box<RawValue>>, D::Error> {
+    Deserialize::deserialize(deserializer).map(Some)
+}
+
+impl PutConversation {
+    fn settings(&self) -> Result<Vec<RowField>, ApiError> {
+        self.title.iter().try_for_each(|title| short("title", title))?;
+        if self.topic.as_ref().is_some_and(|topic| topic.len() > limits::TOPIC) {
+            return Err(ApiError::invalid(format!("topic: at most {} bytes", limits::TOPIC)));
+        }
+        let unless = |is_default: bool, field: Field| if is_default { Setting(field.id).to_default() } else { field };
+        let right = |right: Right, lowest: Option<LowestRole>| lowest.map(|lowest| right.setting().to(&lowest.role()));
+        let fields = [
+            self.title.as_ref().map(|title| Setting::Title.to_text(title)),
+            self.topic.as_ref().map(|topic| Setting::Topic.to_text(topic)),
+            self.data.as_deref().map(data::of_group).transpose()?,
+            self.share_history.map(|shares| unless(!shares, Setting::History.to(&true))),
+            self.disappear_after_s.map(|seconds| unless(seconds == 0, Setting::Keep.to(&u64::from(seconds)))),
+            right(Right::Post, self.rights.post),
+            right(Right::Add, self.rights.add_members),
+            right(Right::Edit, self.rights.edit),
+            right(Right::MentionAll, self.rights.mention_all),
+        ];
+        Ok(fields.iter().flatten().map(RowField::from).collect())
+    }
+}
+
+/// A conversation of the back end, or of its users.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Conversation {
+    /// The app's own key. Null if a user has created the conversation.
+    #[schema(required)]
+    key: Option<String>,
+    /// The id with which the SDKs open the conversation: 32 hexadecimal digits.
+    id: String,
+    title: String,
+    topic: String,
+    /// Null if the conversation has none.
+    #[schema(value_type = Value)]
+    data: Option<Box<RawValue>>,
+    share_history: bool,
+    /// 0 if messages do not disappear.
+    disappear_after_s: u64,
+    rights: Rights,
+    /// The back end does not count in the conversations that it has created.
+    member_count: u32,
+    /// The seq of the newest event.
+    last_seq: u64,
+    /// The time of the newest event, in milliseconds of the Unix epoch.
+    last_event_ms: u64,
+}
+
+impl Conversation {
+    fn of(id: ConversationId, row: ConversationRow) -> Self {
+        let (settings, key) = (row.settings(), row.app_key());
+        let [post, add_members, edit, mention_all] = [Right::Post, Right::Add, Right::Edit, Right::MentionAll]
+            .map(|right| Some(LowestRole::of(settings.lowest_role(right, row.member_count))));
+        Self {
+            id: id.to_string(),
+            topic: settings.topic().to_owned(),
+            data: settings.data().and_then(|json| RawValue::from_string(json.to_owned()).ok()),
+            share_history: row.shares_history(),
+            disappear_after_s: settings.keep_s().unwrap_or_default(),
+            rights: Rights { post, add_members, edit, mention_all },
+            member_count: row.member_count.saturating_sub(key.is_some().into()),
+            last_seq: row.head.0,
+            last_event_ms: row.last_event_time_ms,
+            key,
+            title: row.title,
+        }
+    }
+}
+
+/// A page of conversations. Their order is fixed, but has no meaning.
+#[derive(Serialize, ToSchema)]
+pub(super) struct ConversationPage {
+    conversations: Vec<Conversation>,
+    /// The value of `after` for the next page. Null on the last page. Other pages may be empty.
+    #[schema(required)]
+    next: Option<String>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ConversationQuery {
+    /// The `next` of the previous page.
+    #[param(pattern = "^[0-9a-fA-F]{32}$")]
+    after: Option<String>,
+    #[param(minimum = 1, maximum = 1000, default = 100)]
+    limit: Option<u32>,
+    /// Only the conversations of which the user with this id is a member.
+    #[param(min_length = 1, max_length = 128)]
+    user: Option<String>,
+}
+
+/// Lists the conversations that the back end or its users have created.
+#[utoipa::path(get, path = "/v1/app/conversations", security(("key" = ["conversations"])), params(ConversationQuery),
+    responses((status = 200, description = "A page", body = ConversationPage)))]
+pub(super) async fn list_conversations(
+    backend: Backend,
+    Parameters(query): Parameters<ConversationQuery>,
+) -> Result<Json<ConversationPage>, ApiError> {
+    let (size, node) = (page_size(query.limit)?, backend.api.node());
+    let after = query.after.map(|after| parse_id("after", &after)).transpose()?;
+    let whose = (backend.account(), backend.accounts_of("user", query.user.as_slice()).await?.pop());
+    let partitions = (after.map_or(1, |id| node.partition_of(id).0)..=node.partitions()).map(PartitionId);
+    try_join_all(partitions.clone().map(|partition| node.catch_up(partition))).await?;
+    let page = backend.state(move |state| read::app::conversations(state, partitions, whose, after, size)).await?;
+    let conversations = page.found.into_iter().map(|(id, row)| Conversation::of(id, row)).collect();
+    Ok(Json(ConversationPage { conversations, next: page.next.map(|id| id.to_string()) }))
+}
+
+/// Creates a conversation, or changes it.
+///
+/// All changes are made, or none. A repeat changes nothing. Members need not accept an invitation.
+#[utoipa::path(put, path = "/v1/app/conversations/{key}", security(("key" = ["conversations"])), params(KeyPath),
+    request_body = PutConversation,
+    responses((status = 200, description = "The conversation existed", body = Conversation),
+        (status = 201, description = "The conversation is new", body = Conversation),
+        (status = 409, description = "The conversation is full", body = ErrorBody)))]
+pub(super) async fn put_conversation(
+    backend: Backend,
+    Segments(KeyPath { key }): Segments<KeyPath>,
+    Object(request): Object<PutConversation>,
+) -> Result<(StatusCode, Json<Conversation>), ApiError> {
+    check_id("key", &key)?;
+    let settings = request.settings()?;
+    if request.members.len() > limits::MEMBERS_PER_REQUEST {
+        return Err(ApiError::invalid(format!("members: at most {} in one request", limits::MEMBERS_PER_REQUEST)));
+    }
+    let (ids, roles): (Vec<_>, Vec<_>) =
+        request.members.into_iter().map(|(id, role)| (id, role.map_or(Role::None, MemberRole::role))).unzip();
+    let members = backend.accounts_of("members", &ids).await?.into_iter().zip(roles).collect();
+    let group = AppGroup { key: key.clone(), may_create: true, settings, members };
+    let outcome = backend.apply(AppChange::Put(Box::new(group)), no_conversation(&key)).await?;
+    let Place { id, row, .. } = backend.place_here(&key).await?;
+    let status = if outcome == ConversationOutcome::Done { StatusCode::OK } else { StatusCode::CREATED };
+    Ok((status, Json(Conversation::of(id, row))))
+}
+
+/// Returns a conversation.
+#[utoipa::path(get, path = "/v1/app/conversations/{key}", security(("key" = ["conversations"])), params(KeyPath),
+    responses((status = 200, description = "The conversation", body = Conversation)))]
+pub(super) async fn get_conversation(
+    backend: Backend,
+    Segments(KeyPath { key }): Segments<KeyPath>,
+) -> Result<Json<Conversation>, ApiError> {
+    backend.place(&key).await.map(|place| Json(Conversation::of(place.id, place.row)))
+}
+
+/// Deletes a conversation with its messages and files, also on the devices.
+///
+/// The key is free at once. A later `PUT` creates an empty conversation with another id.
+#[utoipa::path(delete, path = "/v1/app/conversations/{key}", security(("key" = ["conversations"])), params(KeyPath),
+    responses((status = 204, description = "No conversation has this key any more")))]
+pub(super) async fn delete_conversation(
+    backend: Backend,
+    Segments(KeyPath { key }): Segments<KeyPath>,
+) -> Result<StatusCode, ApiError> {
+    let conversation = match backend.place(&key).await {
+        Err(error) if error.code() == ErrorCode::NotFound => return Ok(StatusCode::NO_CONTENT),
+        found => found?.id,
+    };
+    let command = ConversationCommand::Group { conversation, change: GroupChange::Delete { by: backend.account() } };
+    backend.run(conversation, command, no_conversation(&key)).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,140 @@
+//! The members of a back end's conversation.
+
+use axum::Json;
+use http::StatusCode;
+use rove_core::command::app::{AppChange, AppGroup};
+use rove_core::conversation::{MemberRow, read};
+use rove_protocol::ids::AccountId;
+use rove_protocol::registry::Role;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::Backend;
+use super::input::{Object, Segments, check_id, page_size};
+use super::place::{KeyPath, Place, no_conversation};
+use super::users::UserPath;
+use crate::backend::json::{EventMember, People};
+use crate::http::error::{ApiError, ErrorBody};
+use crate::http::extract::Parameters;
+
+/// The role to give a user. `none` removes it from the conversation.
+#[derive(Clone, Copy, Default, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum MemberRole {
+    #[default]
+    Member,
+    ReadOnly,
+    Admin,
+    None,
+}
+
+impl MemberRole {
+    pub(super) fn role(self) -> Role {
+        match self {
+            Self::Member => Role::Member,
+            Self::ReadOnly => Role::ReadOnly,
+            Self::Admin => Role::Admin,
+            Self::None => Role::None,
+        }
+    }
+}
+
+/// The role of a member. The default is `member`.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct PutMember {
+    #[serde(default)]
+    role: MemberRole,
+}
+
+/// A member of a conversation.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Member {
+    #[serde(flatten)]
+    who: EventMember,
+    /// The seq up to which the member has read.
+    read_seq: u64,
+}
+
+impl Member {
+    fn of(people: &People, account: AccountId, row: Option<&MemberRow>) -> Self {
+        let (role, read_seq) = row.map_or((Role::None, 0), |row| (row.role, row.read.0));
+        Self { who: people.member(account, role), read_seq }
+    }
+}
+
+/// A page of members, in the order of their accounts, without the back end.
+#[derive(Serialize, ToSchema)]
+pub(super) struct MemberPage {
+    members: Vec<Member>,
+    /// The value of `after` for the next page. Null on the last page.
+    #[schema(required)]
+    next: Option<String>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct MemberQuery {
+    /// The `next` of the previous page.
+    #[param(value_type = Option<String>, pattern = "^[0-9]+$")]
+    after: Option<u64>,
+    #[param(minimum = 1, maximum = 1000, default = 100)]
+    limit: Option<u32>,
+}
+
+/// Lists the members of a conversation.
+#[utoipa::path(get, path = "/v1/app/conversations/{key}/members", security(("key" = ["conversations"])),
+    params(KeyPath, MemberQuery), responses((status = 200, description = "A page", body = MemberPage)))]
+pub(super) async fn list_members(
+    backend: Backend,
+    Segments(KeyPath { key }): Segments<KeyPath>,
+    Parameters(query): Parameters<MemberQuery>,
+) -> Result<Json<MemberPage>, ApiError> {
+    let (size, after) = (page_size(query.limit)?, AccountId(query.after.unwrap_or_default()));
+    let Place { partition, id, .. } = backend.place(&key).await?;
+    // One more row may be that of the back end, and another one shows that a page follows.
+    let mut rows = backend.state(move |state| read::members(state, partition, id, after, size + 2)).await?;
+    rows.retain(|(account, _)| *account != backend.account());
+    let next = (rows.len() > size).then(|| rows[size - 1].0.0.to_string());
+    rows.truncate(size);
+    let people = backend.people_among(rows.iter().map(|(account, _)| *account).collect()).await?;
+    let members = rows.iter().map(|(account, row)| Member::of(&people, *account, Some(row))).collect();
+    Ok(Json(MemberPage { members, next }))
+}
+
+/// Adds a user to a conversation, or changes its role.
+#[utoipa::path(put, path = "/v1/app/conversations/{key}/members/{id}", security(("key" = ["conversations"])),
+    params(KeyPath, UserPath), request_body = PutMember,
+    responses((status = 200, description = "The member", body = Member),
+        (status = 409, description = "The conversation is full", body = ErrorBody)))]
+pub(super) async fn put_member(
+    backend: Backend,
+    Segments(KeyPath { key }): Segments<KeyPath>,
+    UserPath { id: user }: UserPath,
+    Object(PutMember { role }): Object<PutMember>,
+) -> Result<Json<Member>, ApiError> {
+    let account = set_role(&backend, &key, &user, role.role()).await?;
+    let Place { partition, id, .. } = backend.place_here(&key).await?;
+    let row = backend.state(move |state| read::member(state, partition, id, account)).await?;
+    Ok(Json(Member::of(&backend.people_among(vec![account]).await?, account, row.as_ref())))
+}
+
+/// Removes a user from a conversation. The user can still read the earlier messages.
+#[utoipa::path(delete, path = "/v1/app/conversations/{key}/members/{id}", security(("key" = ["conversations"])),
+    params(KeyPath, UserPath), responses((status = 204, description = "The user is not a member any more")))]
+pub(super) async fn delete_member(
+    backend: Backend,
+    Segments(KeyPath { key }): Segments<KeyPath>,
+    UserPath { id }: UserPath,
+) -> Result<StatusCode, ApiError> {
+    set_role(&backend, &key, &id, Role::None).await.map(|_| StatusCode::NO_CONTENT)
+}
+
+/// Returns the account of the user.
+async fn set_role(backend: &Backend, key: &str, user: &str, role: Role) -> Result<AccountId, ApiError> {
+    check_id("key", key)?;
+    let account = backend.user(user).await?.account;
+    let group = AppGroup { key: key.to_owned(), members: vec![(account, role)], ..AppGroup::default() };
+    backend.apply(AppChange::Put(Box::new(group)), no_conversation(key)).await.map(|_| account)
+}
