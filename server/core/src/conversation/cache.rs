@@ -14,6 +14,7 @@ use std::collections::btree_map::Entry;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PartitionId, WriterId};
 
 use super::keys::{self, GateSubject};
+use super::rows::event_table::EventTableRow;
 use super::rows::{ConversationRow, GateRow, MemberRow, Row, WriterRow};
 use super::{ReadError, read};
 use crate::store::{StateRead, WriteBatch};
@@ -71,6 +72,15 @@ impl CacheKey for GateSubject {
     const CAPACITY: usize = 16_384;
     fn on_disk(self, partition: PartitionId) -> Vec<u8> {
         keys::gate(partition, self)
+    }
+}
+
+impl CacheKey for AccountId {
+    type Row = EventTableRow;
+    /// At most about 1 KB per row. A cluster has few back ends.
+    const CAPACITY: usize = 256;
+    fn on_disk(self, partition: PartitionId) -> Vec<u8> {
+        keys::event_table(partition, self)
     }
 }
 

@@ -65,7 +65,7 @@ impl<S: StateRead> Applier<'_, S> {
             advance(row, &draft, time_ms, true);
             row.set_encryption(Encryption { epoch: row.last_message_id.0, roster, commits: before.commits + 1 });
         })?;
-        self.append(id, draft);
+        self.append(id, draft)?;
         self.put_records(id, actor, welcomed, &records)?;
         Ok(ConversationOutcome::Done)
     }

@@ -193,6 +193,7 @@ impl World {
                 | Effect::Consent { .. }
                 | Effect::FilesAttached { .. }
                 | Effect::FilesFreed { .. }
+                | Effect::EventListed { .. }
                 | Effect::Purged
                 | Effect::Privacy { .. } => {}
             }

@@ -1,0 +1,14 @@
+//! Decides which events a back end gets next, with a [`Cursor`] or by its [`Webhook`].
+//!
+//! Both read the [event tables](crate::conversation::event_table), and report a [`Gap`] before
+//! they pass a lost event.
+
+mod cursor;
+mod gap;
+#[cfg(test)]
+mod tests;
+mod webhook;
+
+pub use cursor::{Cursor, Stale, Start};
+pub use gap::{Gap, Reader};
+pub use webhook::{Answer, Due, Lag, Pace, Webhook};
