@@ -1,5 +1,7 @@
 //! What the server can read of a message, for notifications, webhooks, exports and reports.
 
+pub(crate) mod fields;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rove_core::conversation::content::is_ciphertext;

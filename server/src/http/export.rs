@@ -3,7 +3,6 @@
 //! An export can have gigabytes, so it comes in pages. Each page ends with the place where the next
 //! one begins. The server keeps nothing between two pages, and any node can answer.
 
-mod fields;
 mod line;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,10 +18,8 @@ use rove_core::directory::{DirectoryError, PushTargetRow};
 use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{
-    AvatarId, Body as _, Created, Event, Field, MemberChange, MembersChanged, SettingsChanged,
-};
-use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, PushService, Setting};
+use rove_protocol::message::{AvatarId, Body as _, Event, Field};
+use rove_protocol::registry::{ContentType, ErrorCode, EventKind, PostExtension, PushService};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -33,7 +30,7 @@ use super::api::Api;
 use super::error::{ApiError, ErrorBody};
 use super::extract::{Bearer, Parameters};
 use crate::limits::table::EXPORT_CALLS;
-use crate::readable;
+use crate::readable::{self, fields};
 
 /// The size of a page, in bytes. The last event may exceed it by 130 kB. Clients take 256 KiB.
 const PAGE: usize = 96 * 1024;
@@ -131,6 +128,7 @@ impl Page {
     ) -> Result<Option<Position>, ReadError> {
         let Some(row) = read::conversation(state, partition, id)? else { return Ok(None) };
         let Some(member) = read::member(state, partition, id, account)? else { return Ok(None) };
+        let member = row.effective(member);
         let mut last = after.unwrap_or_default();
         if after.is_none() {
             if let Some(end) = self.full_at() {
@@ -192,9 +190,10 @@ impl Page {
 
     fn event(&mut self, id: ConversationId, event: &Event, followed: bool) {
         let (text, files) = (readable::text(event), readable::files(event));
-        let (members, settings) = changes(event).unwrap_or_default();
+        let (members, settings) = fields::changes(event).unwrap_or_default();
         let members = members.iter().take(CHANGED_MEMBERS).map(|one| ExportedMember::new(one.account, Some(one.role)));
         let body = text.is_none() && !event.body.is_empty() && !readable::is_sealed(event);
+        let data = event.extensions.data();
         let line = ExportLine::Event {
             conversation: id.to_string(),
             seq: event.seq.0,
@@ -207,6 +206,8 @@ impl Page {
             text,
             body: body.then(|| URL_SAFE_NO_PAD.encode(&event.body)),
             files,
+            data: data.as_ref().and_then(|data| serde_json::from_str(&data.json).ok()),
+            data_type: data.map(|data| data.data_type),
             message_id: event.message_id.to_string(),
             thread: event.extensions.thread().unwrap_or_default().0,
             followed,
@@ -224,21 +225,6 @@ impl Page {
         self.add(line);
         self.end = Some(Position { conversation: id, seq: event.seq });
     }
-}
-
-/// Returns the members and the settings that an event changes.
-fn changes(event: &Event) -> Option<(Vec<MemberChange>, Vec<Field>)> {
-    let title = |title: &str| Vec::from_iter((!title.is_empty()).then(|| Setting::Title.to_text(title)));
-    let body = event.body.clone();
-    Some(match (event.kind, event.extensions.changed_settings()) {
-        (EventKind::Created, _) => {
-            Created::decode_body(body).ok().map(|it| (it.members.into_vec(), title(&it.title)))?
-        }
-        (EventKind::MembersChanged, _) => (MembersChanged::decode_body(body).ok()?.changes.into_vec(), Vec::new()),
-        (EventKind::SettingsChanged, Some(changed)) => (Vec::new(), changed.fields.into_vec()),
-        (EventKind::SettingsChanged, None) => (Vec::new(), title(&SettingsChanged::decode_body(body).ok()?.title)),
-        _ => return None,
-    })
 }
 
 /// Returns everything that the server has about the account, in pages.
@@ -272,7 +258,7 @@ pub(super) async fn export(
             break;
         }
     }
-    let lines = with_names(&api, page.lines).await?;
+    let lines = with_names(&api, actor.account, page.lines).await?;
     let lines = lines.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>();
     let text = lines.map_err(|error| ApiError::internal(&error))?.join("\n") + "\n";
     Ok(([(header::CONTENT_TYPE, "application/x-ndjson")], text).into_response())
@@ -332,10 +318,12 @@ async fn about(api: &Api, actor: Actor) -> Result<Page, ApiError> {
 }
 
 /// Adds the handles of members and authors.
-async fn with_names(api: &Api, mut lines: Vec<ExportLine>) -> Result<Vec<ExportLine>, ApiError> {
-    let accounts: BTreeSet<u64> = lines.iter_mut().flat_map(handles).map(|(account, _)| account).collect();
+async fn with_names(api: &Api, own: AccountId, mut lines: Vec<ExportLine>) -> Result<Vec<ExportLine>, ApiError> {
+    let accounts: BTreeSet<_> = lines.iter_mut().flat_map(handles).map(|(account, _)| AccountId(account)).collect();
+    // A post can mention any number.
+    let accounts = super::policy::findable(api, own, accounts).await?;
     let names = read_directory(api, move |directory| {
-        let name = |id: u64| {
+        let name = |AccountId(id)| {
             let account = directory.account(AccountId(id))?;
             Ok((id, account.map_or_else(String::new, |account| account.handle)))
         };

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use super::fields::Fields;
+use crate::readable::fields::Fields;
 use crate::readable::{DescribedFile, is_default};
 
 /// A member of a conversation, or a mentioned account.
@@ -126,6 +126,12 @@ pub(crate) enum ExportLine {
         /// The files of a message. `text` is their caption.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         files: Vec<DescribedFile>,
+        /// The app's name for the kind of `data`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        data_type: Option<String>,
+        /// The app's own data: any JSON.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        data: Option<Value>,
         /// The id of the event in the whole cluster.
         #[serde(default, skip_serializing_if = "is_default")]
         message_id: String,

@@ -6,19 +6,36 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rove_protocol::file::GroupPicture;
-use rove_protocol::message::{Body as _, Field, JoinLink, Notify};
-use rove_protocol::registry::{Preference, Role, Setting};
+use rove_protocol::message::{
+    Body as _, Created, Event, Field, JoinLink, MemberChange, MembersChanged, Notify, SettingsChanged,
+};
+use rove_protocol::registry::{EventKind, Preference, Role, Setting};
 use rove_protocol::wire::{Reader, Wire as _};
 use serde_json::{Value, json};
 
-pub(super) type Fields = BTreeMap<String, Value>;
+pub(crate) type Fields = BTreeMap<String, Value>;
+
+/// Returns the members and the settings that an event changes.
+pub(crate) fn changes(event: &Event) -> Option<(Vec<MemberChange>, Vec<Field>)> {
+    let title = |title: &str| Vec::from_iter((!title.is_empty()).then(|| Setting::Title.to_text(title)));
+    let body = event.body.clone();
+    Some(match (event.kind, event.extensions.changed_settings()) {
+        (EventKind::Created, _) => {
+            Created::decode_body(body).ok().map(|it| (it.members.into_vec(), title(&it.title)))?
+        }
+        (EventKind::MembersChanged, _) => (MembersChanged::decode_body(body).ok()?.changes.into_vec(), Vec::new()),
+        (EventKind::SettingsChanged, Some(changed)) => (Vec::new(), changed.fields.into_vec()),
+        (EventKind::SettingsChanged, None) => (Vec::new(), title(&SettingsChanged::decode_body(body).ok()?.title)),
+        _ => return None,
+    })
+}
 
 /// Describes settings, or their changes. A change back to the default is `null`.
-pub(super) fn settings(fields: impl IntoIterator<Item = Field>) -> Fields {
+pub(crate) fn settings(fields: impl IntoIterator<Item = Field>) -> Fields {
     described(fields, setting)
 }
 
-pub(super) fn preferences(fields: impl IntoIterator<Item = Field>) -> Fields {
+pub(crate) fn preferences(fields: impl IntoIterator<Item = Field>) -> Fields {
     described(fields, preference)
 }
 
@@ -65,6 +82,7 @@ fn setting(Field { id, value }: &Field) -> Known {
         Setting::Link => ("link", JoinLink::decode_body(value.clone()).ok().map(link)),
         Setting::Keep => ("keep_s", u64::from_bytes(value).map(Value::from)),
         Setting::History => ("shares_history", bool::from_bytes(value).map(Value::from)),
+        Setting::Data => ("data", serde_json::from_slice(value).ok()),
         Setting::Encrypted => ("encrypted", bool::from_bytes(value).map(Value::from)),
         _ => return None,
     })

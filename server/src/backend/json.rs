@@ -1,0 +1,306 @@
+//! The JSON of people, messages and events, as a back end gets it. Every field is always present.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use rove_core::conversation::content::is_ciphertext;
+use rove_core::directory::{DirectoryError, DirectoryRead};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
+use rove_protocol::message::{CustomData, Event, Field};
+use rove_protocol::registry::{ContentType, EventKind, PostExtension, Role, Setting};
+use serde::Serialize;
+use serde_json::Value;
+use serde_json::value::{RawValue, to_raw_value};
+use utoipa::ToSchema;
+
+use crate::readable::{self, DescribedFile, fields};
+
+/// The ids that one back end has for some accounts.
+pub(crate) struct People {
+    backend: AccountId,
+    devices: Vec<DeviceId>,
+    users: BTreeMap<AccountId, Option<String>>,
+}
+
+impl People {
+    pub(crate) fn read(
+        directory: &dyn DirectoryRead,
+        backend: AccountId,
+        accounts: impl IntoIterator<Item = AccountId>,
+    ) -> Result<Self, DirectoryError> {
+        let devices = directory.devices_of(backend)?.iter().map(|device| device.id).collect();
+        let mut people = Self { backend, devices, users: BTreeMap::new() };
+        people.add(directory, accounts).map(|()| people)
+    }
+
+    pub(super) fn add(
+        &mut self,
+        directory: &dyn DirectoryRead,
+        accounts: impl IntoIterator<Item = AccountId>,
+    ) -> Result<(), DirectoryError> {
+        for account in accounts {
+            if let Entry::Vacant(entry) = self.users.entry(account) {
+                entry.insert(
+                    directory.app_user_of(account)?.filter(|row| row.backend == self.backend).map(|row| row.id),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns `None` unless the account is a user of this back end.
+    pub(crate) fn user(&self, account: AccountId) -> Option<String> {
+        self.users.get(&account)?.clone()
+    }
+
+    pub(crate) fn person(&self, account: AccountId) -> Person {
+        Person { user: self.user(account), account: account.to_string() }
+    }
+
+    pub(crate) fn member(&self, account: AccountId, role: Role) -> EventMember {
+        let role = match role {
+            Role::ReadOnly => EventRole::ReadOnly,
+            Role::Member => EventRole::Member,
+            Role::Admin => EventRole::Admin,
+            Role::Owner => EventRole::Owner,
+            _ => EventRole::None,
+        };
+        EventMember { user: self.user(account), account: account.to_string(), role }
+    }
+
+    /// Returns whether the back end has caused an event, also in the name of a user.
+    pub(crate) fn is_backend(&self, event: &Event) -> bool {
+        event.author == self.backend || self.devices.contains(&event.device)
+    }
+}
+
+/// Returns the accounts that the JSON of an event names.
+pub(crate) fn accounts_in(event: &Event) -> Vec<AccountId> {
+    let members = fields::changes(event).unwrap_or_default().0.into_iter().map(|member| member.account);
+    members.chain(event.mentions.iter().map(|one| one.account)).chain([event.author]).collect()
+}
+
+/// An account, with the app's id for it.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Person {
+    /// Null unless the account is a user of this back end.
+    #[schema(required)]
+    pub(crate) user: Option<String>,
+    pub(crate) account: String,
+}
+
+/// The role of a member after an event. `none` after it has left.
+#[derive(Debug, Clone, Copy, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum EventRole {
+    None,
+    ReadOnly,
+    Member,
+    Admin,
+    Owner,
+}
+
+/// A member that an event adds, changes or removes.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct EventMember {
+    /// Null unless the account is a user of this back end.
+    #[schema(required)]
+    pub(crate) user: Option<String>,
+    pub(crate) account: String,
+    pub(crate) role: EventRole,
+}
+
+/// What a message, an edit or a reaction says.
+#[derive(Debug, Default, Serialize, ToSchema)]
+#[schema(as = MessageContent)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
+pub(crate) struct Content {
+    /// The text, the caption of files, or the emoji of a reaction.
+    #[schema(required)]
+    pub(crate) text: Option<String>,
+    /// The app's name for the kind of `data`.
+    #[schema(required)]
+    pub(crate) data_type: Option<String>,
+    /// The app's own data: any JSON. Users can send it too.
+    #[schema(required, value_type = Value)]
+    pub(crate) data: Option<Box<RawValue>>,
+    pub(crate) files: Vec<DescribedFile>,
+    /// Further words that members see, such as the previews of web pages.
+    pub(crate) other_texts: Vec<String>,
+    /// A body that is neither text nor encrypted, in base64url.
+    #[schema(required)]
+    pub(crate) body: Option<String>,
+    pub(crate) mentions: Vec<Person>,
+    /// True if it mentions all members.
+    pub(crate) everyone: bool,
+    /// True if the text has marks such as `**bold**`.
+    pub(crate) formatted: bool,
+    pub(crate) forwarded: bool,
+    /// The seq of the event that it answers, edits, deletes or reacts to.
+    #[schema(required)]
+    pub(crate) refers_to: Option<u64>,
+    /// The seq of the root of its thread.
+    #[schema(required)]
+    pub(crate) thread: Option<u64>,
+    /// True if it is encrypted end to end, so that the server has no text.
+    pub(crate) encrypted: bool,
+    /// True if the content is gone: deleted, expired, or replaced by an edit.
+    pub(crate) erased: bool,
+}
+
+impl Content {
+    pub(crate) fn of(event: &Event, people: &People) -> Self {
+        let (text, extensions) = (readable::text(event), &event.extensions);
+        let is_opaque = text.is_none() && event.kind.is_posted() && !event.body.is_empty() && !is_ciphertext(event);
+        let (data_type, json) = extensions.data().map(|data| (data.data_type, data.json)).unzip();
+        let is_replaced = extensions.has(PostExtension::Replaced);
+        // A client can set that flag too, and must not hide a content behind it.
+        let is_empty = event.body.is_empty() && json.is_none();
+        Self {
+            text: text.filter(|text| !(text.is_empty() && (is_replaced || event.kind == EventKind::Deletion))),
+            data_type,
+            data: json.and_then(|json| RawValue::from_string(json).ok()),
+            files: readable::files(event),
+            other_texts: readable::other_texts(event),
+            body: is_opaque.then(|| URL_SAFE_NO_PAD.encode(&event.body)),
+            mentions: event.mentions.iter().map(|one| people.person(one.account)).collect(),
+            everyone: extensions.has(PostExtension::Everyone),
+            formatted: extensions.is_formatted(),
+            forwarded: extensions.is_forwarded(),
+            refers_to: Some(event.refers_to.0).filter(|seq| *seq > 0),
+            thread: extensions.thread().map(|root| root.0),
+            encrypted: is_ciphertext(event),
+            erased: is_empty && (is_replaced || event.content_type == ContentType::Erased),
+        }
+    }
+}
+
+/// The kind of an event. `other` covers changes of encryption keys, and kinds of later releases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum EventType {
+    Message,
+    Edit,
+    Deletion,
+    Reaction,
+    ConversationCreated,
+    MembersChanged,
+    SettingsChanged,
+    ConversationDeleted,
+    Other,
+}
+
+impl EventType {
+    pub(crate) fn of(event: &Event) -> Self {
+        match event.kind {
+            EventKind::Message => Self::Message,
+            EventKind::Edit => Self::Edit,
+            EventKind::Deletion => Self::Deletion,
+            EventKind::Reaction => Self::Reaction,
+            EventKind::Created => Self::ConversationCreated,
+            EventKind::MembersChanged if event.extensions.has(PostExtension::ConversationDeleted) => {
+                Self::ConversationDeleted
+            }
+            EventKind::MembersChanged => Self::MembersChanged,
+            EventKind::SettingsChanged => Self::SettingsChanged,
+            _ => Self::Other,
+        }
+    }
+}
+
+/// An event of a conversation.
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = Event)]
+pub(crate) struct AppEvent {
+    /// Unique in the cluster. A repeat has the same id.
+    pub(crate) id: String,
+    #[serde(rename = "type")]
+    pub(crate) kind: EventType,
+    /// The app's key of the conversation. Null if a user has created it.
+    #[schema(required)]
+    pub(crate) conversation: Option<String>,
+    /// The id of the conversation in the SDKs, in hexadecimal.
+    pub(crate) conversation_id: String,
+    /// The position in the conversation: 1, 2, 3, … without gaps.
+    pub(crate) seq: u64,
+    /// In milliseconds of the Unix epoch.
+    pub(crate) time_ms: u64,
+    /// The author. Null unless it is a user of this back end.
+    #[schema(required)]
+    pub(crate) user: Option<String>,
+    /// The account of the author.
+    pub(crate) account: String,
+    /// True if this back end has caused the event, also in the name of a user.
+    pub(crate) from_backend: bool,
+    #[serde(flatten)]
+    pub(crate) content: Content,
+    /// When the text disappears.
+    #[schema(required)]
+    pub(crate) expires_ms: Option<u64>,
+    pub(crate) members: Vec<EventMember>,
+    /// The settings that the event changes, such as `title` and `data`. Null restores a default.
+    #[schema(value_type = Object)]
+    pub(crate) settings: BTreeMap<String, Box<RawValue>>,
+    /// True if content, members and settings are left out, because the webhook has answered 413.
+    pub(crate) truncated: bool,
+}
+
+impl AppEvent {
+    pub(crate) fn new(conversation: ConversationId, key: Option<String>, event: &Event, people: &People) -> Self {
+        let (members, changed) = fields::changes(event).unwrap_or_default();
+        Self {
+            id: event.message_id.to_string(),
+            kind: EventType::of(event),
+            conversation: key,
+            conversation_id: conversation.to_string(),
+            seq: event.seq.0,
+            time_ms: event.time_ms,
+            user: people.user(event.author),
+            account: event.author.to_string(),
+            from_backend: people.is_backend(event),
+            content: Content::of(event, people),
+            expires_ms: event.expires_ms(),
+            members: members.iter().map(|one| people.member(one.account, one.role)).collect(),
+            settings: settings(changed),
+            truncated: false,
+        }
+    }
+
+    /// Removes all parts that can be large.
+    pub(super) fn truncate(self) -> Self {
+        let Content { refers_to, thread, encrypted, erased, .. } = self.content;
+        let content = Content { refers_to, thread, encrypted, erased, ..Content::default() };
+        Self { content, members: Vec::new(), settings: BTreeMap::new(), truncated: true, ..self }
+    }
+}
+
+/// Returns custom data verbatim, or `None` if it is invalid. Users may have written it, and a value
+/// that stops the parser of a back end would hold up all later events.
+fn data(bytes: &[u8]) -> Option<Box<RawValue>> {
+    let json = std::str::from_utf8(bytes).ok()?;
+    CustomData::new("data".to_owned(), json.to_owned()).checked().ok()?;
+    RawValue::from_string(json.to_owned()).ok()
+}
+
+/// Describes changed settings with the names of `PUT /v1/app/conversations/{key}`.
+fn settings(changed: Vec<Field>) -> BTreeMap<String, Box<RawValue>> {
+    let (custom, others): (Vec<_>, Vec<_>) = changed.into_iter().partition(|field| field.id == Setting::Data.0);
+    let mut all = fields::settings(others);
+    for (old, new) in [("keep_s", "disappear_after_s"), ("shares_history", "share_history")] {
+        let value = all.remove(old);
+        all.extend(value.map(|value| (new.to_owned(), value)));
+    }
+    for (old, new) in
+        [("may_post", "post"), ("may_add", "add_members"), ("may_edit", "edit"), ("may_mention_all", "mention_all")]
+    {
+        if let Some(role) = all.remove(old) {
+            let role =
+                role.as_str().map(|role| if role == "Owner" { "backend".to_owned() } else { role.to_lowercase() });
+            all.entry("rights".to_owned()).or_default()[new] = Value::from(role);
+        }
+    }
+    let custom = custom.iter().map(|field| ("data".to_owned(), data(&field.value).unwrap_or_default()));
+    all.into_iter().map(|(name, value)| (name, to_raw_value(&value).unwrap_or_default())).chain(custom).collect()
+}
