@@ -23,6 +23,7 @@
 //! webhooks.
 
 mod apns;
+mod caller;
 mod config;
 mod endpoint;
 mod fcm;
@@ -37,12 +38,13 @@ mod target;
 mod web_push;
 mod webhook;
 
+pub use caller::{CallError, Caller, Reply, Traffic};
 pub use config::{Apns, Config, ConfigError, Fcm, Gateways, Web, Webhook};
 pub use endpoint::{Endpoint, MAX_URL, UrlError};
 pub use gateway::{Gateway, Outcome};
 pub use key::{KeyError, PushKey};
 pub use message::{Excerpt, MAX_CONTENT, MAX_EXCERPT, MAX_TTL, Message, TooLarge, Urgency};
-pub use net::{CallError, Caller, DocumentError, Documents, Reply, Traffic};
+pub use net::{DocumentError, Documents};
 pub use seal::{Seal, SealError};
 pub use sender::{Counters, Job, Limits, Sender, SubmitError, TIMES_MS, Verdict, Wanted};
 pub use target::{Environment, Service, Target, TargetError, Token};

@@ -10,10 +10,11 @@ use rustls_pki_types::pem::PemObject as _;
 use serde::Deserialize;
 
 use super::{Apns, Config, Fcm, Web, Webhook};
+use crate::caller::Caller;
 use crate::endpoint::Endpoint;
 use crate::gateway::Gateway;
 use crate::key::{PushKey, p256_from_pem};
-use crate::net::{Allowed, Caller, Client, Http, Reach, Roots, RootsError};
+use crate::net::{Allowed, Client, Http, Reach, Roots, RootsError};
 use crate::target::{Environment, Service, Target};
 use crate::{apns, fcm, web_push, webhook};
 

@@ -21,7 +21,7 @@ pub(crate) struct Answer {
 impl Answer {
     /// Reads up to 8 KiB of the body. An incomplete body is no error, because the status is the
     /// result of the request.
-    pub(super) async fn read(mut response: reqwest::Response) -> Self {
+    pub(crate) async fn read(mut response: reqwest::Response) -> Self {
         let mut read = BytesMut::new();
         let reading = async {
             while let Ok(Some(data)) = response.chunk().await {

@@ -57,7 +57,7 @@ pub(crate) enum Reach {
 
 /// The rules for connections. Its clones share the limits of lookups.
 #[derive(Clone)]
-pub(super) struct Connector {
+pub(crate) struct Connector {
     tls: Arc<ClientConfig>,
     reach: Reach,
     lookups: Arc<Semaphore>,
@@ -68,14 +68,14 @@ pub(super) struct Connector {
 }
 
 impl Connector {
-    pub(super) fn new(tls: Arc<ClientConfig>, reach: Reach) -> Self {
+    pub(crate) fn new(tls: Arc<ClientConfig>, reach: Reach) -> Self {
         let lookups = || Arc::new(Semaphore::new(LOOKUPS));
         Self { tls, reach, lookups: lookups(), first_lookups: lookups(), found: Arc::default() }
     }
 
     /// Returns a builder of clients that follow these rules. Their URLs must come from
     /// [`Connector::url`].
-    pub(super) fn builder(&self) -> ClientBuilder {
+    pub(crate) fn builder(&self) -> ClientBuilder {
         reqwest::Client::builder()
             .tls_backend_preconfigured(ClientConfig::clone(&self.tls))
             .dns_resolver(self.clone())
@@ -87,7 +87,7 @@ impl Connector {
     }
 
     /// Returns the URL for a request, unless its host is an address that is not allowed.
-    pub(super) fn url(&self, endpoint: &Endpoint) -> Result<Url, Failure> {
+    pub(crate) fn url(&self, endpoint: &Endpoint) -> Result<Url, Failure> {
         let no_name = || Failure::Refused("the host is not a valid name for a certificate".to_owned());
         ServerName::try_from(&**endpoint.host()).map_err(|_| no_name())?;
         let url = Url::parse(&endpoint.url().to_string()).map_err(|_| no_name())?;
@@ -100,7 +100,7 @@ impl Connector {
     }
 
     /// Returns the addresses of a name, if all of them are allowed.
-    pub(super) async fn addresses(&self, name: &str) -> Result<Vec<SocketAddr>, Failure> {
+    pub(crate) async fn addresses(&self, name: &str) -> Result<Vec<SocketAddr>, Failure> {
         let addresses = self.look_up(name.into()).await?;
         self.check(name, &addresses)?;
         Ok(addresses)

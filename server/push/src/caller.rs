@@ -10,9 +10,8 @@ use http::StatusCode;
 use reqwest::Url;
 use rustls::ClientConfig;
 
-use super::connect::Connector;
-use super::{Answer, Failure, Reach};
 use crate::endpoint::Endpoint;
+use crate::net::{Answer, Connector, Failure, Reach};
 use crate::target::Target;
 use crate::web_push::check_port;
 use crate::webhook::signed_headers;
