@@ -103,6 +103,10 @@ pub const WITH_WITHDRAWAL: u16 = 10;
 /// follow the rules for messages, and authors delete without the right to post.
 pub const WITH_JOURNAL: u16 = 10;
 
+/// The first apply version with back ends, and in which operators manage groups and have an audit
+/// log.
+pub const WITH_BACKENDS: u16 = 10;
+
 /// The apply version of an empty state. The nodes that form a cluster may have different binaries,
 /// so this is not the newest version: the log raises it later. Do not change it while a binary with
 /// this value may still take part.

@@ -9,6 +9,7 @@ use rove_protocol::ids::{AccountId, DeviceId};
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 
+use super::backends::BackendChange;
 use super::handle::Handle;
 use super::keys::NewKeys;
 use super::rows::{CodePurpose, Digest, LinkRow, PushTargetRow, StatusRow};
@@ -234,6 +235,17 @@ pub enum DirectoryCommand {
     /// Takes a key package of each of the `devices` that belongs to one of the `members`. The
     /// outcome is [`DirectoryOutcome::Claimed`].
     ClaimKeys { actor: Actor, members: Vec<AccountId>, devices: Vec<DeviceId> },
+    /// Changes the keys, users or hooks of a back end. This command and the next are proposed only
+    /// from apply version 10 on.
+    Backend { backend: AccountId, change: BackendChange },
+    /// Adds a device with a one-time code from a back end. The outcomes are those of
+    /// [`DirectoryCommand::AddDevice`].
+    LogInCode {
+        code: Digest,
+        device: NewDevice,
+        /// Must depend on the code, because it alone admits a repeat.
+        idempotency: Option<Digest>,
+    },
 }
 
 impl DirectoryCommand {
@@ -248,6 +260,7 @@ impl DirectoryCommand {
     /// are few of them. Sign-ups and sign-ins are rejected.
     pub fn may_use_reserve(&self) -> bool {
         match self {
+            Self::Backend { change, .. } => change.revokes(),
             Self::GateDone { .. }
             | Self::ChangeMembers { .. }
             | Self::ChangeInvitations { .. }
@@ -274,6 +287,7 @@ impl DirectoryCommand {
             | Self::ErasureDone { .. }
             | Self::ImportAccount { .. }
             | Self::LogInIdentity { .. }
+            | Self::LogInCode { .. }
             | Self::Link(_)
             | Self::SetProfile { .. }
             | Self::SetAvatar { .. }
@@ -323,6 +337,8 @@ pub enum DirectoryOutcome {
         claimed_ms: u64,
         keys: Vec<(DeviceId, Bytes)>,
     },
+    /// A back end has a new user.
+    Created,
 }
 
 /// A result of applying an entry, in order. The node acts on it after the transaction is committed.
@@ -343,6 +359,8 @@ pub enum DirectoryEffect {
         old: Option<FileRef>,
         new: Option<FileRef>,
     },
+    /// A back end has set or removed a hook.
+    HooksChanged,
     OutboxGrew,
     /// Every gate up to this number has left the outbox.
     GatesDone(u64),

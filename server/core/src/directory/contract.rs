@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::missing_panics_doc, reason = "a test suite: a failed check panics")]
 
+mod backends;
 mod keys;
 
 use bytes::Bytes;
@@ -46,6 +47,8 @@ pub fn suite<S: DirectoryStore>(make: impl Fn() -> S) {
     avatars_are_replaced_removed_and_listed_in_pages(&mut make());
     the_last_restore_replaces_earlier_ones(&mut make());
     the_last_invitations_replace_earlier_ones(&mut make());
+    backends::users_are_found_by_any_id_and_listed_in_pages(&mut make());
+    backends::keys_and_hooks_belong_to_their_back_end(&mut make());
     keys::identity_keys_are_listed_in_pages_and_forgotten(&mut make());
     keys::leaves_are_listed_by_account_and_by_age(&mut make());
     keys::key_packages_are_replaced_cut_and_removed_with_their_leaf(&mut make());
@@ -294,6 +297,8 @@ fn the_oldest_rows_of_the_outbox_are_removed_first<S: DirectoryStore>(store: &mu
         Gate::ApplyVersion(u16::MAX),
         Gate::Leaves { account: AccountId(8), has_any: true },
         Gate::Leaves { account: AccountId(8), has_any: false },
+        Gate::Check { backend: AccountId(8), is_on: true },
+        Gate::Check { backend: AccountId(8), is_on: false },
     ];
     let rows: Vec<OutboxRow> = gates.into_iter().zip(1..).map(|(gate, number)| OutboxRow { number, gate }).collect();
     write(store, |tx| {

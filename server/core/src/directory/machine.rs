@@ -1,5 +1,6 @@
 //! The state machine of the directory: applies log entries to the rows and reports the effects.
 
+mod backends;
 mod bots;
 mod deletion;
 mod keys;
@@ -187,6 +188,8 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             }
             DirectoryCommand::CreateBot { handle, name, token } => self.create_bot(&handle, name, token),
             DirectoryCommand::SetBotToken { account, token } => self.set_bot_token(account, token),
+            DirectoryCommand::Backend { backend, change } => self.change_backend(backend, change),
+            DirectoryCommand::LogInCode { code, device, idempotency } => self.log_in_code(&code, device, idempotency),
             DirectoryCommand::AddCodes { codes } => self.add_codes(codes),
             DirectoryCommand::CountPosted { posted } => self.count_posted(&posted),
             DirectoryCommand::SetQuota { account, quota } => self.set_quota(account, quota),

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 
+use super::backends::{AppKeyRow, AppUserRow, HookKind, HookRow};
 use super::error::DirectoryError;
 use super::keys::{IdentityKeyRow, LeafRow};
 use super::rows::{
@@ -37,6 +38,9 @@ pub struct MemoryDirectory {
     identity_keys: BTreeMap<AccountId, IdentityKeyRow>,
     leaves: BTreeMap<DeviceId, LeafRow>,
     key_packages: BTreeMap<DeviceId, Vec<Bytes>>,
+    app_keys: BTreeMap<Digest, AppKeyRow>,
+    app_users: BTreeMap<(AccountId, String), AppUserRow>,
+    hooks: BTreeMap<(AccountId, HookKind), HookRow>,
     members: Option<MemberMap>,
     invitations: Invitations,
     restore: Option<RestoreRow>,
@@ -55,8 +59,9 @@ impl DirectoryRead for MemoryDirectory {
     fn list_accounts(&self, filter: &AccountFilter, limit: usize) -> Result<Vec<AccountRow>, DirectoryError> {
         let text = filter.text.to_ascii_lowercase();
         let is_selected = |row: &&AccountRow| {
+            let id = self.app_user_of(row.id).ok().flatten().map(|user| user.id).unwrap_or_default();
             row.handle > filter.after
-                && [&row.handle, &row.name].iter().any(|part| part.to_ascii_lowercase().contains(&text))
+                && [&row.handle, &row.name, &id].iter().any(|part| part.to_ascii_lowercase().contains(&text))
                 && (!filter.suspended || row.state == AccountState::Suspended)
                 && (!filter.bots || row.is_bot())
         };
@@ -146,6 +151,25 @@ impl DirectoryRead for MemoryDirectory {
     }
     fn key_package(&self, device: DeviceId, slot: u32) -> Result<Option<Bytes>, DirectoryError> {
         Ok(self.key_packages.get(&device).and_then(|slots| slots.get(slot as usize)).cloned())
+    }
+    fn app_key(&self, key: &Digest) -> Result<Option<AppKeyRow>, DirectoryError> {
+        Ok(self.app_keys.get(key).cloned())
+    }
+    fn app_keys(&self, backend: AccountId) -> Result<Vec<AppKeyRow>, DirectoryError> {
+        Ok(self.app_keys.values().filter(|row| row.backend == backend).cloned().collect())
+    }
+    fn app_user(&self, backend: AccountId, id: &str) -> Result<Option<AppUserRow>, DirectoryError> {
+        Ok(self.app_users.get(&(backend, id.to_owned())).cloned())
+    }
+    fn app_user_of(&self, account: AccountId) -> Result<Option<AppUserRow>, DirectoryError> {
+        Ok(self.app_users.values().find(|row| row.account == account).cloned())
+    }
+    fn app_users(&self, backend: AccountId, after: &str, limit: usize) -> Result<Vec<AppUserRow>, DirectoryError> {
+        let follows = |row: &&AppUserRow| row.backend == backend && row.id.as_str() > after;
+        Ok(self.app_users.values().filter(follows).take(limit).cloned().collect())
+    }
+    fn hooks(&self) -> Result<Vec<HookRow>, DirectoryError> {
+        Ok(self.hooks.values().cloned().collect())
     }
     fn restore(&self) -> Result<Option<RestoreRow>, DirectoryError> {
         Ok(self.restore)
@@ -251,6 +275,8 @@ impl DirectoryTx for MemoryDirectory {
         self.statuses.remove(&account);
         self.usage.remove(&account);
         self.identity_keys.remove(&account);
+        self.app_keys.retain(|_, row| row.backend != account);
+        self.app_users.retain(|_, row| row.account != account);
         self.devices.values_mut().filter(|row| row.account == account).for_each(|row| row.name.clear());
         Ok(())
     }
@@ -281,6 +307,26 @@ impl DirectoryTx for MemoryDirectory {
     }
     fn remove_key_packages(&mut self, device: DeviceId, from: u32) -> Result<(), DirectoryError> {
         self.key_packages.entry(device).and_modify(|slots| slots.truncate(from as usize));
+        Ok(())
+    }
+    fn put_app_key(&mut self, row: &AppKeyRow) -> Result<(), DirectoryError> {
+        self.app_keys.insert(row.key, row.clone());
+        Ok(())
+    }
+    fn remove_app_key(&mut self, key: &Digest) -> Result<(), DirectoryError> {
+        self.app_keys.remove(key);
+        Ok(())
+    }
+    fn put_app_user(&mut self, row: &AppUserRow) -> Result<(), DirectoryError> {
+        self.app_users.insert((row.backend, row.id.clone()), row.clone());
+        Ok(())
+    }
+    fn put_hook(&mut self, row: &HookRow) -> Result<(), DirectoryError> {
+        self.hooks.insert((row.backend, row.kind), row.clone());
+        Ok(())
+    }
+    fn remove_hook(&mut self, backend: AccountId, kind: HookKind) -> Result<(), DirectoryError> {
+        self.hooks.remove(&(backend, kind));
         Ok(())
     }
     fn put_restore(&mut self, row: &RestoreRow) -> Result<(), DirectoryError> {

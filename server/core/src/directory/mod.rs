@@ -18,6 +18,7 @@
 //! 3. When all partitions have applied the gate, the leader proposes
 //!    [`DirectoryCommand::GateDone`], which removes the row.
 
+pub mod backends;
 mod command;
 pub mod contract;
 mod error;

@@ -182,6 +182,14 @@ pub enum CodePurpose {
     Reset,
     /// Creates an account while sign-up needs an invitation.
     Invitation,
+    /// Adds a device to an account. The back end of the account has issued it.
+    LogIn,
+}
+
+impl CodePurpose {
+    pub fn resets_password(self) -> bool {
+        matches!(self, Self::Recovery | Self::Reset)
+    }
 }
 
 /// A one-time code. It is removed when it is used.
@@ -224,7 +232,8 @@ pub struct LinkRow {
 pub struct AccountFilter {
     /// Only accounts whose handle follows this one in the order of their bytes.
     pub after: String,
-    /// Only accounts with this text in the handle or the name. ASCII letters match in both cases.
+    /// Only accounts with this text in the handle, the name or the app's id. ASCII letters match in
+    /// both cases.
     pub text: String,
     pub suspended: bool,
     /// Only bots.

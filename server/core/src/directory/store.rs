@@ -4,6 +4,7 @@ use bytes::Bytes;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 
+use super::backends::{AppKeyRow, AppUserRow, HookKind, HookRow};
 use super::error::DirectoryError;
 use super::keys::{IdentityKeyRow, LeafRow};
 use super::rows::{
@@ -79,6 +80,16 @@ pub trait DirectoryRead {
     /// Returns at most `limit` leaves with a batch from before a time: the oldest, then by device.
     fn stale_leaves(&self, before_ms: u64, limit: usize) -> Result<Vec<LeafRow>, DirectoryError>;
     fn key_package(&self, device: DeviceId, slot: u32) -> Result<Option<Bytes>, DirectoryError>;
+    /// Returns the key of a back end, even if it has expired.
+    fn app_key(&self, key: &Digest) -> Result<Option<AppKeyRow>, DirectoryError>;
+    /// Returns the keys of a back end, by ascending digest.
+    fn app_keys(&self, backend: AccountId) -> Result<Vec<AppKeyRow>, DirectoryError>;
+    fn app_user(&self, backend: AccountId, id: &str) -> Result<Option<AppUserRow>, DirectoryError>;
+    fn app_user_of(&self, account: AccountId) -> Result<Option<AppUserRow>, DirectoryError>;
+    /// Returns the users whose ids follow `after` in the order of their bytes, at most `limit`.
+    fn app_users(&self, backend: AccountId, after: &str, limit: usize) -> Result<Vec<AppUserRow>, DirectoryError>;
+    /// Returns the hooks of all back ends, by back end and kind.
+    fn hooks(&self) -> Result<Vec<HookRow>, DirectoryError>;
     /// Returns the last restore from a backup, if there was one.
     fn restore(&self) -> Result<Option<RestoreRow>, DirectoryError>;
 }
@@ -108,7 +119,8 @@ pub trait DirectoryTx: DirectoryRead {
     fn purge_usage(&mut self, day: u64, limit: usize) -> Result<(), DirectoryError>;
     fn put_link(&mut self, row: &LinkRow) -> Result<(), DirectoryError>;
     fn set_erasure(&mut self, account: AccountId, at_ms: Option<u64>) -> Result<(), DirectoryError>;
-    /// Removes an account's codes, links, status, usage and identity key, and its devices' names.
+    /// Removes an account's codes, links, status, usage, identity key, app keys and id as a user,
+    /// and its devices' names.
     fn forget(&mut self, account: AccountId) -> Result<(), DirectoryError>;
     fn put_members(&mut self, map: &MemberMap) -> Result<(), DirectoryError>;
     fn put_invitations(&mut self, invitations: &Invitations) -> Result<(), DirectoryError>;
@@ -120,6 +132,11 @@ pub trait DirectoryTx: DirectoryRead {
     fn put_key_packages(&mut self, device: DeviceId, slots: &[Bytes]) -> Result<(), DirectoryError>;
     /// Removes the key packages of a device from a slot on.
     fn remove_key_packages(&mut self, device: DeviceId, from: u32) -> Result<(), DirectoryError>;
+    fn put_app_key(&mut self, row: &AppKeyRow) -> Result<(), DirectoryError>;
+    fn remove_app_key(&mut self, key: &Digest) -> Result<(), DirectoryError>;
+    fn put_app_user(&mut self, row: &AppUserRow) -> Result<(), DirectoryError>;
+    fn put_hook(&mut self, row: &HookRow) -> Result<(), DirectoryError>;
+    fn remove_hook(&mut self, backend: AccountId, kind: HookKind) -> Result<(), DirectoryError>;
     fn put_restore(&mut self, row: &RestoreRow) -> Result<(), DirectoryError>;
     /// Removes the rows of the outbox up to and including `number`.
     fn remove_outbox(&mut self, number: u64) -> Result<(), DirectoryError>;

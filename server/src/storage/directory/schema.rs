@@ -171,6 +171,30 @@ const ADDITIONS: &[&str] = &[
         bytes BLOB NOT NULL,
         PRIMARY KEY (device, slot)
      ) STRICT, WITHOUT ROWID;",
+    // Back ends. The id of a user is a blob, because it may contain NUL.
+    "CREATE TABLE IF NOT EXISTS app_key (
+        key BLOB PRIMARY KEY,
+        backend INTEGER NOT NULL,
+        scopes INTEGER NOT NULL,
+        name TEXT NOT NULL,
+        created_ms INTEGER NOT NULL,
+        expires_ms INTEGER
+     ) STRICT, WITHOUT ROWID;
+     CREATE INDEX IF NOT EXISTS app_key_of_backend ON app_key (backend, key);
+     CREATE TABLE IF NOT EXISTS app_user (
+        account INTEGER PRIMARY KEY,
+        backend INTEGER NOT NULL,
+        id BLOB NOT NULL
+     ) STRICT;
+     CREATE UNIQUE INDEX IF NOT EXISTS app_user_by_id ON app_user (backend, id);
+     CREATE TABLE IF NOT EXISTS hook (
+        backend INTEGER NOT NULL,
+        kind INTEGER NOT NULL,
+        address BLOB NOT NULL,
+        allows_on_failure INTEGER NOT NULL,
+        since_ms INTEGER NOT NULL,
+        PRIMARY KEY (backend, kind)
+     ) STRICT, WITHOUT ROWID;",
 ];
 
 /// Returns the schema version of the file and the newest known one. Rejects a file of a newer

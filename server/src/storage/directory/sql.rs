@@ -1,5 +1,6 @@
 //! Reads the rows of the tables.
 
+mod backends;
 mod write;
 
 use std::ops::Deref;
@@ -8,6 +9,7 @@ use bytes::Bytes;
 use rove_core::backup::Blocked;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::command::Gate;
+use rove_core::directory::backends::{AppKeyRow, AppUserRow, HookRow};
 use rove_core::directory::invitations::Invitations;
 use rove_core::directory::{
     AccessTokenRow, AccountFilter, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, DirectoryError,
@@ -176,6 +178,7 @@ fn code(row: &Row<'_>) -> rusqlite::Result<CodeRow> {
             1 => CodePurpose::Recovery,
             2 => CodePurpose::Reset,
             3 => CodePurpose::Invitation,
+            4 => CodePurpose::LogIn,
             other => return Err(unknown(1, other)),
         },
         account: AccountId(number(row, 2)?),
@@ -230,6 +233,7 @@ fn outbox(row: &Row<'_>) -> rusqlite::Result<OutboxRow> {
         3 => Gate::AccountRestored(AccountId(subject)),
         4 => Gate::ApplyVersion(row.get(2)?),
         kind @ (5 | 6) => Gate::Leaves { account: AccountId(subject), has_any: kind == 6 },
+        kind @ (7 | 8) => Gate::Check { backend: AccountId(subject), is_on: kind == 8 },
         other => return Err(unknown(1, other)),
     };
     Ok(OutboxRow { number: number(row, 0)?, gate })
@@ -273,15 +277,21 @@ impl<C: Deref<Target = Connection>> DirectoryRead for DirectoryRows<C> {
     }
 
     fn list_accounts(&self, filter: &AccountFilter, limit: usize) -> Result<Vec<AccountRow>, DirectoryError> {
-        let query = "SELECT id, handle, handle_key, name, password_hash, state, created_ms FROM account \
+        let query = "SELECT id, handle, handle_key, name, password_hash, state, created_ms, \
+                     (SELECT app_user.id FROM app_user WHERE app_user.account = account.id) FROM account \
                      WHERE handle > ?1 AND (state = 1 OR NOT ?2) AND (password_hash = ?3 OR NOT ?4) ORDER BY handle";
         // SQLite knows the case of ASCII only.
         let text = rove_text::fold(&filter.text);
-        let matches = |row: &AccountRow| [&row.handle, &row.name].iter().any(|it| rove_text::fold(it).contains(&text));
+        let matching = |row: &rusqlite::Row<'_>| -> rusqlite::Result<Option<AccountRow>> {
+            let (found, id) = (account(row)?, row.get::<_, Option<Vec<u8>>>(7)?.unwrap_or_default());
+            let has_text = |part: &str| rove_text::fold(part).contains(&text);
+            let is_match = has_text(&found.handle) || has_text(&found.name) || has_text(&String::from_utf8_lossy(&id));
+            Ok(is_match.then_some(found))
+        };
         let mut statement = self.connection.prepare_cached(query).map_err(noted(&self.damage))?;
         statement
-            .query_map(params![filter.after, filter.suspended, AccountRow::BOT, filter.bots], account)
-            .and_then(|rows| rows.filter(|row| row.as_ref().map_or(true, matches)).take(limit).collect())
+            .query_map(params![filter.after, filter.suspended, AccountRow::BOT, filter.bots], matching)
+            .and_then(|rows| rows.filter_map(Result::transpose).take(limit).collect())
             .map_err(noted(&self.damage))
     }
 
@@ -438,6 +448,35 @@ impl<C: Deref<Target = Connection>> DirectoryRead for DirectoryRows<C> {
     fn key_package(&self, device: DeviceId, slot: u32) -> Result<Option<Bytes>, DirectoryError> {
         let query = "SELECT bytes FROM key_package WHERE device = ?1 AND slot = ?2";
         self.one(query, (sql(device.0), slot), |row| row.get::<_, Vec<u8>>(0).map(Bytes::from))
+    }
+
+    fn app_key(&self, key: &Digest) -> Result<Option<AppKeyRow>, DirectoryError> {
+        self.one("SELECT * FROM app_key WHERE key = ?1", [key.0], backends::key)
+    }
+
+    fn app_keys(&self, backend: AccountId) -> Result<Vec<AppKeyRow>, DirectoryError> {
+        self.all("SELECT * FROM app_key WHERE backend = ?1 ORDER BY key", [sql(backend.0)], backends::key)
+    }
+
+    fn app_user(&self, backend: AccountId, id: &str) -> Result<Option<AppUserRow>, DirectoryError> {
+        self.one(
+            "SELECT * FROM app_user WHERE backend = ?1 AND id = ?2",
+            (sql(backend.0), id.as_bytes()),
+            backends::user,
+        )
+    }
+
+    fn app_user_of(&self, account: AccountId) -> Result<Option<AppUserRow>, DirectoryError> {
+        self.one("SELECT * FROM app_user WHERE account = ?1", [sql(account.0)], backends::user)
+    }
+
+    fn app_users(&self, backend: AccountId, after: &str, limit: usize) -> Result<Vec<AppUserRow>, DirectoryError> {
+        let query = "SELECT * FROM app_user WHERE backend = ?1 AND id > ?2 ORDER BY id LIMIT ?3";
+        self.all(query, (sql(backend.0), after.as_bytes(), sql(limit as u64)), backends::user)
+    }
+
+    fn hooks(&self) -> Result<Vec<HookRow>, DirectoryError> {
+        self.all("SELECT * FROM hook ORDER BY backend, kind", [], backends::hook)
     }
 
     fn restore(&self) -> Result<Option<RestoreRow>, DirectoryError> {

@@ -53,6 +53,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             self.tx.put_account(&AccountRow { handle, name, password_hash, state: AccountState::Erased, ..row })?;
             self.tx.forget(account)?;
             self.set_avatar(account, None)?;
+            self.remove_hooks(account)?;
         }
         self.gate(Gate::AccountSuspended(account))
     }

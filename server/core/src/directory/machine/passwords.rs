@@ -55,7 +55,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         code: &Digest,
         password_hash: String,
     ) -> Result<DirectoryOutcome, DirectoryError> {
-        let row = self.valid_code(code)?.filter(|row| row.purpose != CodePurpose::Invitation);
+        let row = self.valid_code(code)?.filter(|row| row.purpose.resets_password());
         let Some(row) = row else { return Ok(DirectoryOutcome::Failed(ErrorCode::Unauthenticated)) };
         match self.tx.account(row.account)?.map(|account| account.state) {
             Some(AccountState::Active) => {}
@@ -104,7 +104,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         }
     }
 
-    fn valid_code(&self, code: &Digest) -> Result<Option<CodeRow>, DirectoryError> {
+    pub(super) fn valid_code(&self, code: &Digest) -> Result<Option<CodeRow>, DirectoryError> {
         Ok(self.tx.code(code)?.filter(|row| row.expires_ms > self.meta.time_ms))
     }
 

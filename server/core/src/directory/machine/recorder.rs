@@ -7,6 +7,7 @@ use serde::Serialize;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::cluster::membership::MemberMap;
+use crate::directory::backends::{AppKeyRow, AppUserRow, HookKind, HookRow};
 use crate::directory::error::DirectoryError;
 use crate::directory::invitations::Invitations;
 use crate::directory::keys::{IdentityKeyRow, LeafRow};
@@ -58,6 +59,11 @@ enum Change {
     RemoveLeaf,
     KeyPackages,
     RemoveKeyPackages,
+    AppKey,
+    RemoveAppKey,
+    AppUser,
+    Hook,
+    RemoveHook,
 }
 
 impl<'a, T: DirectoryTx + ?Sized> Recorder<'a, T> {
@@ -178,6 +184,24 @@ impl<T: DirectoryTx + ?Sized> DirectoryRead for Recorder<'_, T> {
     fn key_package(&self, device: DeviceId, slot: u32) -> Result<Option<Bytes>, DirectoryError> {
         self.tx.key_package(device, slot)
     }
+    fn app_key(&self, key: &Digest) -> Result<Option<AppKeyRow>, DirectoryError> {
+        self.tx.app_key(key)
+    }
+    fn app_keys(&self, backend: AccountId) -> Result<Vec<AppKeyRow>, DirectoryError> {
+        self.tx.app_keys(backend)
+    }
+    fn app_user(&self, backend: AccountId, id: &str) -> Result<Option<AppUserRow>, DirectoryError> {
+        self.tx.app_user(backend, id)
+    }
+    fn app_user_of(&self, account: AccountId) -> Result<Option<AppUserRow>, DirectoryError> {
+        self.tx.app_user_of(account)
+    }
+    fn app_users(&self, backend: AccountId, after: &str, limit: usize) -> Result<Vec<AppUserRow>, DirectoryError> {
+        self.tx.app_users(backend, after, limit)
+    }
+    fn hooks(&self) -> Result<Vec<HookRow>, DirectoryError> {
+        self.tx.hooks()
+    }
     fn restore(&self) -> Result<Option<RestoreRow>, DirectoryError> {
         self.tx.restore()
     }
@@ -286,6 +310,26 @@ impl<T: DirectoryTx + ?Sized> DirectoryTx for Recorder<'_, T> {
     fn remove_key_packages(&mut self, device: DeviceId, from: u32) -> Result<(), DirectoryError> {
         self.fold(Change::RemoveKeyPackages, &(device, from))?;
         self.tx.remove_key_packages(device, from)
+    }
+    fn put_app_key(&mut self, row: &AppKeyRow) -> Result<(), DirectoryError> {
+        self.fold(Change::AppKey, row)?;
+        self.tx.put_app_key(row)
+    }
+    fn remove_app_key(&mut self, key: &Digest) -> Result<(), DirectoryError> {
+        self.fold(Change::RemoveAppKey, key)?;
+        self.tx.remove_app_key(key)
+    }
+    fn put_app_user(&mut self, row: &AppUserRow) -> Result<(), DirectoryError> {
+        self.fold(Change::AppUser, row)?;
+        self.tx.put_app_user(row)
+    }
+    fn put_hook(&mut self, row: &HookRow) -> Result<(), DirectoryError> {
+        self.fold(Change::Hook, row)?;
+        self.tx.put_hook(row)
+    }
+    fn remove_hook(&mut self, backend: AccountId, kind: HookKind) -> Result<(), DirectoryError> {
+        self.fold(Change::RemoveHook, &(backend, kind))?;
+        self.tx.remove_hook(backend, kind)
     }
     fn put_restore(&mut self, row: &RestoreRow) -> Result<(), DirectoryError> {
         self.fold(Change::Restore, row)?;

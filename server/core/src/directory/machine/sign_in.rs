@@ -185,7 +185,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         Ok(DirectoryOutcome::SignedIn { account, device: row.id })
     }
 
-    fn issue_anew(
+    pub(super) fn issue_anew(
         &mut self,
         mut row: DeviceRow,
         credentials: &Credentials,

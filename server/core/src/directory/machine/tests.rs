@@ -1,4 +1,5 @@
 mod avatars;
+mod backends;
 mod bots;
 mod deletion;
 mod keys;

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::command::Gate;
+use rove_core::directory::backends::{AppKeyRow, AppUserRow, HookKind, HookRow};
 use rove_core::directory::invitations::Invitations;
 use rove_core::directory::{
     AccessTokenRow, AccountRow, AccountState, CodePurpose, CodeRow, DeviceRow, Digest, DirectoryError, DirectoryTx,
@@ -13,6 +14,7 @@ use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, DeviceId};
 use rusqlite::{Transaction, params};
 
+use super::backends::kind_number;
 use super::{DirectoryRows, sql};
 
 fn purpose_number(purpose: CodePurpose) -> i64 {
@@ -20,6 +22,7 @@ fn purpose_number(purpose: CodePurpose) -> i64 {
         CodePurpose::Recovery => 1,
         CodePurpose::Reset => 2,
         CodePurpose::Invitation => 3,
+        CodePurpose::LogIn => 4,
     }
 }
 
@@ -104,6 +107,7 @@ impl DirectoryTx for DirectoryRows<Transaction<'_>> {
             Gate::AccountRestored(account) => (3, account.0),
             Gate::ApplyVersion(version) => (4, u64::from(version)),
             Gate::Leaves { account, has_any } => (5 + i32::from(has_any), account.0),
+            Gate::Check { backend, is_on } => (7 + i32::from(is_on), backend.0),
         };
         self.execute("INSERT OR REPLACE INTO outbox VALUES (?1, ?2, ?3)", params![sql(row.number), kind, sql(subject)])
     }
@@ -199,6 +203,8 @@ impl DirectoryTx for DirectoryRows<Transaction<'_>> {
         self.execute("DELETE FROM link WHERE account = ?1", [sql(account.0)])?;
         self.execute("DELETE FROM usage WHERE account = ?1", [sql(account.0)])?;
         self.execute("DELETE FROM identity_key WHERE account = ?1", [sql(account.0)])?;
+        self.execute("DELETE FROM app_key WHERE backend = ?1", [sql(account.0)])?;
+        self.execute("DELETE FROM app_user WHERE account = ?1", [sql(account.0)])?;
         self.set_status(account, None)?;
         self.execute("UPDATE device SET name = '' WHERE account = ?1 AND name != ''", [sql(account.0)])
     }
@@ -235,6 +241,31 @@ impl DirectoryTx for DirectoryRows<Transaction<'_>> {
 
     fn remove_key_packages(&mut self, device: DeviceId, from: u32) -> Result<(), DirectoryError> {
         self.execute("DELETE FROM key_package WHERE device = ?1 AND slot >= ?2", (sql(device.0), from))
+    }
+
+    fn put_app_key(&mut self, row: &AppKeyRow) -> Result<(), DirectoryError> {
+        let values =
+            (row.key.0, sql(row.backend.0), row.scopes.0, &row.name, sql(row.created_ms), row.expires_ms.map(sql));
+        self.execute("INSERT OR REPLACE INTO app_key VALUES (?1, ?2, ?3, ?4, ?5, ?6)", values)
+    }
+
+    fn remove_app_key(&mut self, key: &Digest) -> Result<(), DirectoryError> {
+        self.execute("DELETE FROM app_key WHERE key = ?1", [key.0])
+    }
+
+    fn put_app_user(&mut self, row: &AppUserRow) -> Result<(), DirectoryError> {
+        let values = (sql(row.account.0), sql(row.backend.0), row.id.as_bytes());
+        self.execute("INSERT OR REPLACE INTO app_user VALUES (?1, ?2, ?3)", values)
+    }
+
+    fn put_hook(&mut self, row: &HookRow) -> Result<(), DirectoryError> {
+        let values =
+            (sql(row.backend.0), kind_number(row.kind), &row.address, row.allows_on_failure, sql(row.since_ms));
+        self.execute("INSERT OR REPLACE INTO hook VALUES (?1, ?2, ?3, ?4, ?5)", values)
+    }
+
+    fn remove_hook(&mut self, backend: AccountId, kind: HookKind) -> Result<(), DirectoryError> {
+        self.execute("DELETE FROM hook WHERE backend = ?1 AND kind = ?2", [sql(backend.0), kind_number(kind)])
     }
 
     fn put_restore(&mut self, row: &RestoreRow) -> Result<(), DirectoryError> {

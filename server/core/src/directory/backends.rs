@@ -1,0 +1,211 @@
+//! The rows and commands for back ends.
+//!
+//! A *back end* is the server of an app. Its account is a bot, which has keys, users and hooks.
+
+use std::fmt;
+use std::str::FromStr;
+
+use rove_protocol::file::FileRef;
+use rove_protocol::ids::AccountId;
+use serde::{Deserialize, Serialize};
+
+use super::handle::Handle;
+use super::rows::Digest;
+
+/// Limit of the keys of one back end: a few services, each with a second key during a rotation.
+pub const KEYS: usize = 32;
+/// Limit of the hooks of all back ends. Every node keeps them in memory.
+pub const HOOKS: usize = 64;
+
+/// A right of a key. The order is that of the bits on disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    Users,
+    Tokens,
+    Read,
+    Conversations,
+    Post,
+    Act,
+    Events,
+}
+
+impl Scope {
+    pub const ALL: [Self; 7] =
+        [Self::Users, Self::Tokens, Self::Read, Self::Conversations, Self::Post, Self::Act, Self::Events];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Users => "users",
+            Self::Tokens => "tokens",
+            Self::Read => "read",
+            Self::Conversations => "conversations",
+            Self::Post => "post",
+            Self::Act => "act",
+            Self::Events => "events",
+        }
+    }
+}
+
+/// A set of scopes, as bits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Scopes(pub u32);
+
+impl Scopes {
+    pub const ALL: Self = Self((1 << Scope::ALL.len()) - 1);
+
+    pub fn has(self, scope: Scope) -> bool {
+        self.0 & (1 << scope as u32) != 0
+    }
+
+    pub fn names(self) -> Vec<&'static str> {
+        Scope::ALL.into_iter().filter(|scope| self.has(*scope)).map(Scope::name).collect()
+    }
+}
+
+impl fmt::Display for Scopes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.names().join(","))
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("there is no scope {0:?}; give `all`, or some of {all}", all = Scopes::ALL)]
+pub struct UnknownScope(String);
+
+impl FromStr for Scopes {
+    type Err = UnknownScope;
+
+    /// Reads names between commas or spaces.
+    fn from_str(text: &str) -> Result<Self, UnknownScope> {
+        let mut bits = 0;
+        for name in text.split(|c: char| c == ',' || c.is_whitespace()).filter(|name| !name.is_empty()) {
+            let scope = Scope::ALL.into_iter().find(|scope| scope.name().eq_ignore_ascii_case(name));
+            bits |= match scope {
+                Some(scope) => 1 << scope as u32,
+                None if name.eq_ignore_ascii_case("all") => Self::ALL.0,
+                None => return Err(UnknownScope(name.to_owned())),
+            };
+        }
+        if bits == 0 { Err(UnknownScope(text.to_owned())) } else { Ok(Self(bits)) }
+    }
+}
+
+/// A key for the routes under `/v1/app/`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppKeyRow {
+    pub key: Digest,
+    pub backend: AccountId,
+    pub scopes: Scopes,
+    /// The operator's note. May be empty.
+    pub name: String,
+    pub created_ms: u64,
+    /// The row stays after this time, until an operator revokes the key.
+    pub expires_ms: Option<u64>,
+}
+
+impl AppKeyRow {
+    /// Returns the id of the key in lists and in the audit log. It is no secret.
+    pub fn id(&self) -> String {
+        Self::id_of(&self.key)
+    }
+
+    pub fn id_of(key: &Digest) -> String {
+        key.0[..6].iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
+    }
+}
+
+/// An account that belongs to a back end. The row goes when the account is erased.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppUserRow {
+    pub account: AccountId,
+    pub backend: AccountId,
+    /// The app's own id, which is unique within the back end.
+    pub id: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum HookKind {
+    /// Gets all events after their commit.
+    Events,
+    /// Decides about each post before its commit.
+    Check,
+}
+
+/// An address at which the cluster calls a back end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HookRow {
+    pub backend: AccountId,
+    pub kind: HookKind,
+    /// The URL and the secret of the signatures, encrypted like the address of a push target.
+    pub address: Vec<u8>,
+    /// Whether a post is delivered if its check gets no answer.
+    pub allows_on_failure: bool,
+    /// When the hook was switched on. Apply sets it, and a new address keeps it.
+    pub since_ms: u64,
+}
+
+/// A change of a back end. The outcome is `Done` or `Gated`, or `NotFound` if the account is no bot
+/// or the object is not its own.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BackendChange {
+    /// Fails with `LimitExceeded` beyond [`KEYS`].
+    AddKey {
+        key: Digest,
+        scopes: Scopes,
+        name: String,
+        expires_ms: Option<u64>,
+    },
+    RevokeKey {
+        key: Digest,
+    },
+    /// Creates a user unless it exists, and sets its name. The outcome for a new one is `Created`.
+    /// Fails with `Revoked` while the user waits for its erasure.
+    PutUser {
+        id: String,
+        /// For a new account.
+        handle: Handle,
+        name: Option<String>,
+        /// The link of the same id at the server's OpenID provider. If its account belongs to no
+        /// back end, that account becomes the user.
+        identity: Option<Digest>,
+    },
+    /// The proposer has stored the file on a majority.
+    SetAvatar {
+        user: AccountId,
+        avatar: Option<FileRef>,
+    },
+    /// Revokes the devices and the unused tokens of a user.
+    LogOut {
+        user: AccountId,
+    },
+    /// Fails with `LimitExceeded` beyond [`HOOKS`].
+    SetHook {
+        kind: HookKind,
+        address: Vec<u8>,
+        allows_on_failure: bool,
+    },
+    RemoveHook {
+        kind: HookKind,
+    },
+}
+
+impl BackendChange {
+    /// Returns whether the change only takes access away.
+    pub(super) fn revokes(&self) -> bool {
+        matches!(self, Self::RevokeKey { .. } | Self::LogOut { .. } | Self::RemoveHook { .. })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scopes_are_read_as_people_type_them() {
+        let read = |text: &str| text.parse::<Scopes>().map(|scopes| (scopes.0, scopes.to_string()));
+        assert_eq!(read(" Events, users,"), Ok((0b100_0001, "users,events".to_owned())));
+        assert_eq!(read("all"), Ok((0b111_1111, "users,tokens,read,conversations,post,act,events".to_owned())));
+        assert_eq!(read("post user"), Err(UnknownScope("user".to_owned())));
+        assert!(read(",").is_err());
+    }
+}
