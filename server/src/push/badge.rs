@@ -1,61 +1,42 @@
 //! Counts the badge of an app's icon: the conversations with unread messages.
 
-use rove_core::conversation::{MemberRow, ReadError, read};
+use rove_core::conversation::ReadError;
+use rove_core::inbox::{self, Published, UNREAD_CONVERSATIONS, Unread};
 use rove_core::push::look::People;
 use rove_core::push::rules::level;
 use rove_core::store::StateRead;
-use rove_protocol::ids::{AccountId, PartitionId, Seq};
+use rove_protocol::ids::{AccountId, Seq};
 
-/// Limit of conversations of an account that are counted for a badge. With more, the push has no
-/// badge and the app counts.
-const CONVERSATIONS: usize = 1_000;
-
-/// Returns the number of conversations with unread messages that notify the account. `None` if the
-/// account has too many conversations.
+/// Returns the number of conversations with unread messages that notify the account, up to
+/// [`UNREAD_CONVERSATIONS`]. `None` if the account has too many conversations.
 pub(super) fn badge(
     state: &impl StateRead,
-    partitions: u16,
+    published: &Published,
     account: AccountId,
     now_ms: u64,
     people: &dyn People,
 ) -> Result<Option<u32>, ReadError> {
-    let mut all_located = Vec::new();
-    for partition in (1..=partitions).map(PartitionId) {
-        read::memberships(state, partition, account, &mut |id| {
-            all_located.push((partition, id));
-            all_located.len() <= CONVERSATIONS
-        })?;
-        if all_located.len() > CONVERSATIONS {
-            return Ok(None);
-        }
-    }
-    let blocked = people.blocked_by(account);
-    let has_blocked = |other: AccountId| blocked.binary_search(&other).is_ok();
     let mut unread = 0;
-    for (partition, id) in all_located {
-        let Some(member) = read::member(state, partition, id, account)?.filter(MemberRow::is_member) else {
-            continue;
-        };
-        let Some(row) = read::conversation(state, partition, id)? else { continue };
-        let mentions = read::wanted_mentions(state, (partition, id), &row, (account, &member), &has_blocked)?;
+    let mut count = |Unread { row, member, messages, mentions, .. }| {
         let has_replies = mentions.iter().any(|mention| mention.thread != Seq(0));
         let notifies = level(&member.preferences, now_ms).allows(row.member_count, !mentions.is_empty());
-        let messages = || read::unread(state, (partition, id), &row, (account, &member), &blocked);
-        unread += u32::from(notifies && (has_replies || messages()? > 0));
-    }
-    Ok(Some(unread))
+        unread += u32::from(notifies && (has_replies || messages > 0));
+        (unread as usize) < UNREAD_CONVERSATIONS
+    };
+    let is_counted = inbox::unread(state, published, (account, &people.blocked_by(account)), &mut count)?;
+    Ok(is_counted.then_some(unread))
 }
 
 /// Returns a badge for each account. Only the accounts that have a push target are counted.
 pub(super) fn badges(
     state: &impl StateRead,
-    partitions: u16,
+    published: &Published,
     accounts: &[(AccountId, bool)],
     now_ms: u64,
     people: &dyn People,
 ) -> Result<Vec<Option<u32>>, ReadError> {
     let count = |&(account, has_target): &(AccountId, bool)| {
-        if has_target { badge(state, partitions, account, now_ms, people) } else { Ok(None) }
+        if has_target { badge(state, published, account, now_ms, people) } else { Ok(None) }
     };
     accounts.iter().map(count).collect()
 }
@@ -64,8 +45,9 @@ pub(super) fn badges(
 mod tests {
     use rove_core::command::{Actor, Batch, ConversationCommand, Envelope, Origin};
     use rove_core::conversation::PartitionMachine;
+    use rove_core::inbox::SearchLimits;
     use rove_core::store::{CountingStore, MemoryStore, StateStore as _};
-    use rove_protocol::ids::DeviceId;
+    use rove_protocol::ids::{DeviceId, PartitionId};
 
     use super::*;
 
@@ -85,8 +67,8 @@ mod tests {
         }
     }
 
-    /// Returns the rows that Alice's badge costs without a push target, and with one.
-    fn rows(conversations: u64) -> [u64; 2] {
+    /// Returns the rows that Alice's badge costs without a push target, with one, and once more.
+    fn rows(conversations: u64) -> [u64; 3] {
         let store = MemoryStore::new();
         for partition in [1, 2] {
             let create = |peer| ConversationCommand::CreateDirect { actor: ALICE, peer: AccountId(peer) }.encode();
@@ -96,16 +78,17 @@ mod tests {
             machine.apply(&store, 1, &batch.encode(), &mut Vec::new()).unwrap();
             store.write(&machine.take_batch()).unwrap();
         }
-        [false, true].map(|has_target| {
+        let published = Published::new(2, SearchLimits::of_node(2));
+        [false, true, true].map(|has_target| {
             let store = CountingStore::new(&store);
-            let found = badges(&store, 2, &[(ALICE.account, has_target)], 0, &Offline).unwrap();
-            assert_eq!(found[0].is_some(), has_target && conversations <= 1_000);
+            let found = badges(&store, &published, &[(ALICE.account, has_target)], 0, &Offline).unwrap();
+            assert_eq!(found[0].is_some(), has_target);
             store.rows()
         })
     }
 
     #[test]
-    fn a_badge_costs_nothing_without_a_target_and_is_limited_with_one() {
-        assert_eq!([100, 1_000, 2_000].map(rows), [[0, 302], [0, 3_002], [0, 1_003]]);
+    fn a_badge_costs_nothing_without_a_target_and_reads_many_only_once() {
+        assert_eq!([100, 2_000].map(rows), [[0, 302, 302], [0, 6_388, 0]]);
     }
 }

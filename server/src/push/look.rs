@@ -150,8 +150,8 @@ async fn count_badges(push: &Push, members: u32, accounts: Vec<(AccountId, bool)
     if members > limits::NOTIFY_ALL_MEMBERS || !accounts.iter().any(|(_, has_target)| *has_target) {
         return Some(vec![None; accounts.len()]);
     }
-    let (people, now, partitions) = (push.people.clone(), push.node.now_ms(), push.node.partitions());
-    let counted = push.node.read(move |state| badges(state, partitions, &accounts, now, &*people)).await.ok()?;
+    let (people, now, published) = (push.people.clone(), push.node.now_ms(), push.published.clone());
+    let counted = push.node.read(move |state| badges(state, &published, &accounts, now, &*people)).await.ok()?;
     counted.inspect_err(|error| tracing::error!(%error, "push notifications are delayed: a badge cannot be read")).ok()
 }
 

@@ -25,8 +25,9 @@ mod test;
 
 use std::sync::Arc;
 
+use rove_core::inbox::Published;
 use rove_core::push::look::People;
-use rove_push::{Config, ConfigError, Gateways, Limits, PushKey, Seal, Sender, Service};
+use rove_push::{Caller, Config, ConfigError, Gateways, Limits, PushKey, Seal, Sender, Service};
 use tokio_util::sync::CancellationToken;
 
 use crate::engine::Node;
@@ -50,10 +51,12 @@ pub fn gateways(config: &Config) -> Result<Gateways, ConfigError> {
 pub struct Push {
     node: Node,
     people: Arc<dyn People + Send + Sync>,
+    published: Arc<Published>,
     news: Arc<News>,
     sender: Sender,
     key: Arc<PushKey>,
     seal: Seal,
+    caller: Option<Arc<Caller>>,
     /// Whether the operator allows previews.
     preview: bool,
     /// The bundle id of the operator's app for Apple's devices.
@@ -69,6 +72,7 @@ impl Push {
         config: &Config,
         node: Node,
         people: Arc<dyn People + Send + Sync>,
+        published: Arc<Published>,
         news: Arc<News>,
         shutdown: &CancellationToken,
     ) -> (Arc<Self>, impl Future<Output = ()> + use<>) {
@@ -76,8 +80,8 @@ impl Push {
         let sender = Sender::start(gateways, &Limits::default(), &CancellationToken::new());
         let (key, seal) = (gateways.key().clone(), gateways.key().seal());
         let topic = config.apns.as_ref().map_or_else(String::new, |apns| apns.topic.clone());
-        let (preview, stats) = (config.preview, PushStats::default());
-        let push = Arc::new(Self { node, people, news, sender, key, seal, preview, topic, stats });
+        let (caller, preview, stats) = (gateways.caller().cloned(), config.preview, PushStats::default());
+        let push = Arc::new(Self { node, people, published, news, sender, key, seal, caller, preview, topic, stats });
         let bots = push.services().contains(&Service::Webhook).then_some(Audience::Bots);
         let lead = |audience| Leader::new(push.clone(), audience).run(shutdown.clone());
         let leading = futures::future::join_all([Audience::People].into_iter().chain(bots).map(lead));
@@ -95,6 +99,12 @@ impl Push {
     /// Returns the key with which browsers and UnifiedPush apps subscribe.
     pub fn public_key(&self) -> String {
         self.key.public_key()
+    }
+
+    /// Returns the client for the hooks of back ends, and the seal of their addresses. `None`
+    /// unless webhooks are enabled.
+    pub(crate) fn caller(&self) -> Option<(&Caller, &Seal)> {
+        Some((self.caller.as_deref()?, &self.seal))
     }
 
     pub fn stats(&self) -> &PushStats {

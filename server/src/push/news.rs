@@ -144,6 +144,7 @@ impl EffectSink for Records {
                 | Effect::Consent { .. }
                 | Effect::FilesAttached { .. }
                 | Effect::FilesFreed { .. }
+                | Effect::EventListed { .. }
                 | Effect::Purged
                 | Effect::Privacy { .. } => {}
             }

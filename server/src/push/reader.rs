@@ -11,6 +11,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use rove_core::conversation::{ConversationRow, MemberRow, ReadError, read};
 use rove_core::directory::{AccountState, DirectoryRead, PushTargetRow};
+use rove_core::inbox::Published;
 use rove_core::push::look::{People, may_notify};
 use rove_core::push::rules::level;
 use rove_core::store::StateRead;
@@ -113,10 +114,10 @@ impl Push {
         if let Some(stamp) = stamp {
             self.stats.arrived(stamp, self.node.now_ms());
         }
-        let (partition, partitions) = (self.node.partition_of(conversation), self.node.partitions());
+        let (partition, published) = (self.node.partition_of(conversation), self.published.clone());
         let (now_ms, people) = (self.node.now_ms(), self.people.clone());
         let read = node.read(move |state| {
-            let found = find(state, (partition, partitions), account, conversation, now_ms, &*people)?;
+            let found = find(state, (partition, &published), account, conversation, now_ms, &*people)?;
             let ahead =
                 found.as_ref().zip(after).map(|(found, after)| sealed(state, (partition, conversation), found, after));
             Ok::<_, ReadError>(found.zip(Some(ahead.transpose()?.unwrap_or_default())))
@@ -179,14 +180,15 @@ fn sealed(
 
 fn find(
     state: &impl StateRead,
-    (partition, partitions): (PartitionId, u16),
+    (partition, published): (PartitionId, &Published),
     account: AccountId,
     id: ConversationId,
     now_ms: u64,
     people: &dyn People,
 ) -> Result<Option<Found>, ReadError> {
     let Some(row) = read::conversation(state, partition, id)? else { return Ok(None) };
-    let Some(member) = read::member(state, partition, id, account)?.filter(MemberRow::is_member) else {
+    let Some(member) = read::member(state, partition, id, account)?.filter(|own| own.is_member() && !row.is_deleted())
+    else {
         return Ok(None);
     };
     // Unread replies may be before the read position.
@@ -206,7 +208,7 @@ fn find(
             }
         }
     }
-    let badge = badge(state, partitions, account, now_ms, people)?;
+    let badge = badge(state, published, account, now_ms, people)?;
     let unread = read::unread(state, (partition, id), &row, (account, &member), &people.blocked_by(account))?;
     Ok(Some(Found { row, member, unread, badge, events }))
 }

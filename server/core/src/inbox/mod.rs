@@ -26,6 +26,7 @@ mod published;
 mod search;
 #[cfg(test)]
 mod tests;
+mod unread;
 
 use rove_protocol::ids::{ConversationId, PartitionId};
 
@@ -35,6 +36,7 @@ pub use entries::{Entry, SharedRows, entries};
 pub use machine::{ENTRIES, Inbox, Step, retry_ms};
 pub use published::{Published, SearchLimits};
 pub use search::Search;
+pub use unread::{UNREAD_CONVERSATIONS, Unread, unread};
 
 /// A conversation with its partition.
 pub type Located = (PartitionId, ConversationId);

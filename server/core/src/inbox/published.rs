@@ -6,7 +6,7 @@
 //! account's last changed conversations in memory. The next search reads only those, however much
 //! other accounts have written. A post costs nothing for members who are not followed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -24,13 +24,13 @@ pub struct SearchLimits {
     pub many: usize,
     /// Accounts that are followed. The one that has not searched for the longest time gives way.
     pub accounts: usize,
-    /// Changed conversations that are listed for each of them.
+    /// Changed conversations that are listed for each of them, and unread ones.
     pub changes: usize,
 }
 
 impl SearchLimits {
     /// A page takes about a millisecond, and so does the search of an account that is not followed.
-    /// The lists of all partitions take at most 19 MB.
+    /// The lists of all partitions take at most 32 MB.
     pub fn of_node(partitions: u16) -> Self {
         let partitions = usize::from(partitions.max(1));
         Self { page: 256, many: (384 / partitions).max(8), accounts: 1_024, changes: (768 / partitions).max(3) }
@@ -49,6 +49,8 @@ struct Followed {
     dropped: MessageId,
     /// Ascending by id, each conversation once.
     changes: Vec<(MessageId, ConversationId)>,
+    /// The conversations with something unread, when the changes up to an id were published.
+    unread: Option<(MessageId, Vec<ConversationId>)>,
 }
 
 impl Followed {
@@ -173,7 +175,14 @@ impl Published {
             accounts.remove(&oldest);
         }
         *clock += 1;
-        let new = Followed { ticket: *clock, used: *clock, searched: None, dropped: MessageId(0), changes: Vec::new() };
+        let new = Followed {
+            ticket: *clock,
+            used: *clock,
+            searched: None,
+            dropped: MessageId(0),
+            changes: Vec::new(),
+            unread: None,
+        };
         Some(accounts.entry(account).or_insert(new).ticket)
     }
 
@@ -192,6 +201,31 @@ impl Published {
             followed.note(*id, *conversation, self.limits.changes);
         }
         followed.searched = followed.searched.into_iter().chain(searched).min();
+    }
+
+    /// Returns the ticket of an account and all its conversations that may have something unread,
+    /// if these are known.
+    pub(super) fn unread(&self, partition: PartitionId, account: AccountId) -> Option<(u64, BTreeSet<ConversationId>)> {
+        let journal = &mut *self.journal(partition)?;
+        let followed = journal.accounts.get_mut(&account)?;
+        journal.clock += 1;
+        followed.used = journal.clock;
+        let (at, unread) = followed.unread.as_ref().filter(|(at, _)| followed.dropped <= *at)?;
+        let newer = followed.changes.iter().filter(|(id, _)| id > at).map(|(_, conversation)| conversation);
+        Some((followed.ticket, unread.iter().chain(newer).copied().collect()))
+    }
+
+    /// Lists the unread conversations. The caller has read them after `at` was published.
+    pub(super) fn found_unread(
+        &self,
+        partition: PartitionId,
+        (account, ticket): (AccountId, u64),
+        at: MessageId,
+        unread: Vec<ConversationId>,
+    ) {
+        let Some(mut journal) = self.journal(partition) else { return };
+        let Some(followed) = journal.accounts.get_mut(&account).filter(|one| one.ticket == ticket) else { return };
+        followed.unread = (unread.len() <= self.limits.changes).then_some((at, unread));
     }
 
     fn journal(&self, partition: PartitionId) -> Option<MutexGuard<'_, Journal>> {
