@@ -1,4 +1,6 @@
-//! Handles datagrams, which may be lost: heartbeats, presence and typing.
+//! Handles datagrams, which may be lost: heartbeats, presence, typing and signals.
+
+mod signals;
 
 use std::sync::Arc;
 
@@ -10,12 +12,15 @@ use rove_core::presence::Updates;
 use rove_protocol::error::Violation;
 use rove_protocol::frame::datagram_frames;
 use rove_protocol::limits;
-use rove_protocol::message::{DatagramUp, Heartbeat, HeartbeatAck, Message as _, Presence, PresenceItem, Typing};
-use rove_protocol::registry::ClientState;
+use rove_protocol::message::{
+    DatagramUp, Heartbeat, HeartbeatAck, Message as _, Presence, PresenceItem, Signal, Typing,
+};
+use rove_protocol::registry::{ClientState, FrameType};
 use rove_protocol::transport::Connection as _;
 use rove_protocol::wire::{List, Wire as _};
 use tokio::time::Instant;
 
+use self::signals::Signals;
 use super::hub::{Group, Members};
 use super::session::Session;
 
@@ -57,6 +62,9 @@ pub(super) type Lookup = BoxFuture<'static, ()>;
 pub(super) struct Datagrams {
     session: Arc<Session>,
     bucket: Bucket,
+    /// Signals have a rate of their own, so that too many of them cost no heartbeat.
+    signal_bucket: Bucket,
+    signals: Signals,
     lookups: FuturesUnordered<Lookup>,
     updates: Updates,
 }
@@ -66,6 +74,8 @@ impl Datagrams {
         Self {
             session,
             bucket: Bucket::new(Instant::now()),
+            signal_bucket: Bucket::new(Instant::now()),
+            signals: Signals::default(),
             lookups: FuturesUnordered::new(),
             updates: Updates::default(),
         }
@@ -74,17 +84,21 @@ impl Datagrams {
     /// Handles a datagram from a client whose app is in `state`. Returns a look-up for
     /// [`Datagrams::later`] if one is needed.
     pub(super) fn received(&mut self, datagram: Bytes, state: ClientState) -> Result<Option<Lookup>, Violation> {
-        let stats = self.session.edge.stats();
-        if !self.bucket.take(Instant::now()) {
-            stats.datagrams_dropped.inc();
-            return Ok(None);
-        }
-        stats.datagrams.inc();
         let mut later = None;
         for (index, frame) in datagram_frames(datagram)?.into_iter().enumerate() {
-            // Each further frame costs as much as a datagram.
-            if index > 0 && !self.bucket.take(Instant::now()) {
+            // Each frame costs as much as a datagram.
+            let bucket = if frame.frame_type == FrameType::Signal { &mut self.signal_bucket } else { &mut self.bucket };
+            let is_admitted = bucket.take(Instant::now());
+            if index == 0 {
+                let stats = self.session.edge.stats();
+                let counter = if is_admitted { &stats.datagrams } else { &stats.datagrams_dropped };
+                counter.inc();
+            }
+            if !is_admitted {
                 break;
+            }
+            if let Some(signal) = Signal::of_frame(&frame) {
+                self.signals.add(&self.session, signal);
             }
             match DatagramUp::decode(frame)? {
                 Some(DatagramUp::Heartbeat(heartbeat)) => self.heartbeat(&heartbeat, state),
@@ -104,8 +118,9 @@ impl Datagrams {
 
     /// Runs the look-ups. Never returns while there are none.
     pub(super) async fn work(&mut self) {
-        if self.lookups.next().await.is_none() {
-            std::future::pending::<()>().await;
+        tokio::select! {
+            Some(()) = self.lookups.next() => {}
+            () = self.signals.work(&self.session) => {}
         }
     }
 

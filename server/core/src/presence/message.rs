@@ -1,4 +1,4 @@
-//! The messages that nodes exchange about presence, typing and deliveries.
+//! The messages that nodes exchange about presence, typing, signals and deliveries.
 //!
 //! A node reports only its own sessions. News, digests and pages describe the set of accounts that
 //! are online on the node at a [`Stamp`]. Receivers ignore messages that are older than the newest
@@ -6,6 +6,7 @@
 //! [`PresenceMessage::Digest`] shows that, and the receiver requests the accounts with
 //! [`PresenceMessage::Want`].
 
+use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
 use serde::{Deserialize, Serialize};
@@ -97,6 +98,13 @@ pub enum PresenceMessage {
     /// How far devices on the sending node have stored conversations. The sender has checked that
     /// the accounts are members. Nodes of older releases drop this message.
     Delivered(Vec<(ConversationId, AccountId, Seq)>),
+    /// The frame of a signal. The sending node has checked that `members` may get it. Nodes of
+    /// older releases drop this message.
+    Signal {
+        sender: AccountId,
+        members: Vec<AccountId>,
+        frame: Bytes,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -115,7 +123,9 @@ impl PresenceMessage {
     pub(super) fn stamp(&self) -> Option<Stamp> {
         match self {
             Self::News { stamp, .. } | Self::Digest { stamp, .. } | Self::Page { stamp, .. } => Some(*stamp),
-            Self::Want { .. } | Self::Typing(_) | Self::Attention { .. } | Self::Delivered(_) => None,
+            Self::Want { .. } | Self::Typing(_) | Self::Attention { .. } | Self::Delivered(_) | Self::Signal { .. } => {
+                None
+            }
         }
     }
 
@@ -142,6 +152,11 @@ impl PresenceMessage {
                 Err(PresenceMessageError::TooLong)
             }
             Self::Typing(typing) if typing.members.len() > limits::TYPING_MEMBERS as usize => {
+                Err(PresenceMessageError::TooLong)
+            }
+            Self::Signal { members, frame, .. }
+                if members.len() > limits::TYPING_MEMBERS as usize || frame.len() > limits::DATAGRAM =>
+            {
                 Err(PresenceMessageError::TooLong)
             }
             Self::Delivered(all) if all.len() > NEWS_DELIVERIES => Err(PresenceMessageError::TooLong),

@@ -245,7 +245,9 @@ impl Peers {
                 }
                 Default::default()
             }
-            PresenceMessage::Typing(_) | PresenceMessage::Delivered(_) => Default::default(),
+            PresenceMessage::Typing(_) | PresenceMessage::Delivered(_) | PresenceMessage::Signal { .. } => {
+                Default::default()
+            }
         }
     }
 

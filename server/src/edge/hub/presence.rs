@@ -1,4 +1,4 @@
-//! Presence and typing, for sessions on this node and on the other nodes.
+//! Presence, typing and signals, for sessions on this node and on the other nodes.
 //!
 //! The node of a session decides which accounts the session may watch (`edge/entitlement.rs`). The
 //! node of a typing client decides which members are notified. The other nodes trust these
@@ -13,7 +13,7 @@ use rove_core::fanout::audience;
 use rove_core::presence::{PresenceMessage, PresenceTable, TypingNotice, Watchers};
 use rove_core::push::look::People;
 use rove_protocol::ids::{AccountId, NodeId, SessionId};
-use rove_protocol::message::{Message as _, PresenceItem, Typing};
+use rove_protocol::message::{Message as _, PresenceItem, Signal, Typing};
 use rove_protocol::registry::Audience;
 
 use super::{Hub, Members, Registry, Subscriber};
@@ -56,6 +56,10 @@ impl Hub {
         };
         if let PresenceMessage::Typing(typing) = message {
             self.typing_here(&typing);
+            return;
+        }
+        if let PresenceMessage::Signal { sender, members, frame } = message {
+            self.datagram_to(&members.into_iter().collect(), sender, &frame);
             return;
         }
         if let PresenceMessage::Delivered(all) = &message {
@@ -109,6 +113,19 @@ impl Hub {
         for (node, members) in elsewhere {
             let message = PresenceMessage::Typing(TypingNotice { conversation, account, typing, members });
             peers.send_presence(node, message.encode().into());
+        }
+    }
+
+    /// Sends a signal to the other members, unless one of the two blocks the other.
+    pub(crate) fn signal(&self, signal: &Signal, mut members: Vec<AccountId>) {
+        let (sender, frame) = (signal.account, Bytes::from(signal.to_frame()));
+        members.retain(|account| *account != sender && !self.are_apart(sender, *account));
+        self.datagram_to(&members.iter().copied().collect(), sender, &frame);
+        let Some(peers) = self.peers.get().filter(|_| !members.is_empty()) else { return };
+        // To all nodes: presence does not know the sessions of apps in the background.
+        let message = Bytes::from(PresenceMessage::Signal { sender, members, frame }.encode());
+        for node in peers.nodes() {
+            peers.send_presence(node, message.clone());
         }
     }
 
