@@ -22,6 +22,8 @@ tests:
       - {series: 'rove_backup_last_success{job="rove", instance="a"}', values: '0+14x320'}
       - {series: 'rove_backup_interval_seconds{job="rove", instance="b"}', values: '0x320'}
       - {series: 'rove_backup_last_success{job="rove", instance="b"}', values: '0x320'}
+      - {series: 'rove_backend_events_lag_seconds{job="rove", instance="a"}', values: '0+15x40 0x280'}
+      - {series: 'rove_backend_event_gaps_total{job="rove", instance="a"}', values: '0x320'}
       - {series: 'rove_state_damaged{job="rove", instance="a"}', values: '0x320'}
       - {series: 'rove_clock_far{job="rove", instance="a"}', values: '0x320'}
       - {series: 'rove_clock_off_milliseconds{job="rove", instance="a"}', values: '3x100 2500 3x220'}
@@ -73,6 +75,8 @@ tests:
       - {series: 'rove_media_missing_files{job="rove", instance="lacks"}', values: '3x320'}
       - {series: 'rove_media_damaged_files_total{job="rove", instance="flips"}', values: '0x20 1x300'}
       - {series: 'rove_media_disk_low{job="rove", instance="tight"}', values: '1x320'}
+      - {series: 'rove_backend_events_lag_seconds{job="rove", instance="unheard"}', values: '0+15x320'}
+      - {series: 'rove_backend_event_gaps_total{job="rove", instance="unheard"}', values: '6x320'}
       - {series: 'rove_media_bucket_failing{job="rove", instance="unplugged"}', values: '1x320'}
       - {series: 'rove_backup_interval_seconds{job="rove", instance="unsaved"}', values: '600x320'}
       - {series: 'rove_backup_last_success{job="rove", instance="unsaved"}', values: '60x320'}
@@ -119,6 +123,8 @@ tests:
           - {labels: '{alertname="RoveFilesMissing", instance="lacks"}', value: 1}
           - {labels: '{alertname="RoveFilesDamaged", instance="flips"}', value: 1}
           - {labels: '{alertname="RoveBucketFailing", instance="unplugged"}', value: 1}
+          - {labels: '{alertname="RoveBackendEventsLate", instance="unheard"}', value: 1}
+          - {labels: '{alertname="RoveBackendEventsLost", instance="unheard"}', value: 1}
           - {labels: '{alertname="RoveBackupOld", instance="unsaved"}', value: 1}
           - {labels: '{alertname="RoveBackupStopped", instance="unsaved"}', value: 1}
           - {labels: '{alertname="RoveClusterOutdated", instance="old"}', value: 1}

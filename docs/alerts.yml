@@ -95,6 +95,24 @@ groups:
           summary: "{{ $labels.instance }} cannot use the object store: old files cannot be downloaded"
           action: The log of the node has the reason. New files stay on its disk, so watch the free space.
 
+      - alert: RoveBackendEventsLate
+        expr: rove_backend_events_lag_seconds > 900
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Events have waited at {{ $labels.instance }} for a back end's webhook for 15 minutes"
+          action: rove-server admin bot lag NAME shows the error. The events are lost after seven days.
+
+      - alert: RoveBackendEventsLost
+        # After a restore, the counter has risen before the first scrape.
+        expr: >-
+          increase(rove_backend_event_gaps_total[6h]) > 0
+          or (rove_backend_event_gaps_total > 0 unless rove_backend_event_gaps_total offset 6h)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found a gap in the events of a back end"
+          action: Tell the app's team. docs/backend/events.md says how the back end catches up.
+
       - alert: RoveBackupOld
         expr: time() - rove_backup_last_success > 3 * (rove_backup_interval_seconds > 0)
         for: 15m

@@ -159,3 +159,15 @@ pub const TRANSFER_MS: u64 = 86_400_000;
 pub const ARCHIVE_PART: usize = 30_000;
 /// Parts of one archive: 60 MB.
 pub const ARCHIVE_PARTS: u32 = 2_000;
+/// Length of the JSON of a message. With the longest body, the event still fits into a frame.
+pub const DATA: usize = 4 * 1024;
+/// Length of the type of custom data or of a signal.
+pub const DATA_TYPE: usize = 64;
+/// Nested arrays and objects in custom data. Common parsers stop at 64, and documents embed it.
+pub const DATA_DEPTH: usize = 32;
+/// Length of the JSON of a signal. With the longest type, its frame fits into a [`DATAGRAM`].
+pub const SIGNAL: usize = 1_000;
+/// Length of the id that a back end has for an account.
+pub const USER_ID: usize = 128;
+/// Profiles that fit into a frame with the longest texts and user ids.
+pub const PROFILES_WITH_IDS: usize = 40;

@@ -147,6 +147,8 @@ registry! {
         Presence = 0x42,
         /// Both, datagram: a member started or stopped typing.
         Typing = 0x43,
+        /// Both, datagram: data of the app for the members who are online. It is never stored.
+        Signal = 0x44,
     }
 }
 
@@ -414,6 +416,10 @@ registry! {
         Mentions = 0x14,
         /// Only in `Message`: an edit has replaced the text, which is gone. Empty.
         Replaced = 0x16,
+        /// Only in `Message` and `Edit`: data of the app: a `CustomData`.
+        Data = 0x18,
+        /// Only in `MembersChanged`: the group was deleted, and this is its last event. Empty.
+        ConversationDeleted = 0x1a,
     }
 }
 
@@ -436,6 +442,8 @@ registry! {
         FileBytes = 0x04,
         /// The most ciphertext in the files of one message: a `u64`.
         MessageFileBytes = 0x06,
+        /// The switches of the policy that differ from their defaults: the bits of a `u64`.
+        Policy = 0x08,
     }
 }
 
@@ -459,6 +467,8 @@ registry! {
         Bot = 0x02,
         /// The account has an avatar. The value is the first 8 bytes of its SHA-256.
         Avatar = 0x04,
+        /// The id that the app's back end has for the account: UTF-8.
+        UserId = 0x06,
     }
 }
 
@@ -488,6 +498,8 @@ registry! {
         Members = 0x20,
         /// The end of the journal of erased texts: a `JournalHead`.
         Erasures = 0x22,
+        /// The group was deleted. Empty.
+        Deleted = 0x24,
     }
 }
 
@@ -589,6 +601,8 @@ registry! {
         History = 0x0c,
         /// The byte 1 if the conversation is encrypted end to end. It never changes back.
         Encrypted = 0x0d,
+        /// Data of the app for a group: JSON.
+        Data = 0x0e,
     }
 }
 

@@ -112,6 +112,15 @@ class Scenario:
             until("notifications", lambda: any('"synced"' in line for line in self.programs.lines("notices")))
             self.keep("rove notifications", "\n".join(self.programs.lines("notices")))
 
+    def signals(self) -> None:
+        if "signals" not in self.do("alice", "help"):  # Version 0.1.0 lacks these commands.
+            return
+        self.operate("admin set", "policy.signals true")
+        with self.programs.background("signals", "rove", "--profile", "bob", "signals", "alice", "--json"):
+            until("a signal", lambda: self.do("alice", "signal bob position 1") or self.programs.lines("signals"))
+            self.keep("rove signals", "\n".join(self.programs.lines("signals")))
+        self.operate("admin set", "policy.signals false")
+
     def encryption(self) -> None:
         for user in ("erin", "frank"):
             self.do(user, f"sign-up {user}")
@@ -164,6 +173,7 @@ class Scenario:
         self.admin("POST /v1/bots/{}/token", fill=("ci",))
         self.admin("PUT /v1/bots/{}/webhook", {"url": webhook}, fill=("ci",))
         self.admin("DELETE /v1/bots/{}/webhook", fill=("ci",))
+        self.backend(webhook)
         self.admin("DELETE /v1/bots/{}", fill=("ci",))
         for command in ("invite", "bot list", "report list", "push", "settings"):
             self.server(f"admin {command}")
@@ -199,6 +209,30 @@ class Scenario:
         self.server("admin purge", "--before 2000-01-01 --yes")
         for method in ("GET", "POST"):
             self.admin(f"{method} /v1/purge", {"before_ms": 1})
+        if "take-over" in self.operate("admin group", "--help", False):  # Version 0.1.0 lacks these commands.
+            self.server("admin group list")
+            group = next(one["id"] for one in self.admin("GET /v1/groups")["groups"] if not one["encrypted"])
+            for action, rest in (("show", ""), ("take-over", "alice"), ("delete", "--yes")):
+                self.server(f"admin group {action}", f"{group} {rest}")
+            self.server("admin audit")
+            self.admin("GET /v1/audit")
+
+    def backend(self, webhook: str) -> None:
+        if "hooks" not in self.operate("admin bot", "--help"):  # Version 0.1.0 lacks these commands.
+            return
+        key = self.admin("POST /v1/bots/{}/keys", {"scopes": ["read"], "name": "ci", "expires_in_s": 60}, fill=("ci",))
+        self.admin("GET /v1/bots/{}/keys", fill=("ci",))
+        self.server("admin bot key create", "ci --scopes all")
+        self.server("admin bot key list", "ci")
+        self.admin("DELETE /v1/bots/{}/keys/{}", fill=("ci", key["id"]))
+        hook = {"url": webhook, "on_failure": "allow", "secret": "0123456789abcdef", "new_secret": False}
+        self.admin("PUT /v1/bots/{}/hooks/{}", hook, fill=("ci", "check"))
+        self.admin("PUT /v1/bots/{}/hooks/{}", {"url": webhook}, fill=("ci", "events"))
+        self.admin("GET /v1/bots/{}/lag", fill=("ci",))
+        self.server("admin bot lag", "ci")
+        self.admin("GET /v1/hooks")
+        self.server("admin bot hooks")
+        self.admin("DELETE /v1/bots/{}/hooks/{}", fill=("ci", "check"))
 
     def routes(self) -> None:
         """Asks both listeners for the methods of each path that the server's sources name."""
@@ -274,6 +308,7 @@ def play(programs: Programs, root: Path) -> Scenario:
         for node in (scenario.node, scenario.second):
             node.wait_until_ready()
         scenario.chat()
+        scenario.signals()
         scenario.encryption()
         for part in (scenario.operation, scenario.routes, scenario.cluster, scenario.departure):
             part()

@@ -16,6 +16,7 @@
 //! - [`backup`] copies all data to a directory or a bucket, and restores it.
 //! - [`admin`] answers the operator's commands on this machine. `doctor` looks for faults of a
 //!   node and its machine.
+//! - `audit` records what operators and keys do, and failed log-ins.
 //! - [`metrics`] has the types in which all parts count.
 //! - [`oidc`] checks the ID tokens of an OpenID provider.
 //! - [`tls`] loads the certificate for clients, and `acme` orders it from an authority.
@@ -25,6 +26,8 @@
 mod acme;
 mod address;
 pub mod admin;
+mod audit;
+mod backend;
 pub mod backup;
 pub mod cli;
 pub mod cluster;

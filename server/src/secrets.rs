@@ -13,6 +13,8 @@ use rove_core::directory::{Credentials, Digest, NewToken};
 use crate::config::Lifetimes;
 
 const BYTES: usize = rove_protocol::limits::SECRET;
+/// The beginning of the key of a back end. Scanners for leaked secrets can find it.
+pub(crate) const KEY_PREFIX: &str = "rove_key_";
 
 /// A secret for a client. `Debug` does not show it, so that it never gets into a log.
 pub(crate) struct Secret([u8; BYTES]);

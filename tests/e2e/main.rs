@@ -4,6 +4,7 @@ mod access;
 mod accounts;
 mod acme;
 mod actions;
+mod backend;
 mod backup;
 mod bad_input;
 mod balancers;

@@ -24,6 +24,8 @@ pub struct Api {
     sender: SendRequest<OpenStreams, Bytes>,
     /// The access token for the next requests.
     pub token: Option<String>,
+    /// The `Idempotency-Key` of the next requests.
+    pub idempotency_key: Option<String>,
     _driver: JoinSet<()>,
 }
 
@@ -41,7 +43,7 @@ impl Api {
         let mut tasks = JoinSet::new();
         // The task ends with the connection.
         tasks.spawn(async move { drop(std::future::poll_fn(|context| driver.poll_close(context)).await) });
-        Ok(Self { _endpoint: endpoint, sender, token: None, _driver: tasks })
+        Ok(Self { _endpoint: endpoint, sender, token: None, idempotency_key: None, _driver: tasks })
     }
 
     /// Sends a request, and returns the status and the body of the response.
@@ -56,6 +58,9 @@ impl Api {
             .header("content-type", "application/json");
         if let Some(token) = &self.token {
             request = request.header("authorization", format!("Bearer {token}"));
+        }
+        if let Some(key) = &self.idempotency_key {
+            request = request.header("idempotency-key", key);
         }
         let request = request.body(()).map_err(|error| error.to_string())?;
         let mut stream = self.sender.send_request(request).await.map_err(|error| error.to_string())?;

@@ -5,7 +5,12 @@
 //! program exchange them. So batches and commands are [`versioned`](mod@crate::versioned). Outcomes
 //! and effects are not: they only pass from apply to the edge.
 
+pub mod app;
+pub mod audit;
+mod check;
 mod consent;
+pub mod event_table;
+mod group;
 pub mod import;
 mod parts;
 mod vault;
@@ -16,15 +21,18 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, NodeId,
 use rove_protocol::registry::{Audience, ErrorCode, ReportReason, Role};
 use serde::{Deserialize, Serialize};
 
+use self::audit::{AuditBatch, AuditKind};
+pub use self::check::{PostCheck, Verdict};
 pub use self::consent::{Consent, PrivacyRow};
+pub use self::group::GroupChange;
 use self::import::{Import, Imported, Readers};
 pub use self::parts::CommitParts;
 pub use self::vault::VaultChange;
 #[cfg(doc)]
 use crate::apply_version::WITH_MESSAGE_COUNTS;
 use crate::apply_version::{
-    FIRST, WITH_CONSENT, WITH_ENCRYPTION, WITH_FILES, WITH_RETENTION, WITH_SETTINGS, WITH_SHARED_HISTORY, WITH_THREADS,
-    WITH_VERIFICATIONS,
+    FIRST, WITH_BACKENDS, WITH_CONSENT, WITH_ENCRYPTION, WITH_FILES, WITH_RETENTION, WITH_SETTINGS,
+    WITH_SHARED_HISTORY, WITH_THREADS, WITH_VERIFICATIONS,
 };
 use crate::versioned::RowField;
 use crate::versioned::{self, VersionedError};
@@ -273,6 +281,19 @@ pub enum ConversationCommand {
     /// Changes the vaults and archives of the actor's account. The outcome is
     /// [`ConversationOutcome::Done`].
     Vault { actor: Actor, change: VaultChange },
+    /// Like a post, with or without files, that carries the verdict of its back end.
+    Checked { check: PostCheck, command: Box<Self> },
+    /// Changes the event table of a back end. The outcome is [`ConversationOutcome::Done`].
+    EventTable { backend: AccountId, change: event_table::EventTableChange },
+    /// Deletes or takes over a group. The outcome is [`ConversationOutcome::Done`].
+    Group { conversation: ConversationId, change: GroupChange },
+    /// Appends records to the audit log. The outcome is [`ConversationOutcome::Done`].
+    Audit { batch: AuditBatch },
+    /// A request of the back end that `actor` names.
+    App { actor: Actor, change: app::AppChange },
+    /// Like `CreateDirect` or `CreateGroup`, also within other commands. If the command creates a
+    /// conversation, this conversation belongs to the back end.
+    OfBackend { backend: AccountId, command: Box<Self> },
 }
 
 /// The voters' answer about the files of a command. Apply must not look at disks (D8),
@@ -309,6 +330,11 @@ pub enum Gate {
         account: AccountId,
         has_any: bool,
     },
+    /// While it is on, the posts in the conversations of this back end need its verdict.
+    Check {
+        backend: AccountId,
+        is_on: bool,
+    },
 }
 
 impl ConversationCommand {
@@ -328,7 +354,9 @@ impl ConversationCommand {
 
     fn adds_messages(&self) -> bool {
         match self {
-            Self::WithFiles { command, .. } | Self::WithHistory { command } => command.adds_messages(),
+            Self::WithFiles { command, .. } | Self::WithHistory { command } | Self::Checked { command, .. } => {
+                command.adds_messages()
+            }
             _ => matches!(self, Self::Post { .. } | Self::FencedPost { .. } | Self::Import { .. }),
         }
     }
@@ -340,7 +368,10 @@ impl ConversationCommand {
             self,
             Self::Gate { .. }
                 | Self::PushSettled { .. }
+                | Self::EventTable { .. }
                 | Self::Block { .. }
+                | Self::Group { change: GroupChange::Delete { .. } | GroupChange::Erase, .. }
+                | Self::Audit { batch: AuditBatch { kind: AuditKind::Operator, .. } }
                 | Self::CloseReport { .. }
                 | Self::Expire { .. }
                 | Self::Purge { .. }
@@ -369,6 +400,12 @@ impl ConversationCommand {
             Self::Encrypted { .. } | Self::Commit { .. } | Self::Vault { .. } | Self::ReportWith { .. } => {
                 WITH_ENCRYPTION
             }
+            Self::App { .. }
+            | Self::OfBackend { .. }
+            | Self::Checked { .. }
+            | Self::EventTable { .. }
+            | Self::Group { .. }
+            | Self::Audit { .. } => WITH_BACKENDS,
             _ => FIRST,
         }
     }
@@ -390,13 +427,17 @@ impl ConversationCommand {
             | Self::MarkThread { conversation, .. }
             | Self::Answer { conversation, .. }
             | Self::Commit { conversation, .. }
+            | Self::Group { conversation, .. }
             | Self::ReportWith { conversation, .. }
             | Self::Report { conversation, .. } => Some(*conversation),
             Self::Ask { command, .. }
             | Self::WithFiles { command, .. }
             | Self::Limited { command, .. }
+            | Self::Checked { command, .. }
+            | Self::OfBackend { command, .. }
             | Self::Encrypted { command }
             | Self::WithHistory { command } => command.conversation(),
+            Self::App { actor, change } => Some(change.conversation(actor.account)),
             Self::Import { import, .. } => Some(import.conversation()),
             Self::CreateDirect { actor, peer } | Self::Block { actor, peer, .. } => {
                 Some(ConversationId::direct(actor.account, *peer))
@@ -405,9 +446,11 @@ impl ConversationCommand {
             Self::CreateGroup { actor, nonce, .. } => Some(ConversationId::group(actor.account, *nonce)),
             Self::Gate { .. }
             | Self::PushSettled { .. }
+            | Self::EventTable { .. }
             | Self::CloseReport { .. }
             | Self::Expire { .. }
-            | Self::Purge { .. } => None,
+            | Self::Purge { .. }
+            | Self::Audit { .. } => None,
         }
     }
 }
@@ -524,6 +567,10 @@ pub enum Effect {
     FilesFreed {
         conversation: ConversationId,
         files: Vec<FileHash>,
+    },
+    /// The event table of a back end has a new row.
+    EventListed {
+        backend: AccountId,
     },
     /// An operator has erased old messages, and expects their disk space back soon.
     Purged,

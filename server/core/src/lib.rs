@@ -19,21 +19,27 @@
 //! - [`streams`] decides what the conversation streams and the fetch streams of a session send.
 //! - [`marks`] gathers read positions and receipts.
 //! - [`inbox`] decides when a session gets an entry for its list of conversations, and reads it.
+//! - [`policy`] decides what users may do, and which accounts they find.
+//! - [`events`] decides which events the back end of an app gets next.
 //! - [`media`] decides where files are kept.
+//! - [`audit_queue`] holds the records of a node until they are in the audit log.
 //! - [`backup`] cuts a state into the chunks of a backup, and corrects a restored state.
 
 pub mod apply_version;
+pub mod audit_queue;
 pub mod backup;
 pub mod cluster;
 pub mod command;
 pub mod conversation;
 pub mod directory;
+pub mod events;
 pub mod fanout;
 pub mod inbox;
 pub mod marks;
 pub mod media;
 pub mod node;
 pub mod partition;
+pub mod policy;
 pub mod presence;
 pub mod push;
 pub mod raft;

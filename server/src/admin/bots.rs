@@ -86,17 +86,17 @@ pub(super) fn router() -> Router<Admin> {
         .route("/v1/bots/{handle}/webhook", put(set_webhook).delete(remove_webhook))
 }
 
-fn invalid(error: impl fmt::Display) -> Response {
+pub(super) fn invalid(error: impl fmt::Display) -> Response {
     failure(StatusCode::UNPROCESSABLE_ENTITY, error.to_string())
 }
 
-async fn find(api: &Api, handle: &str) -> Result<AccountId, Response> {
+pub(super) async fn find(api: &Api, handle: &str) -> Result<AccountId, Response> {
     let row = accounts::find(api, handle).await?;
     let person = || failure(StatusCode::CONFLICT, format!("{handle} is not a bot; see `rove-server admin account`"));
     row.is_bot().then_some(row.id).ok_or_else(person)
 }
 
-async fn find_with_device(api: &Api, handle: &str) -> Result<Actor, Response> {
+pub(super) async fn find_with_device(api: &Api, handle: &str) -> Result<Actor, Response> {
     let account = find(api, handle).await?;
     let device = read(api, move |directory| directory.devices_of(account)).await?.pop();
     let removed = || failure(StatusCode::CONFLICT, format!("{handle} was removed; restore it and give it a new token"));
@@ -119,7 +119,11 @@ async fn create(
     State(Admin { api, .. }): State<Admin>,
     Json(CreateBot { handle, name }): Json<CreateBot>,
 ) -> Result<Json<BotToken>, Response> {
-    let handle = rove_text::bare_handle(&handle);
+    create_bot(&api, &handle, name).await.map(Json)
+}
+
+pub(super) async fn create_bot(api: &Api, handle: &str, name: String) -> Result<BotToken, Response> {
+    let handle = rove_text::bare_handle(handle);
     let (handle, lookup) = (Handle::parse(handle).map_err(invalid)?, HandleLookup::parse(handle).map_err(invalid)?);
     let profile = SetProfile { name: Some(name.clone()), status: None };
     if profile.check().is_err() || !profile.is_printable() {
@@ -128,12 +132,12 @@ async fn create(
     needs(api.node(), WITH_BOTS).await?;
     // The log cannot see an older account that has this handle under another key.
     let key = handle.key().to_owned();
-    if read(&api, move |rows| Ok(rows.account_by_handle(&key)?.is_some() || lookup.find(rows)?.is_some())).await? {
+    if read(api, move |rows| Ok(rows.account_by_handle(&key)?.is_some() || lookup.find(rows)?.is_some())).await? {
         return Err(failure(StatusCode::CONFLICT, "the handle is taken, or too similar to an existing one"));
     }
     let token = Secret::draw().map_err(|error| ApiError::from(error).into_response())?;
     propose(api.node(), &DirectoryCommand::CreateBot { handle, name, token: token.digest() }).await?;
-    Ok(Json(BotToken { token: token.text() }))
+    Ok(BotToken { token: token.text() })
 }
 
 async fn new_token(

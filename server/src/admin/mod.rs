@@ -6,13 +6,20 @@
 //! all data anyway.
 
 pub mod accounts;
+pub(crate) mod audit;
 mod backup;
 pub mod bots;
 pub mod client;
+pub(crate) mod groups;
+pub mod hooks;
 pub(crate) mod import;
+pub(crate) mod keys;
+pub(crate) mod lag;
+pub(crate) mod pages;
 pub(crate) mod purge;
 pub mod push;
 mod readiness;
+mod recorder;
 mod reload;
 mod remote;
 pub mod reports;

@@ -19,9 +19,11 @@ use tokio_util::sync::CancellationToken;
 use super::accounts;
 use super::backup;
 use super::bots;
+use super::hooks;
 use super::import;
 use super::purge;
 use super::push::{PushStatus, PushTested, TestPush};
+use super::remote::AuditSlot;
 use super::reports;
 use super::status::Status;
 use super::{Drain, Failure, Reload, Reloaded, Remote, SOCKET, Settings, TransferLeader};
@@ -70,11 +72,16 @@ pub struct AdminServer {
 ///
 /// # Errors
 /// The socket cannot be created, for example because its path is too long.
-pub(super) fn start(data_dir: &Path, router: Router, remote: Option<Remote>) -> io::Result<AdminServer> {
+pub(super) fn start(
+    data_dir: &Path,
+    router: Router,
+    remote: Option<Remote>,
+    audit: AuditSlot,
+) -> io::Result<AdminServer> {
     let stop = CancellationToken::new();
     let path = data_dir.join(SOCKET);
     let listener = bind(&path)?;
-    let remote = remote.map(|remote| remote.serve(router.clone(), stop.clone()));
+    let remote = remote.map(|remote| remote.serve(router.clone(), audit, stop.clone()));
     let stopped = stop.clone().cancelled_owned();
     let local = tokio::spawn(async move {
         if let Err(error) = axum::serve(listener, router).with_graceful_shutdown(stopped).await {
@@ -118,6 +125,7 @@ impl AdminServer {
 }
 
 pub(super) fn router(admin: Admin) -> Router {
+    let api = admin.api.clone();
     let accounts = accounts::router(admin.api.clone());
     let reports = reports::router(admin.api.clone());
     let metrics = http::metrics_router(admin.api.clone());
@@ -140,6 +148,9 @@ pub(super) fn router(admin: Admin) -> Router {
         .route("/v1/push/test", post(test_push))
         .merge(backup::router())
         .merge(bots::router())
+        .merge(super::lag::router())
+        .merge(hooks::router())
+        .merge(super::keys::router())
         .fallback(|| async {
             failure(StatusCode::NOT_FOUND, "unknown request; use the rove-server version that the node runs")
         })
@@ -149,10 +160,13 @@ pub(super) fn router(admin: Admin) -> Router {
         .merge(metrics)
         .merge(import)
         .merge(purge)
+        .merge(super::groups::router(api.clone()))
+        .merge(super::audit::router(api.clone()))
+        .layer(middleware::from_fn_with_state(api.audit().clone(), super::recorder::record))
         .layer(middleware::from_fn(log_change))
 }
 
-/// Records what operators change. Bodies are left out, because responses contain codes.
+/// Logs what operators change. Bodies are left out, because responses contain codes.
 async fn log_change(request: extract::Request, next: Next) -> Response {
     let (method, path) = (request.method().clone(), request.uri().path().to_owned());
     let response = next.run(request).await;

@@ -7,7 +7,9 @@ use serde::de::DeserializeOwned;
 
 use super::ConfigArgs;
 use super::account::{self, AccountCommand};
+use super::audit::{self, AuditArgs};
 use super::bot::{self, BotCommand};
+use super::group::{self, GroupCommand};
 use super::import::{self, ImportCommand, ImportError};
 use super::purge::{self, PurgeArgs, PurgeError};
 use super::report::{self, ReportCommand};
@@ -24,6 +26,8 @@ use crate::config::ConfigError;
   rove-server admin account show alice --config rove.toml
   rove-server admin account reset-password alice --config rove.toml
   rove-server admin bot create ci --config rove.toml   an account for a program
+  rove-server admin group list --config rove.toml      all groups
+  rove-server admin audit --config rove.toml           what operators and keys did
   rove-server admin report list --config rove.toml     what users report about others
   rove-server admin set accounts.sign_up closed --config rove.toml
   rove-server admin purge --before 2025-01-01 --config rove.toml
@@ -45,6 +49,11 @@ enum AdminCommand {
     /// Create and manage accounts for programs
     #[command(subcommand)]
     Bot(BotCommand),
+    /// List groups, show one, give it a new owner, or delete it
+    #[command(subcommand)]
+    Group(GroupCommand),
+    /// Print what operators and keys did, and failed log-ins
+    Audit(AuditArgs),
     /// List reports that users have made about others, and close them
     #[command(subcommand)]
     Report(ReportCommand),
@@ -137,6 +146,10 @@ pub(super) enum AdminCliError {
     Import(#[from] ImportError),
     #[error(transparent)]
     Purge(#[from] PurgeError),
+    #[error("the group was not deleted; add --yes to delete it without a question")]
+    GroupNotDeleted,
+    #[error("--since {0}: {1}")]
+    Since(String, rove_input::DateError),
     #[error("the runtime cannot start: {0}")]
     Runtime(std::io::Error),
     #[error(transparent)]
@@ -149,6 +162,8 @@ pub(super) fn command(args: &AdminArgs) -> Result<(), AdminCliError> {
     match &args.command {
         AdminCommand::Account(command) => account::manage(command),
         AdminCommand::Bot(command) => bot::manage(command),
+        AdminCommand::Group(command) => group::manage(command),
+        AdminCommand::Audit(args) => audit::run(args),
         AdminCommand::Report(command) => report::manage(command),
         AdminCommand::Invite(InviteArgs { count, days, config, json: as_json }) => {
             let invite = Invite { count: *count, days: *days };

@@ -1,13 +1,17 @@
 //! `rove-server admin bot`: creates, lists, changes and removes bots.
 
+mod key;
+
 use clap::{Args, Subcommand};
 use http::Method;
 
 use super::ConfigArgs;
 use super::account::escaped;
 use super::admin::{AdminCliError, asked, json};
+use super::hooks::{self, HookCommand};
 use crate::admin::accounts::{Deleted, time};
 use crate::admin::bots::{BotToken, Bots, CreateBot, SetWebhook, WebhookSecret};
+use crate::admin::lag::EventLag;
 
 #[derive(Debug, Subcommand)]
 #[command(after_help = "Examples:
@@ -35,12 +39,25 @@ pub(super) enum BotCommand {
     },
     /// Print a new token. The previous one stops working
     Token(BotArgs),
+    /// Manage the keys with which the back end of an app controls the chat
+    #[command(subcommand)]
+    Key(key::KeyCommand),
+    #[command(flatten)]
+    Hook(HookCommand),
     /// Send the messages for a bot to a URL, and print the new secret of their signatures
     Webhook {
         #[command(flatten)]
         bot: BotArgs,
         /// An https URL, or `off`
         url: String,
+    },
+    /// Print how many events wait for the webhook of a back end, and the last errors
+    Lag {
+        #[command(flatten)]
+        bot: BotArgs,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// End the token and the webhook, and erase the bot with its messages after erase_after_days
     ///
@@ -80,6 +97,12 @@ pub(super) fn manage(command: &BotCommand) -> Result<(), AdminCliError> {
         BotCommand::Webhook { bot, url } => {
             let set = SetWebhook { url: url.clone() };
             asked::<WebhookSecret>(&bot.config, Method::PUT, &bot.path("/webhook"), Some(&set))?.secret
+        }
+        BotCommand::Hook(command) => hooks::manage(command)?,
+        BotCommand::Key(command) => key::manage(command)?,
+        BotCommand::Lag { bot, json: as_json } => {
+            let lag: EventLag = asked(&bot.config, Method::GET, &bot.path("/lag"), None::<&()>)?;
+            if *as_json { json(&lag) } else { lag.to_string() }
         }
         BotCommand::Remove(bot) => {
             let deleted: Deleted = asked(&bot.config, Method::DELETE, &bot.path(""), None::<&()>)?;

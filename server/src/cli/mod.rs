@@ -15,13 +15,16 @@
 mod account;
 mod acme;
 mod admin;
+mod audit;
 mod backup;
 mod bot;
 mod cluster;
 mod container;
 mod dev;
 mod doctor;
+mod group;
 mod health;
+mod hooks;
 mod import;
 mod init;
 mod installed;

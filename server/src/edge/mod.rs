@@ -34,6 +34,7 @@ mod deliveries;
 mod early;
 mod entitlement;
 mod entry;
+mod fellows;
 mod fetch;
 mod files;
 mod find_people;
@@ -45,6 +46,7 @@ mod inbox;
 mod keys;
 mod notifications;
 mod people;
+mod policy;
 mod profiles;
 mod search;
 mod server_id;
@@ -75,6 +77,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::backend::check::Checks;
 use crate::cluster::Nodes;
 use crate::cluster::{Leaving, Wave};
 use crate::config::{Consents, Lifetimes};
@@ -88,6 +91,7 @@ use hub::{Group, HubState, PeopleRows};
 pub use crate::limits::Refusals;
 pub(crate) use carriers::Admitted;
 pub use carriers::{Carried, Entrance};
+pub(crate) use fellows::findable;
 pub use files::Uploads;
 pub use hub::{Hub, HubConfig, PresencePeers};
 pub use identity::EndpointSecret;
@@ -140,6 +144,8 @@ pub struct EdgeConfig {
     pub sessions: Option<Arc<SessionStore>>,
     /// The push service. `None` if the server sends no push notifications.
     pub push: Option<Arc<Push>>,
+    /// `None`: posts that need the verdict of a back end wait.
+    pub checks: Option<Arc<Checks>>,
     /// `None`: every file is missing.
     pub uploads: Option<Arc<dyn Uploads>>,
 }
@@ -163,6 +169,7 @@ impl Default for EdgeConfig {
             secret: None,
             sessions: None,
             push: None,
+            checks: None,
             uploads: None,
         }
     }

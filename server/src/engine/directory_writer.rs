@@ -89,6 +89,11 @@ impl DirectoryWriter {
         let _ = self.reports.blocking_send(event);
     }
 
+    fn load_hooks(&self) -> Result<(), DirectoryError> {
+        self.shared.hooks.send_replace(self.directory.rows().hooks()?);
+        Ok(())
+    }
+
     fn report_outbox(&self) -> Result<(), DirectoryError> {
         let rows = self.directory.rows().outbox(GATES_AT_ONCE)?;
         self.report(Event::Outbox(rows));
@@ -109,6 +114,9 @@ impl DirectoryWriter {
         let Some(last) = applied.last() else { return Ok(None) };
         self.shared.crash_points.passed(Point::DirectoryApplied);
         self.shared.stats.directory_entries_applied.inc_by(entries.len() as u64);
+        if effects.contains(&DirectoryEffect::HooksChanged) {
+            self.load_hooks()?;
+        }
         for effect in &effects {
             self.publish(effect);
         }
@@ -129,6 +137,7 @@ impl DirectoryWriter {
         self.directory.install(staged, install)?;
         self.count_revocation();
         self.sink.replaced();
+        self.load_hooks()?;
         let rows = self.directory.rows();
         let mut effects: Vec<DirectoryEffect> = rows.members()?.map(DirectoryEffect::Members).into_iter().collect();
         effects.push(DirectoryEffect::ApplyVersion(rows.meta()?.apply_version));
@@ -173,7 +182,7 @@ impl DirectoryWriter {
             DirectoryEffect::ApplyVersion(version) => _ = self.shared.apply_version.send_replace(version),
             DirectoryEffect::ProfileChanged(account) => self.sink.profile_changed(account),
             DirectoryEffect::AvatarChanged { account, old, new } => self.sink.avatar_changed(account, old, new),
-            DirectoryEffect::OutboxGrew => {}
+            DirectoryEffect::OutboxGrew | DirectoryEffect::HooksChanged => {}
             DirectoryEffect::GatesDone(number) => {
                 let later = self.gated.split_off(&(number + 1));
                 for (origin, outcome) in std::mem::replace(&mut self.gated, later).into_values().flatten() {

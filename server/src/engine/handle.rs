@@ -11,6 +11,7 @@ use rove_core::cluster::formation::StoreId;
 use rove_core::cluster::membership::MemberMap;
 use rove_core::cluster::placement::{DIRECTORY, ShardMap};
 use rove_core::command::{ConversationCommand, ConversationOutcome, Envelope};
+use rove_core::directory::backends::HookRow;
 use rove_core::directory::{DirectoryCommand, DirectoryOutcome, DirectoryRead};
 use rove_core::inbox::SharedRows;
 use rove_core::node::Event;
@@ -26,6 +27,7 @@ use super::crash_points::CrashPoints;
 use super::error::{CallError, FatalError, ProposeError, StartError};
 use super::handover::HandoverRequest;
 use super::linearizable::ReadRequest;
+use super::listeners::Listeners;
 use super::members::SharedMembers;
 use super::peers::{NoPeers, inbox};
 use super::read_pool::{ReadPool, Reader};
@@ -82,6 +84,7 @@ pub(super) struct Shared {
     pub(super) applies: ApplyVersions,
     /// The apply version in force, as of the last directory entry applied here.
     pub(super) apply_version: watch::Sender<u16>,
+    pub(super) hooks: watch::Sender<Vec<HookRow>>,
     /// See [`Node::is_open`].
     pub(super) open: watch::Sender<bool>,
     /// See [`Node::revocations`].
@@ -91,6 +94,7 @@ pub(super) struct Shared {
     pub(super) retention: Retention,
     /// Set when a purge has erased messages. The scrubber clears it.
     pub(super) purged: AtomicBool,
+    pub(super) listeners: Listeners,
     pub(super) clock: Clock,
     pub(super) runs: Arc<RunRecord>,
     pub(super) quarantine: Quarantine,
@@ -191,6 +195,11 @@ impl Node {
 
     pub fn apply_version_changes(&self) -> watch::Receiver<u16> {
         self.0.shared.apply_version.subscribe()
+    }
+
+    /// Subscribes to the hooks of all back ends, as of the last directory entry applied here.
+    pub(crate) fn hooks(&self) -> watch::Receiver<Vec<HookRow>> {
+        self.0.shared.hooks.subscribe()
     }
 
     pub fn shards(&self) -> &ShardMap {
@@ -374,6 +383,11 @@ impl Node {
     /// Subscribes to the leader of each partition, the directory first.
     pub fn leaders(&self) -> watch::Receiver<Vec<Option<NodeId>>> {
         self.0.shared.leaders.subscribe()
+    }
+
+    /// Subscribes to new rows in the event table of a back end, in one partition or in all.
+    pub(crate) fn listed_events(&self, backend: AccountId, partition: Option<PartitionId>) -> watch::Receiver<()> {
+        self.0.shared.listeners.subscribe((backend, partition))
     }
 
     pub fn led(&self) -> Vec<PartitionId> {

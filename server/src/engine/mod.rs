@@ -48,6 +48,7 @@ mod handle;
 mod handover;
 mod layout;
 mod linearizable;
+mod listeners;
 mod log_reader;
 mod log_writer;
 mod machine;

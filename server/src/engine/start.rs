@@ -219,6 +219,7 @@ fn run(
     let stores = [(Store::Conversations, state.damage()), (Store::Directory, files.damage())];
     let stores = stores.map(|(store, damage)| (StoreFiles::of(&config.data_dir, store), damage.clone()));
     let shared = shared(&config, identity, map, members, directory.apply_version(), watermark.runs(), stores)?;
+    shared.hooks.send_replace(directory.rows().hooks().map_err(failed)?);
     let started = Instant::now();
     let now = Now { clock: started.elapsed(), time_ms: shared.clock.known_ms() };
     let core = core(&config, identity, map, found, outbox, now)?;
@@ -359,11 +360,13 @@ fn shared(
         members: SharedMembers::new(members),
         applies: config.applies,
         apply_version: watch::Sender::new(apply_version),
+        hooks: watch::Sender::default(),
         open: watch::Sender::new(true),
         revocations: AtomicU64::new(0),
         disk_spare: AtomicU64::new(u64::MAX),
         retention: Retention::default(),
         purged: AtomicBool::new(false),
+        listeners: super::listeners::Listeners::default(),
         clock: Clock::start(config, map.all_present().count())?,
         runs: Arc::clone(runs),
         quarantine: Quarantine::of(&config.data_dir),

@@ -156,6 +156,7 @@ impl StateWriter {
         let position = self.appliers.iter_mut().find(|applier| applier.partition == partition);
         *position.ok_or_else(|| failed("there is no such partition".to_owned()))? = applier;
         self.sink.reset(partition, row.map_or(0, |row| row.last_hi));
+        self.shared.listeners.reset();
         self.shared.stats.snapshots_installed.inc();
         tracing::info!(%partition, index = install.index, "a snapshot is installed");
         // The channel has room for every partition. If it is full, the space is freed after the
@@ -210,6 +211,7 @@ impl StateWriter {
                     self.shared.purged.store(true, Ordering::Release);
                 }
                 self.sink.publish(applier.partition, &applier.effects);
+                self.shared.listeners.publish(applier.partition, &applier.effects);
                 applier.effects.clear();
             }
         }

@@ -62,6 +62,18 @@ metrics! {
         peer_messages_refused: Counter,
         /// Events appended to conversations: accepted posts, and changes of members.
         events_applied: Counter,
+        /// Events that the webhooks of back ends have accepted from this node.
+        backend_events_delivered: Counter,
+        /// Events that wait for a webhook, in the partitions that this node leads.
+        backend_events_waiting: Gauge,
+        /// The age of the oldest event that waits for a webhook at this node.
+        backend_events_lag_seconds: Gauge,
+        /// Calls with events that a webhook has not accepted.
+        backend_event_calls_failed: Counter,
+        /// Gaps in the events of a back end: found for a webhook, or answered with status 410.
+        backend_event_gaps: Counter,
+        /// Requests of back ends that wait for an event.
+        backend_event_polls: Gauge,
         /// Posts that were accepted when their log entry was applied, from clients of any node.
         posts_applied: Counter,
         /// Log entries proposed by this node. Each contains a batch of commands.
@@ -114,6 +126,22 @@ metrics! {
         snapshots_installed: Counter,
         /// Bytes of snapshots received from other nodes.
         snapshots_received_bytes: Counter,
+        /// Checks that a back end has answered by allowing the post.
+        checks_allowed: Counter,
+        /// Checks that a back end has answered by refusing the post.
+        checks_refused: Counter,
+        /// Checks that have failed, so that the post waits on its device.
+        checks_held: Counter,
+        /// Checks that have failed, and whose post was proposed anyway.
+        checks_skipped: Counter,
+        /// Checks that were put off because too many calls were open.
+        checks_busy: Counter,
+        /// Open calls of checks.
+        check_calls: Gauge,
+        /// Time of a check, with its reads and its call.
+        check_duration_seconds: Timings,
+        /// Time of the call of a check.
+        check_call_duration_seconds: Timings,
     }
 }
 

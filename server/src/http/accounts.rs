@@ -120,7 +120,7 @@ pub(super) async fn sign_up(
     short("device_name", &request.device_name)?;
     let idempotency = idempotency("sign-up", handle.key(), key);
     if let Some(invitation) = invitation {
-        must_be_invited(&api, invitation, idempotency).await?;
+        must_be_invited(&api, invitation, idempotency).await.map_err(|error| error.with_suspect(None))?;
     }
     // The log has the final decision, but cannot see an older account with this handle under
     // another key. Rejecting a taken handle here also saves the hash. A sign-up with an idempotency
@@ -186,7 +186,7 @@ pub(super) async fn log_in(
         None => None,
     };
     let stored = account.as_ref().map(|account| account.password_hash.clone());
-    let refusal = wrong_log_in(&request.password);
+    let refusal = wrong_log_in(&request.password).with_suspect(account.as_ref().map(|row| row.handle.clone()));
     let right = api.0.passwords.verify(request.password, stored, from).await?;
     let (Some(account), Some(handle), true) = (account, handle, right) else {
         return Err(refusal);
@@ -202,7 +202,7 @@ pub(super) async fn log_in(
         idempotency: idempotency("log-in", handle.normalised(), key),
     };
     let outcome = api.node().propose_directory(&command).await?;
-    let signed_in = signed_in(&api, outcome, &secrets)?;
+    let signed_in = signed_in(&api, outcome, &secrets).map_err(|error| error.with_suspect(Some(account.handle)))?;
     networks::remember(&api, from, typed_handle, account.id).await;
     Ok(Json(signed_in))
 }

@@ -16,6 +16,9 @@ use super::metrics::Metrics;
 use super::password::Passwords;
 use super::rate_limit::RateLimits;
 use super::web::Web;
+use crate::audit::Audit;
+use crate::backend::check::Checks;
+use crate::backend::hooks::Hooks;
 use crate::cluster::Nodes;
 use crate::config::{Accounts, HashLimits, Lifetimes, NotificationLimits, SignUps};
 use crate::edge::Hub;
@@ -63,8 +66,10 @@ pub struct Api(pub(super) Arc<Inner>);
 pub(super) struct Inner {
     pub(super) node: Node,
     config: RwLock<ApiConfig>,
+    audit: Arc<Audit>,
     pub(super) issuer: Option<Issuer>,
     pub(super) hub: Arc<Hub>,
+    checks: Arc<Checks>,
     pub(super) files: FileService,
     pub(super) passwords: Passwords,
     pub(super) limits: RateLimits,
@@ -91,7 +96,9 @@ impl Api {
     ) -> Result<Self, ApiError> {
         hub.set_rate_limits(config.rate_limits);
         let refusals = hub.stats().refusals.clone();
+        let hooks = Hooks::new(nodes.node(), push.clone());
         Ok(Self(Arc::new(Inner {
+            checks: Arc::new(Checks::new(nodes.node().clone(), hooks, refusals.clone())),
             passwords: Passwords::new(config.hashes, refusals.clone())?,
             limits: RateLimits::new(config.rate_limits, refusals.clone()),
             metrics: Metrics::new(nodes.clone(), hub.stats().clone(), media.clone(), push.clone()),
@@ -99,12 +106,25 @@ impl Api {
             requests: Places::new(REQUESTS),
             node: nodes.node().clone(),
             config: RwLock::new(config),
+            audit: Audit::new(nodes.node().clone()),
             issuer,
             hub,
             nodes,
             push,
             web,
         })))
+    }
+
+    pub(crate) fn checks(&self) -> &Arc<Checks> {
+        &self.0.checks
+    }
+
+    pub(crate) fn hooks(&self) -> &Hooks {
+        self.0.checks.hooks()
+    }
+
+    pub(crate) fn audit(&self) -> &Arc<Audit> {
+        &self.0.audit
     }
 
     pub(crate) fn media(&self) -> &Media {

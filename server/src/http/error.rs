@@ -17,7 +17,13 @@ pub struct ApiError {
     status: StatusCode,
     /// A further header field of the response.
     field: Option<(&'static str, String)>,
+    suspect: Option<Suspect>,
 }
+
+/// Marks a wrong password, code or token for the audit log. It has a handle only if the account
+/// exists, because people type their password into the wrong field.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Suspect(pub(super) Option<String>);
 
 /// The body of every error response.
 #[derive(Debug, Serialize, ToSchema)]
@@ -49,7 +55,7 @@ impl ApiError {
             ErrorCode::Busy | ErrorCode::Unavailable | ErrorCode::GoingAway | ErrorCode::Timeout => BUSY_RETRY_MS,
             _ => 0,
         };
-        Self { code, message: message.into(), retry_after_ms, status: status(code), field: None }
+        Self { code, message: message.into(), retry_after_ms, status: status(code), field: None, suspect: None }
     }
 
     pub fn invalid(message: impl Into<String>) -> Self {
@@ -71,8 +77,8 @@ impl ApiError {
             .with_retry_after(retry_after_ms)
     }
 
-    pub(super) fn body_too_large() -> Self {
-        Self::new(ErrorCode::BodyTooLarge, format!("the body is too large; at most {} bytes are allowed", super::BODY))
+    pub(super) fn body_too_large(limit: usize) -> Self {
+        Self::new(ErrorCode::BodyTooLarge, format!("the body is too large; at most {limit} bytes are allowed"))
     }
 
     /// Logs an internal failure, and returns an error that does not reveal it.
@@ -91,6 +97,10 @@ impl ApiError {
 
     pub(super) fn with_field(self, name: &'static str, value: impl std::fmt::Display) -> Self {
         Self { field: Some((name, value.to_string())), ..self }
+    }
+
+    pub(super) fn with_suspect(self, handle: Option<String>) -> Self {
+        Self { suspect: Some(Suspect(handle)), ..self }
     }
 
     pub fn code(&self) -> ErrorCode {
@@ -145,7 +155,8 @@ impl IntoResponse for ApiError {
             retry_after_ms: self.retry_after_ms,
         };
         let field = self.field.map(|field| [field]);
-        let mut response = (self.status, field, Json(ErrorBody { error: detail })).into_response();
+        let mut response =
+            (self.status, field, self.suspect.map(axum::Extension), Json(ErrorBody { error: detail })).into_response();
         let headers = response.headers_mut();
         if self.retry_after_ms > 0 {
             headers.insert(header::RETRY_AFTER, HeaderValue::from(self.retry_after_ms.div_ceil(1_000)));

@@ -1,4 +1,4 @@
-//! The endpoint to log in with an ID token of an OpenID provider.
+//! The endpoint to log in with an ID token of an OpenID provider, or with a token of a back end.
 
 use std::net::IpAddr;
 
@@ -6,13 +6,14 @@ use axum::Json;
 use axum::extract::State;
 use rove_core::apply_version::WITH_LINKS;
 use rove_core::command::Actor;
-use rove_core::directory::{AccountRow, DirectoryCommand, Handle, NewDevice};
+use rove_core::directory::{AccountRow, DirectoryCommand, DirectoryOutcome, Handle, NewDevice};
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::accounts::{SignedIn, idempotency, name_taken, owner, read, short, signed_in};
 use super::api::{Api, Peer};
+use super::app::tokens;
 use super::error::{ApiError, ErrorBody};
 use super::extract::{Body, IdempotencyKey};
 use super::passwords;
@@ -22,9 +23,11 @@ use crate::secrets::DeviceSecrets;
 /// A log-in with an ID token.
 #[derive(Deserialize, ToSchema)]
 pub(super) struct LogInOidc {
-    /// An ID token of the server's OpenID provider, at most 10 minutes old.
+    /// An ID token of the server's OpenID provider, at most 10 minutes old, or a token from the
+    /// app's back end.
     id_token: String,
     /// The handle for a new account. Without it, the token's `preferred_username` is used.
+    /// A server can be set to use only that claim.
     handle: Option<String>,
     /// The name of this device in the list of devices, at most 256 bytes.
     #[serde(default)]
@@ -58,6 +61,10 @@ pub(super) async fn log_in_oidc(
 ) -> Result<Json<SignedInAs>, ApiError> {
     api.needs(WITH_LINKS)?;
     short("device_name", &request.device_name)?;
+    let token = rove_text::trim(&request.id_token);
+    if tokens::is_token(token) {
+        return log_in_user(&api, from, token, request.device_name, key).await.map(Json);
+    }
     let (identity, account) = verified(&api, from, &request.id_token, ErrorCode::Unauthenticated).await?;
     let new = match account {
         Some(account) => {
@@ -79,6 +86,25 @@ pub(super) async fn log_in_oidc(
     Ok(Json(SignedInAs { signed_in, handle: handle.unwrap_or_default() }))
 }
 
+/// Signs in a new device with a token of a back end.
+async fn log_in_user(
+    api: &Api,
+    from: IpAddr,
+    token: &str,
+    name: String,
+    key: Option<String>,
+) -> Result<SignedInAs, ApiError> {
+    let idempotency = idempotency("log-in/token", token, key);
+    let (code, account) = tokens::verified(api, from, token, idempotency, ErrorCode::Unauthenticated).await?;
+    api.0.limits.log_in(from, account.id, api.node().now_ms())?;
+    let secrets = DeviceSecrets::draw()?;
+    let device = NewDevice { name, credentials: secrets.credentials(api.lifetimes()) };
+    match api.node().propose_directory(&DirectoryCommand::LogInCode { code, device, idempotency }).await? {
+        DirectoryOutcome::Failed(code @ ErrorCode::Unauthenticated) => Err(tokens::invalid(code)),
+        outcome => Ok(SignedInAs { signed_in: signed_in(api, outcome, &secrets)?, handle: account.handle }),
+    }
+}
+
 fn issuer(api: &Api) -> Result<&Issuer, ApiError> {
     let missing = || ApiError::new(ErrorCode::NotFound, "this server has no OpenID provider; use a password");
     api.0.issuer.as_ref().ok_or_else(missing)
@@ -95,8 +121,16 @@ pub(super) async fn proven(
     match (password, id_token) {
         (Some(password), None) => passwords::verified(api, actor, from, password).await,
         (None, Some(token)) => {
-            let (_, account) = verified(api, from.0, &token, ErrorCode::Forbidden).await?;
-            let other = || ApiError::new(ErrorCode::Forbidden, "the ID token does not belong to this account");
+            let token = rove_text::trim(&token);
+            let account = if tokens::is_token(token) {
+                tokens::verified(api, from.0, token, None, ErrorCode::Forbidden).await.map(|found| Some(found.1))
+            } else {
+                verified(api, from.0, token, ErrorCode::Forbidden).await.map(|found| found.1)
+            };
+            let account = account.map_err(|error| error.with_suspect(None))?;
+            let other = || {
+                ApiError::new(ErrorCode::Forbidden, "the ID token does not belong to this account").with_suspect(None)
+            };
             Ok(account.filter(|account| account.id == actor.account).ok_or_else(other)?.password_hash)
         }
         _ => Err(ApiError::invalid("give either password or id_token")),
@@ -133,8 +167,7 @@ async fn new_account(
     if !issuer(api)?.creates_accounts() {
         return Err(ApiError::new(ErrorCode::Forbidden, "this identity has no account, and sign-up is closed"));
     }
-    let handle = Handle::parse(wish.map_or(identity.username.as_str(), rove_text::bare_handle));
-    let handle = handle.map_err(|error| ApiError::invalid(format!("give a handle for the new account: {error}")))?;
+    let handle = issuer(api)?.handle(identity, wish).map_err(ApiError::invalid)?;
     api.0.limits.sign_up(from, api.node().now_ms())?;
     // The log decides about a handle with the same key: the account may be this identity's own.
     if owner(api, &handle).await?.is_some_and(|owner| owner.handle_key != handle.key()) {

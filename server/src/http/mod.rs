@@ -1,4 +1,4 @@
-//! The HTTP API: accounts, devices, files, messages of bots, notifications, discovery, health and
+//! The HTTP API: accounts, devices, files, bots, back ends, notifications, discovery, health and
 //! metrics. Other paths are the files of the web chat (`web`).
 //!
 //! One [`router`] serves three transports:
@@ -19,12 +19,14 @@
 
 mod accounts;
 mod api;
+mod app;
 pub(crate) mod codes;
 mod deletion;
 mod devices;
 mod error;
 mod export;
 mod extract;
+mod failed_log_ins;
 mod files;
 mod h3;
 mod identities;
@@ -37,6 +39,7 @@ pub mod openapi;
 mod operation;
 mod password;
 mod passwords;
+mod policy;
 mod proxied;
 mod push;
 mod rate_limit;
@@ -124,16 +127,22 @@ pub fn router(api: Api) -> Router {
         .route("/metrics", get(operation::public_metrics))
         .route("/openapi.json", get(openapi::openapi))
         .merge(files::routes())
-        .method_not_allowed_fallback(|| async {
-            ApiError::new(ErrorCode::Unsupported, "this path does not support the method; see /openapi.json")
-        })
+        .method_not_allowed_fallback(wrong_method)
         .fallback(web::file)
+        .layer(middleware::from_fn_with_state(api.clone(), failed_log_ins::record))
         .layer(middleware::from_fn_with_state(api.clone(), admit))
         .layer(middleware::from_fn(request::receive))
         .merge(files::streamed_routes())
+        .merge(app::routes(&api).method_not_allowed_fallback(wrong_method))
         .layer(web::cors(api.clone()))
         .layer(middleware::from_fn_with_state(api.clone(), count))
         .with_state(api)
+}
+
+async fn wrong_method(request: Request) -> Response {
+    let error = ApiError::new(ErrorCode::Unsupported, "this path does not support the method; see /openapi.json");
+    let (head, body) = request.into_parts();
+    request::refuse(head, body, error).await
 }
 
 /// Counts requests. This includes those that are rejected before they reach a handler.
@@ -142,7 +151,8 @@ async fn count(State(api): State<Api>, request: Request, next: Next) -> Response
     let route = request.extensions().get::<MatchedPath>().map(|path| path.as_str().to_owned());
     let response = next.run(request).await;
     let streams = route.as_deref() == Some(notifications::PATH);
-    let took = (!route.as_deref().is_some_and(files::is_streamed)).then(|| began.elapsed());
+    let lasts_long = |route: &str| files::is_streamed(route) || route == app::events::PATH;
+    let took = (!route.as_deref().is_some_and(lasts_long)).then(|| began.elapsed());
     api.0.metrics.count(route, response.status(), took);
     // Only server errors are logged. Client errors are only counted.
     if response.status() == StatusCode::INTERNAL_SERVER_ERROR {
@@ -167,10 +177,19 @@ async fn admit(State(api): State<Api>, Peer(from): Peer, request: Request, next:
 
 /// Does the work of a request in one of the places for requests, and within their deadline.
 async fn admitted<T>(api: &Api, from: IpAddr, work: impl Future<Output = Result<T, ApiError>>) -> Result<T, ApiError> {
+    admitted_within(api, from, DEADLINE, work).await
+}
+
+async fn admitted_within<T>(
+    api: &Api,
+    from: IpAddr,
+    deadline: Duration,
+    work: impl Future<Output = Result<T, ApiError>>,
+) -> Result<T, ApiError> {
     let _place = api.0.requests.enter(from).map_err(|full| {
         api.0.hub.stats().refusals.count_full(full, Limit::RequestsOfNetwork, Limit::Requests);
         ApiError::new(ErrorCode::Busy, "too many requests are in progress; try again")
     })?;
     let late = |_| ApiError::new(ErrorCode::Timeout, "the request took too long; try again");
-    tokio::time::timeout(DEADLINE, work).await.map_err(late)?
+    tokio::time::timeout(deadline, work).await.map_err(late)?
 }

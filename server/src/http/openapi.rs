@@ -16,7 +16,7 @@ use super::{
 #[derive(OpenApi)]
 #[openapi(
     info(title = "Rove HTTP API",
-        description = "Accounts, devices, files, bots, notifications and operation. Chat uses rove/1 over QUIC, WebTransport or a WebSocket."),
+        description = "Accounts, devices, files, bots, back ends, notifications and operation. Chat uses rove/1 over QUIC, WebTransport or a WebSocket."),
     paths(
         accounts::sign_up,
         accounts::log_in,
@@ -106,11 +106,14 @@ impl Modify for Bearer {
             .build();
         let components = document.components.get_or_insert_default();
         components.add_security_scheme("bearer", SecurityScheme::Http(scheme));
+        let description = "The key of a back end, from `rove-server admin bot key create`. Each route names its scope";
+        let key = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(description)).build();
+        components.add_security_scheme("key", SecurityScheme::Http(key));
     }
 }
 
 pub fn document() -> Result<String, serde_json::Error> {
-    Document::openapi().to_pretty_json()
+    Document::openapi().merge_from(super::app::document()).to_pretty_json()
 }
 
 pub(super) async fn openapi() -> Result<Response, ApiError> {

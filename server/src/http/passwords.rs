@@ -6,7 +6,7 @@ use http::StatusCode;
 use rove_core::apply_version::WITH_CODES;
 use rove_core::command::Actor;
 use rove_core::directory::{
-    AccountRow, AccountState, CodePurpose, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, HandleLookup,
+    AccountRow, AccountState, Digest, DirectoryCommand, DirectoryError, DirectoryOutcome, HandleLookup,
 };
 use rove_protocol::registry::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -127,8 +127,7 @@ async fn account_to_reset(api: &Api, code: Digest) -> Result<AccountRow, ApiErro
         !matches!(found, Ok(Some(AccountRow { state: AccountState::Active, .. })))
     };
     let found = api.node().read_directory_linearizable(absent, move |directory| {
-        let row =
-            directory.code(&code)?.filter(|row| row.purpose != CodePurpose::Invitation && row.expires_ms > now_ms);
+        let row = directory.code(&code)?.filter(|row| row.purpose.resets_password() && row.expires_ms > now_ms);
         row.map_or(Ok(None), |row| directory.account(row.account))
     });
     let account = found.await?.map_err(|error| ApiError::internal(&error))?.ok_or_else(wrong_code)?;
@@ -171,7 +170,7 @@ pub(super) async fn verified(api: &Api, actor: Actor, Peer(from): Peer, password
     let handle = handle.as_ref().map_or("", HandleLookup::normalised);
     networks::attempt(api, from, handle).await?;
     if !api.0.passwords.verify(password, Some(account.password_hash.clone()), from).await? {
-        return Err(wrong_password());
+        return Err(wrong_password().with_suspect(Some(account.handle)));
     }
     api.0.limits.password_was_right(from, handle, api.node().now_ms());
     Ok(account.password_hash)

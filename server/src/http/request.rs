@@ -5,11 +5,12 @@
 //! clients (curl 7.88) then report an error instead of the response. Therefore the body is read
 //! even if the request is rejected. Of a body that is too large, some is read and discarded.
 
-use axum::body::{Body, HttpBody as _};
+use axum::body::{Body, Bytes, HttpBody as _};
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use futures::StreamExt as _;
+use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode, Uri, Version, header};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use rove_protocol::registry::ErrorCode;
@@ -22,17 +23,37 @@ const FIELD_OVERHEAD: usize = 32;
 
 /// Passes a request on with its whole body in memory.
 pub(super) async fn receive(request: Request, next: Next) -> Response {
-    let (head, mut body) = request.into_parts();
-    let error = match check(&head.uri, &head.headers) {
-        Err(error) => error,
-        Ok(()) => match tokio::time::timeout(RECEIVE, Limited::new(&mut body, BODY).collect()).await {
-            Ok(Ok(whole)) => return next.run(Request::from_parts(head, Body::from(whole.to_bytes()))).await,
-            Ok(Err(error)) if error.is::<LengthLimitError>() => ApiError::body_too_large(),
-            Ok(Err(_)) => ApiError::new(ErrorCode::Malformed, "the body ended too early"),
-            Err(_) => ApiError::new(ErrorCode::Timeout, "the body did not arrive in time"),
-        },
-    };
-    answer_early(head.version, error.into_response(), body)
+    let (head, body) = request.into_parts();
+    match whole(head, body, BODY).await {
+        Ok(request) => next.run(request).await,
+        Err(response) => response,
+    }
+}
+
+/// Reads a body of at most `limit` bytes.
+pub(super) async fn whole(head: Parts, mut body: Body, limit: usize) -> Result<Request, Response> {
+    match read(&head, &mut body, limit).await {
+        Ok(bytes) => Ok(Request::from_parts(head, bytes.into())),
+        Err(error) => Err(answer_early(head.version, error.into_response(), body)),
+    }
+}
+
+/// Refuses a request whose body is not read yet. After a small body, the connection stays open.
+pub(super) async fn refuse(head: Parts, mut body: Body, error: ApiError) -> Response {
+    match read(&head, &mut body, BODY).await {
+        Ok(_) => error.into_response(),
+        Err(_) => answer_early(head.version, error.into_response(), body),
+    }
+}
+
+async fn read(head: &Parts, body: &mut Body, limit: usize) -> Result<Bytes, ApiError> {
+    check(&head.uri, &head.headers, limit)?;
+    match tokio::time::timeout(RECEIVE, Limited::new(body, limit).collect()).await {
+        Ok(Ok(whole)) => Ok(whole.to_bytes()),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(ApiError::body_too_large(limit)),
+        Ok(Err(_)) => Err(ApiError::new(ErrorCode::Malformed, "the body ended too early")),
+        Err(_) => Err(ApiError::new(ErrorCode::Timeout, "the body did not arrive in time")),
+    }
 }
 
 /// Answers a request whose body was not read completely.
@@ -62,10 +83,10 @@ fn respond_then_drain(response: Response, mut rest: Body) -> Response {
 }
 
 /// Returns an error if the head is too large, or if it declares a body that is too large.
-fn check(uri: &Uri, fields: &HeaderMap) -> Result<(), ApiError> {
+fn check(uri: &Uri, fields: &HeaderMap, limit: usize) -> Result<(), ApiError> {
     check_head(uri, fields)?;
-    if content_length(fields).is_some_and(|length| length > BODY as u64) {
-        return Err(ApiError::body_too_large());
+    if content_length(fields).is_some_and(|length| length > limit as u64) {
+        return Err(ApiError::body_too_large(limit));
     }
     Ok(())
 }
@@ -129,7 +150,7 @@ mod tests {
             (0..count).map(|number| (format!("x-{number:03}").parse().unwrap(), value.clone())).collect::<HeaderMap>()
         };
         let status =
-            |fields: &HeaderMap| check(&Uri::from_static("/"), fields).err().map(|error| error.status().as_u16());
+            |fields: &HeaderMap| check(&Uri::from_static("/"), fields, BODY).err().map(|error| error.status().as_u16());
         assert_eq!(status(&fields(1, 16_000)), None);
         assert_eq!(status(&fields(1, 17_000)), Some(431));
         assert_eq!(status(&fields(400, 1)), None);
@@ -140,7 +161,7 @@ mod tests {
     fn an_invalid_content_length_is_not_rejected_here() {
         for (length, refused) in [("0", false), ("16384", false), ("16385", true), ("99999999999999999999", false)] {
             let fields = HeaderMap::from_iter([(header::CONTENT_LENGTH, HeaderValue::from_static(length))]);
-            assert_eq!(check(&Uri::from_static("/"), &fields).is_err(), refused, "{length}");
+            assert_eq!(check(&Uri::from_static("/"), &fields, BODY).is_err(), refused, "{length}");
         }
     }
 }

@@ -447,7 +447,7 @@ async fn the_openapi_document_matches_the_routes() {
         let answer = server.answer(call(&method.parse().unwrap(), &path.replace("{id}", "1"))).await;
         assert!(![404, 405].contains(&answer.status.as_u16()), "{method} {path}: {}", answer.text);
     }
-    assert_eq!(paths.len(), 28);
+    assert_eq!(paths.iter().filter(|path| !path.starts_with("/v1/app/")).count(), 28);
     assert!(document["components"]["securitySchemes"]["bearer"].is_object());
 }
 

@@ -10,7 +10,7 @@ use rove_protocol::ids::{AccountId, ConversationId};
 
 use super::quotas::Quotas;
 use super::table::{
-    ARCHIVE_PARTS, CALLS, CHANGED_MEMBERS, CHANGES, FILE_REQUESTS, KEY_CLAIMS, KEY_UPLOADS, NEW_UPLOADS,
+    APP_REQUESTS, ARCHIVE_PARTS, CALLS, CHANGED_MEMBERS, CHANGES, FILE_REQUESTS, KEY_CLAIMS, KEY_UPLOADS, NEW_UPLOADS,
     PEOPLE_SEARCHES, POSTED_KIB, POSTS, POSTS_DURING_FLOOD, POSTS_IN_CONVERSATION, PROFILES, REPORTS, SEARCH_MS,
     SEARCHED_PEOPLE, STRANGERS, TRANSFER_TOKENS, UNKNOWN_ACCOUNTS,
 };
@@ -36,6 +36,7 @@ struct Tables {
     posts: Buckets<AccountId>,
     posted_kib: Buckets<AccountId>,
     calls: Buckets<AccountId>,
+    app_requests: Buckets<AccountId>,
     conversations: Buckets<ConversationId>,
     during_flood: Buckets<AccountId>,
     changes: Buckets<AccountId>,
@@ -60,6 +61,7 @@ impl AccountLimits {
             posts: Buckets::new(POSTS),
             posted_kib: Buckets::new(POSTED_KIB),
             calls: Buckets::new(CALLS),
+            app_requests: Buckets::new(APP_REQUESTS),
             conversations: Buckets::new(POSTS_IN_CONVERSATION),
             during_flood: Buckets::new(POSTS_DURING_FLOOD),
             changes: Buckets::new(CHANGES),
@@ -184,6 +186,10 @@ impl AccountLimits {
 
     pub(crate) fn archive_part(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {
         self.take(Limit::ArchiveParts, |tables| &mut tables.archive_parts, account, 1, now_ms)
+    }
+
+    pub(crate) fn app_request(&self, backend: AccountId, now_ms: u64) -> Result<(), TooOften> {
+        self.take(Limit::AppRequests, |tables| &mut tables.app_requests, backend, 1, now_ms)
     }
 
     pub(crate) fn file_request(&self, account: AccountId, now_ms: u64) -> Result<(), TooOften> {

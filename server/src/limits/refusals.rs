@@ -44,6 +44,7 @@ limits! {
     PostedData = "posted_data",
     PostedInDay = "posted_in_a_day",
     Calls = "calls",
+    AppRequests = "app_requests",
     Reads = "reads",
     Searches = "searches",
     SearchTime = "search_time",

@@ -92,6 +92,9 @@ pub(crate) const POSTED_A_DAY: u64 = 256 * 1_024 * 1_024;
 pub(crate) const REPORTED_BYTES: u64 = 16 * 1_024;
 /// Requests of an account on control streams. An app that starts sends a few dozen.
 pub(crate) const CALLS: Rate = Rate { burst: 300, every_ms: 50 };
+/// Requests of a back end, in place of the limits of an account. With five requests for each
+/// conversation, one node admits 17 million conversations a day.
+pub(crate) const APP_REQUESTS: Rate = Rate { burst: 10_000, every_ms: 1 };
 /// How many requests a page of an export counts as. It reads up to 96 KiB, and asks the leader of
 /// each partition for its newest entry. So an account gets two pages a second, which is the rate at
 /// which it can post.
@@ -195,6 +198,7 @@ mod tests {
             Limit::PostedData => ("posted data, with commits", "account", rate_in(" KiB", POSTED_KIB), AGAIN),
             Limit::PostedInDay => ("posted data, with commits", "account, on all nodes together", day, AGAIN),
             Limit::Calls => ("requests in a session", "account", calls, LIMITED),
+            Limit::AppRequests => ("requests under `/v1/app/`", "back end", rate(APP_REQUESTS), "`429`"),
             Limit::Reads => ("reads that wait; accounts take turns", "account", format!("{READS_PER_ACCOUNT}, of {READS} in all"), BUSY),
             Limit::Searches => ("searches of messages that run or wait; accounts take turns", "account", format!("{SEARCHES_PER_ACCOUNT}, for {SEARCHING_ACCOUNTS} accounts; `search_concurrency` run at once"), "`Busy`"),
             Limit::SearchTime => ("time that searches scan", "account", rate_in(" ms", SEARCH_MS), "`RateLimited`"),

@@ -98,6 +98,7 @@ pub(super) async fn join(
         pull: config.pull(),
         refusals,
     });
+    hub.set_policy(config.policy.into());
     let news = config.push.is_some().then(|| Arc::new(News::new(config.partitions)));
     let changes = Arc::<Changes>::default();
     let directory = Arc::new((hub.clone(), changes.clone()));

@@ -37,6 +37,8 @@ use tokio_util::sync::CancellationToken;
 use crate::acme::Acme;
 use crate::address::{authority, reachable};
 use crate::admin::{self, Admin, AdminServer, Remote};
+use crate::audit::{Audit, AuditKind};
+use crate::backend::webhook;
 use crate::backup::Backups;
 use crate::cluster::{About, Nodes, Waiting};
 use crate::cluster::{Drainer, carry_out_duties, leads_nothing};
@@ -372,6 +374,27 @@ fn edge_limits(config: &Config) -> EdgeConfig {
     }
 }
 
+/// Returns the background work on the cluster and its logs.
+fn upkeep(
+    config: &Config,
+    api: &Api,
+    nodes: &Arc<Nodes>,
+    keeper: Option<&Arc<MapKeeper>>,
+    disk_reserve: Arc<AtomicU64>,
+    shutdown: &CancellationToken,
+) -> impl Future<Output = ()> + use<> {
+    let (node, dir) = (nodes.node(), config.data_dir.clone());
+    let asking = nodes.clone().watch(shutdown.clone());
+    let duties = carry_out_duties(nodes.clone(), disk_reserve, move || space_of(&dir), shutdown.clone());
+    let raising = raise(node.clone(), keeper.cloned(), shutdown.clone());
+    let opening = opening::open(node.clone(), keeper.cloned(), shutdown.clone());
+    let erasing = erasure::watch(node.clone(), config.erase_within(), shutdown.clone());
+    let timing = time::watch(node.clone(), shutdown.clone());
+    let auditing = api.audit().clone().start(&config.data_dir, shutdown.clone());
+    let telling = (!config.rehearsal).then(|| webhook::watch(node.clone(), api.hooks().clone(), shutdown.clone()));
+    async { _ = tokio::join!(asking, duties, raising, opening, erasing, timing, auditing, OptionFuture::from(telling)) }
+}
+
 /// A server that accepts clients.
 struct Running {
     node: Node,
@@ -384,6 +407,7 @@ struct Running {
     /// The cluster membership; `None` on a single node.
     keeper: Option<Arc<MapKeeper>>,
     inviter: Option<Arc<Inviter>>,
+    audit: Arc<Audit>,
     admin: Option<AdminServer>,
     listening: Arc<Listening>,
     /// Cancelled to reject new connections and end all others.
@@ -406,13 +430,14 @@ impl Running {
         let (push, pushing) = push
             .zip(config.push.as_ref())
             .map(|((gateways, news), config)| {
-                Push::start(&gateways, config, node.clone(), hub.clone(), news, &shutdown)
+                Push::start(&gateways, config, node.clone(), hub.clone(), hub.published().clone(), news, &shutdown)
             })
             .unzip();
         let issuer = config.oidc.clone().map(Issuer::new).transpose().map_err(RunError::Oidc)?;
         let has_plain_page = web.plain && !web.files.is_empty();
         let api = Api::new(nodes.clone(), hub.clone(), media.clone(), push.clone(), issuer, web, api_config(config));
         let api = api.map_err(|_| RunError::Randomness)?;
+        let upkeep = upkeep(config, &api, &nodes, keeper.as_ref(), disk_reserve.clone(), &shutdown);
         let router = http::router(api.clone());
         let edge_config = EdgeConfig {
             max_websockets: open_files::max_websockets(),
@@ -420,6 +445,7 @@ impl Running {
             nodes: Some(nodes.clone()),
             sessions: Some(sessions),
             push: push.clone(),
+            checks: Some(api.checks().clone()),
             uploads: Some(Arc::new(media.clone())),
             ..edge_limits(config)
         };
@@ -427,18 +453,11 @@ impl Running {
         let edge = Edge::start(edge_config, hub.clone(), node.clone(), quic, udp, h3, shutdown.clone())
             .map_err(system("the UDP socket cannot be used"))?;
         https.api.fill(router.layer(axum::Extension(edge.entrance())));
-        let asking = nodes.clone().watch(shutdown.clone());
         let expiry = Expiry::new(node.clone(), served.clone(), transport.clone());
         let renewing =
             acme.clone().map(|it| it.watch(node.clone(), transport.clone(), expiry.clone(), shutdown.clone()));
         let expiring = futures::future::join(expiry.clone().watch(shutdown.clone()), OptionFuture::from(renewing));
-        let dir = config.data_dir.clone();
-        let duties = carry_out_duties(nodes.clone(), disk_reserve.clone(), move || space_of(&dir), shutdown.clone());
         let drainer = Arc::new(Drainer::new(nodes.clone(), drain));
-        let raising = raise(node.clone(), keeper.clone(), shutdown.clone());
-        let raising = futures::future::join(raising, opening::open(node.clone(), keeper.clone(), shutdown.clone()));
-        let erasing = erasure::watch(node.clone(), config.erase_within(), shutdown.clone());
-        let erasing = futures::future::join(erasing, time::watch(node.clone(), shutdown.clone()));
         let backing_up = backups.clone().watch(nodes.clone(), shutdown.clone());
         let repairing = media.clone().watch(shutdown.clone());
         let members =
@@ -473,7 +492,7 @@ impl Running {
         let reloading = reloader.clone().watch(hangup, shutdown.clone());
         let optional = futures::future::join3(inviting, OptionFuture::from(members), OptionFuture::from(pushing));
         let watching = tokio::spawn(async {
-            _ = tokio::join!(asking, duties, expiring, erasing, raising, reloading, repairing, backing_up, optional);
+            _ = tokio::join!(upkeep, expiring, reloading, repairing, backing_up, optional);
         });
         let admin = Admin {
             nodes: nodes.clone(),
@@ -487,8 +506,9 @@ impl Running {
             reload: reloader,
             api,
         };
+        let (audit, http) = (admin.api.audit().clone(), https.task);
         let admin = interface.serve(admin);
-        Ok(Self { node, nodes, drainer, edge, http: https.task, watching, keeper, inviter, admin, listening, shutdown })
+        Ok(Self { node, nodes, drainer, edge, http, watching, keeper, inviter, audit, admin, listening, shutdown })
     }
 
     /// Serves until a signal arrives, then drains the node. Returns an error if the node has to
@@ -558,6 +578,7 @@ impl Running {
             if let Some(admin) = self.admin {
                 admin.stop().await;
             }
+            self.audit.settle(&AuditKind::ALL).await;
             runner.stop().await
         };
         tokio::select! {

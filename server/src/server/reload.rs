@@ -28,7 +28,7 @@ use crate::interconnect::{Interconnect, TrustError};
 use crate::tls::{self, Identity, Served, TlsError};
 
 /// The keys that take effect without a restart. `Reloader::apply` applies them.
-const AT_ONCE: [&str; 33] = [
+const AT_ONCE: [&str; 41] = [
     "advertise",
     "region",
     "tls_cert",
@@ -54,6 +54,14 @@ const AT_ONCE: [&str; 33] = [
     "accounts.access_token_minutes",
     "accounts.refresh_token_days",
     "accounts.erase_after_days",
+    "policy.create_conversations",
+    "policy.find_accounts",
+    "policy.edit_profile",
+    "policy.leave",
+    "policy.delete_account",
+    "policy.block_bots",
+    "policy.encryption",
+    "policy.signals",
     "acme.email",
     "acme.directory",
     "acme.ca_file",
@@ -241,6 +249,7 @@ impl Reloader {
         drainer.set_stay(drain);
         edge.set(&super::edge_limits(config));
         hub.set_pull(config.pull());
+        hub.set_policy(config.policy.into());
         api.node().set_keep_days(config.keep_days);
         api.configure(super::api_config(config));
         disk_reserve.store(config.disk_reserve << 20, Ordering::Relaxed);
@@ -316,7 +325,9 @@ mod tests {
         for key in crate::config::tests::every_key() {
             let column = if is_at_once(&key) { 1 } else { 2 };
             let named = match key.split_once('.') {
-                Some((table @ ("accounts" | "backup" | "media" | "oidc" | "push"), _)) => format!("`[{table}]`"),
+                Some((table @ ("accounts" | "backup" | "media" | "oidc" | "policy" | "push"), _)) => {
+                    format!("`[{table}]`")
+                }
                 _ => format!("`{key}`"),
             };
             let columns: Vec<usize> = (1..=2).filter(|at| rows.iter().any(|row| row[*at].contains(&named))).collect();

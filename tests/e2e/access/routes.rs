@@ -43,7 +43,9 @@ pub(super) async fn all(server: &Server) -> Vec<Route> {
     let (status, document) = http3::get(server, "/openapi.json").await;
     assert_eq!(status, 200);
     let mut routes = Vec::new();
-    for (path, methods) in document["paths"].as_object().expect("paths") {
+    let paths = document["paths"].as_object().expect("paths");
+    // `crate::backend::scopes` tries the routes for back ends.
+    for (path, methods) in paths.iter().filter(|(path, _)| !path.starts_with("/v1/app/")) {
         for (method, operation) in methods.as_object().expect("methods") {
             let parameters = operation["parameters"].as_array().into_iter().flatten();
             // `after` continues an export. It names no resource.

@@ -41,7 +41,7 @@ impl ConversationRow {
     /// Returns the number of messages that the account has not seen. A conversation that the
     /// account does not want or has left has none. [`read::unread`](super::read::unread) also
     /// subtracts erased messages, and those of blocked accounts.
-    pub(super) fn unread(&self, account: AccountId, member: &MemberRow) -> u64 {
+    pub(crate) fn unread(&self, account: AccountId, member: &MemberRow) -> u64 {
         let unwanted = !member.is_member() || self.is_blocked_by(account) || self.is_declined_by(account);
         if unwanted { 0 } else { self.messages.saturating_sub(member.seen) }
     }

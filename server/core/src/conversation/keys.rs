@@ -9,7 +9,7 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Partiti
 use crate::command::{Expiry, Gate};
 
 /// The tables, in the order of their keys. The numbers are on disk and never change.
-mod table {
+pub(super) mod table {
     pub(super) const PARTITION: u8 = 1;
     pub(super) const CONVERSATION: u8 = 2;
     pub(super) const MEMBER: u8 = 3;
@@ -42,9 +42,14 @@ mod table {
     pub(super) const ARCHIVE: u8 = 30;
     pub(super) const VERIFICATIONS: u8 = 31;
     pub(super) const JOURNAL: u8 = 32;
+    pub(super) const OF_BACKEND: u8 = 33;
+    pub(super) const EVENT_TABLE: u8 = 35;
+    pub(super) const EVENT_POINTER: u8 = 36;
+    pub(in crate::conversation) const DELETING: u8 = 38;
+    pub(in crate::conversation) const AUDIT: u8 = 39;
 }
 
-fn key(partition: PartitionId, table: u8, parts: &[&[u8]]) -> Vec<u8> {
+pub(super) fn key(partition: PartitionId, table: u8, parts: &[&[u8]]) -> Vec<u8> {
     let mut key = Vec::with_capacity(3 + parts.iter().map(|part| part.len()).sum::<usize>());
     key.extend_from_slice(&partition.0.to_be_bytes());
     key.push(table);
@@ -114,6 +119,11 @@ pub(crate) fn membership_range(partition: PartitionId, account: AccountId) -> (V
         None => key(partition, table::MEMBERSHIP + 1, &[]),
     };
     (from, to)
+}
+
+/// Returns the key which records that a conversation belongs to a back end.
+pub(crate) fn of_backend(partition: PartitionId, backend: AccountId, id: ConversationId) -> Vec<u8> {
+    key(partition, table::OF_BACKEND, &[&backend.0.to_be_bytes(), &id.0])
 }
 
 pub(crate) fn writer(partition: PartitionId, id: ConversationId, writer: WriterId) -> Vec<u8> {
@@ -316,7 +326,19 @@ pub(crate) fn archive_part(partition: PartitionId, account: AccountId, archive: 
     key(partition, table::ARCHIVE, &[&account.0.to_be_bytes(), &archive.to_be_bytes(), &index.to_be_bytes()])
 }
 
-/// The subject of a gate: [`GATE_DEVICE`] or [`GATE_ACCOUNT`], and the id.
+pub(crate) fn event_table(partition: PartitionId, backend: AccountId) -> Vec<u8> {
+    key(partition, table::EVENT_TABLE, &[&backend.0.to_be_bytes()])
+}
+
+pub(crate) fn event_tables(partition: PartitionId) -> (Vec<u8>, Vec<u8>) {
+    (key(partition, table::EVENT_TABLE, &[]), key(partition, table::EVENT_TABLE + 1, &[]))
+}
+
+pub(crate) fn event_pointer(partition: PartitionId, backend: AccountId, number: u64) -> Vec<u8> {
+    key(partition, table::EVENT_POINTER, &[&backend.0.to_be_bytes(), &number.to_be_bytes()])
+}
+
+/// The subject of a gate: [`GATE_DEVICE`], [`GATE_ACCOUNT`] or [`GATE_CHECK`], and the id.
 pub(crate) type GateSubject = (u8, u64);
 
 pub(crate) fn gate(partition: PartitionId, (kind, number): GateSubject) -> Vec<u8> {
@@ -339,6 +361,7 @@ pub(crate) fn gate_subject(gate: &Gate) -> Option<(GateSubject, bool)> {
         Gate::DeviceRevoked(device) => Some(((GATE_DEVICE, device.0), true)),
         Gate::AccountSuspended(account) => Some(((GATE_ACCOUNT, account.0), true)),
         Gate::AccountRestored(account) => Some(((GATE_ACCOUNT, account.0), false)),
+        Gate::Check { backend, is_on } => Some(((GATE_CHECK, backend.0), *is_on)),
         Gate::ApplyVersion(_) | Gate::Leaves { .. } => None,
     }
 }
@@ -346,6 +369,7 @@ pub(crate) fn gate_subject(gate: &Gate) -> Option<(GateSubject, bool)> {
 /// The kinds of gate subjects. On disk: the numbers never change.
 pub(crate) const GATE_DEVICE: u8 = 1;
 pub(crate) const GATE_ACCOUNT: u8 = 2;
+pub(crate) const GATE_CHECK: u8 = 3;
 
 /// Returns the account from the key of a member: the last eight bytes.
 pub(crate) fn account_of_member(key: &[u8]) -> Option<AccountId> {

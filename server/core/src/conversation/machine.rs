@@ -15,10 +15,13 @@ use super::encryption::Rosters;
 use super::gates::Gates;
 use super::keys::{self, GateSubject};
 use super::rows::event::EventRow;
+use super::rows::event_table::EventPointerRow;
 use super::rows::{GateRow, Row};
 use super::{ApplyError, ConversationRow, PartitionRow, ReadError, read};
 use crate::apply_version::{self, ApplyVersions};
-use crate::command::{Actor, BatchRef, ConversationCommand, ConversationOutcome, Effect, FileCheck, Gate, Origin};
+use crate::command::{
+    Actor, BatchRef, ConversationCommand, ConversationOutcome, Effect, FileCheck, Gate, Origin, PostCheck,
+};
 use crate::store::{StateRead, WriteBatch};
 
 /// The latest time of an entry: 41 bits of milliseconds (September 2039). Later times are cut to
@@ -54,6 +57,7 @@ pub(super) struct Rows {
     pub(super) conversations: Cache<ConversationId>,
     pub(super) members: Cache<(ConversationId, AccountId)>,
     pub(super) writers: Cache<(ConversationId, WriterId)>,
+    pub(super) event_tables: Cache<AccountId>,
     pub(super) gates: Gates,
     pub(super) rosters: Rosters,
     /// Rows of this round without a cache, such as events and memberships. An empty value deletes
@@ -84,6 +88,7 @@ impl PartitionMachine {
             conversations: Cache::default(),
             members: Cache::default(),
             writers: Cache::default(),
+            event_tables: Cache::default(),
             gates: Gates::default(),
             rosters: Rosters::default(),
             appended: BTreeMap::new(),
@@ -123,6 +128,7 @@ impl PartitionMachine {
             + rows.conversations.dirty()
             + rows.members.dirty()
             + rows.writers.dirty()
+            + rows.event_tables.dirty()
             + rows.gates.dirty()
     }
 
@@ -174,7 +180,18 @@ impl PartitionMachine {
             self.row.last_time_ms = self.row.last_time_ms.max(batch.time_ms.min(LAST_TIME_MS));
             hash.time(self.row.last_time_ms);
             let (versions, rows, row, entry_ms) = (self.versions, &mut self.rows, &mut self.row, batch.time_ms);
-            let mut applier = Applier { store, versions, rows, row, hash: &mut hash, effects, entry_ms, keep_s: None };
+            let mut applier = Applier {
+                store,
+                versions,
+                rows,
+                row,
+                hash: &mut hash,
+                effects,
+                entry_ms,
+                creates_for: None,
+                keep_s: None,
+                checked: None,
+            };
             for envelope in batch.commands {
                 let command = ConversationCommand::decode(envelope.command).map_err(unreadable)?;
                 applier.command(envelope.origin, command)?;
@@ -205,6 +222,7 @@ impl PartitionMachine {
         rows.conversations.take(rows.partition, apply, &mut batch);
         rows.members.take(rows.partition, apply, &mut batch);
         rows.writers.take(rows.partition, apply, &mut batch);
+        rows.event_tables.take(rows.partition, apply, &mut batch);
         rows.gates.take(rows.partition, apply, &mut batch);
         batch.put(keys::partition(rows.partition), self.row.encode(apply));
         batch
@@ -223,6 +241,10 @@ pub(super) struct Applier<'a, S> {
     pub(super) entry_ms: u64,
     /// The limit of the present command for the life of its messages.
     pub(super) keep_s: Option<u64>,
+    /// The back end of the user whose present command may create a conversation.
+    pub(super) creates_for: Option<AccountId>,
+    /// The verdict about the post of the present command.
+    pub(super) checked: Option<PostCheck>,
 }
 
 /// An event that is encoded but not in the log yet.
@@ -269,6 +291,16 @@ impl<S: StateRead> Applier<'_, S> {
             command => (None, command),
         };
         self.keep_s = keep_s;
+        let (checked, command) = match command {
+            ConversationCommand::Checked { check, command } => (Some(check), *command),
+            command => (None, command),
+        };
+        self.checked = checked;
+        let (creates_for, command) = match command {
+            ConversationCommand::OfBackend { backend, command } => (Some(backend), *command),
+            command => (None, command),
+        };
+        self.creates_for = creates_for;
         let (shared, encrypts, command) = match command {
             ConversationCommand::WithHistory { command } => (self.yet_to_create(&command)?, false, *command),
             ConversationCommand::Encrypted { command } => (None, true, *command),
@@ -295,6 +327,9 @@ impl<S: StateRead> Applier<'_, S> {
         check: Option<FileCheck>,
         encrypts: bool,
     ) -> Result<ConversationOutcome, ApplyError> {
+        if let Some(outcome) = self.outcome_if_deleted(&command)? {
+            return Ok(outcome);
+        }
         Ok(match command {
             ConversationCommand::Post { conversation, actor, writer, post } => {
                 self.post(conversation, actor, writer, &post, u64::MAX, check)?
@@ -330,8 +365,10 @@ impl<S: StateRead> Applier<'_, S> {
             ConversationCommand::PushSettled { service, up_to } => self.push_settled(service, up_to)?,
             // The commands that wrap another one come only in the order of `command`.
             ConversationCommand::Limited { .. }
+            | ConversationCommand::Checked { .. }
             | ConversationCommand::WithHistory { .. }
             | ConversationCommand::Encrypted { .. }
+            | ConversationCommand::OfBackend { .. }
             | ConversationCommand::Ask { .. }
             | ConversationCommand::WithFiles { .. } => failed(ErrorCode::InvalidArgument),
             ConversationCommand::Answer { actor, conversation, accept } => self.answer(actor, conversation, accept)?,
@@ -350,10 +387,14 @@ impl<S: StateRead> Applier<'_, S> {
                 self.mark_thread(conversation, account, thread, read, follow)?
             }
             ConversationCommand::Commit { actor, conversation, commit } => self.commit(actor, conversation, commit)?,
+            ConversationCommand::EventTable { backend, change } => self.change_event_table(backend, change)?,
             ConversationCommand::Expire { due } => self.expire(&due)?,
             ConversationCommand::Purge { before_ms, events } => self.purge(before_ms, &events)?,
             ConversationCommand::Import { import, readers } => self.import(*import, &readers, check)?,
             ConversationCommand::Vault { actor, change } => self.change_vault(actor, change)?,
+            ConversationCommand::Group { conversation, change } => self.change_group(conversation, change)?,
+            ConversationCommand::Audit { batch } => self.audit(batch)?,
+            ConversationCommand::App { actor, change } => self.change_for_app(actor, change)?,
             ConversationCommand::CloseReport { report } => self.close_report(report)?,
             ConversationCommand::SetPrivacy { actor, presence, activity } => {
                 self.set_privacy(actor, presence, activity)?
@@ -389,7 +430,7 @@ impl<S: StateRead> Applier<'_, S> {
         Ok(ConversationOutcome::Done)
     }
 
-    fn shut(&mut self, subject: GateSubject) -> Result<bool, ReadError> {
+    pub(super) fn shut(&mut self, subject: GateSubject) -> Result<bool, ReadError> {
         Ok(self.rows.gates.get(self.store, self.rows.partition, subject)?.is_some_and(|row| row.shut))
     }
 
@@ -429,13 +470,15 @@ impl<S: StateRead> Applier<'_, S> {
 
     /// Appends an event to the log. The caller must also update the conversation's row with
     /// [`advance`].
-    pub(super) fn append(&mut self, conversation: ConversationId, draft: Draft) {
+    pub(super) fn append(&mut self, conversation: ConversationId, draft: Draft) -> Result<(), ReadError> {
+        self.list_event(EventPointerRow { id: draft.message_id, conversation, seq: draft.seq })?;
         self.row.last_hi = draft.hi;
         let key = Bytes::from(keys::event(self.rows.partition, conversation, draft.seq));
         let body = draft.row.body();
         self.hash.row(&key, &draft.row.bytes);
         self.effects.push(Effect::Event { conversation, seq: draft.seq, message_id: draft.message_id, body });
         self.rows.appended.insert(key, draft.row.bytes);
+        Ok(())
     }
 
     pub(super) fn append_row(&mut self, key: Vec<u8>, value: Vec<u8>) {

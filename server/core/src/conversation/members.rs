@@ -4,7 +4,7 @@
 //!
 //! - Admins add and remove ordinary and read-only members, and change these two roles.
 //! - A setting decides which roles add members ([`Right::Add`]).
-//! - Owners may give and take every role.
+//! - Owners may give and take every role, except that of a back end in its own group.
 //! - Every member may lower their own role, leave, and withdraw their own invitations.
 //! - A group with members has an owner. The last owner cannot leave or step down while there are
 //!   other members, unless the same request makes another member an owner.
@@ -178,8 +178,9 @@ impl<S: StateRead> Applier<'_, S> {
         if consent != Consent::ACCEPTED {
             self.hash.row(&id.0, &consent.bits());
         }
+        self.enlist(id, &mut row);
         self.rows.conversations.put(id, row);
-        self.append(id, draft);
+        self.append(id, draft)?;
         for (account, role) in &members {
             let read = if *account == creator { first } else { Seq(0) };
             let mut member = MemberRow::new(*role, first, read, self.seen(read, 0));
@@ -285,6 +286,9 @@ impl<S: StateRead> Applier<'_, S> {
         (actor, own): (AccountId, Role),
         change: Change,
     ) -> Result<bool, ReadError> {
+        if change.old == Role::Owner && self.conversation(id)?.is_controlled_by(change.account) {
+            return Ok(false);
+        }
         if own == Role::Owner || (change.account == actor && change.new < change.old) {
             return Ok(true);
         }
@@ -328,7 +332,7 @@ impl<S: StateRead> Applier<'_, S> {
         let seq = row.head;
         let counts = counts(row);
         self.hash.row(&id.0, &counts);
-        self.append(id, draft);
+        self.append(id, draft)?;
         for change in changes {
             self.commit_change(id, seq, end.messages, change)?;
         }

@@ -10,14 +10,19 @@
 //! `shared_history`, `encryption`, `commits`, `files`, `reports` and `purge`.
 //! The edge reads the state through [`read`].
 
+mod app;
+pub mod audit;
 mod cache;
+pub mod check;
 mod commits;
 mod consent;
 pub mod content;
+mod deletion;
 mod edits;
 mod encryption;
 mod erase;
 mod erase_account;
+pub mod event_table;
 mod files;
 mod gates;
 mod import;
@@ -38,6 +43,7 @@ pub mod search;
 mod services;
 mod settings;
 mod shared_history;
+mod take_over;
 #[cfg(test)]
 pub(crate) mod tests;
 mod threads;
@@ -51,6 +57,7 @@ use crate::command::CommandError;
 use crate::store::StoreError;
 use crate::versioned::VersionedError;
 
+pub use deletion::{blank, unfinished_deletions};
 pub use erase_account::{ErasureStep, erasure_step};
 pub(crate) use keys::is_member as is_member_key;
 pub use keys::{partition as partition_key, partition_range};

@@ -10,7 +10,7 @@
 //! - posts to a conversation that does not exist, or that the account was never in
 //! - posts whose number is higher than the next one
 //! - posts that were sent before the account's fence was raised
-//! - posts whose files must be checked again
+//! - posts whose files must be checked again, or that lack the verdict of their back end
 
 use bytes::Bytes;
 use rove_protocol::extension::Extensions;
@@ -54,7 +54,7 @@ impl<S: StateRead> Applier<'_, S> {
         check: Option<FileCheck>,
     ) -> Result<ConversationOutcome, ReadError> {
         let key = (conversation, writer);
-        let digest = Digest::of(bytes);
+        let digest = self.digest_of_post(bytes);
         let known = self
             .rows
             .writers
@@ -77,7 +77,8 @@ impl<S: StateRead> Applier<'_, S> {
         let Some(row) = self.rows.conversations.get(self.store, self.rows.partition, conversation)? else {
             return refused(no, ErrorCode::NotFound);
         };
-        let end = End::of(row);
+        let (end, backend) = (End::of(row), row.backend());
+        let is_deleted = row.is_deleted();
         let lacks_consent = row.lacks_consent(actor.account, post.kind);
         let encryption = row.encryption().filter(|_| post.kind.is_encrypted());
         // The first post of the asked account accepts the request.
@@ -100,8 +101,11 @@ impl<S: StateRead> Applier<'_, S> {
             return Ok(ConversationOutcome::Fenced(raised));
         }
 
-        let takes_back = self.takes_back(conversation, actor.account, &mut post, encryption.is_some())?;
-        let refusal = if takes_back {
+        let refusal = if is_deleted {
+            Some(ErrorCode::Forbidden)
+        } else if let Some(code) = self.check_refusal(conversation, backend, actor.account, &post)? {
+            Some(code)
+        } else if self.takes_back(conversation, actor.account, &mut post, encryption.is_some())? {
             None
         } else if lacks_consent {
             Some(ErrorCode::Forbidden)
@@ -130,7 +134,7 @@ impl<S: StateRead> Applier<'_, S> {
             .ok_or(ReadError::Inconsistent("a conversation's row is missing"))?;
         advance(row, &draft, time_ms, counts);
         let (seq, message_id) = (row.head, row.last_message_id);
-        self.append(conversation, draft);
+        self.append(conversation, draft)?;
         self.consume(key, actor.device, RecordedPost { digest, recorded: Recorded::Posted(seq) })?;
         if accepts {
             self.accept(conversation)?;
@@ -189,7 +193,13 @@ impl<S: StateRead> Applier<'_, S> {
 
     /// Links an edit, deletion or reaction to its target, and to the events that the target belongs
     /// to.
-    fn refer(&mut self, id: ConversationId, kind: EventKind, target: Seq, seq: Seq) -> Result<(), ReadError> {
+    pub(super) fn refer(
+        &mut self,
+        id: ConversationId,
+        kind: EventKind,
+        target: Seq,
+        seq: Seq,
+    ) -> Result<(), ReadError> {
         let mut owner = Some(target);
         while let Some(at) = owner {
             self.put_reference(id, at, seq);
@@ -436,7 +446,7 @@ fn may_refer(kind: EventKind, target: EventKind, own: bool, role: Role) -> Resul
 }
 
 /// Converts a post to an event. Seq, message id and time are set later.
-fn event_of(actor: Actor, writer: WriterId, post: Post) -> Event {
+pub(super) fn event_of(actor: Actor, writer: WriterId, post: Post) -> Event {
     Event {
         seq: Seq(0),
         message_id: MessageId(0),
@@ -461,6 +471,6 @@ fn refused(post_no: PostNo, code: ErrorCode, consumed: bool, expected: PostNo) -
 
 /// Returns the number of a post that does not decode, or 0. The number is the first field and may
 /// still be readable.
-fn post_no_of(bytes: &[u8]) -> PostNo {
+pub(super) fn post_no_of(bytes: &[u8]) -> PostNo {
     PostNo(varint_prefix(bytes).ok().flatten().map_or(0, |(value, _)| value))
 }

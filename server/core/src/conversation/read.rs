@@ -1,9 +1,11 @@
 //! Reads the state of a partition, for the edge and its pool of readers. Each function sees a
 //! single moment if its store is a snapshot.
 
+pub mod app;
 mod backup;
 mod encryption;
 mod files;
+mod groups;
 mod journal;
 mod links;
 mod related;
@@ -28,6 +30,7 @@ pub(crate) use backup::{Age, age, events_first, gates};
 pub(crate) use encryption::leaf_gates;
 pub use encryption::{fetch_commit, fetch_welcome, find_welcome, roster};
 pub use files::{HeldFile, file, files, may_upload, used, visible_file};
+pub use groups::{GroupPage, groups};
 pub use journal::erasures;
 pub(crate) use journal::journal_head;
 pub use links::link_preview;
@@ -264,7 +267,7 @@ pub fn reports(
 }
 
 /// Decodes and visits the rows in a range of keys, until `visit` returns false.
-fn all<R: Row>(
+pub(super) fn all<R: Row>(
     store: &impl StateRead,
     (from, to): (Vec<u8>, Vec<u8>),
     visit: &mut dyn FnMut(&[u8], R) -> bool,

@@ -6,10 +6,13 @@
 //! upgrade rewrites nothing. The second version of conversations and members ends with `more`, a
 //! list of numbered fields. Later additions go there and need no third version.
 
+mod backend;
 mod consent;
+mod deletion;
 mod encryption;
 mod erased;
 pub(crate) mod event;
+pub(crate) mod event_table;
 mod files;
 mod first;
 mod journal;
@@ -20,8 +23,10 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::consent::BlockRow;
 pub use self::consent::ReportRow;
+pub(crate) use self::deletion::Deletion;
 pub(crate) use self::encryption::{CommitPartRow, CommitRow, Encryption, LeavesRow, RosterRow, WelcomeRow};
 pub(crate) use self::erased::ErasedRow;
+use self::event_table::{EventPointerRow, EventTableRow};
 pub use self::files::FileRow;
 pub(crate) use self::files::{FreedRow, UsedRow};
 use self::first::{FirstConversationRow, FirstMemberRow};
@@ -403,6 +408,10 @@ impl Digest {
         Self(cut)
     }
 
+    pub(crate) fn from_u64(number: u64) -> Self {
+        Self(number.to_le_bytes())
+    }
+
     pub(crate) fn as_u64(self) -> u64 {
         u64::from_le_bytes(self.0)
     }
@@ -531,6 +540,8 @@ rows! {
     WelcomeRow: "welcome",
     JournalRow: "journal",
     SweepRow: "sweep",
+    EventTableRow: "event table",
+    EventPointerRow: "event pointer",
 }
 
 macro_rules! rows_with_a_second_version {

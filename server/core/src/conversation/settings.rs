@@ -15,7 +15,7 @@ use super::erase::decoded;
 use super::machine::{Applier, End, advance, failed};
 use super::members::system_event;
 use super::{ConversationRow, MemberRow, ReadError, Standing};
-use crate::apply_version::{WITH_ENCRYPTION, WITH_FILES, WITH_SETTINGS, WITH_SHARED_HISTORY};
+use crate::apply_version::{WITH_BACKENDS, WITH_ENCRYPTION, WITH_FILES, WITH_SETTINGS, WITH_SHARED_HISTORY};
 use crate::command::{Actor, ConversationOutcome, FileCheck};
 use crate::store::StateRead;
 use crate::versioned::RowField;
@@ -87,21 +87,21 @@ impl ConversationRow {
             None if setting == Setting::Link || is_shared_history(setting, apply) => {
                 role.may_manage() && self.allows(Right::Add, role)
             }
-            None => self.allows(Right::Edit, role),
+            None => self.allows(Right::Edit, role) && (role.may_manage() || !is_data(setting, apply)),
         }
     }
 }
 
 /// The settings while a request changes them.
 #[derive(Clone, PartialEq)]
-struct Values {
-    title: String,
-    settings: Settings,
+pub(super) struct Values {
+    pub(super) title: String,
+    pub(super) settings: Settings,
 }
 
 impl Values {
     /// Makes one change. Returns it as the event shows it.
-    fn change(&mut self, field: Field, apply: u16) -> Result<Field, ErrorCode> {
+    pub(super) fn change(&mut self, field: Field, apply: u16) -> Result<Field, ErrorCode> {
         const INVALID: ErrorCode = ErrorCode::InvalidArgument;
         let (setting, value) = (Setting(field.id), &field.value);
         let text = |limit| std::str::from_utf8(value).ok().filter(|text| text.len() <= limit).ok_or(INVALID);
@@ -125,6 +125,9 @@ impl Values {
                 return Ok(setting.to(&GroupPicture { key: FileKey::default(), ..picture }));
             }
             _ if is_shared_history(setting, apply) && bool::from_bytes(value) != Some(true) => return Err(INVALID),
+            _ if is_data(setting, apply) && value.len() > limits::OTHER_SETTINGS_BYTES => {
+                return Err(ErrorCode::LimitExceeded);
+            }
             Setting::Topic if text(limits::TOPIC).is_err() => return Err(INVALID),
             Setting::Keep if u64::from_bytes(value).is_none_or(|seconds| seconds == 0) => return Err(INVALID),
             _ if right_of(setting).is_some() && !Role::from_bytes(value).is_some_and(Role::may_post) => {
@@ -159,6 +162,12 @@ fn has_rule(setting: Setting, apply: u16) -> bool {
         || right_of(setting).is_some()
         || is_shared_history(setting, apply)
         || is_encryption(setting, apply)
+        || is_data(setting, apply)
+}
+
+/// Apps trust the data of a group, so ordinary members never change it.
+fn is_data(setting: Setting, apply: u16) -> bool {
+    setting == Setting::Data && apply >= WITH_BACKENDS
 }
 
 fn is_encryption(setting: Setting, apply: u16) -> bool {
@@ -242,7 +251,7 @@ impl<S: StateRead> Applier<'_, S> {
 
     /// Appends the event and changes the row. The event fits into a frame, because no value has
     /// more than 512 bytes.
-    fn commit_settings(
+    pub(super) fn commit_settings(
         &mut self,
         author: AccountId,
         id: ConversationId,
@@ -269,7 +278,7 @@ impl<S: StateRead> Applier<'_, S> {
             }
             row.store_settings(&settings);
         })?;
-        self.append(id, draft);
+        self.append(id, draft)?;
         Ok(())
     }
 

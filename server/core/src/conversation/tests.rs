@@ -8,11 +8,14 @@
     reason = "the numbers in tests are small"
 )]
 
+mod app;
+mod audit;
 mod closed;
 mod commits;
 mod consent;
 mod content;
 mod counts;
+mod deletion;
 mod encryption;
 mod erasing;
 mod fences;

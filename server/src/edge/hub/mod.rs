@@ -45,6 +45,7 @@ use rove_core::inbox::{Changes, Published, SearchLimits};
 use rove_core::presence::{Deliveries, PresenceTable};
 use rove_core::streams::Publication;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, Seq, SessionId};
+use rove_protocol::message::Policy;
 use rove_protocol::registry::{ErrorCode, StreamMode};
 use tokio::sync::Notify;
 
@@ -95,7 +96,7 @@ pub struct Hub {
     people: RwLock<People>,
     registry: RwLock<Registry>,
     notified: RwLock<Notified>,
-    published: Published,
+    published: Arc<Published>,
     presence: Mutex<PresenceTable>,
     deliveries: Mutex<Deliveries>,
     peers: OnceLock<Arc<dyn PresencePeers>>,
@@ -105,6 +106,7 @@ pub struct Hub {
     /// Maps conversations to partitions. Set before the first conversation is opened.
     shards: OnceLock<ShardMap>,
     pull: RwLock<PullThreshold>,
+    policy: RwLock<Policy>,
     heartbeat: Duration,
     sessions: AtomicU64,
     stats: Arc<EdgeStats>,
@@ -124,7 +126,7 @@ impl Hub {
             people: RwLock::default(),
             registry: RwLock::default(),
             notified: RwLock::default(),
-            published: Published::new(config.partitions, SearchLimits::of_node(config.partitions)),
+            published: Arc::new(Published::new(config.partitions, SearchLimits::of_node(config.partitions))),
             // The start time rises with each start of the node, as an incarnation must.
             presence: Mutex::new(PresenceTable::new(started_ms, heartbeat_ms)),
             deliveries: Mutex::default(),
@@ -133,6 +135,7 @@ impl Hub {
             state: OnceLock::new(),
             shards: OnceLock::new(),
             pull: RwLock::new(config.pull),
+            policy: RwLock::default(),
             heartbeat: config.heartbeat,
             sessions: AtomicU64::new(0),
             stats: Arc::new(EdgeStats::new(config.refusals.clone())),
@@ -158,6 +161,16 @@ impl Hub {
     /// Changes the threshold for conversations that are opened from now on.
     pub fn set_pull(&self, pull: PullThreshold) {
         *self.pull.write() = pull;
+    }
+
+    /// Returns what users may do.
+    pub fn policy(&self) -> Policy {
+        *self.policy.read()
+    }
+
+    /// Changes the policy for all further requests. Clients learn it with their next session.
+    pub fn set_policy(&self, policy: Policy) {
+        *self.policy.write() = policy;
     }
 
     pub fn online(&self) -> usize {
@@ -224,7 +237,7 @@ impl Hub {
         self.presence.lock().unwatch(subscriber.session);
     }
 
-    pub(super) fn published(&self) -> &Published {
+    pub(crate) fn published(&self) -> &Arc<Published> {
         &self.published
     }
 

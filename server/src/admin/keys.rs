@@ -1,0 +1,131 @@
+//! The keys of back ends, as operators manage them.
+
+use std::fmt;
+
+use axum::extract::{Path, State};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::{delete, get};
+use axum::{Json, Router};
+use http::StatusCode;
+use rove_core::apply_version::WITH_BACKENDS;
+use rove_core::directory::DirectoryCommand;
+use rove_core::directory::backends::{AppKeyRow, BackendChange, KEYS, Scopes};
+use rove_protocol::ids::AccountId;
+use serde::{Deserialize, Serialize};
+
+use super::accounts::{needs, propose, read, time};
+use super::bots::{create_bot, find, find_with_device, invalid};
+use super::server::{Admin, failure};
+use crate::http::{Api, ApiError};
+use crate::secrets::{KEY_PREFIX, Secret};
+
+/// Limit of the name of a key, in bytes: it fits into a line of the list.
+const NAME: usize = 64;
+/// The longest life of a key that expires: a century.
+const LIFE_S: u64 = 100 * 365 * 86_400;
+
+/// The body of `POST /v1/bots/{handle}/keys`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct CreateKey {
+    pub(crate) scopes: Vec<String>,
+    #[serde(default)]
+    pub(crate) name: String,
+    pub(crate) expires_in_s: Option<u64>,
+}
+
+/// A new key. The server never returns it again.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct NewKey {
+    pub(crate) id: String,
+    pub(crate) key: String,
+    /// Whether the request has also created the bot.
+    pub(crate) new_bot: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Key {
+    id: String,
+    name: String,
+    scopes: Vec<String>,
+    created_ms: u64,
+    expires_ms: Option<u64>,
+}
+
+/// The answer to `GET /v1/bots/{handle}/keys`, the oldest key first.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Keys {
+    keys: Vec<Key>,
+}
+
+impl fmt::Display for Keys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let width = self.keys.iter().map(|key| key.scopes.join(",").len()).fold(6, usize::max);
+        write!(f, "{:12}  {:16}  {:16}  {:width$}  NAME", "KEY", "CREATED", "EXPIRES", "SCOPES")?;
+        self.keys.iter().try_for_each(|Key { id, name, scopes, created_ms, expires_ms }| {
+            let end = expires_ms.map_or_else(|| "never".to_owned(), time);
+            write!(f, "\n{id}  {:16}  {end:16}  {:width$}  {name}", time(*created_ms), scopes.join(","))
+        })
+    }
+}
+
+pub(super) fn router() -> Router<Admin> {
+    Router::new()
+        .route("/v1/bots/{handle}/keys", get(list).post(create))
+        .route("/v1/bots/{handle}/keys/{id}", delete(revoke))
+}
+
+async fn keys_of(api: &Api, backend: AccountId) -> Result<Vec<AppKeyRow>, Response> {
+    read(api, move |directory| directory.app_keys(backend)).await
+}
+
+async fn list(State(Admin { api, .. }): State<Admin>, Path(handle): Path<String>) -> Result<Json<Keys>, Response> {
+    let mut rows = keys_of(&api, find(&api, &handle).await?).await?;
+    rows.sort_by_key(|row| row.created_ms);
+    let key = |AppKeyRow { key, scopes, name, created_ms, expires_ms, .. }| {
+        let scopes = scopes.names().into_iter().map(str::to_owned).collect();
+        Key { id: AppKeyRow::id_of(&key), name, scopes, created_ms, expires_ms }
+    };
+    Ok(Json(Keys { keys: rows.into_iter().map(key).collect() }))
+}
+
+async fn create(
+    State(Admin { api, .. }): State<Admin>,
+    Path(handle): Path<String>,
+    Json(CreateKey { scopes, name, expires_in_s }): Json<CreateKey>,
+) -> Result<Json<NewKey>, Response> {
+    let scopes: Scopes = scopes.join(",").parse().map_err(invalid)?;
+    if name.len() > NAME || name.chars().any(char::is_control) {
+        return Err(invalid(format!("the name of a key may have {NAME} bytes, and no control characters")));
+    }
+    if expires_in_s.is_some_and(|life_s| !(1..=LIFE_S).contains(&life_s)) {
+        return Err(invalid("a key can expire after 1 second to 100 years"));
+    }
+    needs(api.node(), WITH_BACKENDS).await?;
+    let new_bot = find(&api, &handle).await.is_err_and(|error| error.status() == StatusCode::NOT_FOUND);
+    if new_bot {
+        create_bot(&api, &handle, String::new()).await?;
+    }
+    let backend = find_with_device(&api, &handle).await?.account;
+    if keys_of(&api, backend).await?.len() >= KEYS {
+        return Err(failure(StatusCode::CONFLICT, format!("{handle} has {KEYS} keys already; revoke one first")));
+    }
+    let secret = Secret::draw().map_err(|error| ApiError::from(error).into_response())?;
+    let (key, expires_ms) = (secret.digest(), expires_in_s.map(|life_s| api.node().now_ms() + life_s * 1_000));
+    let change = BackendChange::AddKey { key, scopes, name, expires_ms };
+    propose(api.node(), &DirectoryCommand::Backend { backend, change }).await?;
+    Ok(Json(NewKey { id: AppKeyRow::id_of(&key), key: format!("{KEY_PREFIX}{}", secret.text()), new_bot }))
+}
+
+async fn revoke(
+    State(Admin { api, .. }): State<Admin>,
+    Path((handle, id)): Path<(String, String)>,
+) -> Result<StatusCode, Response> {
+    let backend = find(&api, &handle).await?;
+    let Some(row) = keys_of(&api, backend).await?.into_iter().find(|row| row.id().eq_ignore_ascii_case(&id)) else {
+        let unknown = format!("{handle} has no such key; see `rove-server admin bot key list {handle}`");
+        return Err(failure(StatusCode::NOT_FOUND, unknown));
+    };
+    let change = BackendChange::RevokeKey { key: row.key };
+    propose(api.node(), &DirectoryCommand::Backend { backend, change }).await
+}

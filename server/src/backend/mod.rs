@@ -1,0 +1,7 @@
+//! The services that call the back ends of apps.
+
+pub(crate) mod check;
+pub(crate) mod events;
+pub(crate) mod hooks;
+pub(crate) mod json;
+pub(crate) mod webhook;

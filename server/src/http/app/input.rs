@@ -1,0 +1,64 @@
+//! Extractors for the paths, bodies and pages of the routes for back ends.
+
+use axum::body::Bytes;
+use axum::extract::{FromRequest, FromRequestParts, Path, Request};
+use http::request::Parts;
+use http::{HeaderValue, header};
+use serde::de::DeserializeOwned;
+
+use crate::http::error::ApiError;
+use crate::http::extract::Body;
+
+/// Limit of the id of a user and of the key of a conversation, in bytes: three UUIDs and a prefix.
+const ID: usize = 128;
+/// The usual and the largest number of objects in a page.
+const PAGE: u32 = 100;
+const LARGEST_PAGE: u32 = 1_000;
+
+/// Checks the id of a user or the key of a conversation. Any text is allowed.
+pub(super) fn check_id(field: &str, id: &str) -> Result<(), ApiError> {
+    if (1..=ID).contains(&id.len()) {
+        return Ok(());
+    }
+    Err(ApiError::invalid(format!("{field}: 1 to {ID} bytes are allowed, and this has {}", id.len())))
+}
+
+/// Returns the size of a page for the parameter `limit`.
+pub(super) fn page_size(limit: Option<u32>) -> Result<usize, ApiError> {
+    match limit.unwrap_or(PAGE) {
+        size @ 1..=LARGEST_PAGE => Ok(size as usize),
+        _ => Err(ApiError::invalid(format!("limit: give 1 to {LARGEST_PAGE}"))),
+    }
+}
+
+/// The parameters of the path. With a struct for `T`, an error names the parameter.
+pub(super) struct Segments<T>(pub(super) T);
+
+impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for Segments<T> {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
+        let path = Path::from_request_parts(parts, state).await;
+        path.map(|Path(value)| Self(value)).map_err(|error| ApiError::invalid(error.body_text()))
+    }
+}
+
+/// A JSON object. An empty body counts as `{}`. The content type is ignored, because `curl -d`
+/// declares a form.
+pub(super) struct Object<T>(pub(super) T);
+
+impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Object<T> {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
+        let bytes = Bytes::from_request(request, state).await.map_err(|error| ApiError::invalid(error.body_text()))?;
+        let bytes = if bytes.trim_ascii().is_empty() { Bytes::from_static(b"{}") } else { bytes };
+        // Serde would also fill a struct from an array.
+        if bytes.iter().find(|byte| byte.is_ascii_graphic()) != Some(&b'{') {
+            return Err(ApiError::invalid("the body must be a JSON object"));
+        }
+        let mut request = Request::new(bytes.into());
+        request.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        Body::from_request(request, state).await.map(|Body(value)| Self(value))
+    }
+}

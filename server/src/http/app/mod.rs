@@ -1,0 +1,136 @@
+//! The routes under `/v1/app/`, with which the back end of an app controls the chat.
+//!
+//! Every route has a scope. [`guard`] checks the key and the scope before the body is read, and
+//! gives the handler a [`Backend`]. A handler finds objects only through the account of that back
+//! end, so those of another one do not exist for it.
+
+mod conversations;
+pub(super) mod events;
+mod guard;
+mod history;
+mod input;
+mod members;
+mod messages;
+mod place;
+pub(super) mod tokens;
+mod unread;
+mod users;
+
+use axum::routing::{MethodRouter, delete, get, post, put};
+use axum::{Router, middleware};
+use rove_core::directory::backends::Scope;
+use utoipa::OpenApi;
+use utoipa::openapi::path::Operation;
+use utoipa::openapi::{Content, Ref, ResponseBuilder};
+
+use self::guard::Backend;
+use super::api::Api;
+
+pub(super) fn routes(api: &Api) -> Router<Api> {
+    let table: Vec<(&str, Scope, MethodRouter<Api>)> = vec![
+        ("users", Scope::Users, get(users::list_users)),
+        ("users/{id}", Scope::Users, put(users::put_user).get(users::get_user).delete(users::delete_user)),
+        ("users/{id}/avatar", Scope::Users, delete(users::delete_user_avatar).put(users::put_user_avatar)),
+        ("users/{id}/suspend", Scope::Users, post(users::suspend_user)),
+        ("users/{id}/restore", Scope::Users, post(users::restore_user)),
+        ("users/{id}/log-out", Scope::Users, post(users::log_out_user)),
+        ("users/{id}/token", Scope::Tokens, post(tokens::create_token)),
+        ("conversations", Scope::Conversations, get(conversations::list_conversations)),
+        (
+            "conversations/{key}",
+            Scope::Conversations,
+            put(conversations::put_conversation)
+                .get(conversations::get_conversation)
+                .delete(conversations::delete_conversation),
+        ),
+        ("conversations/{key}/members", Scope::Conversations, get(members::list_members)),
+        (
+            "conversations/{key}/members/{id}",
+            Scope::Conversations,
+            put(members::put_member).delete(members::delete_member),
+        ),
+        ("conversations/{key}/messages", Scope::Read, get(history::list_messages)),
+        ("conversations/{key}/messages", Scope::Post, post(messages::send_message)),
+        (
+            "conversations/{key}/messages/{seq}",
+            Scope::Post,
+            delete(messages::delete_message).patch(messages::edit_message),
+        ),
+        ("conversations-by-id/{id}/messages", Scope::Read, get(history::list_messages_by_id)),
+        ("conversations-by-id/{id}/messages/{seq}", Scope::Post, delete(messages::delete_message_by_id)),
+        ("unread", Scope::Read, post(unread::count_unread)),
+        ("events", Scope::Events, get(events::list_events)),
+    ];
+    table.into_iter().fold(Router::new(), |router, (path, scope, methods)| {
+        let guard = middleware::from_fn_with_state((api.clone(), scope), guard::guard);
+        router.route(&format!("/v1/app/{path}"), methods.route_layer(guard))
+    })
+}
+
+#[derive(OpenApi)]
+#[openapi(
+    components(schemas(
+        crate::backend::check::CheckAnswer,
+        crate::backend::check::CheckRequest,
+        crate::backend::webhook::EventBatch
+    )),
+    paths(
+        users::list_users,
+        users::put_user,
+        users::get_user,
+        users::delete_user,
+        users::put_user_avatar,
+        users::delete_user_avatar,
+        users::suspend_user,
+        users::restore_user,
+        users::log_out_user,
+        tokens::create_token,
+        conversations::list_conversations,
+        conversations::put_conversation,
+        conversations::get_conversation,
+        conversations::delete_conversation,
+        members::list_members,
+        members::put_member,
+        members::delete_member,
+        history::list_messages,
+        history::list_messages_by_id,
+        messages::send_message,
+        messages::edit_message,
+        messages::delete_message,
+        messages::delete_message_by_id,
+        unread::count_unread,
+        events::list_events,
+    )
+)]
+struct Document;
+
+/// The errors that every route can have.
+const ERRORS: [(&str, &str); 8] = [
+    ("400", "The request is invalid. The message names the field"),
+    ("401", "The key is missing, revoked or expired"),
+    ("403", "The key lacks a scope, or the action is not allowed"),
+    ("404", "This back end has no such object"),
+    ("413", "The request is too large"),
+    ("429", "Too many requests. Repeat after Retry-After"),
+    ("431", "The path or the header fields are too large"),
+    ("503", "The outcome is unknown. Repeat the request, at any node"),
+];
+
+/// Returns the part of the OpenAPI document with these routes.
+pub(super) fn document() -> utoipa::openapi::OpenApi {
+    let mut document = Document::openapi();
+    for item in document.paths.paths.values_mut() {
+        let methods = [&mut item.get, &mut item.put, &mut item.post, &mut item.patch, &mut item.delete];
+        methods.into_iter().flatten().for_each(complete);
+    }
+    document
+}
+
+fn complete(operation: &mut Operation) {
+    operation.tags = Some(vec!["app".to_owned()]);
+    for (status, description) in ERRORS {
+        let body = Content::new(Some(Ref::from_schema_name("ErrorBody")));
+        let response = ResponseBuilder::new().description(description).content("application/json", body);
+        operation.responses.responses.entry(status.to_owned()).or_insert(response.into());
+    }
+}

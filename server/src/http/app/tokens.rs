@@ -1,0 +1,104 @@
+//! One-time tokens with which the users of a back end log in.
+//!
+//! An app sends such a token in the place of an ID token, so released SDKs need no change.
+
+use std::net::IpAddr;
+
+use axum::Json;
+use rove_core::directory::{AccountRow, CodePurpose, Digest, DirectoryCommand, NewCode};
+use rove_protocol::registry::ErrorCode;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::Backend;
+use super::input::Object;
+use super::users::{UserPath, unavailable};
+use crate::http::accounts::read;
+use crate::http::api::Api;
+use crate::http::error::{ApiError, ErrorBody};
+use crate::secrets::{Secret, digest_of};
+
+const PREFIX: &str = "rove_token_";
+/// The usual life of a token, which is that of an ID token, and the longest one.
+const LIFE_S: u32 = 600;
+const LONGEST_LIFE_S: u32 = 86_400;
+
+/// A request for a token.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewUserToken {
+    /// How long the token can be used, in seconds. The default is 600.
+    #[schema(minimum = 1, maximum = 86400)]
+    expires_in_s: Option<u32>,
+}
+
+/// A token that logs in one device. The device then stays logged in.
+#[derive(Serialize, ToSchema)]
+pub(super) struct UserToken {
+    /// The app gives it to the SDK as its ID token.
+    token: String,
+    expires_in_s: u32,
+}
+
+/// Creates a token with which one device of a user logs in.
+#[utoipa::path(post, path = "/v1/app/users/{id}/token", security(("key" = ["tokens"])), params(UserPath),
+    request_body = NewUserToken,
+    responses((status = 200, description = "A new token", body = UserToken),
+        (status = 409, description = "The user is suspended or deleted", body = ErrorBody)))]
+pub(super) async fn create_token(
+    backend: Backend,
+    UserPath { id }: UserPath,
+    Object(request): Object<NewUserToken>,
+) -> Result<Json<UserToken>, ApiError> {
+    let expires_in_s = request.expires_in_s.unwrap_or(LIFE_S);
+    if !(1..=LONGEST_LIFE_S).contains(&expires_in_s) {
+        return Err(ApiError::invalid(format!("expires_in_s: give 1 to {LONGEST_LIFE_S}")));
+    }
+    let user = backend.user(&id).await?;
+    if user.suspended {
+        return Err(unavailable("id: the user is suspended or deleted; restore it first"));
+    }
+    let (secret, lifetime_ms) = (Secret::draw()?, u64::from(expires_in_s) * 1_000);
+    let code = NewCode { code: secret.digest(), purpose: CodePurpose::LogIn, account: user.account, lifetime_ms };
+    backend.propose(&id, DirectoryCommand::AddCodes { codes: vec![code] }).await?;
+    Ok(Json(UserToken { token: format!("{PREFIX}{}", secret.text()), expires_in_s }))
+}
+
+/// Returns whether a back end has issued an ID token, and not an OpenID provider.
+pub(in crate::http) fn is_token(text: &str) -> bool {
+    text.starts_with(PREFIX)
+}
+
+pub(in crate::http) fn invalid(refusal: ErrorCode) -> ApiError {
+    ApiError::new(refusal, "the token is wrong, was used before, or has expired; get a new one from the app's server")
+}
+
+/// Returns the digest and the account of a token, or `refusal`. A used token passes only in the
+/// repeat of its log-in, which has the same `idempotency`.
+pub(in crate::http) async fn verified(
+    api: &Api,
+    from: IpAddr,
+    token: &str,
+    idempotency: Option<Digest>,
+    refusal: ErrorCode,
+) -> Result<(Digest, AccountRow), ApiError> {
+    let now_ms = api.node().now_ms();
+    let found = async {
+        let Some(code) = token.strip_prefix(PREFIX).and_then(digest_of) else { return Ok(None) };
+        api.node().catch_up_directory().await?;
+        let found = read(api, move |directory| {
+            let unused =
+                directory.code(&code)?.filter(|row| row.purpose == CodePurpose::LogIn && row.expires_ms > now_ms);
+            let first = idempotency.map_or(Ok(None), |key| directory.idempotency(&key))?;
+            let account = unused.map(|row| row.account).or(first.map(|row| row.account));
+            Ok(account.map_or(Ok(None), |account| directory.account(account))?.map(|row| (code, row)))
+        });
+        found.await
+    };
+    // Only wrong tokens count for the network. Thousands of phones may share its address.
+    if let Some(found) = found.await? {
+        return Ok(found);
+    }
+    api.0.limits.code(from, now_ms)?;
+    Err(invalid(refusal))
+}
