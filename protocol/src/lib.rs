@@ -22,6 +22,7 @@ pub mod extension;
 pub mod file;
 pub mod frame;
 pub mod ids;
+mod json;
 mod kinds;
 pub mod limits;
 pub mod message;

@@ -31,7 +31,7 @@ impl Event {
         Some(Self { kind: self.kind, ..Self { kind: EventKind::Edit, ..self.clone() }.erased()? })
     }
 
-    /// Returns a message without the text that an edit has replaced. `None` if it has no text.
+    /// Returns a message without the text and data that an edit has replaced. `None` without text.
     ///
     /// Its files stay, so that clients can apply the edit. The preview of a web page stays if
     /// `keeps` is true for its link. These links are the new caption: later edits need them.
@@ -49,6 +49,7 @@ impl Event {
             caption.clear();
         }
         let mut rest = self.with_content(caption, &all, &stays);
+        rest.extensions = rest.extensions.with_data(None);
         if rest.extensions.iter().count() < limits::EXTENSIONS && rest.encode_body().len() + MARK_BYTES <= limits::FRAME
         {
             rest.extensions = rest.extensions.with_flag(PostExtension::Replaced, true);

@@ -156,7 +156,7 @@ fn every_frame_and_method_lists_its_errors() {
 }
 
 /// The documents with requirements, in order.
-const DOCUMENTS: [&str; 13] = [
+const DOCUMENTS: [&str; 14] = [
     "framing.md",
     "streams.md",
     "messages.md",
@@ -170,6 +170,7 @@ const DOCUMENTS: [&str; 13] = [
     "search.md",
     "linking.md",
     "encryption.md",
+    "data.md",
 ];
 
 /// Returns the ids of all requirements, in the order of the documents.

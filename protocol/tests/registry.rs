@@ -186,6 +186,12 @@ fn limits_of_code() -> BTreeMap<String, u64> {
         TRANSFER_MS,
         ARCHIVE_PART,
         ARCHIVE_PARTS,
+        DATA,
+        DATA_TYPE,
+        DATA_DEPTH,
+        SIGNAL,
+        USER_ID,
+        PROFILES_WITH_IDS,
     )
 }
 

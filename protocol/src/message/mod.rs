@@ -5,6 +5,7 @@
 
 mod commit;
 mod conversation;
+mod data;
 mod datagram;
 mod delivery;
 mod erasures;
@@ -16,6 +17,7 @@ mod hello;
 mod inbox;
 mod keys;
 mod people;
+mod policy;
 mod post;
 mod profile;
 mod push;
@@ -40,6 +42,7 @@ pub use commit::{
     Plaintext, Roster,
 };
 pub use conversation::{Closed, Confirm, Confirmed, Fence, KnownEvent, Mark, Open, Opened, Receipt, Unavailable};
+pub use data::{CustomData, DataError, Signal};
 pub use datagram::{Heartbeat, HeartbeatAck, Presence, PresenceItem, Typing};
 pub use delivery::{Delivered, MarkDelivered};
 pub use erasures::{Erasure, Erasures, GetErasures, JournalCursor, JournalHead, JournalPage};
@@ -55,6 +58,7 @@ pub use keys::{
     AccountKeys, ClaimKeys, ClaimedKey, ClaimedKeys, DeviceRef, GetKeys, KeyPackage, LeafInfo, PublicKey, PutKeys,
 };
 pub use people::{AnswerRequest, Block, EventCopy, EventRef, GetPrivacy, LineStanding, Report, ReportWith, SetPrivacy};
+pub use policy::Policy;
 pub use post::{Post, Posted, Refused};
 pub use profile::{AvatarId, GetProfiles, Profile, ProfileExtras, Profiles, ProfilesChanged, SetProfile, Status};
 pub use push::{PushRegistered, QuietHours, RegisterPush};
@@ -80,7 +84,7 @@ macro_rules! for_each_message {
             frames {
                 Hello Welcome Request Response GoAway Suspend Closed InboxOpen InboxSynced
                 Opened Confirm Confirmed Fence Unavailable Posted Refused Mark Receipt Fetch Page
-                Heartbeat HeartbeatAck Presence Typing ProfilesChanged FetchRelated
+                Heartbeat HeartbeatAck Presence Typing ProfilesChanged FetchRelated Signal
             }
             // Bodies of frames that keep unknown extensions.
             extended { Event Post InboxLine Open }
@@ -94,7 +98,7 @@ macro_rules! for_each_message {
                 CreateGroupWith PreviewLink LinkPreview GetThreads Threads
                 FindPeople FoundPeople MarkDelivered JournalHead GetErasures Erasures
                 PostFiles Attachments GroupPicture Restore DeviceTimes NewTokens Tokens
-                Search SearchPage ReportWith
+                Search SearchPage ReportWith CustomData
                 PutKeys GetKeys AccountKeys ClaimKeys ClaimedKeys GetRoster Roster Commit CommitInfo
                 CommitRecord CommitPart FetchCommit FoundCommit FindWelcome FoundWelcome Plaintext
                 PutVault GetVault Vault MarkVault PutArchive GetArchive ArchivePart
@@ -158,9 +162,9 @@ pub(crate) fn within(holds: bool) -> Result<(), DecodeError> {
 }
 
 /// Skips a frame of an unknown even type. Any other frame that the stream does not carry is an
-/// error.
+/// error, except a [`Signal`]: programs from before it must still skip it.
 fn not_carried(frame_type: FrameType) -> Result<(), DecodeError> {
-    if frame_type.name().is_some() {
+    if frame_type.name().is_some() && frame_type != FrameType::Signal {
         Err(DecodeError::FrameUnexpected(frame_type))
     } else if frame_type.0 % 2 == 1 {
         Err(DecodeError::UnknownFrame(frame_type))

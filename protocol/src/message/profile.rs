@@ -93,6 +93,25 @@ impl Profiles {
         Self { profiles: List::extended(items.collect()) }
     }
 
+    /// Like [`Profiles::with_extras`], with the ids that a back end has for the accounts. Leaves
+    /// out all ids if there are more than [`limits::PROFILES_WITH_IDS`] profiles.
+    pub fn with_user_ids(profiles: Vec<(Profile, ProfileExtras, Option<String>)>) -> Self {
+        let fits = profiles.len() <= limits::PROFILES_WITH_IDS;
+        let items = profiles.into_iter().map(|(profile, extras, id)| match id.filter(|_| fits) {
+            Some(id) => (profile, extras.extensions().with(ProfileExtension::UserId.0, id.into())),
+            None => (profile, extras.extensions()),
+        });
+        Self { profiles: List::extended(items.collect()) }
+    }
+
+    /// Like [`Profiles::into_extras`], with the user ids. An invalid id counts as none.
+    pub fn into_user_ids(self) -> impl Iterator<Item = (Profile, ProfileExtras, Option<String>)> {
+        self.profiles.into_extended().into_iter().map(|(profile, extensions)| {
+            let id = extensions.get(ProfileExtension::UserId.0).filter(|id| (1..=limits::USER_ID).contains(&id.len()));
+            (profile, ProfileExtras::of(&extensions), id.and_then(|id| String::from_utf8(id.to_vec()).ok()))
+        })
+    }
+
     pub fn into_extras(self) -> impl Iterator<Item = (Profile, ProfileExtras)> {
         self.profiles.into_extended().into_iter().map(|(profile, extensions)| (profile, ProfileExtras::of(&extensions)))
     }

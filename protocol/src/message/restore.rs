@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{Body, FileLimits, Hello, Message, Welcome, body};
+use super::{Body, FileLimits, Hello, Message, Policy, Welcome, body};
 use crate::extension::Extensions;
 use crate::frame::put_frame;
 use crate::registry::{HelloExtension, WelcomeExtension};
@@ -89,12 +89,17 @@ impl Welcome {
 
     /// Like [`Welcome::to_frame_with`], and announces the limits of files.
     pub fn to_frame_with_limits(&self, restore: Option<Restore>, files: FileLimits) -> Vec<u8> {
+        self.to_frame_with_policy(restore, files, Policy::default())
+    }
+
+    /// Like [`Welcome::to_frame_with_limits`], and announces the policy.
+    pub fn to_frame_with_policy(&self, restore: Option<Restore>, files: FileLimits, policy: Policy) -> Vec<u8> {
         let mut extensions = Extensions::default();
         let (mut body, mut frame) = (self.encode_body(), Vec::new());
         if let Some(restore) = restore {
             extensions = extensions.with(WelcomeExtension::Restore.0, restore.encode_body().into());
         }
-        extensions = files.add_to(extensions);
+        extensions = policy.add_to(files.add_to(extensions));
         if extensions != Extensions::default() {
             extensions.put(&mut body);
         }

@@ -214,6 +214,8 @@ make_with_new! {
         avatar = |e| e.option(), role,
     }
     FoundPeople { people = |e| e.list(6), total, complete }
+    CustomData { data_type = |e| e.text(limits::DATA_TYPE), json = |e| e.text(200) }
+    Signal { conversation, account, data_type = |e| e.text(limits::DATA_TYPE), json = |e| e.text(200) }
     JournalHead { newest, unannounced }
     JournalCursor { conversation, after }
     GetErasures { cursors = |e| e.list(limits::JOURNALS) }

@@ -28,6 +28,11 @@ pub fn receive(stream: &str, direction: &str, bytes: Vec<u8>) -> Result<Received
     let mut received = Received { messages: Vec::new(), again: Vec::new() };
     for frame in frames(stream, bytes)? {
         let frame_type = frame.frame_type;
+        if let Some(signal) = Signal::of_frame(&frame).filter(|_| stream == "datagram") {
+            signal.put_frame(&mut received.again);
+            received.messages.push(json!({ "message": "Signal", "fields": signal.fields() }));
+            continue;
+        }
         let message = one(stream, direction, frame, &mut received.again)?;
         received.messages.push(message.unwrap_or_else(|| json!({ "skipped": frame_type.0 })));
     }

@@ -14,6 +14,7 @@
 mod carrier;
 #[path = "../common/mod.rs"]
 mod common;
+mod data;
 mod encryption;
 mod erasures;
 mod samples;
@@ -88,8 +89,14 @@ fn of_samples() -> Vec<(&'static str, Vec<Value>)> {
         let place = json!({ "stream": "datagram", "direction": direction });
         files[4].1.push(vector(name, why, &place, &bytes));
     }
-    let bodies = samples::bodies().into_iter().chain(encryption::bodies()).chain(erasures::bodies());
-    let bodies = bodies.map(|(name, why, bytes)| vector(name, why, &json!({ "stream": "body", "body": name }), &bytes));
+    for (stream, direction, (name, why, bytes)) in data::frames() {
+        let (_, vectors) = files.iter_mut().find(|(file, _)| *file == stream).unwrap();
+        vectors.push(vector(name, why, &json!({ "stream": stream, "direction": direction }), &bytes));
+    }
+    let bodies =
+        samples::bodies().into_iter().chain(encryption::bodies()).chain(erasures::bodies()).chain(data::bodies());
+    let place = |name: &str| json!({ "stream": "body", "body": name.split(' ').next() });
+    let bodies = bodies.map(|(name, why, bytes)| vector(name, why, &place(name), &bytes));
     files.push(("bodies", bodies.collect()));
     files
 }
