@@ -6,6 +6,7 @@
 mod account;
 mod consent;
 mod conversation;
+mod data;
 mod encryption;
 mod feed;
 mod group;
@@ -30,6 +31,7 @@ use rove_protocol::registry::ErrorCode;
 use tokio::sync::watch;
 
 pub use self::conversation::{Conversation, PostHandle};
+pub use self::data::Signals;
 pub use self::feed::Feed;
 use crate::inner::{Inner, Native, remove_orphans};
 use crate::net::Network;

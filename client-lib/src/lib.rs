@@ -57,7 +57,7 @@ struct Guide;
 
 pub use address::{DEFAULT_PORT, ServerAddress, Trust};
 pub use bytes::Bytes;
-pub use client::{Client, Conversation, Feed, PostHandle};
+pub use client::{Client, Conversation, Feed, PostHandle, Signals};
 #[allow(deprecated, reason = "older programs use them")]
 pub use deprecated::{Conversations, ReceiptInfo};
 pub use files::{AttachedFile, Attachment, MediaDetails, Pixels, Preview, original_picture, preview_page, thumbhash};
@@ -89,10 +89,12 @@ pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, Replies
 pub use rove_client_core::types::{
     AccountInfo, Carrier, ClientStats, ConnectionState, ConversationDetails, ConversationSummary, DELETED_ACCOUNT,
     DeviceDetails, DeviceInfo, ExportPage, NotifyPreference, Person, PresenceInfo, PresenceMap, Profile, StoredEvent,
-    Unsent, Version,
+    TotalUnread, Unsent, Version,
 };
 pub use rove_protocol::file::{FileInfo, FileKind};
 pub use rove_protocol::ids;
-pub use rove_protocol::message::{Event, JoinLink, Right, SetPrivacy as Privacy, Settings, Status, UnreadMention};
+pub use rove_protocol::message::{
+    CustomData, Event, JoinLink, Policy, Right, SetPrivacy as Privacy, Settings, Signal, Status, UnreadMention,
+};
 pub use rove_protocol::registry;
 pub use store::{SecretStore, StoreLocation};

@@ -7,7 +7,7 @@ use rove_protocol::extension::Extensions;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::Body as _;
+use rove_protocol::message::{Body as _, CustomData};
 use rove_protocol::registry::{ContentType, ConversationKind, EventKind, PostExtension};
 
 use crate::client::{Client, Command, ItemChange};
@@ -63,6 +63,13 @@ impl Message {
     pub fn with_files(caption: &str, files: Vec<Attachment>, options: PostOptions) -> Result<Self, Error> {
         let message = Self::edit(caption, options)?;
         Ok(Self { draft: attach(message.draft, caption, files)?, ..message })
+    }
+
+    /// Attaches data of the app, if there is any.
+    pub fn with_data(mut self, data: Option<&CustomData>) -> Result<Self, Error> {
+        let data = data.cloned().map(CustomData::checked).transpose()?;
+        self.draft.extensions = self.draft.extensions.with_data(data.as_ref());
+        Ok(self)
     }
 
     /// Creates the new text of a message. An empty text removes the caption of files.

@@ -3,6 +3,7 @@
 mod obstacle;
 
 use rove_protocol::error::Violation;
+use rove_protocol::message::DataError;
 use rove_protocol::registry::ErrorCode;
 use rove_protocol::transport::TransportError;
 
@@ -78,6 +79,15 @@ pub enum Error {
     /// The socket could not be bound or replaced.
     #[error("the socket failed: {0}")]
     Socket(String),
+}
+
+impl From<DataError> for Error {
+    fn from(error: DataError) -> Self {
+        match error {
+            DataError::TooLarge { limit, .. } => Self::TooLong { what: "the data", limit },
+            other => Self::InvalidArgument(other.to_string()),
+        }
+    }
 }
 
 /// The errors, grouped by what an app does next.

@@ -7,6 +7,7 @@
 
 pub mod list;
 pub mod timeline;
+pub(crate) mod total;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -46,6 +46,7 @@ pub mod client;
 mod comparison;
 pub mod compose;
 pub mod consent;
+mod data;
 pub mod download;
 pub mod encryption;
 pub mod erasure;

@@ -175,9 +175,14 @@ impl Lost {
 
     /// Returns the protection of a lost message. A claimed restore must not remove its mark.
     pub(crate) fn protection(&self, item: &TimelineItem) -> Option<Protection> {
+        self.event_of(item).map(Protection::of)
+    }
+
+    /// Returns the event of an item, if it is a lost message with a text.
+    pub(crate) fn event_of(&self, item: &TimelineItem) -> Option<&Event> {
         let ItemId::Post(tag) = item.id else { return None };
         let message = self.messages.get(&(item.author, tag)).filter(|_| item.is_lost() && item.text().is_some())?;
-        Some(Protection::of(&message.event))
+        Some(&message.event)
     }
 
     pub(crate) fn authors(&self) -> impl Iterator<Item = AccountId> {

@@ -67,9 +67,10 @@ pub enum SettingChange {
 }
 
 impl SettingChange {
-    /// Decodes the changes of an event.
+    /// Decodes the changes of an event. It leaves out the data, which is not for the user.
     pub fn all(changed: &Settings) -> Vec<Self> {
-        changed.fields.iter().map(|field| Self::decode(field).unwrap_or(Self::Unknown(field.id))).collect()
+        let shown = changed.fields.iter().filter(|field| field.id != Setting::Data.0);
+        shown.map(|field| Self::decode(field).unwrap_or(Self::Unknown(field.id))).collect()
     }
 
     /// Describes changes in English, without the author: "pinned a message".

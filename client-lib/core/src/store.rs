@@ -117,6 +117,20 @@ pub struct OutboxRow {
     pub refused: Option<ErrorCode>,
 }
 
+/// What the device knows about an account.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NameRow {
+    pub info: AccountInfo,
+    pub app: AppInfo,
+}
+
+/// What an account is to the app's back end. Only profiles tell that.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AppInfo {
+    pub is_bot: bool,
+    pub user_id: Option<String>,
+}
+
 /// The stored messages that will disappear, ordered by their time.
 pub type Expiring = BTreeSet<(u64, ConversationId, Seq)>;
 
@@ -135,7 +149,7 @@ pub struct Loaded {
     pub numbers: Vec<(ConversationId, WriterId, PostNo)>,
     /// The inbox cursors, and [`RESTORE`].
     pub inbox: Vec<(PartitionId, MessageId)>,
-    pub names: Vec<AccountInfo>,
+    pub names: Vec<NameRow>,
     /// The nodes of the cluster, best first.
     pub nodes: Vec<String>,
     /// The networks on which UDP did not work last time, newest first.
@@ -199,7 +213,7 @@ pub enum Change {
         change: outbox::Change,
     },
     Inbox(PartitionId, MessageId),
-    Name(AccountInfo),
+    Name(NameRow),
     /// Deletes the names of all accounts.
     ForgetNames,
     /// The nodes of the cluster, best first.

@@ -316,6 +316,11 @@ pub fn is_line(kind: EventKind) -> bool {
     !kind.belongs_to_message() && kind != EventKind::Void
 }
 
+/// Like [`is_line`], and false for a change of only the conversation's data.
+pub fn is_item(event: &Event) -> bool {
+    is_line(event.kind) && !event.changes_only_data()
+}
+
 /// Returns the root, if the event is a reply in a thread.
 pub fn thread_of(event: &Event) -> Option<Seq> {
     event.extensions.thread().filter(|_| event.kind == EventKind::Message)
@@ -323,7 +328,7 @@ pub fn thread_of(event: &Event) -> Option<Seq> {
 
 /// Returns whether an event is an item of the conversation's timeline, and not of a thread.
 pub fn is_in_timeline(event: &Event) -> bool {
-    is_line(event.kind) && thread_of(event).is_none()
+    is_item(event) && thread_of(event).is_none()
 }
 
 /// Returns the seq under which the store finds an event: its thread, or else its `refers_to`.
@@ -353,7 +358,7 @@ fn not_understood(event: &Event) -> Content {
 pub fn fold(source: &Source<'_>) -> Vec<TimelineItem> {
     let mut lines: BTreeMap<Seq, TimelineItem> = BTreeMap::new();
     let mut tags = BTreeSet::new();
-    for event in source.events.iter().filter(|event| is_line(event.kind)) {
+    for event in source.events.iter().filter(|event| is_item(event)) {
         let mut line = line(event, source.me);
         // Any member can copy a tag, and a restored store may post twice.
         if let ItemId::Post(tag) = line.id
@@ -511,25 +516,34 @@ fn has_text(event: &Event) -> bool {
     [ContentType::Text, ContentType::Files].contains(&event.content_type)
 }
 
-/// Returns a message with the text and the mentions of its last edit among `references`.
+/// Returns the last edit among `references` that gives a message its text.
+pub(crate) fn last_edit<'a>(message: &Event, references: impl Iterator<Item = &'a Event>) -> Option<&'a Event> {
+    let wanted = (EventKind::Edit, message.seq, message.author);
+    let edits = references.filter(|edit| (edit.kind, edit.refers_to, edit.author) == wanted);
+    edits.filter(|edit| has_text(edit) && is_meant_for(edit, message)).max_by_key(|edit| edit.seq)
+}
+
+/// Returns a message with the text, the data and the mentions of its last edit among `references`.
 pub(crate) fn newest<'a>(message: &Event, references: impl Iterator<Item = &'a Event>) -> Event {
-    let is_edit = |edit: &&Event| (edit.kind, edit.refers_to) == (EventKind::Edit, message.seq) && has_text(edit);
     let mut newest = message.clone();
-    if let Some(edit) = references.filter(is_edit).max_by_key(|edit| edit.seq) {
+    if let Some(edit) = last_edit(message, references) {
         edit_event(&mut newest, edit);
     }
     newest
 }
 
-/// Gives the event of a message the text and the mentions of an edit, if both have a text.
+/// Gives the event of a message the text, data and mentions of an edit, if both have a text.
 pub(crate) fn edit_event(message: &mut Event, edit: &Event) {
     let Some(text) = edited_text(edit.content_type, &edit.body).filter(|_| has_text(message)) else { return };
-    message.extensions = message.extensions.clone().with_flag(PostExtension::Replaced, false);
+    message.extensions = message.extensions.clone().with_flag(PostExtension::Replaced, false).with_data(None);
     (message.content_type, message.body) = files::with_text(message.content_type, &message.body, text);
     if edit.extensions.has(PostExtension::Mentions) {
         let everyone = edit.extensions.has(PostExtension::Everyone);
         message.extensions = message.extensions.clone().with_flag(PostExtension::Everyone, everyone);
         message.mentions = edit.mentions.clone();
+    }
+    if message.extensions.iter().count() < limits::EXTENSIONS {
+        message.extensions = message.extensions.clone().with_data(edit.extensions.data().as_ref());
     }
 }
 

@@ -111,10 +111,13 @@ pub struct Profile {
 impl Profile {
     /// Returns the profiles in a response.
     pub fn all(profiles: message::Profiles) -> impl Iterator<Item = Self> {
-        profiles.into_extras().map(|(message::Profile { account, handle, name, status }, extras)| Self {
-            info: AccountInfo { avatar: extras.avatar, ..message::AccountInfo { account, handle, name }.into() },
-            status,
-            is_bot: extras.is_bot,
+        Self::with_user_ids(profiles).map(|(profile, _)| profile)
+    }
+
+    pub(crate) fn with_user_ids(profiles: message::Profiles) -> impl Iterator<Item = (Self, Option<String>)> {
+        profiles.into_user_ids().map(|(message::Profile { account, handle, name, status }, extras, user_id)| {
+            let info = AccountInfo { avatar: extras.avatar, ..message::AccountInfo { account, handle, name }.into() };
+            (Self { info, status, is_bot: extras.is_bot }, user_id)
         })
     }
 }
@@ -255,6 +258,18 @@ pub struct ConversationDetails {
     pub member_count: u32,
     /// One page, ascending by account.
     pub members: Vec<(AccountId, Role)>,
+}
+
+/// What is unread in all conversations of the main list, for a badge.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TotalUnread {
+    /// The sum of [`ConversationSummary::unread`].
+    pub messages: u64,
+    /// The sum of [`ConversationSummary::mentions`].
+    pub mentions: u64,
+    /// The conversations that have one of these, or are marked as unread.
+    pub conversations: u64,
 }
 
 /// The posts that wait on this device, in all conversations.

@@ -98,7 +98,7 @@ impl Conversation {
 
     /// Queues a message after its look-ups, even if the future is dropped meanwhile. Later messages
     /// wait until then.
-    async fn compose(&self, message: Message) -> Result<PostHandle, Error> {
+    pub(super) async fn compose(&self, message: Message) -> Result<PostHandle, Error> {
         let _composing = Composing::new(&self.client);
         let (client, id) = (self.client.clone(), self.id);
         let turn = client.inner.turn(id).await;
@@ -145,6 +145,7 @@ impl Conversation {
     /// Replaces the text or the caption of an own message. If the message was not sent yet, it is
     /// sent with the new text. A formatted message stays formatted. The mentions follow the text:
     /// an account that the edit adds has an unread mention, unless it has read the message.
+    /// The message loses its data: see [`Conversation::edit_data`].
     ///
     /// # Errors
     /// The errors of [`Conversation::post`], and:

@@ -72,7 +72,7 @@ impl<T> fmt::Debug for Feed<T> {
 }
 
 impl<T> Feed<T> {
-    fn open(
+    pub(super) fn open(
         client: &Client,
         shows: Shows,
         version: watch::Receiver<Version>,

@@ -111,6 +111,8 @@ struct Opened {
     formatted: bool,
     #[serde(skip_serializing_if = "is_default")]
     replaced: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data_type: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -165,23 +167,29 @@ fn extended(line: &str, more: &impl Serialize) -> Option<String> {
     Some([line.trim_end().strip_suffix('}')?, ",", serde_json::to_string(more).ok()?.strip_prefix('{')?].concat())
 }
 
-fn content(content_type: ContentType, bytes: &Bytes, extensions: &Extensions) -> Opened {
+fn with_content(line: &str, content_type: ContentType, bytes: &Bytes, extensions: &Extensions) -> Option<String> {
     let text = text_of(content_type, bytes);
     let body = text.is_none().then(|| URL_SAFE_NO_PAD.encode(bytes));
     let files = attachments(bytes, extensions).filter(|_| content_type == ContentType::Files);
     let files = files.into_iter().flat_map(|(_caption, files)| files).map(File::from).collect();
-    Opened {
+    let (data_type, json) = extensions.data().map(|data| (data.data_type, data.json)).unzip();
+    let content = Opened {
         text,
         body,
         files,
         formatted: extensions.is_formatted(),
         replaced: extensions.has(PostExtension::Replaced),
-    }
+        data_type,
+    };
+    let line = extended(line, &content)?;
+    let Some(json) = json else { return Some(line) };
+    // Valid JSON has line breaks only between its values.
+    Some([line.strip_suffix('}')?, ",\"data\":", &json.replace(['\n', '\r'], ""), "}"].concat())
 }
 
 /// Returns the line with the content of its event.
 fn opened(line: &str, event: &Event) -> Option<String> {
-    extended(line, &content(event.content_type, &event.body, &event.extensions))
+    with_content(line, event.content_type, &event.body, &event.extensions)
 }
 
 /// Returns the whole line of a message that the server does not have.
@@ -194,7 +202,7 @@ fn own_line(core: &Client, line: &impl Serialize, draft: &Draft) -> Option<Strin
         automatic: draft.extensions.has(PostExtension::Automatic),
     };
     let line = extended(&serde_json::to_string(line).ok()?, &marks)?;
-    extended(&line, &content(draft.content_type, &draft.body, &draft.extensions))
+    with_content(&line, draft.content_type, &draft.body, &draft.extensions)
 }
 
 /// Returns the line of a post, or else that of the conversation's draft.

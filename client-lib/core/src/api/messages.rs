@@ -108,7 +108,7 @@ impl<S: Shell> Api<S> {
     /// Loads the first items of a feed that was just opened. Only timelines begin empty.
     pub async fn load_feed(&self, feed: FeedId, shows: Shows, mut items: usize) -> Result<(), Error> {
         match shows {
-            Shows::Conversations(..) | Shows::People(_) => return Ok(()),
+            Shows::Conversations(..) | Shows::People(_) | Shows::Signals(_) | Shows::TotalUnread => return Ok(()),
             Shows::Timeline(_) | Shows::Thread(..) => {}
             Shows::TimelineAt(id, seq) => {
                 items = items.min(LINES) / 2;

@@ -17,6 +17,7 @@
 //! | `people` | accounts, profiles, blocks, privacy |
 //! | `reports` | reports to the operators |
 //! | `conversations` | creating and joining, members, settings, preferences |
+//! | `data` | the data of conversations, signals, the policy |
 //! | `encryption` | keys, encrypted conversations, safety numbers |
 //! | `key_changes` | a reset of the keys, and warnings about other devices |
 //! | `linking` | linking a device, the history code |
@@ -29,6 +30,7 @@
 
 mod account;
 mod conversations;
+mod data;
 mod encryption;
 mod export;
 mod files;

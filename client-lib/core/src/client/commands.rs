@@ -91,6 +91,11 @@ impl Client {
             }
             Command::CloseFeed(feed) => feeds.close(feed),
             Command::Typing(id, typing) => typing::set(io, base, id, typing),
+            Command::Signal(signal) => {
+                if let Some(session) = link.session_id() {
+                    io.send_datagram(session, &signal);
+                }
+            }
             Command::Watch(accounts) => base.table.profiles_mut().watch(io, accounts),
         }
         io.done(call, Ok(Answer::Done));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, PostTag, Seq, WriterId};
-use rove_protocol::message::{Notify, Restore};
+use rove_protocol::message::{Notify, Restore, Signal};
 use rove_protocol::registry::{ErrorCode, Method};
 
 use super::account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
@@ -163,6 +163,8 @@ pub enum Command {
     /// Store text that the user has not sent yet.
     SaveDraft(ConversationId, String),
     Typing(ConversationId, bool),
+    /// Send a signal, or drop it if there is no session.
+    Signal(Signal),
     SetNotify(ConversationId, Notify),
     SetFlag(ConversationId, Flag, bool),
     /// Load the seqs before this one into the store, up to this number.

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use rove_protocol::error::{DecodeError, Violation};
 use rove_protocol::frame::datagram_frames;
-use rove_protocol::message::{ControlDown, DatagramDown, FileLimits, InboxDown, Restore, Welcome};
+use rove_protocol::message::{ControlDown, DatagramDown, FileLimits, InboxDown, Policy, Restore, Signal, Welcome};
 use rove_protocol::registry::ErrorCode;
 
 use super::conversations::features::typing;
@@ -32,6 +32,7 @@ impl Client {
             match frame {
                 Frame::Control(ControlDown::Welcome(welcome), body) => {
                     link.file_limits = Some(FileLimits::of_welcome(body.clone()));
+                    io.policy = Some(Policy::of_welcome(body.clone()));
                     self.welcomed(connection, welcome, Restore::of_welcome(body));
                     self.read_early_frames()?;
                 }
@@ -142,6 +143,9 @@ impl Client {
         let Self { io, link, conversations, .. } = self;
         let mut presence = Vec::new();
         for frame in datagram_frames(bytes)? {
+            if let Some(signal) = Signal::of_frame(&frame) {
+                conversations.feeds.signal(io, &conversations.base, &signal);
+            }
             match DatagramDown::decode(frame)? {
                 Some(DatagramDown::HeartbeatAck(ack)) => {
                     link.heartbeat_answered(io, &ack, conversations.base.exchange.inbox.version());

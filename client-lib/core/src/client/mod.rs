@@ -24,12 +24,13 @@
 //! | `io` | the time, random numbers, streams and writes, and the events between the parts |
 //! | `event` | the events, commands and actions of the shell |
 //! | `commands`, `frames`, `relay` | which part gets a command, a frame, or the event of a part |
-//! | `queries` | the state that the shell may read |
+//! | `queries`, `data` | the state that the shell may read |
 //! | `trace` | the record of the connection, for app developers |
 
 mod account;
 mod commands;
 mod conversations;
+mod data;
 mod event;
 mod frames;
 mod io;

@@ -57,7 +57,7 @@ impl Outbox {
         Cancel::Requested
     }
 
-    /// Replaces the text and the mentions of a post. Returns false if the post has a number, or if
+    /// Replaces the text, data and mentions of a post. Returns false if it has a number, or if
     /// it may already be in the log.
     pub fn rewrite(&mut self, local: LocalId, draft: Draft, effects: &mut Effects) -> bool {
         let is_open = |entry: &&mut Entry| {
@@ -66,6 +66,7 @@ impl Outbox {
         let Some(entry) = self.entries.iter_mut().chain(&mut self.waiting).find(is_open) else { return false };
         let (old, everyone) = (&mut entry.item.draft, PostExtension::Everyone);
         old.extensions = old.extensions.clone().with_flag(everyone, draft.extensions.has(everyone) && !old.forwarded);
+        old.extensions = old.extensions.clone().with_data(draft.extensions.data().as_ref());
         old.set_unresolved(draft.unresolved());
         (old.body, old.mentions) = (draft.body, draft.mentions);
         effects.changes.push(Change::Put(entry.item.clone()));

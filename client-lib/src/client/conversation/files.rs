@@ -37,9 +37,23 @@ impl Conversation {
         caption: &str,
         options: PostOptions,
     ) -> Result<PostHandle, Error> {
+        self.send_files_data(files, caption, None, options).await
+    }
+
+    /// Like [`Conversation::send_files`], with the data of [`Conversation::post_data`].
+    ///
+    /// # Errors
+    /// The errors of both.
+    pub async fn send_files_data(
+        &self,
+        files: Vec<Attachment>,
+        caption: &str,
+        data: Option<&crate::CustomData>,
+        options: PostOptions,
+    ) -> Result<PostHandle, Error> {
         let _composing = Composing::new(&self.client);
         let sealed = self.seal(files, caption).await?;
-        let message = Message::with_files(caption, sealed.files.clone(), options)?;
+        let message = Message::with_files(caption, sealed.files.clone(), options)?.with_data(data)?;
         let this = self.clone();
         // Only the core's answer tells whether the files must stay.
         let post = async move {

@@ -116,13 +116,18 @@ pub(super) fn apply(transaction: &Transaction<'_>, key: i64, change: &Change) ->
         Change::Nodes(nodes) => replace_list(transaction, "nodes", nodes)?,
         Change::NetworksWithoutUdp(networks) => replace_list(transaction, "networks_without_udp", networks)?,
         Change::ForgetNames => _ = transaction.execute("DELETE FROM names", [])?,
-        Change::Name(info) => {
-            transaction.prepare_cached("INSERT OR REPLACE INTO names VALUES (?1, ?2, ?3, ?4)")?.execute(params![
-                int(info.account.0),
-                info.handle,
-                info.name,
-                info.avatar.map(|avatar| avatar.0)
-            ])?;
+        Change::Name(row) => {
+            let (info, app) = (&row.info, &row.app);
+            transaction.prepare_cached("INSERT OR REPLACE INTO names VALUES (?1, ?2, ?3, ?4, ?5, ?6)")?.execute(
+                params![
+                    int(info.account.0),
+                    info.handle,
+                    info.name,
+                    info.avatar.map(|avatar| avatar.0),
+                    app.is_bot,
+                    app.user_id
+                ],
+            )?;
         }
     }
     Ok(())

@@ -13,7 +13,7 @@ use rusqlite::{Connection, OptionalExtension, Row};
 
 use super::values::{blob, numbers, sixteen, small, uint};
 use super::{keys, outbox};
-use rove_client_core::store::{AccountRow, ConversationRow, Loaded};
+use rove_client_core::store::{AccountRow, AppInfo, ConversationRow, Loaded, NameRow};
 use rove_client_core::types::AccountInfo;
 
 fn all<T>(
@@ -74,7 +74,7 @@ pub(super) fn load(connection: &Connection) -> rusqlite::Result<Loaded> {
         })?,
         nodes: all(connection, "SELECT address FROM nodes ORDER BY rank", |row| row.get(0))?,
         networks_without_udp: all(connection, "SELECT name FROM networks_without_udp ORDER BY rank", |row| row.get(0))?,
-        names: all(connection, "SELECT account, handle, name, avatar FROM names", load_name)?,
+        names: all(connection, "SELECT account, handle, name, avatar, is_bot, user_id FROM names", load_name)?,
         last_local: last_local.unwrap_or(0),
         expiring: expiring.into_iter().collect(),
         keys: keys::load(connection)?,
@@ -100,9 +100,10 @@ fn load_unread(connection: &Connection, me: AccountId) -> rusqlite::Result<BTree
     Ok(unread)
 }
 
-fn load_name(row: &Row<'_>) -> rusqlite::Result<AccountInfo> {
+fn load_name(row: &Row<'_>) -> rusqlite::Result<NameRow> {
     let avatar = row.get::<_, Option<[u8; 8]>>(3)?.map(AvatarId);
-    Ok(AccountInfo { account: AccountId(uint(row, 0)?), handle: row.get(1)?, name: row.get(2)?, avatar })
+    let info = AccountInfo { account: AccountId(uint(row, 0)?), handle: row.get(1)?, name: row.get(2)?, avatar };
+    Ok(NameRow { info, app: AppInfo { is_bot: row.get(4)?, user_id: row.get(5)? } })
 }
 
 fn load_conversation(row: &Row<'_>) -> rusqlite::Result<ConversationRow> {

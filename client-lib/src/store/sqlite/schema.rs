@@ -11,7 +11,7 @@ use crate::Error;
 
 /// The version of the tables, stored in `user_version`. A newer database is rejected, and an older
 /// one is migrated step by step.
-const SCHEMA_VERSION: i64 = 14;
+const SCHEMA_VERSION: i64 = 15;
 
 /// The large tables refer to a conversation by a small integer. That saves 16 bytes for each event,
 /// and again in its index.
@@ -135,6 +135,12 @@ DELETE FROM unindexed;
 INSERT INTO unindexed SELECT 0, 0 WHERE EXISTS (SELECT 1 FROM events);
 ";
 
+/// Migrates version 14 to 15: adds which accounts are bots, and the ids of a back end's users.
+const APPS: &str = "
+ALTER TABLE names ADD COLUMN is_bot INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE names ADD COLUMN user_id TEXT;
+";
+
 /// The steps from each version to the next, beginning with version 1.
 const MIGRATIONS: &[&[&str]] = &[
     &[TAGS],
@@ -150,6 +156,7 @@ const MIGRATIONS: &[&[&str]] = &[
     &[NETWORKS],
     &[AVATARS],
     &[TOKENS, TEXTS, KEYS],
+    &[APPS],
 ];
 
 /// Removes the words of a deleted entry at once. Otherwise they stay in the file until the index is
@@ -178,7 +185,7 @@ const TABLES: &[&str] = &[
 pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     let found: i64 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(failed)?;
     let steps = match found {
-        0 => vec![SCHEMA, THREADS, NETWORKS, AVATARS, TOKENS, TEXTS, KEYS],
+        0 => vec![SCHEMA, THREADS, NETWORKS, AVATARS, TOKENS, TEXTS, KEYS, APPS],
         1..SCHEMA_VERSION => (1..)
             .zip(MIGRATIONS)
             .filter(|(from, _)| *from >= found)

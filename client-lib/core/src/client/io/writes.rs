@@ -81,6 +81,7 @@ fn event_bytes(change: &Change) -> usize {
 impl Io {
     pub(crate) fn write(&mut self, change: Change) {
         self.revisions.follow(&change);
+        self.loaded_data.follow(&change);
         self.writes.bytes += event_bytes(&change);
         self.writes.pending.push(change);
     }

@@ -187,5 +187,5 @@ impl Origin {
 
 /// Returns roughly how much memory an event needs.
 pub(crate) fn size(event: &Event) -> usize {
-    size_of::<Line>() + event.body.len()
+    size_of::<Line>() + event.body.len() + event.extensions.iter().map(|one| one.value.len()).sum::<usize>()
 }

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use rove_client_core::erasure::Erasure;
 use rove_client_core::search::Part;
-use rove_client_core::store::Change;
+use rove_client_core::store::{AppInfo, Change, NameRow};
 use rove_client_core::types::AccountInfo;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::{Attachments, FileInfo, FileKey, FileRef};
@@ -166,7 +166,9 @@ fn messages_of_a_store_from_before_the_index_are_found() {
              ALTER TABLE outbox DROP COLUMN extensions;
              ALTER TABLE conversations DROP COLUMN threads; DROP TABLE expiring;
              ALTER TABLE conversations DROP COLUMN known_id; DROP TABLE networks_without_udp;
-             ALTER TABLE names DROP COLUMN avatar; PRAGMA user_version = 4",
+             ALTER TABLE names DROP COLUMN avatar;
+             ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
+             PRAGMA user_version = 4",
         )
         .unwrap();
     drop(store);
@@ -185,7 +187,9 @@ fn replies_and_expiries_of_an_older_store_are_indexed() {
     store.write(&[reply]).unwrap();
     let downgrade = "ALTER TABLE outbox DROP COLUMN extensions; ALTER TABLE conversations DROP COLUMN threads;
                      DROP TABLE expiring; DROP TABLE networks_without_udp;
-                     ALTER TABLE names DROP COLUMN avatar; PRAGMA user_version = 10";
+                     ALTER TABLE names DROP COLUMN avatar;
+                     ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
+                     PRAGMA user_version = 10";
     store.inner().unwrap().connection.execute_batch(downgrade).unwrap();
     drop(store);
     let (store, loaded) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
@@ -224,13 +228,16 @@ fn a_store_of_version_12_gets_avatars_and_finds_its_files() {
     let (folder, store) = store();
     let open = || SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16])).unwrap();
     store.write(&[with_file(event(1, 1, EventKind::Message, 0, ""))]).unwrap();
-    let downgrade = "DELETE FROM texts; ALTER TABLE names DROP COLUMN avatar; PRAGMA user_version = 12";
+    let downgrade = "DELETE FROM texts; ALTER TABLE names DROP COLUMN avatar;
+                     ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
+                     PRAGMA user_version = 12";
     store.inner().unwrap().connection.execute_batch(downgrade).unwrap();
     drop(store);
     let (store, _) = open();
     assert_eq!(find(&store, &Wanted::new("lease")), [(1, 1)]);
     let avatar = Some(AvatarId([7; 8]));
     let bob = AccountInfo { account: AccountId(2), handle: "bob".into(), name: String::new(), avatar };
+    let bob = NameRow { info: bob, app: AppInfo { is_bot: true, user_id: Some("rider-7".into()) } };
     store.write(&[Change::Name(bob.clone())]).unwrap();
     drop(store);
     assert_eq!(open().1.names, [bob]);
@@ -291,7 +298,9 @@ fn the_index_of_version_13_is_built_again_by_the_first_search() {
     let message = |room, seq| event(room, seq, EventKind::Message, 0, "明日の会議");
     store.write(&(1..=u64::from(BATCH) + 3).map(|seq| message(1, seq)).collect::<Vec<_>>()).unwrap();
     store.write(&[message(2, 1), message(2, 2), message(2, 3)]).unwrap();
-    let downgrade = "DROP TABLE unindexed; DROP TABLE texts; PRAGMA user_version = 13;
+    let downgrade = "DROP TABLE unindexed; DROP TABLE texts;
+                     ALTER TABLE names DROP COLUMN is_bot; ALTER TABLE names DROP COLUMN user_id;
+                     PRAGMA user_version = 13;
         CREATE VIRTUAL TABLE texts USING fts5(
             text, message_id UNINDEXED, tokenize = 'unicode61 remove_diacritics 2');
         INSERT INTO texts (rowid, text, message_id) VALUES ((1 << 40) + 1, '明日の会議', 11)";

@@ -31,7 +31,6 @@ use crate::consent::Standing;
 use crate::error::Error;
 use crate::people::FoundPeople;
 use crate::settings;
-use crate::types::Profile;
 
 /// The wait before each heartbeat that asks for the inbox version. A node raises the version just
 /// after its response. 3 s: far longer than that, and most commands need no heartbeat.
@@ -217,13 +216,13 @@ fn take_answer(io: &mut Io, base: &mut Base, asked: &Asked, body: &Bytes) {
             }
         }
         Method::GetProfiles => {
-            for profile in Profiles::decode_body(body.clone()).into_iter().flat_map(Profile::all) {
-                base.table.profiles_mut().store_name(io, profile.info);
+            if let Ok(profiles) = Profiles::decode_body(body.clone()) {
+                base.table.profiles_mut().store_profiles(io, profiles);
             }
         }
         Method::FindPeople => {
             for person in Body::decode_body(body.clone()).into_iter().flat_map(|all| FoundPeople::of(all).people) {
-                base.table.profiles_mut().store_name(io, person.info);
+                base.table.profiles_mut().store_found(io, person.info);
             }
         }
         Method::FindAccounts | Method::GetAccounts | Method::GetInvitations => {

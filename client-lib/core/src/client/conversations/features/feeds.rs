@@ -1,20 +1,26 @@
 //! The lists that an app shows. The app receives them as changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::message::Event;
+use rove_protocol::message::{Event, Signal};
+use rove_protocol::registry::PostExtension;
 
 use super::Feature;
+use crate::client::Action;
 use crate::client::conversations::base::Base;
-use crate::client::conversations::table::{Changed, Conversation, Filter, view};
+use crate::client::conversations::table::{Changed, Conversation, Filter, Table, mentions, view};
 use crate::client::io::Io;
 use crate::feed::list::List;
 use crate::feed::timeline::{Loading, Timeline};
+use crate::feed::total::Total;
 use crate::feed::{Change, Feed};
 pub use crate::ids::FeedId;
 use crate::timeline::{TimelineItem, thread_of};
-use crate::types::{ConversationSummary, Person};
+use crate::types::{ConversationSummary, Person, TotalUnread};
+
+/// Limit of the signals that wait for the app in one feed: two of each member of the largest group.
+const SIGNALS: usize = 200;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shows {
@@ -27,6 +33,9 @@ pub enum Shows {
     Thread(ConversationId, Seq),
     /// The other members of a conversation: how far they have read, and who is typing.
     People(ConversationId),
+    /// The signals that arrive from now on.
+    Signals(ConversationId),
+    TotalUnread,
 }
 
 #[derive(Debug, Default)]
@@ -34,6 +43,8 @@ pub(crate) struct Feeds {
     lists: BTreeMap<FeedId, (Filter, List)>,
     timelines: BTreeMap<FeedId, (ConversationId, Timeline)>,
     people: BTreeMap<FeedId, People>,
+    signals: Vec<(FeedId, ConversationId, VecDeque<Signal>)>,
+    totals: Vec<(FeedId, Total)>,
 }
 
 #[derive(Debug)]
@@ -41,6 +52,11 @@ struct People {
     conversation: ConversationId,
     known: BTreeMap<AccountId, Person>,
     feed: Feed<AccountId, AccountId>,
+}
+
+fn count(total: &mut Total, table: &Table, conv: &Conversation) {
+    let counts = || (conv.unread(table.me().account), mentions::unread_mentions(table, conv).len() as u64);
+    total.update(conv.row.id, view::belongs(table, Filter::Unread, conv).then(counts));
 }
 
 impl Feeds {
@@ -101,6 +117,13 @@ impl Feeds {
                 self.people.insert(feed, people);
                 base.table.show_again(conversation);
             }
+            Shows::Signals(id) => self.signals.push((feed, id, VecDeque::new())),
+            Shows::TotalUnread => {
+                let mut total = Total::default();
+                base.table.iter().for_each(|conv| count(&mut total, &base.table, conv));
+                self.totals.push((feed, total));
+                base.table.show_list_again();
+            }
         }
     }
 
@@ -108,6 +131,31 @@ impl Feeds {
         self.lists.remove(&feed);
         self.timelines.remove(&feed);
         self.people.remove(&feed);
+        self.signals.retain(|(of, ..)| *of != feed);
+        self.totals.retain(|(of, _)| *of != feed);
+    }
+
+    /// Gives a received signal to the feeds of its conversation. A full one drops its oldest.
+    pub(crate) fn signal(&mut self, io: &mut Io, base: &Base, signal: &Signal) {
+        if base.table.hides(signal.conversation, signal.account) {
+            return;
+        }
+        for (_, id, waiting) in self.signals.iter_mut().filter(|(_, id, _)| *id == signal.conversation) {
+            if waiting.len() == SIGNALS {
+                waiting.pop_front();
+            }
+            waiting.push_back(signal.clone());
+            // Through the table, each list would send the conversation again.
+            io.act(Action::Updated(*id));
+        }
+    }
+
+    pub(crate) fn next_signal(&mut self, feed: FeedId) -> Option<Signal> {
+        self.signals.iter_mut().find(|(of, ..)| *of == feed)?.2.pop_front()
+    }
+
+    pub(crate) fn new_total(&mut self, feed: FeedId) -> Option<TotalUnread> {
+        self.totals.iter_mut().find(|(of, _)| *of == feed)?.1.changed()
     }
 
     /// Updates the feeds after changes of conversations and names.
@@ -136,6 +184,9 @@ impl Feeds {
             for conv in base.table.updated() {
                 list.update(conv.row.id, view::belongs(&base.table, *filter, conv).then_some(conv.rank()));
             }
+        }
+        for (_, total) in &mut self.totals {
+            base.table.updated().for_each(|conv| count(total, &base.table, conv));
         }
         self.end_typing(io, base);
     }
@@ -245,7 +296,10 @@ impl Feature for Feeds {
             }
         }
         match changed {
-            Changed::Event(event) if self.shows_authors(id) => base.table.profiles_mut().request_names(io, event),
+            // An app must know whether data comes from a bot, also later without a connection.
+            Changed::Event(event) if self.shows_authors(id) || event.extensions.has(PostExtension::Data) => {
+                base.table.profiles_mut().request_names(io, event);
+            }
             Changed::Listed(_) | Changed::LastMessage if self.shows_authors(id) => {
                 base.table.request_last_author(io, id);
             }

@@ -12,7 +12,6 @@ use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Asked, RequestTicket, WITH_PROFILES, is_overload, overload_ms};
 use crate::client::io::{Io, LinkEvent};
 use crate::client::{Action, Note};
-use crate::types::Profile;
 
 fn account_refs(accounts: &[AccountId]) -> List<AccountRef> {
     accounts.iter().map(|account| AccountRef { account: *account }).collect()
@@ -40,7 +39,7 @@ impl Names {
         }
         // Only profiles have avatars. Both methods have the same request.
         let (method, limit) = if base.exchange.has_minor(WITH_PROFILES) {
-            (Method::GetProfiles, limits::PROFILES_PER_REQUEST)
+            (Method::GetProfiles, limits::PROFILES_WITH_IDS)
         } else {
             (Method::GetAccounts, limits::ACCOUNTS_PER_REQUEST)
         };
@@ -68,8 +67,7 @@ impl Names {
             _ if code != ErrorCode::None => io.act(Action::Note(Note::Refused { method: asked.method, code })),
             RequestTicket::Names => {
                 if asked.method == Method::GetProfiles {
-                    Profile::all(Profiles::decode_body(response.body)?)
-                        .for_each(|one| profiles.store_name(io, one.info));
+                    profiles.store_profiles(io, Profiles::decode_body(response.body)?);
                 } else {
                     profiles.take_accounts(
                         io,

@@ -6,7 +6,7 @@ use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{ConversationId, PostTag, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::Event;
-use rove_protocol::registry::{ContentType, EventKind};
+use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
 use super::feeds::Feeds;
 use super::pages::{LoadedMessage, Pages, has_related};
@@ -24,7 +24,7 @@ use crate::timeline::{ItemId, LocalId};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ItemChange {
     Reply(Draft),
-    /// Replace the text, or the caption of files. The mentions follow the text.
+    /// Replace the text or the caption of files, and the data. The mentions follow the text.
     Edit(Draft),
     Delete,
     /// React to it. An empty text removes this account's reactions.
@@ -66,6 +66,22 @@ fn edited(edit: Draft, content_type: ContentType, body: &Bytes) -> Result<Draft,
     Ok(Draft { content_type, body, ..edit })
 }
 
+fn only_data(draft: &Draft) -> Extensions {
+    Extensions::default().with_data(draft.extensions.data().as_ref())
+}
+
+/// A sealed body contains the data too, so text and data share one limit there.
+fn check_size(base: &Base, id: ConversationId, draft: &Draft) -> Result<(), Error> {
+    if draft.body.len() > limits::BODY {
+        return Err(Error::TooLong { what: "the message", limit: limits::BODY });
+    }
+    let data = draft.extensions.get(PostExtension::Data.0).map_or(0, Bytes::len);
+    if draft.body.len() + data > limits::BODY && base.table.get(id).is_some_and(Conversation::is_encrypted) {
+        return Err(Error::TooLong { what: "the encrypted message with its data", limit: limits::BODY });
+    }
+    Ok(())
+}
+
 impl Posts {
     pub(crate) fn change_item(
         &mut self,
@@ -87,7 +103,7 @@ impl Posts {
                 post(io, base, origin, id, Draft { refers_to, ..draft });
             }
             (Location::Log(refers_to), ItemChange::Edit(draft)) => {
-                let (mentions, extensions) = (Vec::new(), Extensions::default());
+                let (mentions, extensions) = (Vec::new(), only_data(&draft));
                 let draft = Draft { kind: EventKind::Edit, refers_to, mentions, extensions, ..draft };
                 self.edit(io, base, shown, origin, id, draft);
             }
@@ -190,9 +206,7 @@ fn try_post(io: &mut Io, base: &mut Base, origin: Origin, id: ConversationId, dr
     if draft.kind == EventKind::Reaction {
         view::check_reaction(&base.table, id, &draft.body)?;
     }
-    if draft.body.len() > limits::BODY {
-        return Err(Error::TooLong { what: "the message", limit: limits::BODY });
-    }
+    check_size(base, id, &draft)?;
     if !base.table.get(id).is_some_and(|conv| conv.outbox.is_retraction(&draft)) {
         view::check_consent(&base.table, id)?;
     }
@@ -272,7 +286,7 @@ fn post_edit(
 
 /// Returns an edit with the files of its message, and with the mentions of its text.
 fn edit_of(base: &Base, message: &Draft, edit: Draft) -> Result<Draft, Error> {
-    let edit = Draft { extensions: Extensions::default().with_files(&message.files()), ..edit };
+    let edit = Draft { extensions: only_data(&edit).with_files(&message.files()), ..edit };
     edited(mentions::with_mentions(&base.table, message, edit), message.content_type, &message.body)
 }
 
@@ -311,8 +325,8 @@ fn rewrite(
             Err(error) => return io.done(call, Err(error)),
         };
     }
-    if draft.body.len() > limits::BODY {
-        return io.done(call, Err(Error::TooLong { what: "the message", limit: limits::BODY }));
+    if let Err(error) = check_size(base, id, &draft) {
+        return io.done(call, Err(error));
     }
     if !base.table.rewrite(io, call, id, local, draft) {
         return io.done(call, Err(refused("the message is being sent: wait until it is posted")));

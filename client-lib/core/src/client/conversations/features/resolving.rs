@@ -125,7 +125,7 @@ impl Resolving {
                 if !look_up.members.contains(&person.info.account) {
                     look_up.members.push(person.info.account);
                 }
-                base.table.profiles_mut().store_name(io, person.info);
+                base.table.profiles_mut().store_found(io, person.info);
             }
             look_up.pages += 1;
             if look_up.members.len() < total as usize && look_up.pages < PAGES {

@@ -16,7 +16,7 @@ use crate::files::AvatarId;
 use crate::look_alike::LookAlikes;
 use crate::presence::PresenceTable;
 use crate::small;
-use crate::store::Change;
+use crate::store::{AppInfo, Change, NameRow};
 use crate::types::{AccountInfo, Profile};
 
 /// How long a name is used before it is requested again. With 1 h, a group of 100 active members
@@ -30,6 +30,8 @@ const LEFT_OUT_MS: u64 = 60_000;
 pub(crate) struct Profiles {
     own: AccountId,
     names: BTreeMap<AccountId, AccountInfo>,
+    /// Only for bots, and for the users of a back end.
+    apps: BTreeMap<AccountId, AppInfo>,
     look_alikes: LookAlikes,
     /// Until when each known name is fresh. No name is fresh after a start.
     fresh_until_ms: BTreeMap<AccountId, u64>,
@@ -51,8 +53,13 @@ pub(crate) struct Profiles {
 }
 
 impl Profiles {
-    pub(crate) fn new(names: Vec<AccountInfo>) -> Self {
-        let mut profiles = Self { look_alikes: LookAlikes::new(&names), ..Self::default() };
+    pub(crate) fn new(rows: Vec<NameRow>) -> Self {
+        let (mut profiles, mut names) = (Self::default(), Vec::new());
+        for NameRow { info, app } in rows {
+            profiles.set_app_info(info.account, app);
+            names.push(info);
+        }
+        profiles.look_alikes = LookAlikes::new(&names);
         profiles.names.extend(names.into_iter().map(|info| (info.account, info)));
         profiles
     }
@@ -68,6 +75,20 @@ impl Profiles {
     pub(crate) fn info(&self, account: AccountId) -> AccountInfo {
         let unknown = AccountInfo { account, handle: String::new(), name: String::new(), avatar: None };
         self.names.get(&account).cloned().unwrap_or(unknown)
+    }
+
+    pub(crate) fn app_info(&self, account: AccountId) -> Option<&AppInfo> {
+        self.apps.get(&account)
+    }
+
+    /// Returns whether that is a change.
+    fn set_app_info(&mut self, account: AccountId, app: AppInfo) -> bool {
+        let old = if app == AppInfo::default() { self.apps.remove(&account) } else { self.apps.insert(account, app) };
+        old.as_ref() != self.apps.get(&account)
+    }
+
+    fn write(&self, io: &mut Io, info: AccountInfo) {
+        io.write(Change::Name(NameRow { app: self.apps.get(&info.account).cloned().unwrap_or_default(), info }));
     }
 
     pub(crate) fn label(&self, info: &AccountInfo) -> String {
@@ -162,7 +183,34 @@ impl Profiles {
         let old = self.names.insert(info.account, info.clone());
         self.outdated.extend(self.look_alikes.replace(old.as_ref(), &info));
         self.outdated.insert(info.account);
-        io.write(Change::Name(info));
+        if info.is_deleted() {
+            self.apps.remove(&info.account);
+        }
+        self.write(io, info);
+    }
+
+    /// Stores a result of a search for people. It is no whole profile, so it makes no name fresh.
+    pub(crate) fn store_found(&mut self, io: &mut Io, info: AccountInfo) {
+        let account = info.account;
+        let (fresh_until_ms, is_wanted) =
+            (self.fresh_until_ms.get(&account).copied(), self.nameless.contains(&account));
+        self.store_name(io, info);
+        self.fresh_until_ms.insert(account, fresh_until_ms.unwrap_or(0));
+        if is_wanted {
+            self.nameless.insert(account);
+        }
+    }
+
+    /// Stores profiles, without their statuses.
+    pub(crate) fn store_profiles(&mut self, io: &mut Io, profiles: message::Profiles) {
+        for (Profile { info, is_bot, .. }, user_id) in Profile::with_user_ids(profiles) {
+            let account = info.account;
+            self.store_name(io, info);
+            if !self.is_deleted(account) && self.set_app_info(account, AppInfo { is_bot, user_id }) {
+                self.outdated.insert(account);
+                self.write(io, self.info(account));
+            }
+        }
     }
 
     pub(crate) fn show_again(&mut self, account: AccountId) {
@@ -204,6 +252,7 @@ impl Profiles {
     pub(crate) fn forget_names(&mut self) {
         self.nameless.extend(std::mem::take(&mut self.names).into_keys());
         self.left_out.clear();
+        self.apps.clear();
         self.look_alikes.clear();
         self.fresh_until_ms.clear();
     }
@@ -212,7 +261,7 @@ impl Profiles {
     pub(crate) fn store_names(&self, io: &mut Io) {
         io.write(Change::ForgetNames);
         for info in self.names.values() {
-            io.write(Change::Name(info.clone()));
+            self.write(io, info.clone());
         }
     }
 
@@ -268,14 +317,14 @@ impl Profiles {
 
     /// Returns the accounts for the next request of profiles.
     pub(crate) fn take_stale(&mut self) -> Vec<AccountId> {
-        std::iter::from_fn(|| self.stale.pop_first()).take(limits::PROFILES_PER_REQUEST).collect()
+        std::iter::from_fn(|| self.stale.pop_first()).take(limits::PROFILES_WITH_IDS).collect()
     }
 
     pub(crate) fn take_profiles(&mut self, io: &mut Io, profiles: message::Profiles) {
-        for Profile { info, status, .. } in Profile::all(profiles) {
-            self.set_status(info.account, status);
-            self.store_name(io, info);
+        for profile in profiles.profiles.iter() {
+            self.set_status(profile.account, profile.status.clone());
         }
+        self.store_profiles(io, profiles);
         io.act(Action::PresenceUpdated);
     }
 
