@@ -22,7 +22,9 @@ pub(crate) use rove_client_core::timeline::{Content, Delivery, ItemId, Protectio
 pub(crate) use rove_client_core::types::*;
 pub(crate) use rove_protocol::file::{FileHash, FileInfo, FileKey, GroupPicture, segments};
 pub(crate) use rove_protocol::ids::*;
-pub(crate) use rove_protocol::message::{AvatarId, JoinLink, Right, SetPrivacy, Status, UnreadMention};
+pub(crate) use rove_protocol::message::{
+    AvatarId, CustomData, JoinLink, Policy, Right, SetPrivacy, Signal, Status, UnreadMention,
+};
 pub(crate) use rove_protocol::registry::{
     Audience, ConversationKind, ErrorCode, FileKind, NotifyLevel, PresenceStatus, ReportReason, RequestAnswer, Role,
 };
@@ -76,6 +78,17 @@ pub(crate) fn link_url(server: &str, conversation: ConversationId, link: &JoinLi
 pub(crate) fn newer(mut trace: Vec<TraceEntry>, after: u64) -> Vec<TraceEntry> {
     trace.retain(|entry| entry.number > after);
     trace
+}
+
+pub(crate) fn custom_data(
+    data_type: Option<&str>,
+    json: Option<&str>,
+) -> std::result::Result<Option<CustomData>, Error> {
+    match (data_type, json) {
+        (Some(data_type), Some(json)) => Ok(Some(CustomData::new(data_type.to_owned(), json.to_owned()))),
+        (None, None) => Ok(None),
+        _ => Err(Error::InvalidArgument("give both the data and its type, or neither".to_owned())),
+    }
 }
 
 /// The options of a search in the history, in the order of their definition.

@@ -23,7 +23,7 @@ fun main(args: Array<String>) = runBlocking {
         coroutineScope {
             val sending = launch {
                 for (number in 0..<count) {
-                    chat.send("$handle $number").posted()
+                    chat.send("$handle $number", dataType = "n", data = "$number").posted()
                     println("sent ${number + 1}")
                 }
             }
@@ -32,6 +32,9 @@ fun main(args: Array<String>) = runBlocking {
             }
             val texts = all.filter { it.kind == ItemKind.MESSAGE }.map { it.text }
             sending.join()
+            check(all.last { it.isMine }.data == "${count - 1}")
+            chat.markRead(all.last().id)
+            client.totalUnread().items.first { (total) -> total.messages == 0L }
             println(texts.joinToString(", ", "[", "]") { "\"$it\"" })
         }
     }

@@ -7,7 +7,7 @@ use rove_client::{Client as RustClient, ConnectionState as RustState, Error, Pro
 
 use crate::conversation::Conversation;
 use crate::error::RoveError;
-use crate::feed::ConversationFeed;
+use crate::feed::{ConversationFeed, UnreadFeed};
 use crate::options::Options;
 use crate::runtime::{run, wait};
 use crate::slot::Slot;
@@ -190,6 +190,12 @@ impl Client {
     pub fn conversations(&self, filter: Option<Filter>) -> Result<Arc<ConversationFeed>, RoveError> {
         let (client, filter) = (self.get()?, take(&filter.unwrap_or(Filter::All))?);
         Ok(ConversationFeed::new(client.conversations(filter), client, ()))
+    }
+
+    /// Returns a feed with one item: what is unread in all conversations, however many there are.
+    pub fn total_unread(&self) -> Result<Arc<UnreadFeed>, RoveError> {
+        let client = self.get()?;
+        Ok(UnreadFeed::new(client.total_unread(), client, ()))
     }
 
     /// Opens a conversation by its id and keeps it up to date. If it is on this device, no

@@ -10,9 +10,10 @@ use rove_client::{Conversation as RustConversation, Error, Outcome, PostHandle, 
 use crate::error::RoveError;
 use crate::feed::{PeopleFeed, TimelineFeed};
 use crate::runtime::{run, wait};
+use crate::signals::Signals;
 use crate::slot::Slot;
 use crate::types::app::TextSpan;
-use crate::types::{ItemId, Show as _, take};
+use crate::types::{ItemId, Show as _, custom_data, take};
 
 /// A conversation that the app has open. The client keeps it up to date until it is closed.
 #[derive(uniffi::Object)]
@@ -47,8 +48,12 @@ impl Conversation {
     /// `thread` is the position of a thread's root. With `formatted`, marks for bold text and code
     /// count. Bots set `automatic`, so that other bots do not answer. With `keep_seconds`, the
     /// message disappears after this time, or earlier by a setting of the conversation.
+    ///
+    /// `data` is a JSON text of at most 4,096 bytes, and `data_type` is the app's name for its
+    /// sort. Give both, or neither.
     #[uniffi::method(default(
-        reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false, keep_seconds = None
+        reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false, keep_seconds = None,
+        data_type = None, data = None
     ))]
     #[allow(clippy::too_many_arguments, reason = "the other languages have named arguments with defaults")]
     pub async fn send(
@@ -60,12 +65,17 @@ impl Conversation {
         automatic: bool,
         quiet_reply: bool,
         keep_seconds: Option<i64>,
+        data_type: Option<String>,
+        data: Option<String>,
     ) -> Result<Arc<Post>, RoveError> {
+        let data = custom_data(data_type.as_deref(), data.as_deref())?;
         let conversation = self.get()?;
         let sent = Sent::message(&conversation);
         let options =
             PostOptions { formatted, automatic, quiet_reply, ..post_options(reply_to, thread, keep_seconds)? };
-        run(async move { conversation.post_with(&text, options).await }).await.map(|post| Post::new(post, sent))
+        run(async move { conversation.post_data(&text, data.as_ref(), options).await })
+            .await
+            .map(|post| Post::new(post, sent))
     }
 
     /// Sends the `text` of another message to this conversation, marked as forwarded. The copy does
@@ -78,10 +88,18 @@ impl Conversation {
         run(async move { conversation.forward(&text, formatted).await }).await.map(|post| Post::new(post, sent))
     }
 
-    /// Replaces the text of an own message, or the caption of its files.
-    pub async fn edit(&self, item: String, text: String) -> Result<Arc<Post>, RoveError> {
+    /// Replaces the text of an own message or the caption of its files, and its data.
+    #[uniffi::method(default(data_type = None, data = None))]
+    pub async fn edit(
+        &self,
+        item: String,
+        text: String,
+        data_type: Option<String>,
+        data: Option<String>,
+    ) -> Result<Arc<Post>, RoveError> {
+        let data = custom_data(data_type.as_deref(), data.as_deref())?;
         let conversation = self.get()?;
-        run(async move { conversation.edit(take::<_, ItemId>(&item)?, &text).await })
+        run(async move { conversation.edit_data(take::<_, ItemId>(&item)?, &text, data.as_ref()).await })
             .await
             .map(|post| Post::new(post, Sent::Edit))
     }
@@ -138,6 +156,11 @@ impl Conversation {
     pub fn people(&self) -> Result<Arc<PeopleFeed>, RoveError> {
         let conversation = self.get()?;
         Ok(PeopleFeed::new(conversation.people(), conversation.client().clone(), ()))
+    }
+
+    /// Returns the signals of the other members from now on.
+    pub fn signals(&self) -> Result<Arc<Signals>, RoveError> {
+        Ok(Arc::new(Signals::new(self.get()?.signals())))
     }
 
     /// Notifies the other members that the user is typing, or has stopped. Call it for every key

@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use crate::error::RoveError;
 use crate::runtime::{run, wait};
 use crate::slot::Slot;
-use crate::types::app::{ConversationSummary, Person, TimelineItem};
+use crate::types::app::{ConversationSummary, Person, TimelineItem, TotalUnread};
 use crate::types::{ConversationId, Show, entry, take};
 
 /// A feed, with the changes that the app may not have applied yet.
@@ -245,6 +245,12 @@ feed! {
     /// are typing.
     PeopleFeed, PeopleChanges, PeopleChange, Person, (),
     |_, (), person: rove_client::Person| person.show()
+}
+
+feed! {
+    /// A list with one item: what is unread in all conversations.
+    UnreadFeed, UnreadChanges, UnreadChange, TotalUnread, (),
+    |_, (), total: rove_client::TotalUnread| total.show()
 }
 
 #[uniffi::export]

@@ -9,7 +9,7 @@ use crate::conversation::{Conversation, Post, Sent, post_options};
 use crate::error::RoveError;
 use crate::runtime::{run, wait};
 use crate::types::app::FileKind;
-use crate::types::{ItemId, Show as _, take};
+use crate::types::{ItemId, Show as _, custom_data, take};
 
 /// A small picture. The library has checked its header: it has at most a million pixels.
 #[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
@@ -198,7 +198,7 @@ impl Conversation {
     /// A file above the limit of the server fails at once, with `ErrorCode::BodyTooLarge`.
     #[uniffi::method(default(
         caption = "", reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false,
-        keep_seconds = None
+        keep_seconds = None, data_type = None, data = None
     ))]
     #[allow(clippy::too_many_arguments, reason = "the other languages have named arguments with defaults")]
     pub async fn send_files(
@@ -211,7 +211,10 @@ impl Conversation {
         automatic: bool,
         quiet_reply: bool,
         keep_seconds: Option<i64>,
+        data_type: Option<String>,
+        data: Option<String>,
     ) -> Result<Arc<Post>, RoveError> {
+        let data = custom_data(data_type.as_deref(), data.as_deref())?;
         let (conversation, files) = (self.get()?, files.iter().map(|file| file.0.clone()).collect());
         let options = rove_client::PostOptions {
             formatted,
@@ -220,7 +223,7 @@ impl Conversation {
             ..post_options(reply_to, thread, keep_seconds)?
         };
         let sent = Sent::message(&conversation);
-        run(async move { conversation.send_files(files, &caption, options).await })
+        run(async move { conversation.send_files_data(files, &caption, data.as_ref(), options).await })
             .await
             .map(|post| Post::new(post, sent))
     }

@@ -28,6 +28,7 @@ mod notification;
 mod options;
 mod phone;
 mod runtime;
+mod signals;
 mod slot;
 mod types;
 

@@ -12,6 +12,9 @@ use rove_protocol::message::AvatarId;
 
 include!(concat!(env!("OUT_DIR"), "/types.rs"));
 
+/// An app passes and receives JSON as its text.
+pub type Json = String;
+
 /// A value that an app receives as a `T`.
 pub(crate) trait Show<T> {
     fn show(&self) -> T;
@@ -153,12 +156,8 @@ impl HasSource for Client {
     }
 }
 
-fn protection(client: &Source, conversation: ConversationId, item: &TimelineItem) -> Protection {
-    client.protection(conversation, item)
-}
-
-fn readers(client: &Source, conversation: ConversationId) -> Readers {
-    client.readers(conversation)
+fn look(client: &Source) -> &Client {
+    client
 }
 
 /// Completes the values of [`app::ConversationSummary`].

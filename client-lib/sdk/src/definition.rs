@@ -21,6 +21,7 @@ const SCALARS: &[[&str; 4]] = &[
     ["DeviceId", "String", "string", "DeviceId"],
     ["ItemId", "String", "string", "ItemId"],
     ["MessageId", "String", "string", "MessageId"],
+    ["Json", JSON, "unknown", "&str"],
     // Only the web has the rest.
     ["FileHash", "String", "string", "FileHash"],
     ["FileId", "String", "string", "FileId"],
@@ -28,6 +29,9 @@ const SCALARS: &[[&str; 4]] = &[
     ["Key", "Vec<u8>", "Uint8Array<ArrayBuffer>", "[u8; 32]"],
     ["Any", "Value", "unknown", "Value"],
 ];
+
+/// The type of JSON: its text natively, and its value in TypeScript.
+const JSON: &str = "crate::types::Json";
 
 #[derive(Debug, Clone)]
 pub(crate) enum Type {
@@ -52,6 +56,13 @@ impl Type {
             Self::Scalar { native, typescript, rust }
         } else {
             Self::Named(text.to_owned())
+        }
+    }
+
+    pub(crate) fn is_json(&self) -> bool {
+        match self {
+            Self::Optional(inner) => inner.is_json(),
+            other => matches!(other, Self::Scalar { native: JSON, .. }),
         }
     }
 

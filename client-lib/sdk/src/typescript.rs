@@ -195,7 +195,13 @@ fn method(all: &Definition, class: &str, call: &Member) -> String {
             None => field(all, argument, true, "T."),
         });
         // Options come first, so that they cannot replace another argument.
-        if flat.is_some() { passed.insert(0, format!("...{name}")) } else { passed.push(name.clone()) }
+        if flat.is_some() {
+            passed.insert(0, format!("...{name}"));
+        } else if argument.type_.is_json() {
+            passed.push(format!("{name}: JSON.stringify({name})"));
+        } else {
+            passed.push(name.clone());
+        }
     }
     passed.extend((class == "Conversation").then(|| "conversation: this.#openId()".to_owned()));
     let start =

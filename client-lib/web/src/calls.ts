@@ -22,6 +22,7 @@ export interface Calls {
   "findPeople": { args: T.PeopleOptions & { text: string }; result: T.FoundPeople };
   "accountInfo": { args: { account: string }; result: T.Account };
   "profile": { args: { account: string }; result: T.Profile };
+  "policy": { args: Record<never, never>; result: T.Policy | undefined };
   "setName": { args: { text: string }; result: void };
   "setStatus": { args: { text: string; untilMs?: number }; result: void };
   "accept": { args: { conversation: string }; result: void };
@@ -81,6 +82,8 @@ export interface Calls {
   "changeMembers": { args: { changes: readonly T.Member[] } & { conversation: string }; result: void };
   "setTitle": { args: { text: string } & { conversation: string }; result: void };
   "setTopic": { args: { text: string } & { conversation: string }; result: void };
+  "setData": { args: { data?: unknown } & { conversation: string }; result: void };
+  "signal": { args: { dataType: string; data: unknown } & { conversation: string }; result: boolean };
   "setRight": { args: { right: T.Right; role?: T.Role } & { conversation: string }; result: void };
   "setKeep": { args: { seconds?: number } & { conversation: string }; result: void };
   "setHistory": { args: { history: T.History } & { conversation: string }; result: void };
@@ -114,9 +117,9 @@ export interface Calls {
   "createGroup": { args: { nonce: Uint8Array; title: string; members: readonly string[]; history?: T.History }; result: string };
   "createEncryptedGroup": { args: { nonce: Uint8Array; title: string; members: readonly string[] }; result: string };
   "notes": { args: Record<never, never>; result: string };
-  "send": { args: Posting & T.SendOptions & { text: string; files?: readonly SealedFile[] }; result: string };
+  "send": { args: Posting & T.SendOptions & T.DataOptions & { text: string; files?: readonly SealedFile[] }; result: string };
   "forward": { args: Posting & { text: string; formatted: boolean; id?: string }; result: string };
-  "edit": { args: Posting & { item: string; text: string }; result: string };
+  "edit": { args: Posting & T.DataOptions & { item: string; text: string }; result: string };
   "delete": { args: Posting & { item: string }; result: string };
   "react": { args: Posting & { item: string; text: string }; result: string };
   "retry": { args: Posting & { item: string }; result: string };
@@ -151,6 +154,9 @@ export interface Feeds {
   "timeline": { args: { conversation: string; position?: number; items: number }; result: T.TimelineItem };
   "thread": { args: { conversation: string; position: number }; result: T.TimelineItem };
   "people": { args: { conversation: string }; result: T.Person };
+  /** Each change replaces the list by the signals that have arrived since the last one. */
+  "signals": { args: { conversation: string }; result: T.Signal };
+  "totalUnread": { args: Record<never, never>; result: T.TotalUnread };
   "summary": { args: { conversation: string }; result: T.ConversationSummary };
   "presence": { args: { accounts: readonly string[] }; result: T.Presence };
   "state": { args: Record<never, never>; result: T.ConnectionState };

@@ -195,6 +195,11 @@ export class Client {
     return new Feed(this.#caller, { shows: "conversations", filter, items: 100 });
   }
 
+  /** Returns a feed with one item: what is unread in all conversations, however many there are. */
+  totalUnread(): Feed<T.TotalUnread> {
+    return new Feed(this.#caller, { shows: "totalUnread" });
+  }
+
   /** Opens a conversation. If it is on this device, no connection is needed. */
   conversation(id: string): Promise<Conversation> {
     return this.#open(this.#caller.call("conversation", { conversation: id }));
@@ -500,6 +505,14 @@ export class Client {
   /** Loads the names and the status of an account from the server. */
   async profile(account: string): Promise<T.Profile> {
     return this.#caller.call("profile", { account });
+  }
+
+  /**
+   * Returns what the server lets its users do. There is no result if the client has had no
+   * connection since its start, and gets none within 3 s.
+   */
+  async policy(): Promise<T.Policy | undefined> {
+    return this.#caller.call("policy", {});
   }
 
   /** Sets the display name, which every account can see. An empty name removes it. */

@@ -65,11 +65,19 @@ export class Conversation {
   }
 
   /**
+   * Yields the signals of the other members, from the start of the loop until the conversation is
+   * closed. If more than 200 wait for the loop, the oldest are dropped.
+   */
+  signals(): AsyncGenerator<T.Signal, void> {
+    return only(this.#feed<T.Signal>({ shows: "signals", conversation: this.#openId() }));
+  }
+
+  /**
    * Sends a message of 1 to 16,384 bytes. When this returns, the message is stored on this device.
    * `@handle` in the text mentions that account, and `@everyone` all members.
    */
   async send(text: string, options: T.SendOptions = {}): Promise<Post> {
-    return this.#queued(await this.#caller.call("send", { ...options, text, ...this.#posting() }), true);
+    return this.#queued(await this.#caller.call("send", { ...this.#posting(options), text }), true);
   }
 
   /**
@@ -82,7 +90,7 @@ export class Conversation {
    */
   async sendFiles(files: readonly (Blob | T.OutgoingFile)[], options: T.SendFilesOptions = {}): Promise<Post> {
     const { caption = "", signal, onProgress, ...rest } = options;
-    const args = { ...rest, text: caption, ...this.#posting() };
+    const args = { ...this.#posting(rest), text: caption };
     const prepared = await prepareAll(this.#caller, files, caption, signal);
     return this.#queued(await callWithFiles(this.#caller, ["send", args], prepared, { signal, onProgress }), true);
   }
@@ -105,9 +113,9 @@ export class Conversation {
     );
   }
 
-  /** Replaces the text of an own message, or the caption of its files. */
-  async edit(item: string, text: string): Promise<Post> {
-    return this.#queued(await this.#caller.call("edit", { item, text, ...this.#posting() }), false);
+  /** Replaces the text of an own message or the caption of its files, and its data. */
+  async edit(item: string, text: string, options: T.DataOptions = {}): Promise<Post> {
+    return this.#queued(await this.#caller.call("edit", { ...this.#posting(options), item, text }), false);
   }
 
   /** Deletes a message for all members. Admins can also delete the messages of others. */
@@ -164,8 +172,9 @@ export class Conversation {
   }
 
   /** The tab chooses the tag, so that a new engine recognises a post of the last one. */
-  #posting(): Posting {
-    return { conversation: this.#openId(), tag: crypto.getRandomValues(new Uint8Array(16)) };
+  #posting(options?: T.SendOptions): Posting & T.SendOptions {
+    const data = JSON.stringify(options?.data);
+    return { ...options, data, conversation: this.#openId(), tag: crypto.getRandomValues(new Uint8Array(16)) };
   }
 
   #queued(item: string, isMessage: boolean): Post {
@@ -295,6 +304,23 @@ export class Conversation {
   /** Sets the topic of the group, at most 512 bytes. Needs the right `edit`. */
   async setTopic(text: string): Promise<void> {
     return this.#caller.call("setTopic", { text, conversation: this.#openId() });
+  }
+
+  /**
+   * Sets or removes the data of the group: at most 512 bytes of JSON. Needs an admin with the right
+   * `edit`. The summary has it, and timelines show no item for the change.
+   */
+  async setData(data?: unknown): Promise<void> {
+    return this.#caller.call("setData", { data: JSON.stringify(data), conversation: this.#openId() });
+  }
+
+  /**
+   * Sends at most 1,000 bytes of JSON to the members who are online now. A signal may be lost, and
+   * is never stored, queued or encrypted. Returns false if there is no connection. It fails with
+   * the code `unsupported` if the server has signals off.
+   */
+  async signal(dataType: string, data: unknown): Promise<boolean> {
+    return this.#caller.call("signal", { dataType, data: JSON.stringify(data), conversation: this.#openId() });
   }
 
   /**

@@ -115,7 +115,7 @@ export class Feed<T> implements AsyncIterable<readonly T[]> {
   }
 }
 
-/** Yields the newest version of a feed's only item. */
+/** Yields the items of a feed whose changes replace the whole list. */
 export async function* only<T>(feed: Feed<T>): AsyncGenerator<T, void> {
   for await (const items of feed) yield* items;
 }

@@ -33,6 +33,8 @@ export interface Profile {
   readonly status?: Status;
   /** True if the operator has created the account for a program. */
   readonly isBot: boolean;
+  /** The id that the app's back end has for the account, if the back end has created it. */
+  readonly userId?: string;
 }
 
 /** An account that matches a search for people. */
@@ -418,6 +420,44 @@ export interface ConversationSummary {
   readonly lost?: number;
   /** The accounts that read new messages, if the conversation is encrypted. */
   readonly readers?: Readers;
+  /** The app's data for a group. It is never encrypted. */
+  readonly data?: unknown;
+}
+
+/** What is unread in all conversations of the filter `all`, for a badge. */
+export interface TotalUnread {
+  /** The sum of `unread` of the summaries. */
+  readonly messages: number;
+  /** The sum of `mentions` of the summaries. */
+  readonly mentions: number;
+  /** The conversations that have one of these, or are marked as unread. */
+  readonly conversations: number;
+}
+
+/** Data that a member has sent to those who are online, such as a position. */
+export interface Signal {
+  /** The id of the sender's account. */
+  readonly account: string;
+  readonly dataType: string;
+  readonly data: unknown;
+}
+
+/** What the server lets its users do. Use it to hide buttons: the server decides. */
+export interface Policy {
+  /** Start direct conversations, create groups, add members, and create or use join links. */
+  readonly createConversations: boolean;
+  /** Find accounts with which the user has never shared a conversation. */
+  readonly findAccounts: boolean;
+  /** Change the own name, status and avatar. */
+  readonly editProfile: boolean;
+  /** Leave a group. */
+  readonly leave: boolean;
+  readonly deleteAccount: boolean;
+  readonly blockBots: boolean;
+  /** Start end-to-end encryption in a conversation. */
+  readonly encryption: boolean;
+  /** Send signals. */
+  readonly signals: boolean;
 }
 
 /** The readers of an encrypted conversation, according to the keys on this device. */
@@ -622,6 +662,20 @@ export interface TimelineItem {
    * ones. Mark it: another person may have written it.
    */
   readonly isUnverified: boolean;
+  /** The app's name for the sort of `data`. Show the text for a type that the app does not know. */
+  readonly dataType?: string;
+  /**
+   * The app's data, such as a card. Any member can write any data: see `isFromBot`. A result of a
+   * search may lack it, and `Conversation.message` then returns it.
+   */
+  readonly data?: unknown;
+  /**
+   * True if the author is a bot, such as the app's back end. False for a post in a user's name, and
+   * until the device has loaded the author's profile once; then the item changes.
+   */
+  readonly isFromBot: boolean;
+  /** The `userId` of the author's profile, once the device has loaded it. */
+  readonly authorUserId?: string;
 }
 
 /** An item of an encrypted conversation that is no readable message. */
@@ -923,7 +977,7 @@ export interface PushRegistration {
 }
 
 /** The options of a new message. */
-export interface SendOptions {
+export interface SendOptions extends DataOptions {
   /** The `id` of the item to answer, not its position. */
   readonly replyTo?: string;
   /** In a group, a reply mentions the author that it answers, unless this is true. */
@@ -936,4 +990,12 @@ export interface SendOptions {
   readonly automatic?: boolean;
   /** The message disappears after this time, or earlier by a setting of the conversation. */
   readonly keepSeconds?: number;
+}
+
+/** The custom data of a message. Give both fields, or neither. */
+export interface DataOptions {
+  /** The app's name for this sort of data, at most 64 bytes. */
+  readonly dataType?: string;
+  /** Any value, at most 4,096 bytes as JSON. */
+  readonly data?: unknown;
 }

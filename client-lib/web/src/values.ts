@@ -5,7 +5,7 @@
 
 import { RoveError } from "./error.ts";
 
-const [NOTHING, BOOLEAN, NUMBER, TEXT, BYTES, LIST, RECORD] = [0, 1, 2, 3, 4, 5, 6];
+const [NOTHING, BOOLEAN, NUMBER, TEXT, BYTES, LIST, RECORD, JSON_TEXT] = [0, 1, 2, 3, 4, 5, 6, 7];
 /** The engine's limit of nested lists and records. It also ends a cycle. */
 const MAX_DEPTH = 16;
 
@@ -56,6 +56,8 @@ export function decode(bytes: Uint8Array): unknown {
         return number;
       case TEXT:
         return decoder.decode(bytes.subarray(at, (at += number)));
+      case JSON_TEXT:
+        return JSON.parse(decoder.decode(bytes.subarray(at, (at += number))));
       case BYTES:
         return bytes.slice(at, (at += number));
       case LIST:

@@ -125,7 +125,7 @@ fn a_program_that_is_killed_repeatedly_loses_and_duplicates_nothing() {
 fn run(test: &str, program: &str, arguments: &[&str]) {
     let dir = tempfile::tempdir().unwrap();
     let Some(python) = Python::install(test, dir.path()) else { return };
-    let server = Server::start(dir.path());
+    let server = Server::start_with_variables(dir.path(), "", &[("ROVE_POLICY_SIGNALS", "true")]);
     write_picture(dir.path());
     let (address, path) = (server.address().to_string(), dir.path().to_str().unwrap());
     python.run(program, &[&[&address, path], arguments].concat());
@@ -134,6 +134,11 @@ fn run(test: &str, program: &str, arguments: &[&str]) {
 #[test]
 fn python_gets_typed_errors_for_bad_input() {
     run("python_gets_typed_errors_for_bad_input", "errors.py", &[]);
+}
+
+#[test]
+fn python_sends_data_and_signals() {
+    run("python_sends_data_and_signals", "data.py", &[]);
 }
 
 #[test]

@@ -57,6 +57,26 @@ val PeopleFeed.items: Flow<List<Person>>
         }
     }
 
+/** A list with one item: what is unread in all conversations. See [ConversationFeed.items]. */
+val UnreadFeed.items: Flow<List<TotalUnread>>
+    get() = lists(::uniffiIsDestroyed) { received, items ->
+        next(received)?.run {
+            for (change in changes) {
+                when (change) {
+                    is UnreadChange.Reset -> items.splice(0, items.size, change.items)
+                    is UnreadChange.Splice -> items.splice(change.at, change.remove, change.insert)
+                }
+            }
+            number
+        }
+    }
+
+/** The signals, until the client is shut down. Each one goes to one collector. */
+val Signals.items: Flow<Signal>
+    get() = flow {
+        while (true) emit(unless({ uniffiIsDestroyed }) { next() } ?: break)
+    }
+
 /** The state of the connection: the current one, then each change, until the client is shut down. */
 val Client.states: Flow<ConnectionState>
     get() = values(::state) { stateAfter(it) }

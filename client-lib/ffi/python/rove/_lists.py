@@ -30,6 +30,14 @@ def _apply(change, items) -> None:
         items[change.at : change.at + change.remove] = change.insert
 
 
+class Items(typing.Generic[Item]):
+    """`async for item in items` yields each item once, until this object or the client closes."""
+
+    async def __aiter__(self) -> typing.AsyncIterator[Item]:
+        while (item := await self.next()) is not None:
+            yield item
+
+
 class Closes:
     """`async with client:` closes the client at the end."""
 

@@ -47,7 +47,8 @@ for (const name of BROWSERS) {
     let server: support.Server;
     before(async () => {
       const scope = { after: (cleanUp: () => unknown) => cleanUps.push(cleanUp) };
-      [browser, server] = await Promise.all([launch(scope, name), startServer(scope, { env })]);
+      const options = { env: { ...env, ROVE_POLICY_SIGNALS: "true" } };
+      [browser, server] = await Promise.all([launch(scope, name), startServer(scope, options)]);
     });
     after(() => Promise.all(cleanUps.map((cleanUp) => cleanUp())));
 
@@ -71,6 +72,21 @@ for (const name of BROWSERS) {
       await page.goto(url);
       return page;
     }
+
+    it("the longest signal fits a datagram of WebTransport", async (t) => {
+      const page = await newTab(t);
+      const data = await page.evaluate(async (password) => {
+        const signUp = (store: string) =>
+          app.Client.signUp(location.origin, store, password, { store, carriers: ["webtransport"] });
+        const [rider, driver] = [await signUp("rider"), await signUp("driver")];
+        const chat = await driver.createGroup("Ride", [rider.account]);
+        const signals = (await rider.conversation(chat.id)).signals();
+        // A datagram may be lost.
+        const timer = setInterval(() => void chat.signal("t".repeat(64), "x".repeat(998)), 100);
+        return (await app.first(signals).finally(() => clearInterval(timer))).data;
+      }, PASSWORD);
+      assert.equal(data, "x".repeat(998));
+    });
 
     it("IndexedDB keeps the contract", async (t) => {
       await (

@@ -172,6 +172,16 @@ fn changes(client: &Client, held: &Handle) -> Vec<Splice> {
             let changes = client.core.borrow_mut().timeline_changes(*feed);
             return splices(changes, |item| Show::<feeds::timeline>::show(&(*id, &item, &client.core)));
         }
+        Kind::Feed(feed, Shows::Signals(_)) => {
+            while let Some(signal) = client.core.borrow_mut().next_signal(*feed) {
+                items.push(Show::<feeds::signals>::show(&signal));
+            }
+            return unless_empty(items);
+        }
+        Kind::Feed(feed, Shows::TotalUnread) => {
+            items.extend(client.core.borrow_mut().new_total(*feed).as_ref().map(Show::<feeds::total_unread>::show));
+            return unless_empty(items);
+        }
         Kind::Summary(id) => {
             if let Some(summary) = client.summary(*id) {
                 items.push(Show::<feeds::summary>::show(&client.entry(summary)));
@@ -195,6 +205,11 @@ fn changes(client: &Client, held: &Handle) -> Vec<Splice> {
     let items = Value::List(items);
     let is_same = held.given.replace(Some(items.clone())).as_ref() == Some(&items);
     if is_same { Vec::new() } else { vec![(0, None, items)] }
+}
+
+/// Returns a change that replaces the whole list, if there are items.
+fn unless_empty(items: Vec<Value>) -> Vec<Splice> {
+    if items.is_empty() { Vec::new() } else { vec![(0, None, Value::List(items))] }
 }
 
 fn splices<T>(changes: Vec<Change<T>>, show: impl Fn(T) -> Value) -> Vec<Splice> {

@@ -30,7 +30,11 @@ impl Kind {
             | Self::Summary(id)
             | Self::Feed(
                 _,
-                Shows::Timeline(id) | Shows::TimelineAt(id, _) | Shows::Thread(id, _) | Shows::People(id),
+                Shows::Timeline(id)
+                | Shows::TimelineAt(id, _)
+                | Shows::Thread(id, _)
+                | Shows::People(id)
+                | Shows::Signals(id),
             ) => Some(*id),
             _ => None,
         }

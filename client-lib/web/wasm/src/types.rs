@@ -2,7 +2,7 @@
 //!
 //! The records and enums are generated from `client-lib/sdk`. This file has the built-in types.
 
-use std::cell::RefCell;
+use std::cell::{Ref, RefCell};
 use std::collections::HashMap;
 
 pub(crate) use bytes::Bytes;
@@ -15,6 +15,9 @@ include!(concat!(env!("OUT_DIR"), "/types.rs"));
 pub(crate) trait Show<T> {
     fn show(&self) -> Value;
 }
+
+/// The marker of a JSON text that TypeScript receives as its value.
+pub(crate) enum Json {}
 
 macro_rules! show {
     ($( $marker:ty: $($type:ty),+ => |$it:ident| $value:expr; )*) => {$($(
@@ -35,6 +38,7 @@ show! {
     i32: u16 => |it| u32::from(*it);
     String: str, String => |it| it.to_owned();
     String: AccountId, ConversationId, DeviceId, ItemId, MessageId, FileHash, FileId => |it| it.to_string();
+    Json: str, String => |it| Value::Json(it.to_owned());
     Vec<u8>: Bytes => |it| it.clone();
     Value: Value => |it| it.clone();
 }
@@ -139,12 +143,8 @@ fn picture(summary: &ConversationSummary) -> Option<FileId> {
 /// Knows what the items and summaries of the core lack.
 pub(crate) type Source = RefCell<rove_client_core::client::Client>;
 
-fn protection(client: &Source, conversation: ConversationId, item: &TimelineItem) -> Protection {
-    client.borrow().protection(conversation, item)
-}
-
-fn readers(client: &Source, conversation: ConversationId) -> Readers {
-    client.borrow().readers(conversation)
+fn look(client: &Source) -> Ref<'_, rove_client_core::client::Client> {
+    client.borrow()
 }
 
 fn sealed(sha256: FileHash, info: FileInfo) -> Attachment {

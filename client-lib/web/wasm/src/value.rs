@@ -26,6 +26,8 @@ pub(crate) enum Value {
     List(Vec<Value>),
     /// Names and values, in turn.
     Record(Vec<Value>),
+    /// Only in an output: valid JSON, which TypeScript parses.
+    Json(String),
 }
 
 /// Creates a record. Fields without a value are left out.
@@ -108,6 +110,7 @@ impl Value {
             Self::Bytes(bytes) => (4, bytes.len() as u64, bytes, &[]),
             Self::List(parts) => (5, parts.len() as u64, &[], parts),
             Self::Record(parts) => (6, parts.len() as u64, &[], parts),
+            Self::Json(json) => (7, json.len() as u64, json.as_bytes(), &[]),
         };
         out.push(kind);
         put_varint(out, number);

@@ -9,12 +9,15 @@ func talk(server: String, _ arguments: [String]) async throws {
     let timeline = try await chat.timeline()
     let sending = Task {
         for number in 0..<count {
-            try await chat.send(text: "\(handle) \(number)").posted()
+            try await chat.send(text: "\(handle) \(number)", dataType: "n", data: "\(number)").posted()
             say("sent \(number + 1)")
         }
     }
     for try await items in timeline where items.texts.count >= 2 * count && items.allSatisfy({ $0.delivery == .posted }) {
         try await sending.value
+        expect(items.last(where: \.isMine)?.data, "\(count - 1)")
+        try await chat.markRead(item: items.last!.id)
+        for try await totals in try client.totalUnread() where totals[0].messages == 0 { break }
         say("\(items.texts)")
         break
     }

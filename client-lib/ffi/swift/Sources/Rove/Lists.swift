@@ -57,6 +57,40 @@ extension PeopleFeed: AsyncSequence {
     }
 }
 
+extension UnreadFeed: AsyncSequence {
+    public func makeAsyncIterator() -> Lists<TotalUnread> {
+        Lists { received, items in
+            guard let next = try await self.next(received: received) else { return nil }
+            for change in next.changes {
+                switch change {
+                case let .reset(all): items = all
+                case let .splice(at, remove, insert): items.replace(at, remove, with: insert)
+                }
+            }
+            return next.number
+        }
+    }
+}
+
+extension Signals: AsyncSequence {
+    /// Yields each signal once.
+    public struct AsyncIterator: AsyncIteratorProtocol {
+        let signals: Signals
+
+        public mutating func next() async throws -> Signal? {
+            do {
+                return try await signals.next()
+            } catch is CancellationError {
+                return nil
+            }
+        }
+    }
+
+    public func makeAsyncIterator() -> AsyncIterator {
+        AsyncIterator(signals: self)
+    }
+}
+
 /// Iterates over the versions of a feed's list.
 public struct Lists<Item: Sendable>: AsyncIteratorProtocol {
     /// Waits for the changes after this number, applies them and returns their number.

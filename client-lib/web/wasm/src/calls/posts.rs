@@ -13,6 +13,7 @@ use rove_client_core::files::Attachment;
 use rove_client_core::outbox::{Delivery, Outcome};
 use rove_client_core::timeline::ItemId;
 use rove_protocol::ids::{ConversationId, PostTag, Seq};
+use rove_protocol::message::CustomData;
 use rove_protocol::registry::ErrorCode;
 
 use super::Call;
@@ -26,10 +27,10 @@ use crate::types::FileId;
 type Posting = (ConversationId, PostTag, bool);
 
 pub(super) enum Post<'a> {
-    Message(&'a str, Option<Vec<Attachment>>, PostOptions),
+    Message(&'a str, Option<Vec<Attachment>>, PostOptions, Option<CustomData>),
     /// The text and its format, or a file of the original.
     Forward(&'a str, bool, Option<FileId>),
-    Edit(ItemId, &'a str),
+    Edit(ItemId, &'a str, Option<CustomData>),
     Change(ItemId, ItemChange),
 }
 
@@ -77,13 +78,17 @@ impl Call<'_> {
 
     async fn post_command(&self, id: ConversationId, post: Post<'_>) -> Result<Command> {
         let message = match post {
-            Post::Message(text, files, mut options) => {
+            Post::Message(text, files, mut options, data) => {
                 if let Some(item) = options.reply_to {
                     options.reply_to = Some(self.known(id, item).await?);
                 }
-                files.map_or_else(|| Message::new(text, options), |files| Message::with_files(text, files, options))
+                files
+                    .map_or_else(|| Message::new(text, options), |files| Message::with_files(text, files, options))?
+                    .with_data(data.as_ref())
             }
-            Post::Edit(item, text) => self.api.edited(id, self.known(id, item).await?, text),
+            Post::Edit(item, text, data) => {
+                self.api.edited(id, self.known(id, item).await?, text)?.with_data(data.as_ref())
+            }
             Post::Forward(_, _, Some(FileId::Attachment(from, item, _))) => {
                 return Ok(self.api.forward(id, from, self.known(from, item).await?).await?);
             }

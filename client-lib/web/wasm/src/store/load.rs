@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rove_client_core::error::Error;
-use rove_client_core::store::{Loaded, OutboxRow};
+use rove_client_core::store::{AppInfo, Loaded, NameRow, OutboxRow};
 use rove_client_core::types::AccountInfo;
 use rove_protocol::error::DecodeError;
 use rove_protocol::message::AvatarId;
@@ -78,7 +78,10 @@ fn add(loaded: &mut Loaded, row: Row) -> std::result::Result<(), DecodeError> {
             let (account, handle, name) = (take(reader)?, take(reader)?, take(reader)?);
             // Rows from before avatars end here.
             let avatar = if reader.remaining() > 0 { take::<Option<_>>(reader)?.map(AvatarId) } else { None };
-            loaded.names.push(AccountInfo { account, handle, name, avatar });
+            // Rows from before back ends end here.
+            let (is_bot, user_id) = if reader.remaining() > 0 { (take(reader)?, take(reader)?) } else { (false, None) };
+            let info = AccountInfo { account, handle, name, avatar };
+            loaded.names.push(NameRow { info, app: AppInfo { is_bot, user_id } });
         }
         Some(Table::Expiring) => _ = loaded.expiring.insert((take(reader)?, take(reader)?, take(reader)?)),
         Some(Table::Keys) => loaded.keys.push((Bytes::from(row.key.0).slice(1..), row.value)),

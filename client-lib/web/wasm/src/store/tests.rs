@@ -4,7 +4,7 @@ use rove_client_core::erasure::Erasure;
 use rove_client_core::outbox::{self, Draft, Item, LocalId};
 use rove_client_core::preference::Flag;
 use rove_client_core::search::{Part, Wanted};
-use rove_client_core::store::{AccountRow, Change, ConversationRow, Loaded, OutboxRow};
+use rove_client_core::store::{AccountRow, AppInfo, Change, ConversationRow, Loaded, NameRow, OutboxRow};
 use rove_client_core::sync::Held;
 use rove_client_core::timeline::UnavailableRange;
 use rove_client_core::types::AccountInfo;
@@ -101,6 +101,7 @@ fn rows_load_as_they_were_written() {
         name: "n".to_owned(),
         avatar: (account % 2 == 0).then_some(AvatarId([0xff; 8])),
     };
+    let name = |account| NameRow { info: name(account), app: AppInfo { is_bot: true, user_id: Some("u".to_owned()) } };
     let names: Vec<_> = (0..2 * PAGE as u64).map(name).collect();
     let mut changes = vec![
         Change::Account(Box::new(account.clone())),
@@ -268,7 +269,7 @@ fn a_name_from_before_avatars_is_loaded() {
     let row = rows::row![ME, "alice".to_owned(), String::new()];
     host.disk.insert(Table::Name.key().number(ME.0).0, (row, false));
     let names = reload(&mut host).unwrap().names;
-    assert_eq!((names[0].handle.as_str(), names[0].avatar), ("alice", None));
+    assert_eq!((names[0].info.handle.as_str(), names[0].info.avatar), ("alice", None));
 }
 
 #[test]

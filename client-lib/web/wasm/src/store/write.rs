@@ -104,8 +104,16 @@ impl Transaction {
             Change::Inbox(partition, id) => {
                 self.put(&Table::Inbox.key().number(partition.0.into()), row![*partition, *id]);
             }
-            Change::Name(info) => {
-                let row = row![info.account, info.handle, info.name, info.avatar.map(|avatar| avatar.0)];
+            Change::Name(name) => {
+                let (info, app) = (&name.info, &name.app);
+                let row = row![
+                    info.account,
+                    info.handle,
+                    info.name,
+                    info.avatar.map(|avatar| avatar.0),
+                    app.is_bot,
+                    app.user_id
+                ];
                 self.put(&Table::Name.key().number(info.account.0), row);
             }
             Change::ForgetNames => self.delete(&Table::Name.key()),
