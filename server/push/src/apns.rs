@@ -38,8 +38,8 @@ pub(crate) struct Account {
     pub(crate) key: EcdsaKeyPair,
     pub(crate) key_id: String,
     pub(crate) team_id: String,
-    /// The app's bundle id.
-    pub(crate) topic: String,
+    /// The bundle ids of the apps.
+    pub(crate) topics: Vec<String>,
     /// Whether apps started from Xcode are served.
     pub(crate) sandbox: bool,
 }
@@ -207,8 +207,8 @@ fn uuid(id: [u8; 16]) -> String {
 impl Gateway for Apns {
     fn accepts(&self, target: &Target) -> Result<(), String> {
         let Target::Apns { topic, environment, .. } = target else { return Ok(()) };
-        if *topic != self.account.topic {
-            return Err(format!("this server pushes to the app {} only", self.account.topic));
+        if !self.account.topics.contains(topic) {
+            return Err(format!("this server pushes to the app {} only", self.account.topics.join(" or ")));
         }
         if *environment == Environment::Sandbox && !self.account.sandbox {
             return Err("this server does not push to apps started from Xcode (push.apns.sandbox)".to_owned());
@@ -241,7 +241,7 @@ mod tests {
             key: p256_from_pem(service.key().as_bytes()).unwrap(),
             key_id: "ABC123DEFG".to_owned(),
             team_id: "DEF123GHIJ".to_owned(),
-            topic: service.topic().to_owned(),
+            topics: vec![service.topic().to_owned()],
             sandbox: false,
         };
         let url = Endpoint::parse(&service.server.url()).unwrap();

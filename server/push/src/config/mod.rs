@@ -33,7 +33,7 @@ pub struct Config {
 pub struct Web {
     /// The operator's contact for push services: a `mailto:` or `https:` URL.
     pub contact: String,
-    /// Ports that endpoints may have.
+    /// Ports that endpoints may have. 0 allows every port.
     #[serde(default = "https_port")]
     pub ports: Vec<u16>,
     /// Additional trusted certificate authorities, in PEM.
@@ -52,6 +52,10 @@ pub struct Apns {
     pub team_id: String,
     /// The app's bundle id.
     pub topic: String,
+    /// The bundle ids of further apps of the same team. These apps name their id when they
+    /// register.
+    #[serde(default)]
+    pub more_topics: Vec<String>,
     /// Whether tokens of Apple's sandbox are accepted (apps started from Xcode).
     #[serde(default)]
     pub sandbox: bool,
@@ -84,9 +88,9 @@ pub struct Fcm {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Webhook {
-    /// Whether users may register webhooks.
+    /// Whether users may register webhooks, and whether the node calls back ends.
     pub enabled: bool,
-    /// Ports that their URLs may have.
+    /// Ports that their URLs may have. 0 allows every port.
     #[serde(default = "https_port")]
     pub ports: Vec<u16>,
     /// Additional trusted certificate authorities, in PEM.
@@ -119,6 +123,7 @@ impl Config {
                 key_id: "ABCDE12345".to_owned(),
                 team_id: "FGHIJ67890".to_owned(),
                 topic: "org.example.chat".to_owned(),
+                more_topics: vec!["org.example.driver".to_owned()],
                 sandbox: false,
                 placeholder: placeholder(),
                 url: Some("https://127.0.0.1:2197".to_owned()),

@@ -98,7 +98,7 @@ impl Gateway for WebPush {
 
 /// Checks that the operator allows the port of an endpoint.
 pub(crate) fn check_port(endpoint: &Endpoint, ports: &[u16]) -> Result<(), String> {
-    if ports.contains(&endpoint.port()) {
+    if ports.contains(&endpoint.port()) || ports.contains(&0) {
         return Ok(());
     }
     let allowed: Vec<String> = ports.iter().map(ToString::to_string).collect();

@@ -42,6 +42,17 @@ async fn the_app_can_replace_the_text_of_a_notification() {
 }
 
 #[tokio::test]
+async fn a_second_app_gets_pushes_only_if_more_topics_names_it() {
+    let (service, dir) = (Apns::start().await, tempfile::tempdir().unwrap());
+    for (more, is_delivered) in [(service.topic(), true), ("org.example.third", false)] {
+        let topics = format!("'org.example.first'\nmore_topics = ['{more}']");
+        let section = service.section(dir.path()).replace(&format!("{:?}", service.topic()), &topics);
+        let verdict = push(&start(&[section], &hasty()), &target(&service, &service.register()), message()).await;
+        assert_eq!(verdict == Verdict::Delivered, is_delivered, "{verdict:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_later_push_of_a_conversation_does_not_replace_an_earlier_one() {
     let service = Apns::start().await;
     let dir = tempfile::tempdir().unwrap();
