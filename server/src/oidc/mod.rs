@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
+use rove_core::directory::{Digest, Handle};
 use rove_push::{DocumentError, Documents};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
@@ -23,6 +24,16 @@ const KEYS_VALID: Duration = Duration::from_secs(3_600);
 /// The shortest time between two downloads. Anybody can send a token with an unknown key.
 const DOWNLOAD_EVERY: Duration = Duration::from_secs(5);
 
+/// The source of a new account's handle.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum HandleSource {
+    /// The request of the app, or the claim if the request has no handle.
+    #[default]
+    App,
+    Claim,
+}
+
 /// The section `[oidc]` of the configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -33,16 +44,25 @@ pub struct OidcSection {
     pub client_ids: Vec<String>,
     /// Whether the first log-in of an identity creates an account, whatever `[accounts]` says.
     pub sign_up: bool,
+    /// With "claim", the token's `preferred_username` is the handle of a new account, so no user
+    /// can take that of another. With "app", the app may choose a different one.
+    #[serde(default)]
+    pub handle: HandleSource,
     /// More certificate authorities, for a provider in a private network.
     pub ca: Option<PathBuf>,
 }
 
 impl OidcSection {
+    fn link_of(&self, subject: &str) -> Digest {
+        Digest::of_parts(&[b"identity", self.issuer.as_bytes(), subject.as_bytes()])
+    }
+
     pub(crate) fn example() -> Self {
         Self {
             issuer: "https://id.example".to_owned(),
             client_ids: vec!["rove".to_owned()],
             sign_up: true,
+            handle: HandleSource::App,
             ca: Some("id-ca.pem".into()),
         }
     }
@@ -69,8 +89,23 @@ impl Issuer {
         Ok(Self { config, documents, keys: RwLock::default(), downloaded: Mutex::default() })
     }
 
+    /// Returns the key of the link to the account whose tokens have this `sub`.
+    pub(crate) fn link_of(&self, subject: &str) -> Digest {
+        self.config.link_of(subject)
+    }
+
     pub(crate) fn creates_accounts(&self) -> bool {
         self.config.sign_up
+    }
+
+    /// Returns the handle for the new account of an identity, or a message for the app.
+    pub(crate) fn handle(&self, identity: &Identity, wish: Option<&str>) -> Result<Handle, String> {
+        let claim = identity.username.as_str();
+        let (text, advice) = match self.config.handle {
+            HandleSource::App => (wish.map_or(claim, rove_text::bare_handle), "give a handle for the new account"),
+            HandleSource::Claim => (claim, "preferred_username of the ID token must be a valid handle"),
+        };
+        Handle::parse(text).map_err(|error| format!("{advice}: {error}"))
     }
 
     pub(crate) async fn verify(&self, token: &str, now_ms: u64) -> Result<Identity, TokenError> {

@@ -147,7 +147,7 @@ pub(super) fn verify(token: &str, keys: &Keys, config: &OidcSection, now_s: u64)
     let username = claims.preferred_username.unwrap_or_default();
     Ok(Identity {
         // Not `iss`, which Google writes in two ways.
-        key: Digest::of_parts(&[b"identity", config.issuer.as_bytes(), claims.sub.as_bytes()]),
+        key: config.link_of(&claims.sub),
         subject: claims.sub,
         // Some providers use e-mail addresses as names.
         username: username.split('@').next().unwrap_or_default().to_owned(),
