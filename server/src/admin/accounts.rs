@@ -54,6 +54,31 @@ pub struct Account {
     /// When the account was last online; 0 if this node does not know it, or if it is online now. A
     /// node forgets it at a restart.
     pub last_seen_ms: u64,
+    /// Missing unless the account is a user of a back end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<AppUser>,
+}
+
+/// An account as its back end knows it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppUser {
+    /// The handle of the back end.
+    pub backend: String,
+    pub id: String,
+}
+
+impl AppUser {
+    fn read(rows: &dyn DirectoryRead, account: AccountId) -> Result<Option<Self>, DirectoryError> {
+        let Some(user) = rows.app_user_of(account)? else { return Ok(None) };
+        Ok(Some(Self { backend: rows.account(user.backend)?.map(|bot| bot.handle).unwrap_or_default(), id: user.id }))
+    }
+}
+
+impl fmt::Display for AppUser {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // An id may contain line breaks and control characters.
+        write!(f, "{:?} of {}", self.id, self.backend)
+    }
 }
 
 /// The answer to `GET /v1/accounts`.
@@ -89,7 +114,7 @@ pub struct Device {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ListQuery {
-    /// A part of the handle or the name.
+    /// A part of the handle, the name, or the app's id of the user.
     pub search: String,
     /// `suspended`, or nothing for all accounts.
     pub state: Option<State>,
@@ -158,6 +183,9 @@ impl fmt::Display for Accounts {
         for account in &self.accounts {
             let (created, seen) = (time(account.created_ms), account.seen());
             write!(f, "\n{:width$}  {:9}  {created:16}  {seen:16}  {}", account.handle, account.state(), account.name)?;
+            if let Some(user) = &account.user {
+                write!(f, "{}(user {user})", if account.name.is_empty() { "" } else { " " })?;
+            }
         }
         self.next.iter().try_for_each(|next| write!(f, "\n\nMore accounts follow: use --after {next}"))
     }
@@ -168,6 +196,9 @@ impl fmt::Display for AccountDetails {
         let account = &self.account;
         writeln!(f, "account    {} ({})", account.handle, account.account)?;
         writeln!(f, "name       {}", if account.name.is_empty() { "-" } else { &account.name })?;
+        if let Some(user) = &account.user {
+            writeln!(f, "user       {user}")?;
+        }
         writeln!(f, "state      {}", account.state())?;
         if let Some(at_ms) = account.erase_at_ms {
             writeln!(f, "deleted    to be erased at {}", time(at_ms))?;
@@ -238,6 +269,7 @@ pub(super) fn account(api: &Api, row: AccountRow, erase_at_ms: Option<u64>) -> A
         created_ms: row.created_ms,
         online: presence.status == PresenceStatus::Online,
         last_seen_ms: presence.last_seen_ms,
+        user: None,
     }
 }
 
@@ -258,9 +290,12 @@ async fn list(
     let has_more = rows.len() > limit;
     rows.truncate(limit);
     let next = rows.last().filter(|_| has_more).map(|row| row.handle.clone());
-    let rows: Vec<_> =
-        read(&api, |directory| rows.into_iter().map(|row| Ok((directory.erasure(row.id)?, row))).collect()).await?;
-    Ok(Json(Accounts { accounts: rows.into_iter().map(|(at_ms, row)| account(&api, row, at_ms)).collect(), next }))
+    let rows = read(&api, |directory| {
+        let whole = |row: AccountRow| Ok((directory.erasure(row.id)?, AppUser::read(directory, row.id)?, row));
+        rows.into_iter().map(whole).collect::<Result<Vec<_>, _>>()
+    });
+    let accounts = rows.await?.into_iter().map(|(at_ms, user, row)| Account { user, ..account(&api, row, at_ms) });
+    Ok(Json(Accounts { accounts: accounts.collect(), next }))
 }
 
 async fn show(
@@ -271,10 +306,11 @@ async fn show(
     let id = row.id;
     let (devices, usage, erase_at_ms) =
         read(&api, move |rows| Ok((rows.devices_of(id)?, rows.usage(id)?, rows.erasure(id)?))).await?;
+    let user = read(&api, move |rows| AppUser::read(rows, id)).await?;
     let device = |row: DeviceRow| Device { device: row.id.0, name: row.name, created_ms: row.created_ms };
     let today = api.node().now_ms() / DAY_MS;
     Ok(Json(AccountDetails {
-        account: account(&api, row, erase_at_ms),
+        account: Account { user, ..account(&api, row, erase_at_ms) },
         devices: devices.into_iter().map(device).collect(),
         quota: usage.as_ref().and_then(|usage| usage.quota).unwrap_or(POSTED_A_DAY),
         posted_today: usage.filter(|usage| usage.day == today).map_or(0, |usage| usage.posted),

@@ -44,7 +44,7 @@ pub(super) enum AccountCommand {
 
 #[derive(Debug, Args)]
 pub(super) struct ListArgs {
-    /// Only accounts with this text in the handle or the name
+    /// Only accounts with this text in the handle, the name, or the app's id of the user
     #[arg(long, value_name = "TEXT", default_value = "")]
     search: String,
     /// Only accounts in this state
