@@ -9,9 +9,10 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::CliError;
-use super::init::{InitError, certificate};
-use crate::config::Consents;
-use crate::config::{Accounts, Config, DEFAULT_PORT, LogFormat, Source};
+use super::init::{CREATE_KEY, InitError, certificate, push_key};
+use crate::config::{
+    Accounts, Config, Consents, DEFAULT_PORT, Environment, LogFormat, PolicySection, SignUps, Source, WEB_PUSH_KEY,
+};
 use crate::server::{self, Announce, Start};
 
 #[derive(Debug, Args)]
@@ -19,8 +20,11 @@ use crate::server::{self, Announce, Start};
   rove-server dev                                     data in ./rove-data, port 7683 on localhost
   rove-server dev --temporary --listen 127.0.0.1:0    any free port, and no files left behind
   rove-server dev --data-dir /tmp/rove --listen 0.0.0.0:7683
+  rove-server dev --app                               for the chat in your own app
+  ROVE_DATA_DIR=rove-data rove-server admin settings  a command for the running node
 
 The web chat is at http://localhost:7683/. Only this machine can use the port without TLS.
+Variables such as ROVE_POLICY_LEAVE=false set the keys of [policy].
 
 Not for production: the certificate is self-signed, attempts to sign up or log in are not limited,
 and everybody can talk to everybody without asking first.")]
@@ -34,6 +38,10 @@ pub(super) struct DevArgs {
     /// Keep the data and the certificate in a temporary directory, and delete it at exit
     #[arg(long)]
     temporary: bool,
+    /// Use the settings of `init --app`. Webhooks may also call every port of this machine, if the
+    /// receiver has the cert.pem and key.pem of the data directory
+    #[arg(long)]
+    app: bool,
     /// File to which the node also writes the line with its addresses
     #[arg(long, value_name = "FILE")]
     ready_file: Option<PathBuf>,
@@ -85,7 +93,7 @@ pub(super) fn run(args: &DevArgs) -> Result<(), CliError> {
         .map_err(|source| InitError::Write { path: dir.clone(), source })?;
     let _scratch = Scratch(args.temporary.then(|| dir.clone()));
     certificate(&dir, &[]).map_err(InitError::from)?;
-    let config = Config {
+    let mut config = Config {
         data_dir: dir.clone(),
         listen_quic: args.listen,
         listen_https: args.listen,
@@ -98,6 +106,10 @@ pub(super) fn run(args: &DevArgs) -> Result<(), CliError> {
         development: true,
         ..Config::default()
     };
+    if args.app {
+        prepare_app(&mut config)?;
+    }
+    config.policy = config.policy.with_variables(&Environment::of_process())?;
     let same = config.clone();
     let read_config = Box::new(move || Ok(same.clone()));
     server::run(
@@ -110,5 +122,25 @@ pub(super) fn run(args: &DevArgs) -> Result<(), CliError> {
             source: Source::default(),
         },
     )?;
+    Ok(())
+}
+
+/// Adds the settings of `--app`, and prints the next steps.
+fn prepare_app(config: &mut Config) -> Result<(), InitError> {
+    push_key(&config.data_dir)?;
+    (config.policy, config.accounts.sign_up) = (PolicySection::APP, SignUps::Closed);
+    config.push = Some(rove_push::Config {
+        key_file: config.data_dir.join(WEB_PUSH_KEY),
+        preview: false,
+        allow: vec!["127.0.0.0/8".to_owned(), "::1".to_owned()],
+        web: None,
+        apns: None,
+        fcm: None,
+        webhook: Some(rove_push::Webhook { enabled: true, ports: vec![0], ca_file: Some(config.tls_cert.clone()) }),
+    });
+    let [dir, cert, key] =
+        [&config.data_dir, &config.tls_cert, &config.tls_key].map(|it| crate::output::word(it.display()));
+    super::say(&format!("create a key for your back end: ROVE_DATA_DIR={dir} {CREATE_KEY}"));
+    super::say(&format!("a receiver of webhooks on this machine serves HTTPS with {cert} and {key}"));
     Ok(())
 }

@@ -10,15 +10,19 @@ use clap::Args;
 use super::acme::AcmeArgs;
 use super::installed;
 use super::site::{CONFIG, Site};
-use crate::config::{commented, prepared};
+use crate::config::{commented, for_app, prepared};
 use crate::interconnect::pki::{self, PkiError};
 use crate::storage::private::write_atomically;
 use crate::tls::{self, Identity, TlsError};
+
+/// The first command after the start of a server for an app.
+pub(super) const CREATE_KEY: &str = "rove-server admin bot key create backend --scopes all";
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   rove-server init                                     ./rove.toml, ./cert.pem, ./key.pem
   rove-server init --dir /etc/rove --host chat.example
+  rove-server init --app                               for the chat in your own app
   rove-server init --dir here --listen 127.0.0.1:0     any free port, for tests
 
 The certificate is self-signed and valid for localhost, the name of this machine and --host.
@@ -30,6 +34,10 @@ pub(super) struct InitArgs {
     pub(super) site: Site,
     #[command(flatten)]
     acme: AcmeArgs,
+    /// Let the back end of an app control the chat: restrict users, close sign-up, enable webhooks
+    /// and signals
+    #[arg(long)]
+    app: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -52,14 +60,18 @@ pub(super) enum InitError {
 
 pub(super) fn run(args: &InitArgs) -> Result<(), InitError> {
     let site = &args.site;
-    let (identity, config) = (write(site, &args.acme)?, site.dir.join(CONFIG));
+    let (identity, config) = (write(site, &args.acme, args.app)?, site.dir.join(CONFIG));
     super::say(&format!("wrote {}; start it with: {}", config.display(), installed::start_command(&site.dir)));
+    if args.app {
+        let config = crate::output::word(config.display());
+        super::say(&format!("then create a key for your back end: {CREATE_KEY} --config {config}"));
+    }
     site.announce(&identity);
     Ok(())
 }
 
 /// Writes the files of a new node, and returns its certificate for clients.
-pub(super) fn write(site: &Site, acme: &AcmeArgs) -> Result<Identity, InitError> {
+pub(super) fn write(site: &Site, acme: &AcmeArgs, is_for_app: bool) -> Result<Identity, InitError> {
     let (config, cluster_listen) = (site.dir.join(CONFIG), site.cluster_listen());
     if cluster_listen == site.listen {
         return Err(InitError::SamePort);
@@ -82,7 +94,11 @@ pub(super) fn write(site: &Site, acme: &AcmeArgs) -> Result<Identity, InitError>
     write_atomically(&path, cluster.as_bytes()).map_err(failed(&path))?;
     push_key(&site.dir)?;
     let advertise = site.advertise();
-    let text = commented(site.listen, site.listen, advertise.as_deref()) + &acme;
+    let mut text = commented(site.listen, site.listen, advertise.as_deref()) + &acme;
+    if is_for_app {
+        let changed = for_app(&text, advertise.as_deref().unwrap_or_default());
+        text = changed.map_err(|error| failed(&config)(std::io::Error::other(error.to_string())))?;
+    }
     let text =
         text.replacen("\ndata_dir = \"data\"", &format!("\ndata_dir = \"{}\"", installed::data_dir(&site.dir)), 1);
     let mut file = OpenOptions::new().write(true).create_new(true).open(&config).map_err(failed(&config))?;
@@ -143,13 +159,14 @@ pub(super) fn certificate(dir: &Path, hosts: &[String]) -> Result<Identity, TlsE
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Source;
+    use crate::config::{PolicySection, SignUps, Source};
 
     fn args(dir: &Path) -> InitArgs {
         let listen = "127.0.0.1:0".parse().unwrap();
         InitArgs {
             site: Site { dir: dir.join("etc"), listen, cluster_listen: None, hosts: Vec::new() },
             acme: AcmeArgs::default(),
+            app: false,
         }
     }
 
@@ -161,6 +178,18 @@ mod tests {
         let config = Source { file: Some(args.site.dir.join(CONFIG)), ..Source::default() }.load().unwrap();
         assert_eq!(config.listen_quic, args.site.listen);
         Identity::load(&config.tls_cert, &config.tls_key).unwrap();
+    }
+
+    #[test]
+    fn a_server_for_an_app_restricts_users_and_calls_back_ends() {
+        let dir = tempfile::tempdir().unwrap();
+        let args = InitArgs { app: true, ..args(dir.path()) };
+        run(&args).unwrap();
+        let config = Source { file: Some(args.site.dir.join(CONFIG)), ..Source::default() }.load().unwrap();
+        assert_eq!((config.policy, config.accounts.sign_up), (PolicySection::APP, SignUps::Closed));
+        let push = config.push.unwrap();
+        assert!(push.key_file.exists() && push.web.is_some() && push.webhook.unwrap().enabled);
+        assert_eq!(push.allow, [""; 0]);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::engine::Node;
 
 /// The keys whose effect must not depend on the node that a client reaches, or that leads. For a
 /// table, only its presence is compared.
-const SHARED: [&str; 16] = [
+const SHARED: [&str; 25] = [
     "accounts.sign_up",
     "accounts.consent",
     "accounts.rate_limits",
@@ -29,6 +29,15 @@ const SHARED: [&str; 16] = [
     "media.account_mib",
     "media.bucket.url",
     "oidc.issuer",
+    "oidc.handle",
+    "policy.create_conversations",
+    "policy.find_accounts",
+    "policy.edit_profile",
+    "policy.leave",
+    "policy.delete_account",
+    "policy.block_bots",
+    "policy.encryption",
+    "policy.signals",
     "push",
 ];
 /// The beginning of a problem that the doctor takes for a fault.

@@ -22,6 +22,36 @@ const ADMIN: &str = r#"# The admin interface for other machines, over HTTPS. Eac
 
 "#;
 
+const POLICY: &str = r"# What users may do; see docs/backend/policy.md. Use the same values on every node.
+# The keys count only if there is no # before [policy].
+# [policy]
+
+# Users may start conversations, add members, and make and use join links.
+# create_conversations = true
+
+# Users may look up every account. If false, they find only the members of their conversations.
+# find_accounts = true
+
+# Users may change their name, their avatar and their status.
+# edit_profile = true
+
+# Users may leave groups, and decline requests and invitations.
+# leave = true
+
+# Users may delete their account.
+# delete_account = true
+
+# Users may block bots, such as a back end.
+# block_bots = true
+
+# Users may encrypt conversations end to end. A back end cannot read these.
+# encryption = true
+
+# Clients may send signals, such as a live location. Signals are never stored, checked or encrypted.
+# signals = false
+
+";
+
 const PUSH: &str = r#"# Push notifications; see docs/operating/push.md. Without [push], the node sends Web Push with the
 # key web-push.pem, if that file exists and cluster.peers names no other node. With [push], use the
 # same settings on every node, and keep the key: devices have registered with it.
@@ -254,7 +284,7 @@ key_reset_needs_proof = true
 # Days until a deleted account and its messages are erased. Until then, the deletion can be undone.
 # erase_after_days = {erase_after_days}
 
-{media}# Log-in with ID tokens of an OpenID provider. With sign_up = true, everybody who can log in at the
+{POLICY}{media}# Log-in with ID tokens of an OpenID provider. With sign_up = true, everybody who can log in at the
 # provider gets an account, whatever [accounts] says.
 #   [oidc]
 #   issuer = "https://id.example"
@@ -319,7 +349,7 @@ mod tests {
             let rest = line.strip_prefix("# ")?;
             let name = rest.split(" =").next()?;
             let is_key = rest.contains(" = ") && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');
-            (is_key || rest == "[accounts]" || rest == "[media]").then(|| rest.to_owned())
+            (is_key || ["[accounts]", "[policy]", "[media]"].contains(&rest)).then(|| rest.to_owned())
         };
         text.lines().map(|line| key(line).unwrap_or_else(|| line.to_owned()) + "\n").collect()
     }
@@ -333,8 +363,9 @@ mod tests {
         let all = uncommented(&text).replace("advertise = \"chat.example:7683\"", "advertise = \"\"");
         assert_eq!(load(&all).unwrap(), of_new_servers);
         let written: toml::Table = toml::from_str(&all).unwrap();
-        assert_eq!(written.len(), 34, "every key is written");
+        assert_eq!(written.len(), 35, "every key is written");
         assert_eq!(written["accounts"].as_table().unwrap().len(), 9);
+        assert_eq!(written["policy"].as_table().unwrap().len(), 8);
         assert_eq!(written["media"].as_table().unwrap().len(), 13);
     }
 

@@ -104,6 +104,12 @@ impl Environment {
         self.0.get(&variable(key)).map(String::as_str)
     }
 
+    /// Returns the variables of one table.
+    pub(super) fn of_table(&self, table: &str) -> Self {
+        let prefix = variable(table) + "_";
+        Self(self.0.clone().into_iter().filter(|(name, _)| name.starts_with(&prefix)).collect())
+    }
+
     /// Writes the settings into the table of a configuration. They replace existing values.
     ///
     /// # Errors

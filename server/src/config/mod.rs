@@ -15,6 +15,7 @@ mod edit;
 mod environment;
 mod founded;
 mod media;
+mod policy;
 pub(crate) mod portable;
 pub(crate) mod prepared;
 #[cfg(test)]
@@ -47,6 +48,8 @@ pub use commented::commented;
 pub(crate) use edit::{change_file, set_value};
 pub use environment::{Environment, keys};
 pub use media::{BucketSection, MediaSection};
+pub use policy::PolicySection;
+pub(crate) use policy::for_app;
 pub(crate) use spelling::bare_authority;
 pub use web::NotificationLimits;
 use web::is_origin;
@@ -186,6 +189,7 @@ pub struct Config {
     /// `[push]`, `[acme]`, `[oidc]`, `[backup]` and the buckets.
     pub rehearsal: bool,
     pub accounts: Accounts,
+    pub policy: PolicySection,
     pub media: MediaSection,
     /// The certificate for clients from an ACME authority; `None` disables it.
     pub acme: Option<AcmeSection>,
@@ -255,6 +259,7 @@ impl Default for Config {
             log_level: "info".to_owned(),
             rehearsal: false,
             accounts: Accounts::default(),
+            policy: PolicySection::default(),
             media: MediaSection::default(),
             acme: None,
             admin: None,
@@ -612,6 +617,7 @@ pub(crate) mod tests {
             ("log_format = \"xml\"", "log_format"),
             ("[media]\nwrite_mb_per_s = 0", "media.write_mb_per_s"),
             ("[accounts]\nrate_limit = true", "rate_limit"),
+            ("[policy]\nleaving = false", "leaving"),
             ("[accounts]\naccess_token_minutes = 0", "accounts.access_token_minutes"),
             ("[accounts]\nrefresh_token_days = 99999", "accounts.refresh_token_days"),
         ] {

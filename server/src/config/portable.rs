@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use toml::{Table, Value};
 
-use super::Config;
+use super::{Config, PolicySection};
 use crate::engine::KEPT_LOG_MIB;
 
 /// The keys that name files, and the names of these files in the new directory.
@@ -60,10 +60,17 @@ pub(crate) fn pack(config: &Config) -> Result<(String, BTreeMap<String, String>)
     Ok((toml::to_string(&table).map_err(|error| error.to_string())?, files))
 }
 
-/// Leaves out the default of a key in `[cluster]` that release 0.1.0 would refuse.
+/// Leaves out the defaults of tables and their keys that release 0.1.0 would refuse.
 fn drop_new_defaults(table: &mut Table) {
+    table.retain(|key, value| key != "policy" || value.as_table() != Some(&PolicySection::default().table()));
     if let Some(Value::Table(cluster)) = table.get_mut("cluster") {
         cluster.retain(|key, value| key != "keep_log_mib" || value.as_integer() != KEPT_LOG_MIB.try_into().ok());
+    }
+    if let Some(Value::Table(oidc)) = table.get_mut("oidc") {
+        oidc.retain(|key, value| key != "handle" || value.as_str() != Some("app"));
+    }
+    if let Some(Value::Table(apns)) = table.get_mut("push").and_then(|push| push.get_mut("apns")) {
+        apns.retain(|key, value| key != "more_topics" || !value.as_array().is_some_and(Vec::is_empty));
     }
 }
 
@@ -93,6 +100,15 @@ pub(crate) fn text(config: &Config) -> Result<String, String> {
 mod tests {
     use super::*;
     use crate::config::tests::every_key;
+
+    #[test]
+    fn a_policy_is_carried_unless_it_is_the_default() {
+        let plain = Config { tls_cert: "".into(), tls_key: "".into(), ..Config::default() };
+        assert!(!pack(&plain).unwrap().0.contains("policy"), "release 0.1.0 refuses the table");
+        let packed = pack(&Config { policy: PolicySection::APP, ..plain }).unwrap().0;
+        let written = text(&toml::from_str(&packed).unwrap()).unwrap();
+        assert_eq!(toml::from_str::<Config>(&written).unwrap().policy, PolicySection::APP);
+    }
 
     #[test]
     fn every_file_of_the_configuration_is_packed_or_replaced() {

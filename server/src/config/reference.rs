@@ -39,9 +39,15 @@ const PUSH: &str = "server/push/src/config/mod.rs";
 const MEDIA: &str = "server/src/config/media.rs";
 
 /// Each table: its name, the file and the name of its struct, and what it is for.
-const TABLES: [(&str, &str, &str, &str); 15] = [
+const TABLES: [(&str, &str, &str, &str); 16] = [
     ("", "server/src/config/mod.rs", "Config", "These keys stand before the first table."),
     ("accounts", "server/src/config/accounts.rs", "Accounts", "See [accounts.md](../operating/accounts.md)."),
+    (
+        "policy",
+        "server/src/config/policy.rs",
+        "PolicySection",
+        "What [users may do](../backend/policy.md). Use the same values on every node.",
+    ),
     ("media", MEDIA, "MediaSection", "Pictures and files; see [files.md](../operating/files.md)."),
     ("media.bucket", MEDIA, "BucketSection", "An object store for all files. Use the same one on every node."),
     ("media.old_bucket", MEDIA, "BucketSection", "A bucket whose files move to `[media.bucket]`, or to the disks."),
@@ -68,7 +74,7 @@ const TABLES: [(&str, &str, &str, &str); 15] = [
     ("push.web", PUSH, "Web", "Enables push to browsers, and UnifiedPush on Android."),
     ("push.apns", PUSH, "Apns", "Enables push to your app on Apple's devices."),
     ("push.fcm", PUSH, "Fcm", "Enables push to your app with Google's services."),
-    ("push.webhook", PUSH, "Webhook", "Push to the servers of users."),
+    ("push.webhook", PUSH, "Webhook", "Push to the servers of users, and calls to back ends."),
     (
         "backup",
         "server/src/config/backup.rs",

@@ -17,7 +17,7 @@ use super::{Config, ConfigError, keys, wrong};
 static EXAMPLES: LazyLock<BTreeMap<String, Value>> = LazyLock::new(|| keys(&Config::with_every_key()));
 
 /// The keys whose values are words of a list.
-const CHOICES: [&str; 3] = ["log_format", "accounts.sign_up", "accounts.consent"];
+const CHOICES: [&str; 4] = ["log_format", "accounts.sign_up", "accounts.consent", "oidc.handle"];
 /// The ends of the keys that are durations, and their units in seconds.
 const TIMES: [(&str, u64); 3] = [("_s", 1), ("_minutes", 60), ("_days", 86_400)];
 

@@ -9,6 +9,7 @@ use rove_core::apply_version::WITH_MESSAGE_COUNTS;
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::{ReadError, View, read};
 use rove_core::directory::{AccountRow, AccountState, DirectoryError, DirectoryRead, HandleLookup};
+use rove_core::policy::Action;
 pub(super) use rove_core::streams::Refusal;
 use rove_core::versioned::RowField;
 use rove_protocol::error::DecodeError;
@@ -25,10 +26,12 @@ use rove_protocol::wire::List;
 
 use super::deliveries;
 use super::entitlement;
+use super::fellows::findable;
 use super::find_people;
 use super::groups;
 use super::keys;
 use super::people;
+use super::policy;
 use super::profiles;
 use super::session::Session;
 use super::tokens;
@@ -141,17 +144,22 @@ async fn dispatch(session: &Arc<Session>, request: Request) -> Reply {
 }
 
 async fn create_direct(session: &Session, create: CreateDirect) -> Reply {
+    let id = ConversationId::direct(session.account(), create.peer);
+    policy::check_direct(session, id).await?;
     must_exist(session, vec![create.peer]).await?;
     let command = ConversationCommand::CreateDirect { actor: session.actor(), peer: create.peer };
     let command = people::asking(session, vec![create.peer], command).await?;
-    propose(session, ConversationId::direct(session.account(), create.peer), &command).await
+    let command = policy::for_backend(session, &[session.account(), create.peer], command).await?;
+    propose(session, id, &command).await
 }
 
 async fn create_group(session: &Session, create: CreateGroupWith) -> Reply {
+    session.check(Action::CreateConversation)?;
     if create.shares_history {
         groups::must_share_history(session)?;
     }
     if create.is_encrypted {
+        session.check(Action::Encrypt)?;
         keys::must_encrypt(session).await?;
         if create.shares_history {
             return Err(ErrorCode::InvalidArgument.into());
@@ -170,6 +178,7 @@ async fn create_group(session: &Session, create: CreateGroupWith) -> Reply {
     } else if create.is_encrypted {
         command = ConversationCommand::Encrypted { command: Box::new(command) };
     }
+    let command = policy::for_backend(session, &[session.account()], command).await?;
     match propose(session, id, &command).await {
         // The group exists, and its creator has left. Return the part that the creator may still
         // see.
@@ -180,7 +189,8 @@ async fn create_group(session: &Session, create: CreateGroupWith) -> Reply {
 
 async fn change_members(session: &Session, change: ChangeMembers) -> Reply {
     let changes = changes(&change.changes);
-    // An account can always leave.
+    policy::check_members(session, change.conversation, &changes).await?;
+    // No rate limit keeps an account from leaving.
     if changes != [(session.account(), Role::None)] {
         session.edge.hub.limits().change(session.account(), changes.len(), session.node.now_ms())?;
     }
@@ -298,7 +308,7 @@ async fn get_accounts(session: &Session, get: GetAccounts) -> Reply {
     Ok(accounts(search(session, ids.len(), move |directory| directory.accounts(&ids)).await?))
 }
 
-/// Looks for `wanted` accounts, and counts those that do not exist.
+/// Looks for `wanted` accounts, and counts those that do not exist or that the policy hides.
 pub(super) async fn search(
     session: &Session,
     wanted: usize,
@@ -311,7 +321,10 @@ pub(super) async fn search(
     count(0)?;
     let absent =
         |found: &Result<Vec<AccountRow>, DirectoryError>| found.as_ref().is_ok_and(|found| found.len() < wanted);
-    let found = directory(session.node.read_directory_linearizable(absent, find).await)?;
+    let mut found = directory(session.node.read_directory_linearizable(absent, find).await)?;
+    let ids = found.iter().map(|row| row.id).collect();
+    let shown = findable(&session.node, &session.edge.hub, session.account(), ids).await?;
+    found.retain(|row| shown.contains(&row.id));
     count(wanted - found.len())?;
     Ok(found)
 }
@@ -322,8 +335,12 @@ pub(super) fn accounts(found: Vec<AccountRow>) -> Vec<u8> {
 }
 
 async fn watch(session: &Arc<Session>, watch: Watch) -> Reply {
-    let wanted: BTreeSet<AccountId> = watch.accounts.iter().map(|one| one.account).collect();
+    let mut wanted: BTreeSet<AccountId> = watch.accounts.iter().map(|one| one.account).collect();
     let mut watched = session.subscriber.watched.lock().await;
+    // A back end joins every new conversation, and each would make all its watchers check again.
+    if let Some(backend) = policy::backend_of(session, session.account()).await? {
+        wanted.remove(&backend);
+    }
     let shown = entitlement::shown(session, wanted.clone()).await?;
     session.edge.hub.watch(&session.subscriber, &wanted, &wanted - &shown);
     *watched = wanted;

@@ -1,7 +1,7 @@
 //! Answers the search for people, in one conversation or in all conversations of the account.
 //!
 //! The candidates are accounts that `GetConversation` lists to this account, and the answer has
-//! what `GetProfiles` shows to everybody. So the search reveals nothing new, and needs no index.
+//! what `GetProfiles` shows of them. So the search reveals nothing new, and needs no index.
 //! It reads in short steps, between which other accounts have their turns.
 
 use std::cmp::Reverse;

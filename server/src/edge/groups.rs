@@ -7,6 +7,7 @@ use rove_core::apply_version::{WITH_FILES, WITH_SHARED_HISTORY};
 use rove_core::command::ConversationCommand;
 use rove_core::conversation::ReadError;
 use rove_core::conversation::read::{self, ThreadCursor, ThreadSearch};
+use rove_core::policy::Action;
 use rove_core::push::look::People as _;
 use rove_core::versioned::RowField;
 use rove_protocol::ids::{PartitionId, Seq};
@@ -38,6 +39,7 @@ pub(super) async fn change_settings(
     session: &Arc<Session>,
     ChangeSettings { conversation, changes }: ChangeSettings,
 ) -> Reply {
+    changes.iter().filter_map(Action::of_setting).try_for_each(|action| session.check(action))?;
     session.edge.hub.limits().change(session.account(), changes.len(), session.node.now_ms())?;
     let sets_shared_history = changes.iter().any(|field| field.id == Setting::History.0);
     if sets_shared_history {
@@ -64,6 +66,7 @@ pub(super) async fn change_settings(
 }
 
 pub(super) async fn join(session: &Session, Join { conversation, secret }: Join) -> Reply {
+    session.check(Action::UseLink)?;
     session.edge.hub.limits().change(session.account(), 1, session.node.now_ms())?;
     let command = ConversationCommand::Join { actor: session.actor(), conversation, secret };
     control::propose(session, conversation, &command).await?;
@@ -75,6 +78,7 @@ pub(super) async fn preview_link(
     session: &Session,
     PreviewLink { conversation, secret, offset, .. }: PreviewLink,
 ) -> Reply {
+    session.check(Action::UseLink)?;
     let (node, account) = (&session.node, session.account());
     let (partition, now_ms) = (node.partition_of(conversation), node.now_ms());
     session.edge.hub.limits().change(account, 1, now_ms)?;

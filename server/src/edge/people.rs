@@ -3,11 +3,13 @@
 use rove_core::apply_version::{WITH_CONSENT, WITH_WITHDRAWAL};
 use rove_core::command::{ConversationCommand, privacy_home};
 use rove_core::conversation::{ReadError, Standing, read};
+use rove_core::policy::Action;
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::message::{AnswerRequest, Block, Body as _, GetConversation, Report, ReportWith, SetPrivacy};
 use rove_protocol::registry::{Audience, ErrorCode, RequestAnswer};
 
 use super::control::{self, Refusal, Reply};
+use super::policy;
 use super::session::Session;
 use crate::config::Consents;
 use crate::limits::TooManyStrangers;
@@ -94,6 +96,9 @@ pub(super) async fn answer_request(session: &Session, answer: AnswerRequest) -> 
         _ => return Err(ErrorCode::InvalidArgument.into()),
     };
     let conversation = answer.conversation;
+    if !accept {
+        policy::check_decline(session, conversation).await?;
+    }
     control::propose(
         session,
         conversation,
@@ -107,10 +112,10 @@ pub(super) async fn block(session: &Session, Block { account, blocked }: Block) 
         session.edge.hub.limits().change(session.account(), 1, session.node.now_ms())?;
     }
     // An erased account can still be unblocked.
-    control::search(session, 1, move |directory| directory.accounts(&[account]))
-        .await?
-        .first()
-        .ok_or(ErrorCode::NotFound)?;
+    let found = control::search(session, 1, move |directory| directory.accounts(&[account])).await?;
+    if found.first().ok_or(ErrorCode::NotFound)?.is_bot() && blocked {
+        session.check(Action::BlockBot)?;
+    }
     let id = ConversationId::direct(session.account(), account);
     control::propose(session, id, &ConversationCommand::Block { actor: session.actor(), peer: account, blocked }).await
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use parking_lot::Mutex;
 use rove_core::apply_version::WITH_PROFILES;
 use rove_core::directory::{AccountRow, DirectoryCommand, DirectoryOutcome, StatusRow};
+use rove_core::policy::Action;
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
 use rove_protocol::message::{
@@ -15,6 +16,7 @@ use tokio::sync::Notify;
 
 use super::control::{self, ANSWER_WITHIN, Reply};
 use super::entitlement;
+use super::policy;
 use super::session::Session;
 use crate::engine::CallError;
 
@@ -50,6 +52,9 @@ impl ChangedProfiles {
 }
 
 pub(super) async fn set(session: &Session, set: SetProfile) -> Reply {
+    if let Some(action) = Action::of_profile(&set) {
+        session.check(action)?;
+    }
     if !set.is_printable() {
         return Err(ErrorCode::InvalidArgument.into());
     }
@@ -72,7 +77,10 @@ pub(super) async fn get(session: &Session, get: GetProfiles) -> Reply {
     session.subscriber.profiles.accounts.lock().get_or_insert_default();
     let ids: Vec<AccountId> = get.accounts.iter().map(|one| one.account).collect();
     let rows = control::search(session, ids.len(), move |directory| directory.accounts(&ids)).await?;
-    let shown = entitlement::shown(session, rows.iter().map(|row| row.id).collect()).await?;
+    let backend = policy::backend_of(session, session.account()).await?;
+    // The search for a present group with the back end could read all past ones of the user.
+    let others = rows.iter().map(|row| row.id).filter(|id| Some(*id) != backend).collect();
+    let shown = entitlement::shown(session, others).await?;
     let now_ms = session.node.now_ms();
     let read = session.node.read_directory(move |directory| {
         let profile = |account: AccountRow| {
@@ -82,9 +90,11 @@ pub(super) async fn get(session: &Session, get: GetProfiles) -> Reply {
             let row = if shown.contains(&id) { directory.status(id)? } else { None };
             let status = row.map(|StatusRow { text, until_ms }| Status { text, until_ms });
             let status = status.filter(|status| !status.has_ended(now_ms));
-            Ok((Profile { account: id, handle, name, status }, extras))
+            let user = if backend.is_some() { directory.app_user_of(id)? } else { None };
+            let user_id = user.filter(|user| Some(user.backend) == backend).map(|user| user.id);
+            Ok((Profile { account: id, handle, name, status }, extras, user_id))
         };
         rows.into_iter().map(profile).collect()
     });
-    Ok(Profiles::with_extras(control::directory(read.await)?).encode_body())
+    Ok(Profiles::with_user_ids(control::directory(read.await)?).encode_body())
 }

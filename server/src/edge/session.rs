@@ -20,6 +20,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use rove_core::command::{Actor, CommitParts};
+use rove_core::policy::Action;
 use rove_protocol::error::Violation;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::AccountId;
@@ -97,6 +98,11 @@ impl Session {
 
     pub(super) fn actor(&self) -> Actor {
         Actor { account: self.subscriber.account, device: self.subscriber.device }
+    }
+
+    /// Refuses an action that the present policy forbids.
+    pub(super) fn check(&self, action: Action) -> Result<(), ErrorCode> {
+        if action.is_allowed_by(self.edge.hub.policy()) { Ok(()) } else { Err(ErrorCode::Forbidden) }
     }
 
     fn fail(&self, violation: &Violation) {
@@ -227,7 +233,8 @@ async fn greet(
     let mut outgoing = Outgoing::new(send);
     outgoing.set_priority(priority::CONTROL);
     let files = edge.config.uploads.as_ref().map(|uploads| uploads.limits()).unwrap_or_default();
-    outgoing.answer(welcome(edge, &subscriber, minor, &limits).to_frame_with_limits(authenticated.restore, files));
+    let welcome = welcome(edge, &subscriber, minor, &limits);
+    outgoing.answer(welcome.to_frame_with_policy(authenticated.restore, files, edge.hub.policy()));
     let node = edge.node.for_account(account, edge.stats().refusals.clone());
     let session = Session {
         edge: edge.clone(),

@@ -4,13 +4,14 @@ use axum::Json;
 use axum::extract::State;
 use rove_core::apply_version::WITH_DELETION;
 use rove_core::directory::DirectoryCommand;
+use rove_core::policy::Action;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::api::{Api, Peer};
 use super::error::{ApiError, ErrorBody};
 use super::extract::{Bearer, Body};
-use super::{identities, passwords};
+use super::{identities, passwords, policy};
 
 /// The proof that the owner makes the request: one of the two members.
 #[derive(Deserialize, ToSchema)]
@@ -33,7 +34,8 @@ pub(super) struct AccountDeleted {
 /// All its devices are logged out at once. A log-in before the erasure cancels the deletion.
 #[utoipa::path(post, path = "/v1/delete-account", tag = "accounts", request_body = DeleteAccount, security(("bearer" = [])),
     responses((status = 200, body = AccountDeleted), (status = 400, body = ErrorBody),
-        (status = 401, body = ErrorBody), (status = 403, description = "The proof is wrong", body = ErrorBody),
+        (status = 401, body = ErrorBody),
+        (status = 403, description = "The proof is wrong, or the policy forbids it", body = ErrorBody),
         (status = 429, body = ErrorBody), (status = 503, body = ErrorBody)))]
 pub(super) async fn delete_account(
     State(api): State<Api>,
@@ -41,6 +43,7 @@ pub(super) async fn delete_account(
     from: Peer,
     Body(request): Body<DeleteAccount>,
 ) -> Result<Json<AccountDeleted>, ApiError> {
+    policy::check(&api, Action::DeleteAccount)?;
     api.needs(WITH_DELETION)?;
     let verified = identities::proven(&api, actor, from, request.password, request.id_token).await?;
     let (owner, erase_at_ms) = (Some((actor.device, verified)), api.erase_at_ms());

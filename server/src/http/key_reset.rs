@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 
 use super::accounts::read;
 use super::api::{Api, Peer};
+use super::app::tokens;
 use super::error::{ApiError, ErrorBody};
 use super::extract::{Bearer, Body};
 use super::{identities, passwords};
@@ -39,7 +40,9 @@ pub(super) async fn permit_key_reset(
     api.hub().limits().call(actor.account, 1, api.node().now_ms())?;
     let has_proof = request.password.is_some() || request.id_token.is_some();
     // Clients take `NotFound` for a server without this route.
-    if request.id_token.is_some() && api.0.issuer.is_none() {
+    if request.id_token.as_deref().is_some_and(|token| !tokens::is_token(rove_text::trim(token)))
+        && api.0.issuer.is_none()
+    {
         return Err(ApiError::new(ErrorCode::Forbidden, "this server has no OpenID provider; use the password"));
     }
     if has_proof {

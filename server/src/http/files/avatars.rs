@@ -1,13 +1,15 @@
-//! The pictures of accounts. They are not encrypted, and everybody who is logged in may see them.
+//! The pictures of accounts. They are not encrypted, and are as visible as the names.
 
 use std::net::IpAddr;
 
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::response::Response;
+use bytes::Bytes;
 use http::StatusCode;
 use http::request::Parts;
 use rove_core::apply_version::WITH_FILES;
+use rove_core::policy::Action;
 use rove_protocol::file::FileRef;
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits::AVATAR;
@@ -19,10 +21,10 @@ use utoipa::ToSchema;
 use super::incoming::{Incoming, PacedBody};
 use super::token::Access;
 use super::{downloads, parse, refused, segments};
-use crate::http::admitted;
 use crate::http::api::{Api, Peer};
 use crate::http::error::{ApiError, ErrorBody};
 use crate::http::request::{check_head, content_length};
+use crate::http::{admitted, policy};
 use crate::media::Scope;
 
 /// The first bytes of every JPEG. The server decodes no pictures, so it checks nothing else.
@@ -40,6 +42,7 @@ pub(in crate::http) struct AvatarSet {
 #[utoipa::path(put, path = "/v1/account/avatar", operation_id = "set_avatar", tag = "files", security(("bearer" = [])),
     request_body(content(("image/jpeg"))),
     responses((status = 200, body = AvatarSet), (status = 400, body = ErrorBody), (status = 401, body = ErrorBody),
+        (status = 403, description = "The policy forbids it", body = ErrorBody),
         (status = 413, body = ErrorBody), (status = 429, body = ErrorBody), (status = 503, body = ErrorBody)))]
 pub(in crate::http) async fn set(State(api): State<Api>, Peer(from): Peer, request: Request) -> Response {
     let (head, body) = request.into_parts();
@@ -62,16 +65,22 @@ async fn store(api: &Api, from: IpAddr, head: &Parts, body: &mut PacedBody) -> R
         fits((jpeg.len() + part.len()) as u64)?;
         jpeg.extend_from_slice(&part);
     }
-    if !jpeg.starts_with(&JPEG) {
-        return Err(ApiError::invalid("an avatar must be a JPEG; convert the picture"));
-    }
-    let (files, actor) = (&api.0.files, incoming.access.actor);
+    let actor = incoming.access.actor;
     let stored = admitted(api, from, async {
-        let file = files.media.put_avatar(actor.account, jpeg.into()).await.map_err(|error| files.error(error))?;
+        let file = put(api, actor.account, jpeg.into()).await?;
         api.node().set_avatar(actor, Some(file)).await.map_err(|code| refused(code, MISSING))?;
         Ok(file)
     });
     stored.await
+}
+
+/// Checks a picture, and stores it on a majority of the nodes.
+pub(in crate::http) async fn put(api: &Api, account: AccountId, jpeg: Bytes) -> Result<FileRef, ApiError> {
+    fits(jpeg.len() as u64)?;
+    if !jpeg.starts_with(&JPEG) {
+        return Err(ApiError::invalid("an avatar must be a JPEG; convert the picture"));
+    }
+    api.media().put_avatar(account, jpeg).await.map_err(|error| api.0.files.error(error))
 }
 
 fn fits(bytes: u64) -> Result<(), ApiError> {
@@ -81,8 +90,9 @@ fn fits(bytes: u64) -> Result<(), ApiError> {
     Err(ApiError::new(ErrorCode::BodyTooLarge, format!("an avatar may have at most {AVATAR} bytes; make it smaller")))
 }
 
-/// Counts a change of the profile.
+/// Checks and counts a change of the profile.
 fn may_change(Access { api, actor, .. }: &Access) -> Result<(), ApiError> {
+    policy::check(api, Action::EditProfile)?;
     api.needs(WITH_FILES)?;
     Ok(api.hub().limits().profile(actor.account, api.node().now_ms())?)
 }
@@ -91,6 +101,7 @@ fn may_change(Access { api, actor, .. }: &Access) -> Result<(), ApiError> {
 #[utoipa::path(delete, path = "/v1/account/avatar", operation_id = "remove_avatar", tag = "files",
     security(("bearer" = [])),
     responses((status = 204), (status = 401, body = ErrorBody), (status = 429, body = ErrorBody),
+        (status = 403, description = "The policy forbids it", body = ErrorBody),
         (status = 503, body = ErrorBody)))]
 pub(in crate::http) async fn remove(access: Access) -> Result<StatusCode, ApiError> {
     may_change(&access)?;
@@ -108,5 +119,8 @@ pub(in crate::http) async fn download(access: Access, Peer(from): Peer, head: Pa
     let [account, avatar] = segments(head.uri.path());
     let (account, avatar) = (AccountId(parse("account", account)?), parse("avatar", avatar)?);
     let file = access.node().avatar(account, avatar).await.map_err(|code| refused(code, MISSING))?;
+    if policy::findable(&access.api, access.actor.account, [account].into()).await?.is_empty() {
+        return Err(refused(ErrorCode::NotFound, MISSING));
+    }
     downloads::serve(access, from, &head, Scope::Avatar(account), file).await
 }
