@@ -7,12 +7,18 @@ cd "$(dirname "$0")/.."
 what=${1:-}
 shift || true
 case $what in
-    quick | real | import | start | micro | load | peers) scripts/bootstrap.sh ;;
+    quick | real | backend | import | start | micro | load | peers) scripts/bootstrap.sh ;;
 esac
 case $what in
     quick | real | load | instructions) "scripts/bench-$what.sh" "$@" ;;
     peers | roaming) "benches/$what/run.sh" "$@" ;;
     micro) cargo bench --package rove-benches --features micro "$@" ;;
+    backend)
+        cargo build --release --locked --workspace --bin rove-server --bin rove-bench
+        dir=${BENCH_DIR:-$(target_dir)/tmp}
+        mkdir -p "$dir"
+        "$(target_dir)/release/rove-bench" --nodes 3 --dir "$dir" backend "$@"
+        ;;
     import)
         cargo build --release --locked --workspace --bin rove-server
         benches/import/run.py "$(target_dir)/release" "$@"
@@ -30,6 +36,7 @@ usage: make bench WHAT=NAME [ARGS=…]     without WHAT, micro and load
   micro          the micro benchmarks
   load           a server under load: BENCH_SECONDS=10 for each kind of load
   real           real clients, a large group and a large store
+  backend        an app's back end on three nodes: ARGS="--only table,check,webhooks"
   import         the import of a Slack export, up to a million messages
   start          the start of a phone app with 1,000 and 10,000 conversations
   peers          NATS, etcd, Mosquitto and others: ARGS="--only nats,etcd --seconds 5"

@@ -97,7 +97,7 @@ async fn with_token(mut sender: Sender, handle: String, provider: &Provider) -> 
     }
 }
 
-fn signed_up(status: http::StatusCode, answer: &[u8]) -> Result<Credentials, LoadError> {
+pub(super) fn signed_up(status: http::StatusCode, answer: &[u8]) -> Result<Credentials, LoadError> {
     let text = String::from_utf8_lossy(answer);
     if !status.is_success() {
         return Err(LoadError::SignUp(format!("{status}: {text}")));

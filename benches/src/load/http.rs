@@ -1,4 +1,4 @@
-//! HTTP/3 requests, to sign up accounts and to ask whether a node is ready.
+//! HTTP/3 requests, for sign-ups, for back ends, and to ask whether a node is ready.
 
 use bytes::{Buf as _, Bytes};
 use h3::client::SendRequest;
@@ -50,7 +50,11 @@ impl Sender {
         self.ask(request, body).await
     }
 
-    async fn ask(&mut self, request: http::request::Builder, body: Bytes) -> Result<(StatusCode, Vec<u8>), LoadError> {
+    pub(super) async fn ask(
+        &mut self,
+        request: http::request::Builder,
+        body: Bytes,
+    ) -> Result<(StatusCode, Vec<u8>), LoadError> {
         let mut stream = self.0.send_request(request.body(()).map_err(unreachable)?).await.map_err(unreachable)?;
         if !body.is_empty() {
             stream.send_data(body).await.map_err(unreachable)?;

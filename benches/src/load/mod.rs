@@ -9,18 +9,21 @@
 
 pub mod accounts;
 pub mod app;
+pub mod backend;
 pub mod device;
 pub mod disk;
 pub mod echo;
 pub mod error;
 pub mod gate;
 mod http;
+mod https;
 mod leaders;
 pub mod listener;
 pub mod pace;
 pub mod path;
 pub mod poster;
 pub mod provider;
+pub mod receiver;
 pub mod server;
 pub mod service;
 pub mod session;

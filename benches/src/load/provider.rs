@@ -3,23 +3,21 @@
 //! A sign-up with a password costs the server a hash of some 20 ms, which is minutes for 10,000
 //! accounts. A sign-up with an ID token costs it one signature check.
 
-use std::net::Ipv4Addr;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::SystemTime;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rcgen::{KeyPair, PKCS_ED25519, SigningKey as _};
-use rustls::pki_types::PrivateKeyDer;
 use serde_json::json;
 use tempfile::NamedTempFile;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 
 use super::error::{LoadError, io};
+use super::https::Https;
 
 const CLIENT_ID: &str = "load";
 /// The life of a token in seconds. It is used at once.
@@ -37,25 +35,14 @@ pub struct Provider {
 impl Provider {
     /// Starts a provider, and writes its certificate to a temporary file in `dir`.
     pub async fn start(dir: &Path) -> Result<Self, LoadError> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(io("binding a socket"))?;
-        let issuer = format!("https://{}", listener.local_addr().map_err(io("binding a socket"))?);
-        let made = rcgen::generate_simple_self_signed([Ipv4Addr::LOCALHOST.to_string()]).map_err(failed)?;
-        let certificate = NamedTempFile::new_in(dir).map_err(io("writing the provider's certificate"))?;
-        std::fs::write(&certificate, made.cert.pem()).map_err(io("writing the provider's certificate"))?;
-        let tls = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(failed)?
-            .with_no_client_auth()
-            .with_single_cert(
-                vec![made.cert.der().clone()],
-                PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into()),
-            )
-            .map_err(failed)?;
+        let Https { listener, address, acceptor, certificate } =
+            Https::listen(dir).await.map_err(io("starting the OpenID provider"))?;
+        let issuer = format!("https://{address}");
         let key = KeyPair::generate_for(&PKCS_ED25519).map_err(failed)?;
         // One document answers both requests of a node: for the discovery, and for the keys.
         let keys = json!([{ "kty": "OKP", "crv": "Ed25519", "x": URL_SAFE_NO_PAD.encode(key.public_key_raw()) }]);
         let document = json!({ "jwks_uri": format!("{issuer}/keys"), "keys": keys }).to_string();
-        let (acceptor, mut server) = (TlsAcceptor::from(Arc::new(tls)), JoinSet::new());
+        let mut server = JoinSet::new();
         server.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 // The node reports a failed download in its answer to the sign-up.

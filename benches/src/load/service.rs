@@ -108,6 +108,13 @@ impl Service {
             .ok_or_else(unknown)
     }
 
+    /// Runs `rove-server admin` at the node with this index. Returns its output.
+    pub async fn admin(&self, node: usize, arguments: &[&str]) -> Result<String, LoadError> {
+        let config = self.homes[node].join(CONFIG);
+        let output = run(Command::new(&self.binary).arg("admin").args(arguments).arg("--config").arg(config)).await?;
+        Ok(String::from_utf8_lossy(&output).trim().to_owned())
+    }
+
     /// Returns the nodes. There is at least one.
     pub fn nodes(&self) -> &[Server] {
         &self.nodes

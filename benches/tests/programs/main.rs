@@ -1,6 +1,7 @@
 //! Tests of `rove-bench` with real servers. They are one program, because each test program is
 //! linked separately.
 
+mod backend;
 mod backup;
 mod encryption;
 mod path;

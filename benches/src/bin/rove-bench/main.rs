@@ -14,6 +14,7 @@
 #![allow(clippy::cast_precision_loss)]
 
 mod aims;
+mod backend;
 mod backup;
 mod baseline;
 mod catch_up;
@@ -133,6 +134,8 @@ enum Mode {
     Recovery(recovery::Args),
     /// Time, memory and size of backups and of a restore, and the time of posts during a backup
     Backup(backup::Args),
+    /// The back end of an app: new conversations, webhooks, the check, and the event table
+    Backend(backend::Args),
     /// CPU time and network traffic of nodes without clients
     Rest(rest::Args),
     /// A bare echo over the same QUIC: the floor with which to compare everything else
@@ -238,6 +241,7 @@ async fn measure(setup: &Setup, mode: &Mode) -> Result<Report, LoadError> {
         Mode::Encryption(args) => encryption::run(setup, args).await,
         Mode::Recovery(args) => recovery::run(setup, args).await,
         Mode::Backup(args) => backup::run(setup, args).await,
+        Mode::Backend(args) => backend::run(setup, args).await,
         Mode::Rest(args) => rest::run(setup, args).await,
         Mode::Floor(args) => floor::run(&setup.dir, args).await,
         Mode::Aims(_) | Mode::Quick(_) | Mode::EchoServer => {
