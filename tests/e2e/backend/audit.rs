@@ -37,7 +37,7 @@ async fn the_audit_log_names_actors_and_objects_but_no_secret_or_text() {
     let mut server = block_in_place(|| Server::start_with(dir.path(), table));
     sign_up(&server, "alice").await.close().await;
     let (app, weak) = (App::create(&server, "rides"), App::with_scopes(&server, "rides", "post"));
-    refused(&server, &format!("bot key revoke rides {}x", app.key), "");
+    refused(&server, &format!("bot remove {}", app.key), "there is no");
     refused(&server, "bot webhook nobody https://127.0.0.1/hunter2", "");
     admin(&server, "bot create ci");
     admin(&server, "account list");

@@ -59,7 +59,7 @@ async fn an_operator_finds_takes_over_and_deletes_a_group() {
     for _ in 0..2 {
         assert_eq!(admin_json(&server, &format!("group delete {id} --yes"))["title"], "");
     }
-    until("the end of the group", async || roles() == [None, None]).await;
+    until("the end of the group", async || roles() == [Some(Role::None); 2]).await;
     refused(&server, &format!("group take-over {id} carol"), "is deleted");
     assert_eq!(admin(&server, "group list").lines().count(), 7);
 }
