@@ -259,7 +259,7 @@ impl Task {
             stats.backend_event_calls_failed.inc();
             let error = reply.map_or_else(|error| error, |reply| format!("status {}", reply.status.as_u16()));
             if pause_ms > 0 && self.webhook.failed(&error) {
-                tracing::warn!(%backend, %partition, error, "a webhook has not accepted its events; the call is repeated");
+                tracing::warn!(%backend, %partition, error, "a call with events has failed, and is repeated");
             }
         }
         Ok(pause_ms)

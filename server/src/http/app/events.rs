@@ -66,7 +66,8 @@ impl From<EventsError> for ApiError {
 /// Returns the events of all conversations of this back end. They are kept for seven days.
 #[utoipa::path(get, path = "/v1/app/events", security(("key" = ["events"])), params(EventQuery),
     responses((status = 200, description = "A page, which may be empty", body = EventPage),
-        (status = 410, description = "Events after the cursor are lost. Begin again without `after`", body = ErrorBody)))]
+        (status = 410, description = "Events after the cursor are lost. Begin again without `after`",
+            body = ErrorBody)))]
 pub(super) async fn list_events(
     backend: Backend,
     head: Parts,
@@ -124,9 +125,8 @@ async fn begin(backend: &Backend, after: Option<&str>, lagging: &[PartitionId]) 
     if let Some(text) = after.filter(|text| *text != "now") {
         let cursor =
             URL_SAFE_NO_PAD.decode(text.trim()).ok().and_then(|bytes| Cursor::decode(&bytes, reader, partitions));
-        return cursor.ok_or_else(|| {
-            ApiError::invalid("after: the cursor is damaged, or from another back end or cluster; give the `next` of a page, or `now`")
-        });
+        return cursor
+            .ok_or_else(|| ApiError::invalid("after: the cursor is damaged, or from another back end or cluster"));
     }
     if !lagging.is_empty() {
         return Err(elsewhere());
