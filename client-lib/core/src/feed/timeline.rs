@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use bytes::Bytes;
+use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, PostTag, Seq};
 use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, UnavailableReason};
@@ -24,7 +25,7 @@ use super::{Change, Feed};
 use crate::erasure::Erasure;
 use crate::outbox::{Delivery, LocalId, Pending};
 use crate::small;
-use crate::timeline::{ItemId, Source, TimelineItem, UnavailableRange, fold, is_line, newest, thread_of};
+use crate::timeline::{ItemId, Source, TimelineItem, UnavailableRange, fold, is_item, is_line, newest, thread_of};
 pub(crate) use line::size;
 use line::{Line, Origin};
 
@@ -96,7 +97,7 @@ pub struct Timeline {
     since: Vec<Origin>,
     erased_since: Vec<Erasure>,
     /// The posts of the outbox that the app has.
-    pending: BTreeMap<LocalId, (ItemId, Delivery, Bytes)>,
+    pending: BTreeMap<LocalId, (ItemId, Delivery, Bytes, Extensions)>,
     changing: BTreeMap<Seq, Vec<LocalId>>,
     feed: Feed<ItemId, Rank>,
 }
@@ -237,6 +238,10 @@ impl Timeline {
         kept.into_values().take_while(|origin| origin.first() <= last).for_each(|origin| self.add(origin));
     }
 
+    pub(crate) fn lines(&self) -> usize {
+        self.lines.len()
+    }
+
     pub fn range(&self) -> Option<(Seq, Seq)> {
         self.range
     }
@@ -340,7 +345,7 @@ impl Timeline {
     }
 
     fn take(&mut self, event: Event) {
-        if is_line(event.kind) {
+        if is_item(&event) {
             self.next_expiry_ms = self.next_expiry_ms.min(event.expires_ms().unwrap_or(u64::MAX));
             self.count_reply(&event);
             if !self.shows(event.seq, thread_of(&event)) {
@@ -476,9 +481,9 @@ impl Timeline {
 
     fn mark_outbox(&mut self, posts: &BTreeMap<ItemId, &Pending<'_>>, changing: &BTreeMap<Seq, Vec<&Pending<'_>>>) {
         let shown = |(id, pending): (&ItemId, &&Pending<'_>)| {
-            (pending.local, (*id, pending.delivery, pending.draft.body.clone()))
+            (pending.local, (*id, pending.delivery, pending.draft.body.clone(), pending.draft.extensions.clone()))
         };
-        let now: BTreeMap<LocalId, (ItemId, Delivery, Bytes)> = small::tree(posts.iter().map(shown));
+        let now: BTreeMap<LocalId, (ItemId, Delivery, Bytes, Extensions)> = small::tree(posts.iter().map(shown));
         for (local, post) in &now {
             if self.pending.get(local) != Some(post) {
                 self.feed.mark(post.0);

@@ -22,7 +22,7 @@ use super::{BOB, ROOM, rows};
 /// A device with the events after `floor`, its server, and the app's copy of one feed.
 pub(crate) struct World {
     pub(crate) shell: Shell,
-    log: Vec<Event>,
+    pub(crate) log: Vec<Event>,
     floor: usize,
     app: Vec<TimelineItem>,
 }
@@ -95,13 +95,34 @@ impl World {
             if let Some(done) = self.shell.done(9) {
                 return done;
             }
-            let read = self.shell.actions.extract_if(.., |action| matches!(action, Action::Read { .. })).next();
-            if let Some(Action::Read { call, query, .. }) = read {
-                self.shell.handle(Input::Read { call, rows: Ok(rows(&self.log[self.floor..], query)) });
-            } else {
+            if !self.answer_read() {
                 self.serve();
             }
         }
+    }
+
+    /// Plays the store and the server until the client is idle. Returns the number of fetches.
+    pub(crate) fn settle(&mut self) -> usize {
+        let mut fetches = 0;
+        loop {
+            self.shell.store();
+            self.floor = usize::try_from(self.shell.client.conversation(ROOM).unwrap().row.held.floor.0).unwrap();
+            if self.answer_read() {
+                continue;
+            }
+            if self.shell.fetches.is_empty() {
+                return fetches;
+            }
+            self.serve();
+            fetches += 1;
+        }
+    }
+
+    fn answer_read(&mut self) -> bool {
+        let read = self.shell.actions.extract_if(.., |action| matches!(action, Action::Read { .. })).next();
+        let Some(Action::Read { call, query, .. }) = read else { return false };
+        self.shell.handle(Input::Read { call, rows: Ok(rows(&self.log[self.floor..], query)) });
+        true
     }
 
     pub(crate) fn open(&mut self, shows: Shows) {
@@ -120,7 +141,7 @@ impl World {
     }
 
     /// Returns items as a device with the whole log shows them.
-    fn expected(&self, is_shown: impl Fn(&TimelineItem) -> bool) -> Vec<TimelineItem> {
+    pub(crate) fn expected(&self, is_shown: impl Fn(&TimelineItem) -> bool) -> Vec<TimelineItem> {
         let source = Source { me: AccountId(1), events: &self.log, references: &[], unavailable: &[], pending: &[] };
         fold(&source).into_iter().filter(is_shown).collect()
     }
@@ -130,7 +151,7 @@ fn without_spans(items: Vec<TimelineItem>) -> Vec<TimelineItem> {
     items.into_iter().map(|item| TimelineItem { spans: Vec::new(), ..item }).collect()
 }
 
-fn about(seq: u64, kind: EventKind, refers_to: Seq) -> Event {
+pub(crate) fn about(seq: u64, kind: EventKind, refers_to: Seq) -> Event {
     Event { kind, refers_to, body: seq.to_string().into(), ..event(seq, 0) }
 }
 

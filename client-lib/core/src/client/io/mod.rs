@@ -10,10 +10,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
-use rove_protocol::message::{DeviceTimes, Message};
+use rove_protocol::message::{DeviceTimes, Message, Policy};
 
 use super::trace::Trace;
 use super::{Action, Answer, CallId, ConnectionId, Note, Now, StreamId, TraceEntry, TraceEvent};
+use crate::data::LoadedData;
 use crate::error::Error;
 use crate::revisions::Revisions;
 pub(super) use output::{AccountEvent, ConversationsEvent, LinkEvent, Output, Session, StoreEvent};
@@ -27,6 +28,8 @@ use writes::Writes;
 pub(super) const RENEW: CallId = CallId(u64::MAX - 1);
 /// The call with which the account requests tokens in the session.
 pub(super) const NEW_TOKENS: CallId = CallId(u64::MAX - 2);
+/// Loads the rest of a timeline's first list. No app waits for its answer.
+pub(super) const FILL: CallId = CallId(u64::MAX - 7);
 
 #[derive(Debug)]
 pub(super) struct Io {
@@ -41,6 +44,9 @@ pub(super) struct Io {
     reads: Vec<Read>,
     trace: Trace,
     pub(super) revisions: Revisions,
+    pub(super) loaded_data: LoadedData,
+    /// The policy of the last `Welcome`.
+    pub(super) policy: Option<Policy>,
     /// The time of the last restore of the cluster that the client knows of; 0 if none.
     pub(super) restored_ms: u64,
 }
@@ -59,6 +65,8 @@ impl Io {
             reads: Vec::new(),
             trace: Trace::default(),
             revisions: Revisions::default(),
+            loaded_data: LoadedData::default(),
+            policy: None,
         }
     }
 
@@ -125,7 +133,9 @@ impl Io {
     }
 
     pub(super) fn done(&mut self, call: CallId, result: Result<Answer, Error>) {
-        self.act(Action::Done { call, result });
+        if call != FILL {
+            self.act(Action::Done { call, result });
+        }
     }
 
     pub(super) fn send_datagram(&mut self, connection: ConnectionId, message: &impl Message) {

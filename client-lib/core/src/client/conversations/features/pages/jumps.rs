@@ -94,6 +94,9 @@ impl Jump {
     fn fail(&self, io: &mut Io, feeds: &mut Feeds, call: CallId, error: Error) {
         if let Goal::Feed(more) = self.goal {
             feeds.not_loaded(more.feed, more.loading);
+            if more.wanted.has_some {
+                return io.done(call, Ok(Answer::End(false)));
+            }
         }
         io.done(call, Err(error));
     }

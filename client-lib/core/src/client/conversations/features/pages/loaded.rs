@@ -1,6 +1,7 @@
 //! What the store or the server has delivered for a command.
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::limits;
 use rove_protocol::message::Event;
 use rove_protocol::registry::EventKind;
 
@@ -9,17 +10,51 @@ use crate::client::conversations::table::view;
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::error::Error;
-use crate::feed::timeline::{End, Loading, Page};
+use crate::feed::timeline::{End, LINES, Loading, Page};
 use crate::ids::FeedId;
 use crate::timeline::{self, Source};
+
+/// A command asks for no further page after this many seqs: 32 full pages, or over four hours of
+/// one edit a second.
+const PASSED_SEQS: u64 = 16_384;
+
+/// The items that a command still has to load. A page has fewer items than seqs if it has edits,
+/// reactions, replies in threads or expired messages, so more pages may follow.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Wanted {
+    pub(super) end: End,
+    pub(super) items: usize,
+    /// The seqs of the earlier pages.
+    passed: u64,
+    /// True if an earlier page had an item. The command then succeeds, whatever follows.
+    pub(super) has_some: bool,
+}
+
+impl Wanted {
+    pub(super) fn new(end: End, items: usize) -> Self {
+        Self { end, items, passed: 0, has_some: false }
+    }
+
+    /// Returns what is missing after a page, or `None` if the command ends with it.
+    pub(super) fn after(self, items: usize, seqs: u64) -> Option<Self> {
+        let (passed, has_some) = (self.passed.saturating_add(seqs), self.has_some || items > 0);
+        let items = self.items.min(LINES).saturating_sub(items);
+        (items > 0 && seqs > 0 && passed < PASSED_SEQS).then_some(Self { items, passed, has_some, ..self })
+    }
+
+    /// Returns how many seqs to fetch. Pages double until they are full.
+    pub(super) fn seqs(self) -> u32 {
+        let seqs = self.passed.min(limits::PAGE_EVENTS.into()).max(self.items as u64);
+        u32::try_from(seqs).unwrap_or(u32::MAX)
+    }
+}
 
 /// A page that is being loaded for a feed.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct More {
     pub(super) feed: FeedId,
     pub(super) loading: Loading,
-    pub(super) end: End,
-    pub(super) items: usize,
+    pub(super) wanted: Wanted,
 }
 
 pub(super) enum Arrived {
@@ -70,6 +105,7 @@ impl LoadedMessage {
             base.table.profiles_mut().request_names(io, &event);
             base.table.profiles_mut().request_edited_names(io, &references);
             references.retain(|event| !timeline::has_expired(event, now_ms));
+            io.loaded_data.note(id, std::slice::from_ref(&event), &references);
             let source = Source { me, events: &[event], references: &references, unavailable: &[], pending: &[] };
             items.extend(timeline::fold(&source).into_iter().map(|item| view::shown(&base.table, id, item)));
         }

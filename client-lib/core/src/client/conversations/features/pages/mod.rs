@@ -6,7 +6,9 @@
 //! | `older` | pages just before the device's range, which are stored |
 //! | `jumps` | pages from anywhere in the log, which are shown and not stored |
 //! | `loaded` | their results |
+//! | `fills` | the rest of a first list, for which no command waits |
 
+mod fills;
 mod jumps;
 mod loaded;
 mod older;
@@ -15,22 +17,24 @@ mod reads;
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Event, Fetch};
-use rove_protocol::registry::{Anchor, ErrorCode};
+use rove_protocol::registry::{Anchor, ErrorCode, EventKind};
 
 use super::Feature;
 use super::feeds::Feeds;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{FetchedPage, events_from};
-use crate::client::io::{Io, LinkEvent, Read, ReadTicket};
+use crate::client::conversations::table::deleted;
+use crate::client::io::{FILL, Io, LinkEvent, Read, ReadTicket};
 use crate::client::{Answer, CallId, Rows};
 use crate::error::Error;
-use crate::feed::timeline::{End, LINES};
+use crate::feed::timeline::{End, Page};
 use crate::ids::FeedId;
 use crate::timeline;
+use fills::Fills;
 pub(crate) use jumps::has_related;
 use jumps::{Goal, Jumps};
 pub(crate) use loaded::LoadedMessage;
-use loaded::{Arrived, FeedPage, More};
+use loaded::{Arrived, FeedPage, More, Wanted};
 use older::{Ended, Older, Scroll};
 use reads::{Lines, Reads};
 
@@ -39,6 +43,7 @@ pub(crate) struct Pages {
     reads: Reads,
     older: Older,
     jumps: Jumps,
+    fills: Fills,
 }
 
 impl Pages {
@@ -108,27 +113,41 @@ impl Pages {
             base.table.show_list_again();
             return io.done(call, Ok(Answer::End(is_all)));
         }
+        if feeds.timeline(feed).is_some_and(|(_, timeline)| timeline.range().is_none() && timeline.extends_store()) {
+            self.fills.add(feed, items);
+        }
+        self.load(io, base, feeds, call, feed, Wanted::new(end, items));
+    }
+
+    /// Loads the next page of a timeline.
+    fn load(&mut self, io: &mut Io, base: &mut Base, feeds: &mut Feeds, call: CallId, feed: FeedId, wanted: Wanted) {
+        let Wanted { end, items, .. } = wanted;
         let Some((id, timeline)) = feeds.timeline(feed) else {
             return io.done(call, Ok(Answer::End(true)));
         };
         let (id, range) = (*id, timeline.range());
-        if is_at(end, range) {
+        if is_at(end, range) || (range.is_some() && deleted::is(&base.table, id)) {
             return io.done(call, Ok(Answer::End(true)));
         }
         if !timeline.extends_store() {
-            return self.load_anywhere(io, base, feeds, call, feed, (end, items));
+            return self.load_anywhere(io, base, feeds, call, feed, wanted);
         }
         let is_connected = base.exchange.session().is_some();
         match (end, range) {
             (End::Newer, Some((_, to))) => {
-                self.reads.begin(io, call, id, Lines::after(to.next(), items).for_feed(&base.table, feeds, feed));
+                self.reads.begin(
+                    io,
+                    call,
+                    id,
+                    Lines::after(to.next(), items).for_feed(&base.table, feeds, feed, wanted),
+                );
             }
             (_, range) => {
                 let from = range.map_or(Seq(u64::MAX), |(from, _)| from);
                 let to = if from == Seq(u64::MAX) { from } else { Seq(from.0 - 1) };
-                let scroll = Scroll { call, conversation: id, feed: Some((feed, Lines::before(to, items))) };
+                let scroll = Scroll { call, conversation: id, feed: Some((feed, wanted, Lines::before(to, items))) };
                 if is_connected {
-                    self.older.begin(io, scroll, from, u32::try_from(items).unwrap_or(u32::MAX));
+                    self.older.begin(io, scroll, from, wanted.seqs());
                 } else {
                     self.scrolled(io, base, feeds, (scroll, Err(Older::TIMEOUT)));
                 }
@@ -144,11 +163,12 @@ impl Pages {
         feeds: &mut Feeds,
         call: CallId,
         feed: FeedId,
-        (end, items): (End, usize),
+        wanted: Wanted,
     ) {
+        let Wanted { end, items, .. } = wanted;
         let Some((id, timeline)) = feeds.timeline(feed) else { return };
         let (id, (from, to)) = (*id, timeline.range().unwrap_or_default());
-        let limit = u32::try_from(items).unwrap_or(u32::MAX).min(limits::PAGE_EVENTS);
+        let limit = wanted.seqs().min(limits::PAGE_EVENTS);
         let cursor = base.table.get(id).map_or(Seq(0), |conv| conv.row.held.cursor);
         let (needed, lines, fetch) = match (timeline.thread(), end) {
             (Some(root), _) => (root, Lines::only(root, end, items), fetch_one(base, id, root.0)),
@@ -163,22 +183,21 @@ impl Pages {
             }
         };
         if reads_store(base, id, needed) {
-            self.reads.begin(io, call, id, lines.for_feed(&base.table, feeds, feed));
+            self.reads.begin(io, call, id, lines.for_feed(&base.table, feeds, feed, wanted));
         } else if let Some(loading) = feeds.loading(feed) {
-            self.jumps.begin(io, call, Goal::Feed(More { feed, loading, end, items }), fetch);
+            self.jumps.begin(io, call, Goal::Feed(More { feed, loading, wanted }), fetch);
         }
     }
 
-    /// Gives a page to its feed, and answers the command.
+    /// Gives a page to its feed, and loads the next one or answers the command.
     fn page_read(&mut self, io: &mut Io, base: &mut Base, feeds: &mut Feeds, call: CallId, arrived: FeedPage) {
         let FeedPage { conversation: id, more, mut page, failed } = arrived;
-        let More { feed, loading, end, items } = more;
-        let now_ms = base.exchange.time_ms(io);
-        let is_shown = |event: &Event| timeline::is_in_timeline(event) && !timeline::has_expired(event, now_ms);
-        let is_empty = !page.events.iter().any(is_shown) && page.unavailable.is_empty();
+        let More { feed, loading, wanted } = more;
         let thread = feeds.timeline(feed).and_then(|(_, timeline)| timeline.thread());
         let replies = page.references.iter().filter(|event| thread.is_some() && timeline::thread_of(event) == thread);
-        for event in page.events.iter().chain(replies) {
+        let reactions =
+            page.references.iter().filter(|event| event.kind == EventKind::Reaction && event.seq <= page.to);
+        for event in page.events.iter().chain(replies).chain(reactions) {
             base.table.profiles_mut().request_names(io, event);
             base.table.remember(id, event);
         }
@@ -186,25 +205,36 @@ impl Pages {
         let Some((_, timeline)) = feeds.timeline(feed) else {
             return io.done(call, Ok(Answer::End(true)));
         };
+        let items = cut(&mut page, wanted, base.exchange.time_ms(io));
         if thread.is_some() {
-            timeline.cut_thread(&mut page, end, items);
+            timeline.cut_thread(&mut page, wanted.end, wanted.items);
         }
-        let is_first = timeline.range().is_none();
-        // A page may have only replies, reactions and expired messages. Larger ones follow.
-        let continues =
-            is_empty && thread.is_none() && page.from <= page.to && page.from < Seq(u64::MAX) && items < LINES;
-        timeline.load(loading, page, end);
-        let is_at_end = is_at(end, timeline.range());
+        let (is_first, is_empty) = (timeline.range().is_none(), items == 0 && !wanted.has_some);
+        let head = base.table.get(id).map_or(Seq(0), |conv| conv.row.held.head);
+        let (first, seqs) = (page.from, page.to.min(head).next().0.saturating_sub(page.from.0));
+        // The user has not scrolled during a fill, so a full timeline keeps its newest lines.
+        timeline.load(loading, page, if call == FILL { End::Newer } else { wanted.end });
+        let is_at_end = is_at(wanted.end, timeline.range());
+        let continues = !is_first
+            && thread.is_none()
+            && timeline.range().is_some_and(|(from, _)| from <= first)
+            && (is_empty || base.exchange.session().is_some());
         base.table.show_again(id);
-        match failed {
+        match (failed, wanted.after(items, seqs)) {
             // The store may have had enough events, or all.
-            Some(error) if is_empty && !is_at_end && !is_first => io.done(call, Err(error)),
-            None if continues && !is_first => self.more(io, base, feeds, call, feed, (end, 2 * items)),
+            (Some(error), _) if is_empty && !is_at_end && !is_first => io.done(call, Err(error)),
+            (None, Some(rest)) if continues => self.load(io, base, feeds, call, feed, rest),
             _ => io.done(call, Ok(Answer::End(is_at_end))),
         }
     }
 
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, feeds: &mut Feeds) {
+        if !self.older.has(FILL)
+            && !self.is_loading(io, FILL)
+            && let Some((feed, wanted)) = self.fills.next(base, feeds)
+        {
+            self.load(io, base, feeds, FILL, feed, wanted);
+        }
         while let Some(ended) = self.older.advance(io, base) {
             self.scrolled(io, base, feeds, ended);
         }
@@ -227,8 +257,8 @@ impl Pages {
     /// Answers a command for older events. A feed gets those in the store, also after a failure.
     fn scrolled(&mut self, io: &mut Io, base: &Base, feeds: &mut Feeds, (scroll, result): Ended) {
         match (scroll.feed, result) {
-            (Some((feed, lines)), result) => {
-                let lines = lines.for_feed(&base.table, feeds, feed).with_failure(result.err());
+            (Some((feed, wanted, lines)), result) => {
+                let lines = lines.for_feed(&base.table, feeds, feed, wanted).with_failure(result.err());
                 self.reads.begin(io, scroll.call, scroll.conversation, lines);
             }
             (None, Ok(first)) => io.done_when_stored(scroll.call, Answer::First(first)),
@@ -279,6 +309,18 @@ impl Pages {
     }
 }
 
+/// Limits a page to the wanted items, and returns how many it has.
+fn cut(page: &mut Page, wanted: Wanted, now_ms: u64) -> usize {
+    let is_shown = |event: &&Event| timeline::is_in_timeline(event) && !timeline::has_expired(event, now_ms);
+    let mut seqs = page.events.iter().filter(is_shown).map(|event| event.seq);
+    let items = seqs.clone().count().min(wanted.items);
+    match wanted.end {
+        End::Older => page.from = seqs.nth_back(items).map_or(page.from, Seq::next),
+        End::Newer => page.to = seqs.nth(items).map_or(page.to, |seq| Seq(seq.0.saturating_sub(1))),
+    }
+    items + page.unavailable.len()
+}
+
 pub(crate) fn can_load_before(base: &Base, id: ConversationId, seq: Seq) -> bool {
     base.exchange.session().is_some() || base.table.get(id).is_some_and(|conv| conv.row.held.floor.next() < seq)
 }
@@ -309,5 +351,8 @@ impl Feature for Pages {
     fn link_event(&mut self, io: &mut Io, _: &mut Base, event: &LinkEvent) {
         self.older.link_event(io, event);
         self.jumps.link_event(io, event);
+        if let LinkEvent::Ended = event {
+            self.fills.session_over();
+        }
     }
 }

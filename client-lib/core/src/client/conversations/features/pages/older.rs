@@ -5,6 +5,7 @@ use rove_protocol::limits;
 use rove_protocol::message::Fetch;
 use rove_protocol::registry::ErrorCode;
 
+use super::loaded::Wanted;
 use super::reads::Lines;
 use crate::client::CallId;
 use crate::client::conversations::base::Base;
@@ -21,7 +22,7 @@ pub(super) struct Scroll {
     pub(super) call: CallId,
     pub(super) conversation: ConversationId,
     /// The feed that wants the events, and the lines to read for it afterwards.
-    pub(super) feed: Option<(FeedId, Lines)>,
+    pub(super) feed: Option<(FeedId, Wanted, Lines)>,
 }
 
 /// A command, with the first seq that the device has now, or the reason why it has too few.
@@ -52,6 +53,10 @@ impl Older {
             not_before_ms: 0,
             is_fetching: false,
         });
+    }
+
+    pub(super) fn has(&self, call: CallId) -> bool {
+        self.0.iter().any(|older| older.scroll.call == call)
     }
 
     pub(super) fn has_feeds(&self) -> bool {

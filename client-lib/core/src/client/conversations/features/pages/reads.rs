@@ -9,7 +9,7 @@ use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::Event;
 use rove_protocol::registry::EventKind;
 
-use super::loaded::{Arrived, FeedPage, LoadedMessage, More};
+use super::loaded::{Arrived, FeedPage, LoadedMessage, More, Wanted};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::features::feeds::Feeds;
 use crate::client::conversations::table::{Conversation, Table, view};
@@ -20,7 +20,7 @@ use crate::feed::timeline::{End, Loading, Page};
 use crate::ids::FeedId;
 use crate::outbox::Outbox;
 use crate::small;
-use crate::timeline::{self, Source, TimelineItem, UnavailableRange, has_expired, is_in_timeline, is_line};
+use crate::timeline::{self, Source, TimelineItem, UnavailableRange, has_expired, is_in_timeline};
 
 /// How many events are read at once for a timeline.
 const CHUNK: usize = 256;
@@ -43,7 +43,7 @@ pub(super) struct Lines {
     events: Vec<Event>,
     references: Vec<Event>,
     /// The feed that gets the lines.
-    feed: Option<FeedId>,
+    feed: Option<(FeedId, Wanted)>,
     /// Set when everything up to now is being written, if the lines are for a feed. Contains the
     /// feed's id for this page, and the last seq before the range that the device had then.
     begun: Option<(Loading, Seq)>,
@@ -70,10 +70,10 @@ impl Lines {
 
     /// Gives the lines to a feed, and not to the command's answer. The read may miss newer events,
     /// so the feed remembers them from now on.
-    pub(super) fn for_feed(self, table: &Table, feeds: &mut Feeds, feed: FeedId) -> Self {
+    pub(super) fn for_feed(self, table: &Table, feeds: &mut Feeds, feed: FeedId, wanted: Wanted) -> Self {
         let floor = |id| table.get(id).map_or(Seq(0), |conv| conv.row.held.floor);
         let begun = feeds.timeline(feed).map(|(id, timeline)| (timeline.loading(), floor(*id)));
-        Self { feed: Some(feed), begun, ..self }
+        Self { feed: Some((feed, wanted)), begun, ..self }
     }
 
     /// Adds the own posts, if the lines reach the newest event.
@@ -114,7 +114,8 @@ impl Lines {
         let is_complete = events.is_empty();
         let farthest = if self.end == End::Older { events.first() } else { events.last() };
         self.reached = farthest.map(|event| event.seq).or(self.reached);
-        events.retain(|event| timeline::thread_of(event).is_none() && !has_expired(event, now_ms));
+        // The next queries find the changes of these lines, and no others are needed.
+        events.retain(|event| is_in_timeline(event) && !has_expired(event, now_ms));
         match self.end {
             End::Older => {
                 events.append(&mut self.events);
@@ -122,7 +123,7 @@ impl Lines {
             }
             End::Newer => self.events.append(&mut events),
         }
-        let lines = self.events.iter().filter(|event| is_line(event.kind)).count();
+        let lines = self.events.len();
         if !is_complete && lines < self.limit {
             return self.next_events();
         }
@@ -133,16 +134,13 @@ impl Lines {
     }
 
     fn cut(&mut self, surplus: usize) {
-        let mut lines = self.events.iter().enumerate().filter(|(_, event)| is_line(event.kind)).map(|(index, _)| index);
         match self.end {
             End::Older => {
-                let first = lines.nth(surplus).unwrap_or(self.events.len());
-                self.events.drain(..first);
+                self.events.drain(..surplus);
                 self.from = self.events.first().map_or(self.to, |event| event.seq);
             }
             End::Newer => {
-                let after = lines.nth(self.limit).unwrap_or(self.events.len());
-                self.events.truncate(after);
+                self.events.truncate(self.limit);
                 self.to = self.events.last().map_or(self.from, |event| event.seq);
             }
         }
@@ -185,12 +183,15 @@ impl Lines {
         id: ConversationId,
         unavailable: Vec<UnavailableRange>,
     ) -> Option<Arrived> {
-        let Some(feed) = self.feed else {
+        let Some((feed, wanted)) = self.feed else {
             if self.is_single {
                 return Some(Arrived::Message(LoadedMessage::new(id, self.from, self.events, self.references)));
             }
             for event in &self.events {
                 table.remember(id, event);
+            }
+            for author in io.loaded_data.note(id, &self.events, &self.references) {
+                table.profiles_mut().request_name(io, author);
             }
             io.done(call, Ok(Answer::Timeline(self.fold(table, id, &unavailable))));
             return None;
@@ -207,7 +208,7 @@ impl Lines {
         // If no event is stored, the first one that arrives sets the beginning of the range.
         let from = if is_empty && to == Seq(u64::MAX) && self.end == End::Older { to } else { from };
         let page = Page { from, to, events: self.events, references: self.references, unavailable };
-        let more = More { feed, loading, end: self.end, items: self.limit };
+        let more = More { feed, loading, wanted };
         Some(Arrived::Page(FeedPage { conversation: id, more, page, failed: self.failed }))
     }
 
@@ -256,7 +257,7 @@ impl Reads {
             (Ok(events), Query::Referring(..)) => lines.referring(events, now_ms),
             (Ok(events), _) => lines.take(events, now_ms),
             (Err(error), _) => {
-                if let (Some(feed), Some((loading, _))) = (lines.feed, lines.begun) {
+                if let (Some((feed, _)), Some((loading, _))) = (lines.feed, lines.begun) {
                     feeds.not_loaded(feed, loading);
                 }
                 io.done(call, Err(error));
