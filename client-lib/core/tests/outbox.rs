@@ -268,7 +268,7 @@ fn a_post_that_was_cancelled_or_refused_is_not_sent_after_a_power_failure() {
     let cancel = |outbox: &mut Outbox, effects: &mut Effects| {
         assert_eq!(outbox.cancel(LocalId(1), effects), Cancel::Done);
     };
-    let refuse = |outbox: &mut Outbox, effects: &mut Effects| outbox.refuse_all(ErrorCode::Forbidden, effects);
+    let refuse = |outbox: &mut Outbox, effects: &mut Effects| outbox.refuse(ErrorCode::Forbidden, false, effects);
     for end in [&cancel as &dyn Fn(&mut Outbox, &mut Effects), &refuse] {
         let (mut outbox, mut effects, mut disk) = (Outbox::new(WRITER, 10), Effects::default(), Disk::default());
         outbox.enqueue(name(1), hello(), 0, &mut effects).unwrap();
@@ -385,7 +385,7 @@ fn the_oldest_refused_post_stays_stored_until_its_number_is_used_up() {
         // Only the first post has a stream, and gets a number.
         outbox.enqueue(name(number), hello(), 0, &mut effects).unwrap();
         outbox.stream_lost();
-        outbox.refuse_all(ErrorCode::Forbidden, &mut effects);
+        outbox.refuse(ErrorCode::Forbidden, false, &mut effects);
     }
     assert!(!effects.changes.contains(&Change::Remove(LocalId(1))), "the next run would leave a gap");
     outbox.stream_opening(64);

@@ -17,7 +17,10 @@ const SCRUB_AFTER: Duration = Duration::from_secs(2);
 fn destroys(change: &Change) -> bool {
     matches!(
         change,
-        Change::Keys { .. } | Change::Erase { .. } | Change::Outbox { change: outbox::Change::Cancel(_), .. }
+        Change::Keys { .. }
+            | Change::Erase { .. }
+            | Change::Forget(_)
+            | Change::Outbox { change: outbox::Change::Cancel(_), .. }
     )
 }
 

@@ -2,9 +2,9 @@
 
 use rove_protocol::ids::{PostNo, Seq};
 use rove_protocol::message::{Posted, Refused};
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::registry::{ErrorCode, EventKind};
 
-use super::{Effects, InFlight, Outbox, Outcome};
+use super::{Change, Effects, InFlight, Kept, Outbox, Outcome};
 
 /// The shortest wait after a temporary refusal, in addition to the server's advice. It doubles with
 /// each refusal, up to the cap.
@@ -138,13 +138,8 @@ impl Outbox {
 
     /// Refuses all posts, because the server accepts no posts in this conversation any more. The
     /// client has every event that the server accepted. Assigned numbers are still used up, in case
-    /// the server accepts posts again.
-    pub fn refuse_all(&mut self, code: ErrorCode, effects: &mut Effects) {
-        self.refuse(code, false, effects);
-    }
-
-    /// Like [`Outbox::refuse_all`]. With `retracts`, retractions stay queued.
-    pub(crate) fn refuse(&mut self, code: ErrorCode, retracts: bool, effects: &mut Effects) {
+    /// the server accepts posts again. With `retracts`, retractions stay queued.
+    pub fn refuse(&mut self, code: ErrorCode, retracts: bool, effects: &mut Effects) {
         self.entries.extend(self.waiting.drain(..));
         let mut index = 0;
         while index < self.entries.len() {
@@ -168,6 +163,24 @@ impl Outbox {
             }
             index += 1;
         }
+    }
+
+    /// Refuses all posts of a deleted conversation, and keeps only the messages that the server has
+    /// not acknowledged. No number is used up: after a restore, the gap leads to a new writer.
+    pub(crate) fn end(&mut self, effects: &mut Effects) {
+        self.entries.extend(self.waiting.drain(..));
+        while let Some(entry) = self.entries.front() {
+            let code = entry.item.void.unwrap_or(ErrorCode::Forbidden);
+            self.resolve(0, Outcome::Refused(code), effects);
+        }
+        self.kept.retain(|local, Kept { item, outcome }| {
+            let is_unsent = matches!(outcome, Outcome::Refused(_)) && !item.draft.is_acknowledged();
+            let stays = is_unsent && item.draft.kind == EventKind::Message;
+            effects.changes.extend((!stays).then_some(Change::Remove(*local)));
+            stays
+        });
+        // A reply has no thread any more in which the user could find it.
+        self.detach_refused(Seq(0), effects);
     }
 
     fn dispute_all(&mut self) {

@@ -18,7 +18,7 @@ pub(super) const ACKNOWLEDGED: PostExtension = PostExtension(u32::MAX - 1);
 /// An extension of drafts that is stored and never sent: the epoch and the encrypted body.
 const SEALED: PostExtension = PostExtension(u32::MAX - 2);
 /// An extension of drafts that is stored and never sent: the mentions are not complete.
-pub(super) const UNRESOLVED: PostExtension = PostExtension(u32::MAX - 3);
+pub(super) const UNRESOLVED: PostExtension = PostExtension(u32::MAX - 4);
 
 /// The id of a post in the local store, assigned when the post is queued. Later posts have higher
 /// ids.
@@ -181,7 +181,7 @@ impl Item {
     pub(super) fn post(&self, number: PostNo) -> Post {
         let post = self.plain_post(number);
         let Some((crypto_epoch, body)) = self.draft.sealed() else { return post };
-        let extensions = post.extensions.with_format(false);
+        let extensions = post.extensions.with_format(false).with_data(None);
         Post { content_type: ContentType::Mls, crypto_epoch, body, extensions, ..post }
     }
 

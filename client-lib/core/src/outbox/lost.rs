@@ -107,7 +107,10 @@ impl Outbox {
                 EventKind::Deletion => return,
                 EventKind::Edit => {
                     (draft.content_type, draft.body) = (post.draft.content_type, post.draft.body.clone());
-                    draft.extensions = draft.extensions.with_files(&post.draft.files());
+                    draft.extensions = draft
+                        .extensions
+                        .with_files(&post.draft.files())
+                        .with_data(post.draft.extensions.data().as_ref());
                     draft.mentions.clone_from(&post.draft.mentions);
                 }
                 _ => {}
@@ -150,7 +153,7 @@ impl Outbox {
     }
 
     /// Prepares refused posts for a retry, which must not refer to events after `common`.
-    fn detach_refused(&mut self, common: Seq, effects: &mut Effects) {
+    pub(super) fn detach_refused(&mut self, common: Seq, effects: &mut Effects) {
         for (local, Kept { item, outcome }) in &mut self.kept {
             let Outcome::Refused(code) = *outcome else { continue };
             if !item.draft.refers_after(common) {

@@ -13,12 +13,12 @@ use super::{BOB, ROOM};
 
 const OTHER: ConversationId = ConversationId([8; 16]);
 
-fn message(refers_to: u64, text: &str) -> Draft {
+pub(crate) fn message(refers_to: u64, text: &str) -> Draft {
     Draft::text(EventKind::Message, Seq(refers_to), text)
 }
 
 /// Returns a client that has read two messages in the room, and a backup with them.
-fn backed_up() -> (World, Cluster) {
+pub(crate) fn backed_up() -> (World, Cluster) {
     let mut world = World::new();
     world.say(ROOM, &["one", "two"]);
     world.command(Command::Start);
@@ -34,17 +34,17 @@ impl World {
         self.command(Command::MarkRead(id, ItemId::Event(Seq(u64::MAX))));
     }
 
-    fn write(&mut self, id: ConversationId, draft: Draft) {
+    pub(crate) fn write(&mut self, id: ConversationId, draft: Draft) {
         self.command(Command::Post(id, draft));
     }
 
-    fn restart(&mut self) {
+    pub(crate) fn restart(&mut self) {
         self.kill();
         self.command(Command::Start);
     }
 
     /// Returns the last text and the unread count of each conversation in the list.
-    fn shown(&self) -> Vec<(String, u64)> {
+    pub(crate) fn shown(&self) -> Vec<(String, u64)> {
         let client = &self.shell.client;
         assert!(client.is_up_to_date());
         let listed = client.conversations().filter(|conv| client.belongs(Filter::All, conv));
@@ -60,15 +60,15 @@ impl World {
         messages.map(|post| (post.draft.caption(), post.draft.refers_to.0)).collect()
     }
 
-    fn first_lost(&self, id: ConversationId) -> ItemId {
+    pub(crate) fn first_lost(&self, id: ConversationId) -> ItemId {
         ItemId::Post(self.shell.client.conversation(id).unwrap().outbox.pending()[0].tag.unwrap())
     }
 
-    fn texts(&self, id: ConversationId) -> Vec<&str> {
+    pub(crate) fn texts(&self, id: ConversationId) -> Vec<&str> {
         self.cluster.logs[&id].iter().map(|event| std::str::from_utf8(&event.body).unwrap()).collect()
     }
 
-    fn assert_has_the_log(&mut self, id: ConversationId) {
+    pub(crate) fn assert_has_the_log(&mut self, id: ConversationId) {
         self.command(Command::Open(id));
         let ids: Vec<_> = self.cluster.logs[&id].iter().map(|event| event.message_id).collect();
         assert_eq!(self.disk.ids(id), ids);

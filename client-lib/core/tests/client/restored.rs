@@ -1,6 +1,6 @@
 //! A disk and a server for tests of a cluster that is restored from a backup.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use rove_client_core::client::{Action, Command, ConnectionId, Event, Query, Rows, StreamId};
@@ -13,7 +13,7 @@ use rove_protocol::message::{
     GetAccounts, InboxLine, InboxSynced, LineDetails, Message, Open, Opened, Page, Post, Posted, Refused, Request,
     Response, Restore, Unread,
 };
-use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Method, Role, StreamType};
+use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, LineExtension, Method, Role, StreamType};
 
 use super::BOB;
 use super::shell::{Shell, Up, event, opened, welcome};
@@ -100,6 +100,7 @@ pub(crate) struct Cluster {
     pub(crate) logs: BTreeMap<ConversationId, Vec<LogEvent>>,
     pub(crate) read: BTreeMap<ConversationId, Seq>,
     pub(crate) handles: BTreeMap<AccountId, &'static str>,
+    pub(crate) deleted: BTreeSet<ConversationId>,
     /// The last post number of each writer.
     numbers: BTreeMap<(ConversationId, WriterId), PostNo>,
 }
@@ -200,7 +201,7 @@ impl World {
     }
 
     /// Answers one action of the client. Returns false if there is none.
-    fn step(&mut self) -> bool {
+    pub(crate) fn step(&mut self) -> bool {
         let is_read = |action: &Action| matches!(action, Action::Read { .. });
         if !self.shell.writes.is_empty() {
             self.shell.writes.remove(0).iter().for_each(|change| self.disk.apply(change));
@@ -271,7 +272,7 @@ impl World {
         let (last, read) = (log.last().unwrap(), self.cluster.read.get(&id).copied().unwrap_or_default());
         let messages = log.iter().filter(|event| event.seq > read && counts(event, ME)).count() as u64;
         let unread = Some(Unread { messages, mentions: Vec::new().into() });
-        InboxLine {
+        let line = InboxLine {
             conversation: id,
             partition: PartitionId(1),
             kind: if id == direct() { ConversationKind::Direct } else { ConversationKind::Group },
@@ -283,7 +284,12 @@ impl World {
             read,
             event: Some(last.encode_body().into()),
             extensions: LineDetails { unread, ..LineDetails::default() }.extensions(),
+        };
+        if !self.cluster.deleted.contains(&id) {
+            return line;
         }
+        let extensions = LineDetails::default().extensions().with(LineExtension::Deleted.0, Bytes::new());
+        InboxLine { role: Role::None, extensions, ..line }
     }
 
     fn send(&mut self, stream: StreamId, message: &impl Message) {
@@ -291,6 +297,9 @@ impl World {
     }
 
     fn log(&self, id: ConversationId, seen: Seq) -> Result<&[LogEvent], ErrorCode> {
+        if self.cluster.deleted.contains(&id) {
+            return Err(ErrorCode::Forbidden);
+        }
         let log = self.cluster.logs.get(&id).ok_or(ErrorCode::NotFound)?;
         if (log.len() as u64) < seen.0 { Err(ErrorCode::LogReplaced) } else { Ok(log) }
     }

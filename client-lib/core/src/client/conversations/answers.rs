@@ -6,10 +6,10 @@ use rove_protocol::message::{Body as _, ConversationInfo, Response};
 use rove_protocol::registry::ErrorCode;
 
 use super::Conversations;
-use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket};
+use super::exchange::{FetchTicket, Fetched, FetchedPage, RequestTicket, refusal_by_policy};
 use super::features::pages::LoadedMessage;
 use super::features::{erasures, healing, last_messages};
-use super::table::{Changed, view, witness};
+use super::table::{Changed, deleted, view, witness};
 use crate::client::io::{Io, Read, ReadTicket, Waiting};
 use crate::client::{Answer, CallId, Rows};
 use crate::error::Error;
@@ -21,7 +21,14 @@ impl Conversations {
         let Some(asked) = self.base.exchange.requests.answered(io, &response) else { return Ok(()) };
         let info = || ConversationInfo::decode_body(response.body.clone()).ok();
         match asked.ticket {
-            RequestTicket::Call(call, _) => self.calls.answered(io, &mut self.base, call, asked, response),
+            RequestTicket::Call(call, _) => {
+                let (policy, me) =
+                    (io.policy.filter(|_| response.code == ErrorCode::Forbidden), self.base.table.me().account);
+                match policy.and_then(|policy| refusal_by_policy(policy, me, asked.method, &asked.body)) {
+                    Some(error) => io.done(call, Err(error)),
+                    None => self.calls.answered(io, &mut self.base, call, asked, response),
+                }
+            }
             RequestTicket::Names | RequestTicket::Profiles | RequestTicket::Watch => {
                 self.names.answered(io, &mut self.base, &asked, response)?;
             }
@@ -44,6 +51,10 @@ impl Conversations {
     /// Handles a page, or the code with which the server has refused it.
     pub(crate) fn fetched(&mut self, io: &mut Io, fetched: Fetched) {
         let Fetched { ticket, conversation: id, mut page } = fetched;
+        // The deletion may have overtaken a page with texts.
+        if deleted::is(&self.base.table, id) && !matches!(ticket, FetchTicket::Compare) {
+            page = Err(ErrorCode::Forbidden);
+        }
         match (ticket, &mut page) {
             (FetchTicket::Older(_) | FetchTicket::Jump(_), Ok(page)) => {
                 let events = std::mem::take(&mut page.events).into_iter();

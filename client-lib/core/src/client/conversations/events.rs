@@ -9,7 +9,7 @@ use rove_protocol::registry::{ErrorCode, LineExtension, StreamMode};
 use super::Conversations;
 use super::exchange::FetchedPage;
 use super::features::encryption::{self, WITH_ENCRYPTION};
-use super::table::{Changed, Listing, Next, witness};
+use super::table::{Changed, Listing, Next, deleted, witness};
 use crate::client::io::Io;
 use crate::outbox::Effects;
 
@@ -44,8 +44,14 @@ impl Conversations {
         let id = line.conversation;
         let journal = line.journal();
         let knows_encryption = self.base.exchange.has_minor(WITH_ENCRYPTION);
+        let title = self.base.table.get(id).filter(|_| deleted::is_told(&line)).map(|conv| conv.row.title.clone());
         if self.base.table.take_line(io, &line, &details, knows_encryption) {
             self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
+        }
+        if let Some(title) = title {
+            // The stream may have texts on their way.
+            self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
+            deleted::archive(&mut self.base.table, io, id, title);
         }
         let edit = line.extensions.get(LineExtension::LastEdit.0);
         let edit = edit.and_then(|edit| LastMessage::decode_body(edit.clone()).ok());
@@ -102,7 +108,13 @@ impl Conversations {
     pub(crate) fn inbox_line(&mut self, io: &mut Io, line: InboxLine) {
         let details = LineDetails::of(&line.extensions);
         self.base.exchange.inbox.line(&line, &details);
-        if let Some(line) = self.healing.unless_doubted(io, &mut self.base, line) {
+        let id = line.conversation;
+        if deleted::is_told(&line) && deleted::may_drop(&self.base.table, id) {
+            self.healing.cancel(&mut self.base, id);
+            self.base.exchange.subscriptions.reopen(io, &mut self.base.table, id);
+            deleted::drop_all(&mut self.base.table, io, &line);
+            self.react(io);
+        } else if let Some(line) = self.healing.unless_doubted(io, &mut self.base, line) {
             self.take_line(io, line, details);
         }
     }

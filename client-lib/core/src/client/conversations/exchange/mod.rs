@@ -33,7 +33,7 @@ use doubts::Doubts;
 use fetches::Fetches;
 pub(crate) use fetches::{Fetched, FetchedPage, events_from};
 use inbox::Inbox;
-pub(crate) use refusals::{refusal_of, timed_out};
+pub(crate) use refusals::{refusal_by_policy, refusal_of, timed_out};
 use requests::Requests;
 pub(crate) use requests::{Asked, PATIENCE_MS, WITH_PROFILES, is_overload, overload_ms};
 use subscriptions::Subscriptions;
@@ -191,6 +191,7 @@ impl Exchange {
         // `Open` proves the log only up to the known event, and a post must not name a lost seq.
         let known = conv.row.held.known.map_or(Seq(0), |known| known.seq);
         conv.awaits_consent()
+            || conv.is_dropped()
             || self.is_healing(conv.row.id)
             || (self.session.is_none() && conv.outbox.refers_after(known))
     }

@@ -1,7 +1,9 @@
 //! The errors that the app gets for its requests.
 
-use rove_protocol::message::Response;
-use rove_protocol::registry::{ErrorCode, Method};
+use bytes::Bytes;
+use rove_protocol::ids::AccountId;
+use rove_protocol::message::{Body as _, ChangeMembers, ChangeSettings, Policy, Response};
+use rove_protocol::registry::{ErrorCode, Method, Role, Setting};
 
 use crate::error::{Error, describe};
 
@@ -122,6 +124,36 @@ fn reason(method: Method, code: ErrorCode) -> String {
         (_, code) => return describe(code),
     };
     reason.to_owned()
+}
+
+/// Explains `Forbidden`, if the server's policy is a reason for it.
+pub(crate) fn refusal_by_policy(policy: Policy, me: AccountId, method: Method, body: &Bytes) -> Option<Error> {
+    let members = || ChangeMembers::decode_body(body.clone()).into_iter().flat_map(|all| all.changes.into_vec());
+    let sets = |setting: Setting| {
+        let request = ChangeSettings::decode_body(body.clone());
+        request.is_ok_and(|all| all.changes.iter().any(|one| one.id == setting.0 && !one.value.is_empty()))
+    };
+    let is_closed = !policy.create_conversations;
+    let action = match method {
+        Method::CreateDirect | Method::CreateGroup | Method::CreateGroupWith if is_closed => "start conversations",
+        Method::Join | Method::PreviewLink if is_closed => "use join links",
+        Method::ChangeSettings if is_closed && sets(Setting::Link) => "create join links",
+        Method::CreateGroupWith if !policy.encryption => "encrypt groups",
+        Method::ChangeSettings if !policy.encryption && sets(Setting::Encrypted) => "encrypt conversations",
+        Method::ChangeMembers if !policy.leave && members().any(|one| (one.account, one.role) == (me, Role::None)) => {
+            "leave groups"
+        }
+        // The device does not know whether the account is a member already.
+        Method::ChangeMembers if is_closed && members().any(|one| one.role != Role::None) => {
+            "add members, and only admins and owners change roles"
+        }
+        Method::AnswerRequest if !policy.leave || !policy.block_bots => "decline this request",
+        Method::SetProfile if !policy.edit_profile => "change their name or status",
+        Method::Block if !policy.block_bots => "block bots",
+        _ => return None,
+    };
+    let message = format!("{} failed: the policy of this server does not let users {action}", activity(method));
+    Some(Error::Server { code: ErrorCode::Forbidden, message, retry_after_ms: 0 })
 }
 
 pub(crate) fn timed_out(method: Method) -> Error {

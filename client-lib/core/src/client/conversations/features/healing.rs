@@ -87,6 +87,12 @@ impl Healing {
         None
     }
 
+    /// Ends the doubt about a conversation that the device drops.
+    pub(crate) fn cancel(&mut self, base: &mut Base, id: ConversationId) {
+        base.exchange.doubts.end(id);
+        self.current.take_if(|current| current.conversation == id);
+    }
+
     /// Continues the comparisons. Stops at an inbox entry that no longer waits, and returns it.
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) -> Option<InboxLine> {
         // Until the inbox is complete, its entries may make comparisons unnecessary.

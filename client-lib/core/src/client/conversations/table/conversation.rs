@@ -6,7 +6,7 @@ use bytes::Bytes;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Event, KnownEvent, Mark};
-use rove_protocol::registry::{ContentType, EventKind, PostExtension, Role};
+use rove_protocol::registry::{ContentType, EventKind, PostExtension, Role, Setting};
 use rove_protocol::wire::Wire as _;
 
 use crate::client::{CallId, ConnectionId};
@@ -25,6 +25,8 @@ use crate::unread::{self, Unread};
 const MARK_EVERY_MS: u64 = 300;
 /// An extension of the last event that is never sent: the seq of the edit whose text it has.
 const EDIT: PostExtension = PostExtension(u32::MAX - 11);
+/// A setting that only the store has: the device has [dropped](super::deleted) the conversation.
+pub(super) const DROPPED: Setting = Setting(u32::MAX - 9);
 
 #[derive(Debug)]
 pub struct Conversation {
@@ -98,6 +100,7 @@ impl Conversation {
             }
             EventKind::Deletion if last.kind != EventKind::Commit => {
                 (last.kind, last.body) = (EventKind::Deletion, Bytes::new());
+                last.extensions = last.extensions.clone().with_data(None);
             }
             _ => return,
         }
@@ -255,10 +258,14 @@ impl Conversation {
     }
 
     /// Returns whether the account has never taken part, and has nothing to answer. A withdrawn
-    /// invitation leaves such a row, and so do the end of a block without a conversation, and a
-    /// backup without the conversation.
+    /// invitation leaves such a row, and so do the end of a block without a conversation, a
+    /// deletion, and a backup without the conversation.
     pub fn is_absent(&self) -> bool {
         self.row.standing == Standing::Normal && self.row.role == Role::None && self.row.held.head == Seq(0)
+    }
+
+    pub(crate) fn is_dropped(&self) -> bool {
+        self.row.settings.get(DROPPED).is_some()
     }
 
     /// Returns whether the conversation is absent, and has no message of the outbox to show.

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, MessageId};
 use rove_protocol::registry::{ConversationKind, Role};
 
-use super::{Table, view};
+use super::{Conversation, Table, view};
 use crate::client::io::Io;
 use crate::encryption::IS_BUILT;
 use crate::lost::{Kept, Lost, LostCommand, LostMessage, of_row};
@@ -61,6 +61,7 @@ pub(crate) fn command(table: &mut Table, io: &mut Io, id: ConversationId, comman
     match command {
         _ if !IS_BUILT => {}
         LostCommand::Remove(item) => change(table, io, id, |lost| lost.remove(item)),
+        LostCommand::Keep(_) if table.get(id).is_some_and(Conversation::is_dropped) => {}
         LostCommand::Keep(kept) => {
             if table.get(id).is_none() {
                 add_absent(table, io, id, &kept);

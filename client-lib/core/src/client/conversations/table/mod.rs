@@ -10,6 +10,7 @@
 //! | `rows` | how inbox entries and answers change a row |
 //! | `log` | how events enter and leave the device's range |
 //! | `erasing` | how texts leave the store and the list |
+//! | `deleted` | how a deleted group leaves the device |
 //! | `lost` | the encrypted messages that the server has lost |
 //! | `outboxes` | queued posts, and the commands that wait for them |
 //! | `streams` | how a conversation's stream begins and ends |
@@ -20,6 +21,7 @@
 
 mod changed;
 mod conversation;
+pub(crate) mod deleted;
 pub(crate) mod erasing;
 mod log;
 pub(crate) mod lost;
@@ -167,6 +169,10 @@ impl Table {
         if conv.row.role == Role::None {
             // The server takes no marks of an account that has left.
             conv.read_confirmed = conv.read_confirmed.max(conv.row.read);
+        }
+        if conv.is_dropped() {
+            // An app saves its draft when it closes the conversation.
+            conv.row.draft.clear();
         }
         io.write_row(id);
         self.record(id, Changed::Row);

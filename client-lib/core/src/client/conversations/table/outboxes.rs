@@ -87,6 +87,9 @@ impl Table {
     ) -> Result<LocalId, Error> {
         let (local, mut effects) = (LocalId(self.last_local + 1), Effects::default());
         let conv = self.all.untracked(id);
+        if conv.is_dropped() {
+            return Err(Error::NotFound("this conversation: it was deleted".to_owned()));
+        }
         conv.outbox
             .enqueue((local, tag), draft, io.wall_ms(), &mut effects)
             .map_err(|full| Error::OutboxFull { limit: full.limit })?;

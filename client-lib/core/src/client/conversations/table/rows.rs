@@ -2,11 +2,12 @@
 //!
 //! Only inbox entries change a standing, so all devices of the account agree.
 
-use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
 use rove_protocol::message::{ConversationInfo, Field, InboxLine, LineDetails, Notify, Preferences, UnreadMention};
 use rove_protocol::registry::{ConversationKind, Role, Setting};
 
 use super::changed::Changed;
+use super::conversation::{Conversation, DROPPED};
 use super::{Table, erasing, timer, witness};
 use crate::client::io::Io;
 use crate::consent::Standing;
@@ -44,13 +45,17 @@ impl Table {
         for account in &asking {
             self.profiles.request_name(io, *account);
         }
-        let is_new = self.get(id).is_none();
+        let is_new = self.get(id).is_none_or(Conversation::is_dropped);
+        if is_new {
+            self.all.edit(id).row.last_message_id = MessageId(0);
+        }
         let standing = details.standing.map_or(Standing::Normal, Standing::from_line);
         self.set_standing(io, id, standing);
         let mut settings = details.settings.clone().unwrap_or_default();
         let has_moved = self.set_encrypted(id, knows_encryption && settings.is_encrypted());
         let encrypted = Setting::Encrypted;
         settings.set(if self.all.edit(id).is_encrypted() { encrypted.to(&true) } else { encrypted.to_default() });
+        settings.set(DROPPED.to_default());
         for own in [witness::SEEN, timer::LAST_CHANGE, erasing::PROGRESS] {
             let value = self.all.edit(id).row.settings.get(own).cloned().unwrap_or_default();
             settings.set(Field { id: own.0, value });
@@ -105,6 +110,9 @@ impl Table {
     }
 
     pub(crate) fn described(&mut self, io: &mut Io, info: &ConversationInfo, peer: Option<AccountId>) {
+        if self.get(info.conversation).is_some_and(Conversation::is_dropped) {
+            return;
+        }
         let me = self.me.account;
         let row = &mut self.all.edit(info.conversation).row;
         row.title.clone_from(&info.title);

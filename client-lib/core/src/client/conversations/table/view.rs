@@ -9,7 +9,7 @@ use rove_protocol::message::{Body as _, Event, Right, Settings};
 use rove_protocol::reaction::is_wordless;
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role, Setting};
 
-use super::conversation::Conversation;
+use super::conversation::{Conversation, DROPPED};
 use super::{Table, erasing, mentions, timer, witness};
 use crate::consent::Standing;
 use crate::encryption::IS_BUILT;
@@ -222,6 +222,7 @@ pub(crate) fn explain_refusal(table: &Table, id: ConversationId, code: ErrorCode
 
 fn missing_consent(conv: &Conversation) -> Option<&'static str> {
     match conv.row.standing {
+        _ if conv.is_dropped() => Some("this conversation was deleted"),
         Standing::Asked => Some("you have asked to join this group: wait for an admin"),
         Standing::Blocked(_) => Some("you have blocked this account: unblock it first"),
         Standing::Request(_) | Standing::Declined(_) if conv.row.role == Role::None => {
@@ -260,6 +261,7 @@ pub(crate) fn stored_events(
 fn shown_settings(conv: &Conversation) -> Settings {
     let mut settings = conv.row.settings.clone();
     settings.set(erasing::PROGRESS.to_default());
+    settings.set(DROPPED.to_default());
     if conv.is_encrypted() {
         settings.set(witness::SEEN.to_default());
         settings.set(timer::LAST_CHANGE.to_default());

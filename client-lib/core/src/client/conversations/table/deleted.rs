@@ -1,0 +1,74 @@
+//! Groups that the server has deleted.
+//!
+//! The device *drops* such a group. Only an empty row stays, which takes no events and no posts.
+//! After a restore, an inbox entry without the flag makes it an ordinary row again.
+//!
+//! The store has the only copy of an encrypted group, and a server may remove none of its lines
+//! (ROVE-6.14-5). So that group moves to the archive, and shows its messages as deleted.
+
+use rove_protocol::ids::{ConversationId, MessageId, Seq};
+use rove_protocol::message::{Field, InboxLine, Preferences};
+use rove_protocol::registry::{LineExtension, Preference, Role, Setting};
+use rove_protocol::wire::Wire as _;
+
+use super::conversation::DROPPED;
+use super::{Conversation, Table, erasing, lost};
+use crate::client::io::Io;
+use crate::consent::Standing;
+use crate::erasure::Erasure;
+use crate::outbox::Effects;
+use crate::store::ConversationRow;
+
+/// Returns whether the device has dropped a conversation.
+pub(crate) fn is(table: &Table, id: ConversationId) -> bool {
+    table.get(id).is_some_and(Conversation::is_dropped)
+}
+
+pub(crate) fn is_told(line: &InboxLine) -> bool {
+    line.extensions.get(LineExtension::Deleted.0).is_some()
+}
+
+/// Returns false if the device has something of an encrypted conversation.
+pub(crate) fn may_drop(table: &Table, id: ConversationId) -> bool {
+    let is_empty = |row: &ConversationRow| row.held.cursor == Seq(0) && row.draft.is_empty();
+    lost::of(table, id).is_none() && table.get(id).is_none_or(|conv| !conv.is_encrypted() || is_empty(&conv.row))
+}
+
+/// Deletes all that the device has of a conversation. Unsent messages stay, as refused posts.
+pub(crate) fn drop_all(table: &mut Table, io: &mut Io, line: &InboxLine) {
+    let (id, mut effects) = (line.conversation, Effects::default());
+    table.forget(io, id);
+    table.set_standing(io, id, Standing::Normal);
+    let conv = table.edit(id);
+    let (is_encrypted, ConversationRow { kind, peer, held, .. }) = (conv.is_encrypted(), &conv.row);
+    conv.row = ConversationRow {
+        partition: line.partition,
+        kind: *kind,
+        role: Role::None,
+        peer: *peer,
+        last_message_id: line.last_message_id,
+        held: *held,
+        ..ConversationRow::new(id)
+    };
+    conv.row.settings.set(DROPPED.to(&true));
+    if is_encrypted {
+        conv.row.settings.set(Setting::Encrypted.to(&true));
+    }
+    erasing::listed(conv, MessageId(0));
+    conv.typing.clear();
+    (conv.transit.marked, conv.transit.fence) = (None, 0);
+    conv.outbox.end(&mut effects);
+    table.outbox_effects(io, id, effects);
+    table.store_row(io, id);
+    table.show_list_again();
+}
+
+/// Purges a deleted group that the device may not drop, and archives it under its last title.
+pub(crate) fn archive(table: &mut Table, io: &mut Io, id: ConversationId, title: String) {
+    let row = &mut table.edit(id).row;
+    let archived = Field { id: Preference::Archived.0, value: row.held.head.max(Seq(1)).to_bytes() };
+    row.flags.received(Some(&Preferences { preferences: vec![archived].into() }));
+    row.title = title;
+    let until = row.held.head;
+    erasing::without_event(table, io, id, Erasure::Purged { until, hides: false });
+}
