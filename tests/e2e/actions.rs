@@ -15,7 +15,7 @@ use rove_tests::talk::{say, wait_for_events};
 use serde_json::Value;
 
 /// The program with the profile of one account.
-pub(crate) struct Rove(PathBuf);
+pub(crate) struct Rove(pub(crate) PathBuf);
 
 impl Rove {
     pub(crate) fn sign_up(server: &Server, dir: &Path, handle: &str) -> Self {

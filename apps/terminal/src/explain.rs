@@ -17,6 +17,11 @@ pub fn refused_reaction(conversation: &Conversation, code: ErrorCode) -> String 
     }
 }
 
+/// Returns whether the library names the server's policy as the reason. No advice helps then.
+pub fn is_by_policy(error: &Error) -> bool {
+    matches!(error, Error::Server { code: ErrorCode::Forbidden, message, .. } if message.contains("policy"))
+}
+
 /// Returns the message of a client library error, with advice on what to do.
 pub fn error(error: &Error) -> String {
     if let Some(advice) = crate::encryption::code_advice(error) {

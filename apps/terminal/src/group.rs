@@ -284,6 +284,7 @@ impl MemberAction {
             }
         };
         result.map_err(|error| match error {
+            error if crate::explain::is_by_policy(&error) => error,
             Error::Server { code: code @ ErrorCode::Forbidden, retry_after_ms, .. } => {
                 Error::Server { code, message: rule.to_owned(), retry_after_ms }
             }

@@ -64,9 +64,14 @@ async fn show(client: &Client, args: &AboutArgs) -> Result<(), Failure> {
     let Profile { info, status, is_bot } = client.profile(account).await?;
     if args.json {
         let status = status.map(|status| json!({ "text": status.text, "until_ms": status.until_ms }));
-        return print_json(
-            &json!({ "account": account.0, "handle": info.handle, "name": info.name, "status": status, "bot": is_bot }),
-        );
+        return print_json(&json!({
+            "account": account.0,
+            "handle": info.handle,
+            "name": info.name,
+            "status": status,
+            "bot": is_bot,
+            "user_id": client.user_id(account),
+        }));
     }
     print_line(&format!("handle: {}\nname: {}", consent::name(&info), clean_line(info.shown_name())))?;
     if is_bot {

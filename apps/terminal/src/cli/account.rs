@@ -208,6 +208,10 @@ pub async fn log_out(at: Option<&Path>, yes: bool) -> Result<(), Failure> {
 pub async fn delete(at: Option<&Path>, args: &password::ProofArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let handle = client.handle().to_owned();
+    if client.policy().await.is_some_and(|policy| !policy.delete_account) {
+        client.close().await;
+        return Err(Failure::rejected("the policy of this server does not let users delete their account"));
+    }
     note!(
         "This deletes the account {handle}, and logs out all its devices at once.\n\
          After a waiting period, the server erases the account and all its messages."

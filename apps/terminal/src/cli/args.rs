@@ -171,6 +171,9 @@ never send: {\"type\":\"unavailable\",\"from\",\"to\"}.
 To continue later, give the last seq to --after.")]
     Tail(TailArgs),
 
+    #[command(flatten)]
+    Signals(super::signals::Command),
+
     /// Print changes in all your conversations as they happen
     #[command(after_help = "Examples:
   rove notifications
@@ -297,7 +300,8 @@ pub struct LogInArgs {
     #[command(flatten)]
     pub device: DeviceArgs,
 
-    /// Use an OIDC ID token instead of a password; - reads it from standard input
+    /// Use an OIDC ID token, or a token from an app's back end, instead of a password; - reads it
+    /// from standard input
     #[arg(long, value_name = "PATH", conflicts_with = "password_stdin")]
     pub id_token_file: Option<PathBuf>,
 }

@@ -33,6 +33,7 @@ pub async fn run(at: Option<&Path>, args: &LeaveArgs) -> Result<(), Failure> {
     }
     client.close().await;
     match left {
+        Err(error) if crate::explain::is_by_policy(&error) => Err(error.into()),
         Err(Error::Server { code: ErrorCode::Forbidden, .. }) if args.owner.is_none() => {
             Err(Failure::refused(ErrorCode::Forbidden)
                 .prefixed("if you are the last owner, name a new one with --owner HANDLE"))

@@ -43,6 +43,9 @@ pub async fn run(at: Option<&Path>, args: &ListArgs) -> Result<(), Failure> {
         let refused = client.refused_messages(summary.id);
         all_refused += refused;
         if args.json {
+            if let Some(last) = &summary.last {
+                super::data::load_author(&client, last.author).await;
+            }
             print_json(&to_json(&client, &summary))?;
         } else {
             let last = describe(&client, summary.last.as_ref()).await;
@@ -125,13 +128,13 @@ pub fn to_json(client: &Client, summary: &ConversationSummary) -> serde_json::Va
         "asked_to_join": summary.standing == Standing::Asked,
         "asking": summary.asking.iter().map(account_json).collect::<Vec<_>>(),
         "settings": settings::to_json(summary),
-        "last": summary.last.as_ref().map(|last| with_protection(json!({
+        "last": summary.last.as_ref().map(|last| with_protection(super::data::with_data_of(json!({
             "seq": last.seq.map(|seq| seq.0),
             "time_ms": last.time_ms,
             "author": last.author.0,
             "text": last.text(),
             "files": last.files.iter().map(|file| file_json(&file.info)).collect::<Vec<_>>(),
-        }), client.protection(summary.id, last))),
+        }), client, summary.id, last), client.protection(summary.id, last))),
     })
 }
 

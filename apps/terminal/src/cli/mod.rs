@@ -5,6 +5,7 @@ pub mod account;
 pub mod args;
 pub mod chat;
 pub mod consent;
+pub mod data;
 pub mod devices;
 pub mod encryption;
 pub mod error;
@@ -31,6 +32,7 @@ pub mod search;
 pub mod send;
 pub mod settings;
 pub mod shell;
+pub mod signals;
 pub mod tail;
 pub mod target;
 pub mod threads;
@@ -70,6 +72,7 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::Read(args) => mute::read(at, &args).await,
         Command::Post(command) => Box::pin(send::run(at, command)).await,
         Command::Files(command) => Box::pin(files::run(at, command)).await,
+        Command::Signals(command) => Box::pin(signals::run(at, command)).await,
         Command::Tail(args) => tail::run(at, args).await,
         Command::Notifications(args) => notifications::run(at, args).await,
         Command::Trace(args) => trace::run(at, &args).await,

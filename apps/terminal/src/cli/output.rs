@@ -35,7 +35,7 @@ pub fn has_line(StoredEvent { event, .. }: &StoredEvent) -> bool {
         EventKind::Void => false,
         EventKind::Reaction if event.body.len() > rove_protocol::limits::REACTION => false,
         EventKind::Edit | EventKind::Reaction => event.content_type != ContentType::Erased,
-        _ => true,
+        _ => !event.changes_only_data(),
     }
 }
 
@@ -52,6 +52,8 @@ async fn with_newest_text(conversation: &Conversation, stored: &StoredEvent) -> 
     } else {
         caption.into()
     };
+    let data = conversation.client().item_data(conversation.id(), &item);
+    newest.event.extensions = newest.event.extensions.with_data(data.as_ref());
     Some((newest, conversation.client().protection(conversation.id(), &item)))
 }
 
@@ -71,9 +73,13 @@ pub async fn print_event(
         Some((newest, protection)) => (newest, *protection),
         None => (stored, protection_of(conversation, event)),
     };
+    if json {
+        super::data::load_author(client, event.author).await;
+    }
     let (name, notice) = (author(client, event.author).await, notice(client, stored).await);
     if json {
-        let mut value = event_json(conversation.id(), client.account(), &name, stored);
+        let value = event_json(conversation.id(), client.account(), &name, stored);
+        let mut value = super::data::with_data(value, client, event.author, stored.event.extensions.data());
         if let Some((notice, text)) = notice {
             value["notice"] = notice_json(&notice, &text);
             value["notice"]["warning"] = json!(notice.is_warning());

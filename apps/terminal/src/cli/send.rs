@@ -10,10 +10,11 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use rove_client::ids::Seq;
 use rove_client::registry::ErrorCode;
-use rove_client::{Client, Conversation, Error, Outcome, PostHandle, PostOptions};
+use rove_client::{Client, Conversation, CustomData, Error, Outcome, PostHandle, PostOptions};
 use rove_protocol::limits::BODY;
 use serde_json::json;
 
+use super::data::DataArgs;
 use super::error::Failure;
 use super::history::NO_MESSAGE;
 use super::output::{print_json, print_line};
@@ -31,6 +32,7 @@ pub enum Command {
   rove send bob --reply-to 17 Good idea
   rove send '#build' --thread 17 --format --automatic 'Tests **passed**, @bob'
   rove send bob --expires 10m The door code is 4711
+  rove send bob --data-type eta --data '{\"minutes\": 3}' There in 3 minutes
   rove send bob -- --text that begins with a hyphen
   rove send bob --file boat.jpg --file map.png Our trip
   rove send '#build' --file screenshot.png --as-file
@@ -45,18 +47,24 @@ A rejected message stays on this device: retry or delete it in `rove open`.")]
         words: Vec<String>,
         #[command(flatten)]
         options: SendArgs,
+        #[command(flatten)]
+        data: DataArgs,
     },
 
     /// Change the text of your message
     #[command(after_help = "Example:
   seq=$(rove send '#build' Building --json | jq .seq)
-  rove edit '#build' $seq The build has passed")]
+  rove edit '#build' $seq The build has passed
+
+An edit also replaces the data of the message. Without --data, it removes the data.")]
     Edit {
         #[command(flatten)]
         message: MessageArgs,
         /// The new text; - reads it from standard input
         #[arg(required = true, value_name = "TEXT")]
         words: Vec<String>,
+        #[command(flatten)]
+        data: DataArgs,
     },
 
     /// Delete a message for everybody
@@ -192,14 +200,24 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
         Command::Edit { words, .. } => text(words)?,
         _ => String::new(),
     };
+    let data = match &command {
+        Command::Send { data, .. } | Command::Edit { data, .. } => data.checked()?,
+        _ => None,
+    };
     let client = profile::open(at).await?;
-    let result = carry_out(&client, &profile::dir(at)?, command, &text).await;
+    let result = carry_out(&client, &profile::dir(at)?, command, &text, data.as_ref()).await;
     super::key_warning::print(&client);
     client.close().await;
     result
 }
 
-async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str) -> Result<(), Failure> {
+async fn carry_out(
+    client: &Client,
+    profile: &Path,
+    command: Command,
+    text: &str,
+    data: Option<&CustomData>,
+) -> Result<(), Failure> {
     let warnings = Warnings::begin(client);
     let args = match &command {
         Command::Send { post, .. } => post,
@@ -230,7 +248,7 @@ async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str
             for warning in files.iter().filter_map(Chosen::location_warning) {
                 super::question::warn_or_ask(&warning, "Send it?", options.yes || args.json)?;
             }
-            let (message, patience) = ((&*files, text, options.to_options()), Duration::from_secs(args.timeout));
+            let (message, patience) = ((&*files, text, data, options.to_options()), Duration::from_secs(args.timeout));
             let outcome =
                 unless_held_back(&conversation, &warnings, upload::send(profile, &conversation, message, patience))
                     .await?;
@@ -238,9 +256,9 @@ async fn carry_out(client: &Client, profile: &Path, command: Command, text: &str
         }
         Command::Send { options, .. } => (
             if options.is_reply() { "reply" } else { "message" },
-            conversation.post_with(text, options.to_options()).await?,
+            conversation.post_data(text, data, options.to_options()).await?,
         ),
-        Command::Edit { message, .. } => ("edit", conversation.edit(Seq(message.seq), text).await?),
+        Command::Edit { message, .. } => ("edit", conversation.edit_data(Seq(message.seq), text, data).await?),
         Command::Forward { message, to, yes } => {
             let (from, item) = (conversation.clone(), history::message(&conversation, Seq(message.seq)).await?);
             if item.files.is_empty() && item.text() == Some("") {

@@ -152,6 +152,7 @@ pub fn to_json(summary: &ConversationSummary) -> Value {
     let mut value =
         json!({ "title": summary.title, "topic": settings.topic(), "keep_s": settings.keep_s(), "pins": pins });
     value["encrypted"] = json!(summary.is_encrypted());
+    value["data"] = json!(settings.data().map(super::data::parsed));
     for (name, text) in of_group(summary) {
         value[name.replace('-', "_")] = json!(text);
     }

@@ -60,6 +60,7 @@ async fn follow(client: &rove_client::Client, conversation: &Conversation, args:
         // arrive.
         let whole = conversation.cursor();
         let page = conversation.events_after(last.map_or(cursor, |(seq, _)| Seq(seq.0 - 1)), PAGE).await?;
+        target::check_present(client, id)?;
         let full = page.len() == PAGE;
         let mut page = page.into_iter();
         if let Some((_, id)) = last

@@ -212,6 +212,14 @@ pub fn is_absent(client: &Client, id: ConversationId) -> bool {
     client.summary(id).is_some_and(|it| it.standing == Standing::Normal && it.role == Role::None && it.head == Seq(0))
 }
 
+/// Fails for a group that the server no longer has. A direct conversation may be created again.
+pub fn check_present(client: &Client, id: ConversationId) -> Result<(), Failure> {
+    if is_absent(client, id) && client.summary(id).is_some_and(|it| it.kind != ConversationKind::Direct) {
+        return Err(Failure::rejected("this group was deleted, or the server does not have it"));
+    }
+    Ok(())
+}
+
 /// Returns whether the client is closed permanently, for example because its device was logged out.
 pub fn is_closed(client: &Client) -> bool {
     matches!(*client.state().borrow(), ConnectionState::Closed { .. })

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rove_client::registry::ErrorCode;
 use rove_client::{
-    Client, Conversation, Delivery, Error, Feed, ItemId, Outcome, PostOptions, TimelineItem, TraceEvent,
+    Client, Conversation, CustomData, Delivery, Error, Feed, ItemId, Outcome, PostOptions, TimelineItem, TraceEvent,
 };
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
@@ -28,17 +28,19 @@ const AGAIN: &str = "repeat the command to continue, or cancel the message in `r
 pub(super) async fn send(
     profile: &Path,
     conversation: &Conversation,
-    (files, caption, options): (&[Chosen], &str, PostOptions),
+    (files, caption, data, options): (&[Chosen], &str, Option<&CustomData>, PostOptions),
     patience: Duration,
 ) -> Result<Outcome, Failure> {
-    let note = Note::of(profile, &format!("{} {caption:?} {options:?}", conversation.id()), files)?;
+    let of_data = data.map(|data| format!(" {data:?}")).unwrap_or_default();
+    let note = Note::of(profile, &format!("{} {caption:?} {options:?}{of_data}", conversation.id()), files)?;
     let mut timeline = Timeline::open(conversation, options).await?;
     let is_alive = |item: &TimelineItem| !item.files.is_empty() && !matches!(item.delivery, Delivery::Refused(_));
     let id = if let Some(id) = note.read().filter(|id| timeline.find(*id).is_some_and(is_alive)) {
         note!("rove: continuing the message of the same command, which was interrupted");
         id
     } else {
-        let id = match conversation.send_files(files.iter().map(Chosen::attachment).collect(), caption, options).await {
+        let attachments = files.iter().map(Chosen::attachment).collect();
+        let id = match conversation.send_files_data(attachments, caption, data, options).await {
             Err(Error::InvalidArgument(why)) if files::needs_as_file(&why) => {
                 return Err(Error::InvalidArgument(format!("{why}; --as-file sends it with any location data")).into());
             }
