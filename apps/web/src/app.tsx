@@ -7,7 +7,7 @@ import { followConversations } from "./state/conversations.ts";
 import { followEncryption } from "./state/encryption.ts";
 import { describe, ignore } from "./state/errors.ts";
 import { pendingLink, route } from "./state/route.ts";
-import { connection, failure, phase } from "./state/session.ts";
+import { connection, failure, may, phase } from "./state/session.ts";
 import { Empty, Logo } from "./ui/basics.tsx";
 import { Overlays } from "./ui/dialog.tsx";
 import { t } from "./ui/language.ts";
@@ -69,10 +69,18 @@ function Workspace() {
 function Welcome() {
   return (
     <main class="welcome">
-      <Empty icon="chat" title={t("Welcome to Rove")} text={t("Choose a conversation, or start a new one.")}>
-        <button class="button primary" onClick={showNewChat}>
-          {t("Start a conversation")}
-        </button>
+      <Empty
+        icon="chat"
+        title={t("Welcome to Rove")}
+        text={
+          may("createConversations") ? t("Choose a conversation, or start a new one.") : t("Choose a conversation.")
+        }
+      >
+        {may("createConversations") && (
+          <button class="button primary" onClick={showNewChat}>
+            {t("Start a conversation")}
+          </button>
+        )}
       </Empty>
     </main>
   );

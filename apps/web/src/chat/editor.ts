@@ -108,7 +108,9 @@ export class Editor {
     if (!text && !isCaption) return;
     subject.value = undefined;
     if (about?.isEdit) {
-      if (typed !== about.item.text) await attempt(conversation.edit(about.item.id, text));
+      // The page does not show the data of an app, so an edit keeps it.
+      const { dataType, data } = about.item;
+      if (typed !== about.item.text) await attempt(conversation.edit(about.item.id, text, { dataType, data }));
       return;
     }
     const options = { replyTo: about?.item.id, thread: root, formatted: !this.isVerbatim.value };

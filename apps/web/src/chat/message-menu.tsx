@@ -14,7 +14,7 @@ import { useNewest } from "./newest.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { addressOf } from "../state/route.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { ConversationAvatar, IconButton, LineButton, Person } from "../ui/basics.tsx";
 import { Dialog, confirm, dismiss, show } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
@@ -147,7 +147,13 @@ function ForwardDialog({ item, isEncrypted }: { item: TimelineItem; isEncrypted:
       {isEncrypted && <p>{t("In a chat without a lock, the server can read the copy.")}</p>}
       <Field label={t("Find a chat")} value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
       <div class="choices">
-        <LineButton icon="notes" label={t("Save in Notes")} onClick={() => forward(() => client.notes(), t("Notes"))} />
+        {may("createConversations") && (
+          <LineButton
+            icon="notes"
+            label={t("Save in Notes")}
+            onClick={() => forward(() => client.notes(), t("Notes"))}
+          />
+        )}
         {targets.map((summary) => (
           <button
             key={summary.id}

@@ -14,7 +14,6 @@ import { plural, t } from "../ui/language.ts";
 import { Composer } from "./composer.tsx";
 import { Header } from "./header.tsx";
 import { Chat, ChatContext, Pane, useChat } from "./model.ts";
-import { Standing } from "./standing.tsx";
 import { Timeline } from "./timeline.tsx";
 
 export function ChatPage({ id }: { id: string }) {
@@ -79,7 +78,7 @@ function Conversation() {
         </p>
       )}
       {hasMessages ? <Timeline pane={pane} /> : <Empty icon="group" title={titleOf(summary)} />}
-      <Standing />
+      <Later isOptional show={({ Standing }) => <Standing />} />
       {summary.isEncrypted && <Later isOptional show={({ Readers }) => <Readers />} />}
       {chat.canPost.value && <Composer pane={pane} />}
     </main>

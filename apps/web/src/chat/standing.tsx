@@ -1,16 +1,19 @@
 // The notice above the composer, or in its place, if the user cannot post as usual.
 
-import { Later, withExtras } from "../later.tsx";
+import { useEffect } from "preact/hooks";
+import { MissingKeys } from "../encryption/conversation.tsx";
+import { block, mayBlock, report } from "../list/menus.tsx";
 import { attempt } from "../state/errors.ts";
-import { HOME, goUp } from "../state/route.ts";
-import { client } from "../state/session.ts";
+import { HOME, goUp, route } from "../state/route.ts";
+import { client, may } from "../state/session.ts";
 import type { Parent } from "../ui/basics.tsx";
+import { dismiss } from "../ui/dialog.tsx";
 import { t } from "../ui/language.ts";
 import { useChat } from "./model.ts";
 
 export function Standing() {
   const { summary, conversation, canPost, isGroup } = useChat();
-  const { id, standing, role, can, isEncrypted, peer, askedBy = peer } = summary.value;
+  const { id, title, last, lost, standing, role, can, isEncrypted, peer, askedBy = peer } = summary.value;
   const button = (label: string, onClick: () => unknown, kind = "") => (
     <button class={`button ${kind}`} onClick={onClick}>
       {label}
@@ -25,9 +28,9 @@ export function Standing() {
     const decline = () => attempt(client.decline(id).then(() => goUp(HOME)));
     return (
       <Notice text={text}>
-        {askedBy && button(t("Report"), () => withExtras((it) => it.report(conversation, askedBy)), "danger")}
-        {askedBy && button(t("Block"), () => withExtras((it) => it.block(askedBy)), "danger")}
-        {standing === "request" && button(t("Decline"), decline)}
+        {askedBy && button(t("Report"), () => report(conversation, askedBy), "danger")}
+        {askedBy && mayBlock(askedBy.id) && button(t("Block"), () => block(askedBy), "danger")}
+        {standing === "request" && may("leave") && (!askedBy || mayBlock(askedBy.id)) && button(t("Decline"), decline)}
         {button(t("Accept"), () => attempt(client.accept(id)), "primary")}
       </Notice>
     );
@@ -42,8 +45,27 @@ export function Standing() {
   if (standing === "asked") return <Notice text={t("You have asked to join. An admin must approve it.")} />;
   if (canPost.value) return null;
   if (peer?.isDeleted) return <Notice text={t("This account was deleted.")} />;
-  if (isEncrypted && can.post) return <Later isOptional show={({ MissingKeys }) => <MissingKeys />} />;
+  if (isEncrypted && can.post) return <MissingKeys />;
+  if (isGroup && role === "none" && !title && !last && !lost) return <Gone />;
   return <Notice text={role === "none" ? t("You are no longer a member.") : t("You can read here, but not write.")} />;
+}
+
+/** The group was deleted. Panels and dialogs close, because they have copies of its contents. */
+function Gone() {
+  const chat = useChat();
+  useEffect(() => {
+    chat.members.value = [];
+    chat.memberCount.value = 0;
+    dismiss();
+    if (route.value.panel || route.value.thread) chat.go({});
+  }, []);
+  return (
+    <Notice text={t("This conversation is no longer available.")}>
+      <a class="button" href={HOME}>
+        {t("Back to chats")}
+      </a>
+    </Notice>
+  );
 }
 
 function Notice({ text, children }: Parent & { text: string }) {

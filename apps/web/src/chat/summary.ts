@@ -3,7 +3,7 @@
 import type { FileInfo, Role, TimelineItem } from "rove-client";
 import { extras } from "../later.tsx";
 import { nameOf } from "../state/accounts.ts";
-import { formatDuration, listOf } from "../ui/format.ts";
+import { listOf } from "../ui/format.ts";
 import { isEnglish, plural, t } from "../ui/language.ts";
 
 /** "You" would need another form of each verb in most languages, so those use the name. */
@@ -33,7 +33,7 @@ export function summarize(item: TimelineItem): string {
     case "titleChanged":
       return t("{author} renamed the group to “{title}”", { author, title });
     case "settingsChanged":
-      return describeSettings(author, item.text);
+      return extras.value?.describeSettings(author, item.text) ?? "…";
     case "membersChanged":
     case "rolesChanged":
       return describeMembers(item);
@@ -52,44 +52,6 @@ function describeFiles(files: readonly FileInfo[]): string {
   if (kind === "video") return second ? plural(files.length, "{count} video", "{count} videos") : t("Video");
   if (second) return plural(files.length, "{count} file", "{count} files");
   return kind === "voice" ? t("Voice message") : first.name || t("File");
-}
-
-const UNIT_SECONDS: Record<string, number> = { d: 86_400, h: 3_600, m: 60, s: 1 };
-
-/** The client describes changes of settings in English, as `SettingChange::describe` does. */
-function describeSettings(author: string, changes: string): string {
-  const each = changes.split(/ and (?=[a-z]+ed |made )/).map((change) => describeSetting(author, change));
-  if (each.every(Boolean)) return each.join(" · ");
-  return describeSetting(author, changes) ?? t("{author} changed a setting: {change}", { author, change: changes });
-}
-
-function describeSetting(author: string, change: string): string | undefined {
-  const topic = /^changed the topic to "(.*)"$/s.exec(change)?.[1];
-  if (topic) return t("{author} changed the topic to “{topic}”", { author, topic });
-  const [, number, unit = ""] = /^made new messages disappear after (\d+) (\w)\w+$/.exec(change) ?? [];
-  if (number) {
-    const duration = formatDuration(Number(number) * (UNIT_SECONDS[unit] ?? 1));
-    return t("{author} made new messages disappear after {duration}", { author, duration });
-  }
-  const [, role = "", right] = /^allowed \w+ (members|admins|owners) to (.+)/.exec(change) ?? [];
-  const holders = { members: t("all members"), admins: t("only admins"), owners: t("only owners") }[role] ?? "";
-  const values = { author, holders };
-  return {
-    post: t("{author} allowed {holders} to post", values),
-    "add members": t("{author} allowed {holders} to add members", values),
-    "change settings and pins": t("{author} allowed {holders} to change settings and pins", values),
-    "mention everyone": t("{author} allowed {holders} to mention everyone", values),
-    "removed the topic": t("{author} removed the topic", values),
-    "changed the picture": t("{author} changed the picture", values),
-    "removed the picture": t("{author} removed the picture", values),
-    "pinned a message": t("{author} pinned a message", values),
-    "unpinned a message": t("{author} unpinned a message", values),
-    "turned off disappearing messages": t("{author} turned off disappearing messages", values),
-    "turned on end-to-end encryption": t("{author} turned on end-to-end encryption", values),
-    "created a join link": t("{author} created a join link", values),
-    "revoked the join link": t("{author} revoked the join link", values),
-    "changed what new members see of the history": t("{author} changed what new members see of the history", values),
-  }[right ?? change];
 }
 
 function describeMembers(item: TimelineItem): string {

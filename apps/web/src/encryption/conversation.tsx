@@ -4,7 +4,7 @@ import type { RoveError } from "rove-client";
 import { type Chat, useChat } from "../chat/model.ts";
 import { nameOf } from "../state/accounts.ts";
 import { hasKeys } from "../state/encryption.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { LineButton, Section } from "../ui/basics.tsx";
 import { Dialog, FormDialog, show } from "../ui/dialog.tsx";
 import { listOf } from "../ui/format.ts";
@@ -19,7 +19,11 @@ export function encryptionAction(chat: Chat) {
   if (!peer || peer.isDeleted) return false;
   if (isEncrypted) return safetyAction(peer.id);
   const run = () => show(<EncryptDialog chat={chat} account={peer.id} />);
-  return standing === "normal" && ({ icon: "lock", label: t("Encrypt this conversation"), run } as const);
+  return (
+    standing === "normal" &&
+    may("encryption") &&
+    ({ icon: "lock", label: t("Encrypt this conversation"), run } as const)
+  );
 }
 
 export function safetyAction(account: string) {

@@ -1,5 +1,6 @@
 // The section of the settings about encryption.
 
+import { may } from "../state/session.ts";
 import { LineButton, Section } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
@@ -11,6 +12,8 @@ import { Progress } from "./transfer.tsx";
 
 export function EncryptionSection() {
   const { status, text } = useStatus();
+  // An account that has keys still needs its devices and codes.
+  if (status === "off" && !may("encryption")) return null;
   return (
     <Section title={t("End-to-end encryption")}>
       <div class="line key-status" data-status={status}>

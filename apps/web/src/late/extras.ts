@@ -4,12 +4,13 @@
 import "../platform/keyboard.ts";
 import "../platform/taps.ts";
 
+export { describeSettings } from "../chat/changes.ts";
 export { Completions, offerMentions } from "../chat/completion.tsx";
 export { showHeaderMenu } from "../chat/header-menu.tsx";
 export { showKeys } from "../chat/keys.tsx";
 export { toggleMark } from "../chat/marks.ts";
 export { showMessageMenu } from "../chat/message-menu.tsx";
-export { MissingKeys } from "../encryption/conversation.tsx";
+export { Standing } from "../chat/standing.tsx";
 export { LostBanner, LostMessages } from "../encryption/lost.tsx";
 export { describeNotice } from "../encryption/notice.ts";
 export { Readers } from "../encryption/readers.tsx";
@@ -20,7 +21,7 @@ export { Recorder } from "../files/recorder.tsx";
 export { TrayView } from "../files/tray-view.tsx";
 export { showViewer } from "../files/viewer.tsx";
 export { showJoin } from "../list/join.tsx";
-export { block, report, showRowMenu } from "../list/menus.tsx";
+export { showRowMenu } from "../list/menus.tsx";
 export { showNewChat } from "../list/new-chat.tsx";
 export { showProfile } from "../list/profile.tsx";
 export { Results } from "../list/results.tsx";

@@ -5,7 +5,7 @@ import type { GroupPreview, RoveError } from "rove-client";
 import { describe } from "../state/errors.ts";
 import { useBlobUrl, useLoad } from "../state/hooks.ts";
 import { addressOf, go, pendingLink } from "../state/route.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { Avatar, hueOf } from "../ui/basics.tsx";
 import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
 import { Field, Form } from "../ui/form.tsx";
@@ -51,7 +51,9 @@ function JoinDialog({ link, known }: { link: string; known?: { group?: GroupPrev
   const submit = group?.isMember ? t("Open group") : group?.approval ? t("Ask to join") : t("Join");
   return (
     <Dialog title={t("Join a group")}>
-      {value ? (
+      {!may("createConversations") ? (
+        <p>{t("On this server, you cannot join a group with a link.")}</p>
+      ) : value ? (
         <Form submit={submit} action={join} errors={ERRORS} onCancel={dismiss}>
           {group && <Group group={group} />}
           <p>{group?.isMember ? t("You are a member.") : t("If you join, the members see your name and username.")}</p>

@@ -1,11 +1,13 @@
 // The menu of a conversation, and the dialogs for muting, blocking and reporting.
 
+import { type Signal, signal } from "@preact/signals";
 import type { Account, Conversation, ConversationSummary, Flag, NotifyLevel, Report } from "rove-client";
+import { goesByName } from "../state/accounts.ts";
 import { isMuted, titleOf } from "../state/conversations.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { HOME, goUp, route } from "../state/route.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { type Choices, Field, Select, Switch, endAfter } from "../ui/form.tsx";
 import { DAY_MS, HOUR_MS } from "../ui/format.ts";
@@ -73,9 +75,31 @@ function MuteDialog({ id }: { id: string }) {
   );
 }
 
+const areBots = new Map<string, Signal<boolean>>();
+
+/** Returns false for a bot that the policy protects, as soon as its profile is loaded. */
+export function mayBlock(id: string): boolean {
+  if (may("blockBots")) return true;
+  const isBot = areBots.get(id) ?? signal(false);
+  if (!areBots.has(id)) {
+    areBots.set(id, isBot);
+    client.profile(id).then(
+      (profile) => (isBot.value = profile.isBot),
+      () => areBots.delete(id),
+    );
+  }
+  return !isBot.value;
+}
+
+function AlsoBlock({ account }: { account: Account }) {
+  return mayBlock(account.id) ? <Switch name="blocks" label={t("Also block this account")} /> : null;
+}
+
 export function block(account: Account): void {
   confirm({
-    title: t("Block @{username}?", { username: account.handle }),
+    title: goesByName(account)
+      ? t("Block {name}?", { name: account.name })
+      : t("Block @{username}?", { username: account.handle }),
     text: t(
       "Their direct messages and invitations no longer reach you, and their messages in groups are hidden. They are not told.",
     ),
@@ -115,7 +139,11 @@ export function report(conversation: Conversation, account: Account, position?: 
   }
   show(
     <FormDialog
-      title={t("Report @{username}", { username: account.handle })}
+      title={
+        goesByName(account)
+          ? t("Report {name}", { name: account.name })
+          : t("Report @{username}", { username: account.handle })
+      }
       submit={t("Report")}
       action={send}
       isDangerous
@@ -128,7 +156,7 @@ export function report(conversation: Conversation, account: Account, position?: 
       <Disclosure conversation={conversation} />
       <Select label={t("Reason")} name="reason" choices={REASONS} />
       <Field label={t("Comment (optional)")} name="comment" maxLength={500} />
-      <Switch label={t("Also block this account")} name="blocks" />
+      <AlsoBlock account={account} />
     </FormDialog>,
   );
 }

@@ -4,7 +4,7 @@ import { namingKeyless } from "../encryption/conversation.tsx";
 import { HISTORIES } from "../panel/history.ts";
 import { hasKeys } from "../state/encryption.ts";
 import { attempt } from "../state/errors.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { LineButton } from "../ui/basics.tsx";
 import { Dialog, FormDialog, dismiss, show } from "../ui/dialog.tsx";
 import { Field, Select, Switch } from "../ui/form.tsx";
@@ -38,7 +38,7 @@ function NewGroup() {
   return (
     <FormDialog title={t("New group")} submit={t("Create group")} action={create}>
       <Field label={t("Group name")} name="title" required />
-      {hasKeys.value && (
+      {hasKeys.value && may("encryption") && (
         <Switch label={t("End-to-end encrypted")} checked={isEncrypted} save={async (isOn) => setEncrypted(isOn)} />
       )}
       {isEncrypted ? (

@@ -6,7 +6,7 @@ import type { Account } from "rove-client";
 import { conversations } from "../state/conversations.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { usePeople } from "../state/people.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { LineButton, Person, Section } from "../ui/basics.tsx";
 import { Field } from "../ui/form.tsx";
 import { Icon } from "../ui/icon.tsx";
@@ -59,9 +59,11 @@ export function PeopleFinder({ without = [], onPick }: FinderProps) {
     if (accounts[0]) pick(accounts[0]);
   }
   function hint() {
+    if (!text && !may("findAccounts")) return t("Type a name from your chats and groups.");
     if (!text) return t("Type a name from your chats and groups, or the whole username of somebody new.");
     if (!isConnected) return t("There is no connection. Try again when you are online.");
     if (error) return describe(error);
+    if (!may("findAccounts")) return isAnswered && t("Nobody else in your chats and groups has this name.");
     return (
       isAnswered && t("Nobody else in your chats and groups has this name. Somebody new needs the whole username.")
     );

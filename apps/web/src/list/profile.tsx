@@ -3,7 +3,7 @@
 import { accountOf, describePresence, usePresence } from "../state/accounts.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { Avatar } from "../ui/basics.tsx";
 import { Dialog, dismiss, show } from "../ui/dialog.tsx";
 import { t } from "../ui/language.ts";
@@ -30,7 +30,7 @@ function Profile({ id }: { id: string }) {
         )}
         {status && <p dir="auto">{status}</p>}
         {about && !isMe && <p>{about}</p>}
-        {handle && !isDeleted && !isMe && (
+        {handle && !isDeleted && !isMe && may("createConversations") && (
           <button class="button primary" onClick={() => (dismiss(), void attempt(enter(client.createDirect(handle))))}>
             {t("verb|Message")}
           </button>

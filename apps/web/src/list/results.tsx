@@ -8,7 +8,7 @@ import { useNewest } from "../chat/newest.ts";
 import { describe, ignore } from "../state/errors.ts";
 import { useFeed, useLoad } from "../state/hooks.ts";
 import { addressOf, go } from "../state/route.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { Empty, LineButton, Section } from "../ui/basics.tsx";
 import { formatMoment, formatPercent } from "../ui/format.ts";
 import { t } from "../ui/language.ts";
@@ -76,7 +76,7 @@ export function Results() {
             </ul>
           </Section>
         )}
-        {showsNames && !isLocal && (
+        {showsNames && !isLocal && may("createConversations") && (
           <PeopleResults text={text} without={chats.flatMap(({ peer }) => peer?.id ?? [])} onCount={setPeopleCount} />
         )}
         {search.messages.length > 0 && (

@@ -2,6 +2,7 @@ import type { ConversationSummary } from "rove-client";
 import { Caution } from "../chat/caution.tsx";
 import { summarize } from "../chat/text.tsx";
 import { withMenu } from "../later.tsx";
+import { goesByName } from "../state/accounts.ts";
 import { isMuted, titleOf } from "../state/conversations.ts";
 import { addressOf, route } from "../state/route.ts";
 import { ConversationAvatar, IconButton } from "../ui/basics.tsx";
@@ -73,7 +74,12 @@ export function Row({ summary, isOnline, opensMention }: RowProps) {
 
 function lastMessage({ standing, kind, askedBy, last, isNotes }: ConversationSummary): string {
   if (standing === "asked") return t("Waiting for approval");
-  if (askedBy && kind !== "direct") return t("Invitation from @{username}", { username: askedBy.handle });
+  if (askedBy && kind !== "direct") {
+    const { name, handle: username } = askedBy;
+    return goesByName(askedBy)
+      ? t("Invitation from {name} (@{username})", { name, username })
+      : t("Invitation from @{username}", { username });
+  }
   if (!last) return "";
   const isMessage = last.kind === "message" || last.notice?.kind === "notOpened";
   const hasAuthor = isMessage && !isNotes && (last.isMine || (kind !== "direct" && last.authorName));

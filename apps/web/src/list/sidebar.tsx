@@ -11,7 +11,7 @@ import { encryption } from "../state/encryption.ts";
 import { attempt } from "../state/errors.ts";
 import { useFeed } from "../state/hooks.ts";
 import { SETTINGS, go } from "../state/route.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { Empty, IconButton, LineButton, Person } from "../ui/basics.tsx";
 import { Icon } from "../ui/icon.tsx";
 import { formatNumber, t } from "../ui/language.ts";
@@ -49,8 +49,12 @@ export function Sidebar() {
         {!isChip && <IconButton icon="back" label={t("Back to all chats")} onClick={() => setView("all")} />}
         <h1 class="grow">{isChip ? t("Chats") : view === "threads" ? t("Threads") : VIEWS[view][0]}</h1>
         {isChip && <IconButton icon="thread" label={t("Threads")} onClick={() => setView("threads")} />}
-        <IconButton icon="notes" label={t("Notes")} onClick={() => attempt(enter(client.notes()))} />
-        <IconButton icon="plus" label={t("New chat")} class="primary" onClick={showNewChat} />
+        {may("createConversations") && (
+          <IconButton icon="notes" label={t("Notes")} onClick={() => attempt(enter(client.notes()))} />
+        )}
+        {may("createConversations") && (
+          <IconButton icon="plus" label={t("New chat")} class="primary" onClick={showNewChat} />
+        )}
       </div>
       <ConnectionBanner />
       {warning && <Later show={({ KeyWarningBanner }) => <KeyWarningBanner warning={warning} />} />}
@@ -181,7 +185,7 @@ function List({ view, setView }: { view: View; setView(view: View): void }) {
       </ul>
       {shown?.length === 0 && !(view === "all" && requests) && (
         <Empty icon="chat" title={VIEWS[view][1]}>
-          {view === "all" && (
+          {view === "all" && may("createConversations") && (
             <button class="button" onClick={showNewChat}>
               {t("Find people")}
             </button>

@@ -4,12 +4,12 @@ import type { Account, NotifyLevel, Right, Role } from "rove-client";
 import { type Chat, useChat } from "../chat/model.ts";
 import { EncryptionDetails } from "../encryption/conversation.tsx";
 import { PictureButton } from "../files/picture-button.tsx";
-import { block, report } from "../list/menus.tsx";
+import { block, mayBlock, report } from "../list/menus.tsx";
 import { titleOf } from "../state/conversations.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { HOME, goUp } from "../state/route.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { ConversationAvatar, LineButton, Section } from "../ui/basics.tsx";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { type Choices, Field, Select, Switch } from "../ui/form.tsx";
@@ -75,7 +75,7 @@ export function Details() {
       <EncryptionDetails />
       <Preferences />
       {isMember && <Members />}
-      {isMember && can.add && <JoinLink />}
+      {isMember && can.add && may("createConversations") && <JoinLink />}
       {isMember && !summary.isEncrypted && (
         <Section title={t("History")}>
           <Select
@@ -106,12 +106,16 @@ export function Details() {
         </Section>
       )}
       <div class="section">
-        {isMember && <LineButton icon="leave" label={t("Leave group")} class="danger" onClick={() => leave(chat)} />}
+        {isMember && may("leave") && (
+          <LineButton icon="leave" label={t("Leave group")} class="danger" onClick={() => leave(chat)} />
+        )}
         {peer &&
           (summary.standing === "blocked" ? (
             <LineButton icon="block" label={t("Unblock")} onClick={() => attempt(client.unblock(peer.id))} />
           ) : (
-            <LineButton icon="block" label={t("Block")} class="danger" onClick={() => block(peer)} />
+            mayBlock(peer.id) && (
+              <LineButton icon="block" label={t("Block")} class="danger" onClick={() => block(peer)} />
+            )
           ))}
         {peer && (
           <LineButton icon="flag" label={t("Report")} class="danger" onClick={() => report(conversation, peer)} />

@@ -3,14 +3,14 @@ import type { Member, Role } from "rove-client";
 import { type Chat, useChat } from "../chat/model.ts";
 import { namingKeyless, safetyAction } from "../encryption/conversation.tsx";
 import { enter } from "../list/actions.tsx";
-import { block, report } from "../list/menus.tsx";
+import { block, mayBlock, report } from "../list/menus.tsx";
 import { PeoplePicker, bare, idsOf } from "../list/people.tsx";
 import { showProfile } from "../list/profile.tsx";
-import { accountOf, usePresence } from "../state/accounts.ts";
+import { accountOf, goesByName, usePresence } from "../state/accounts.ts";
 import { attempt, describe, ignore } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { usePeople } from "../state/people.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { IconButton, LineButton, Person, Section } from "../ui/basics.tsx";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { Field } from "../ui/form.tsx";
@@ -60,7 +60,7 @@ export function Members() {
     <>
       <Asking />
       <Section title={plural(total, "{count} member", "{count} members")}>
-        {chat.summary.value.can.add && (
+        {chat.summary.value.can.add && may("createConversations") && (
           <LineButton icon="invite" label={t("Add people")} onClick={() => show(<AddDialog chat={chat} />)} />
         )}
         {(total >= SEARCHED || typed) && (
@@ -87,12 +87,17 @@ export function Members() {
                 {member.role !== "member" && <span class="tag">{ROLES[member.role] ?? t("Unknown role")}</span>}
               </>
             );
+            // The menu is not drawn again, so it needs the answer before it opens.
+            const offersBlock = !isMe && mayBlock(account.id);
             return (
               <li key={account.id} class={isMe ? "line" : ""}>
                 {isMe ? (
                   content
                 ) : (
-                  <button class="line" onClick={(event) => showMenu(event, account.name, actions(chat, member))}>
+                  <button
+                    class="line"
+                    onClick={(event) => showMenu(event, account.name, actions(chat, member, offersBlock))}
+                  >
                     {content}
                   </button>
                 )}
@@ -107,7 +112,7 @@ export function Members() {
   );
 }
 
-function actions(chat: Chat, member: Member): Actions {
+function actions(chat: Chat, member: Member, offersBlock: boolean): Actions {
   const { conversation } = chat;
   const account = accountOf(member.account);
   // An admin manages members, and an owner manages everybody.
@@ -117,14 +122,20 @@ function actions(chat: Chat, member: Member): Actions {
     conversation.changeMembers([{ account: account.id, role }]).then(() => chat.reloadMembers());
   const remove = () =>
     confirm({
-      title: t("Remove @{username}?", { username: account.handle }),
+      title: goesByName(account)
+        ? t("Remove {name}?", { name: account.name })
+        : t("Remove @{username}?", { username: account.handle }),
       text: t("They receive no more messages from this group."),
       submit: t("Remove"),
       action: () => setRole("none"),
     });
   return [
     { icon: "info", label: t("Show the profile"), run: () => showProfile(account.id) },
-    { icon: "chat", label: t("Send a message"), run: () => attempt(enter(client.createDirect(account.handle))) },
+    may("createConversations") && {
+      icon: "chat",
+      label: t("Send a message"),
+      run: () => attempt(enter(client.createDirect(account.handle))),
+    },
     chat.summary.value.isEncrypted && safetyAction(account.id),
     ...managed.map(
       (role) =>
@@ -137,7 +148,7 @@ function actions(chat: Chat, member: Member): Actions {
         } as const),
     ),
     mayManage && { icon: "leave", label: t("Remove from group"), run: remove, isDangerous: true },
-    { icon: "block", label: t("Block"), run: () => block(account), isDangerous: true },
+    offersBlock && { icon: "block", label: t("Block"), run: () => block(account), isDangerous: true },
     { icon: "flag", label: t("Report"), run: () => report(conversation, account), isDangerous: true },
   ];
 }
@@ -211,12 +222,14 @@ function Asking() {
             label={t("Decline @{username}", { username: account.handle })}
             onClick={() => attempt(conversation.decline(account.id))}
           />
-          <IconButton
-            icon="check"
-            label={t("Approve @{username}", { username: account.handle })}
-            class="primary"
-            onClick={() => attempt(conversation.approve(account.id))}
-          />
+          {may("createConversations") && (
+            <IconButton
+              icon="check"
+              label={t("Approve @{username}", { username: account.handle })}
+              class="primary"
+              onClick={() => attempt(conversation.approve(account.id))}
+            />
+          )}
         </div>
       ))}
     </Section>

@@ -8,7 +8,7 @@ import { copy, download } from "../platform/files.ts";
 import { encryption, hasKeys } from "../state/encryption.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
-import { client, deleteAccount } from "../state/session.ts";
+import { client, deleteAccount, may } from "../state/session.ts";
 import { LineButton, Section } from "../ui/basics.tsx";
 import { Dialog, FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { PasswordField, Switch } from "../ui/form.tsx";
@@ -71,7 +71,9 @@ export function AccountSections() {
           onClick={() => attempt(exportAccount(), t("The export is complete"))}
         />
         <LineButton icon="leave" label={t("Log out")} onClick={askToLogOut} />
-        <LineButton icon="trash" label={t("Delete account")} class="danger" onClick={() => show(<DeleteDialog />)} />
+        {may("deleteAccount") && (
+          <LineButton icon="trash" label={t("Delete account")} class="danger" onClick={() => show(<DeleteDialog />)} />
+        )}
       </Section>
     </>
   );

@@ -11,7 +11,7 @@ import { accountOf } from "../state/accounts.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { HOME, goUp } from "../state/route.ts";
-import { client } from "../state/session.ts";
+import { client, may } from "../state/session.ts";
 import { Avatar, IconButton, LineButton, PageTitle, Person, Section } from "../ui/basics.tsx";
 import { FormDialog, show } from "../ui/dialog.tsx";
 import { type Choices, Field, Select, Switch, endAfter } from "../ui/form.tsx";
@@ -57,6 +57,7 @@ function Profile() {
   const { id, name, handle, avatar } = accountOf(client.account);
   const { value: profile, reload } = useLoad(() => client.profile(id), []);
   const status = profile?.status;
+  const picture = <Avatar id={id} name={name} avatar={avatar} />;
 
   async function saveName({ text = "" }) {
     await client.setName(text);
@@ -86,9 +87,13 @@ function Profile() {
 
   return (
     <div class="profile">
-      <PictureButton label={t("Change your picture")} hasPicture={!!avatar} save={savePicture}>
-        <Avatar id={id} name={name} avatar={avatar} />
-      </PictureButton>
+      {may("editProfile") ? (
+        <PictureButton label={t("Change your picture")} hasPicture={!!avatar} save={savePicture}>
+          {picture}
+        </PictureButton>
+      ) : (
+        picture
+      )}
       <h3 dir="auto">{name || client.handle}</h3>
       <p dir="auto">@{handle || client.handle}</p>
       {status && (
@@ -98,12 +103,17 @@ function Profile() {
         </p>
       )}
       <div class="buttons">
-        <button class="button" onClick={editName}>
-          {t("Change name")}
-        </button>
-        <button class="button" onClick={editStatus}>
-          {t("Set status")}
-        </button>
+        {may("editProfile") && (
+          <button class="button" onClick={editName}>
+            {t("Change name")}
+          </button>
+        )}
+        {/* A status can always be removed. */}
+        {(may("editProfile") || status) && (
+          <button class="button" onClick={editStatus}>
+            {t("Set status")}
+          </button>
+        )}
       </div>
     </div>
   );

@@ -29,6 +29,11 @@ export function nameOf(id: string, self = isEnglish() ? t("you") : ""): string {
   return id === client.account && self ? self : accountOf(id).name || t("Somebody");
 }
 
+/** Returns whether the handle is a random one, as users of a back end have. It tells nothing. */
+export function goesByName({ name, handle }: Account): boolean {
+  return name !== handle && /^u[\da-f]{16}$/.test(handle);
+}
+
 /** Watches up to 100 accounts: two such lists stay below the limit of the client. */
 export function usePresence(accounts: readonly string[]): Map<string, Presence> {
   const watched = accounts.slice(0, 100).sort();

@@ -1,11 +1,12 @@
 // The client of this tab, from the log-in to the log-out.
 
 import { signal } from "@preact/signals";
-import { Client, type ConnectionState, type Loss, type RoveError, onLogIn } from "rove-client";
+import { Client, type ConnectionState, type Loss, type Policy, type RoveError, onLogIn } from "rove-client";
 import { forgetPush, isPushOn } from "../platform/push.ts";
 import { ALERTS } from "../platform/shared.ts";
 import { formatDate } from "../ui/format.ts";
 import { t } from "../ui/language.ts";
+import { ignore } from "./errors.ts";
 
 /** A key of `localStorage`. It chooses the first screen before the store is open. */
 const LOGGED_IN = "loggedIn";
@@ -28,6 +29,12 @@ export const isVisible = signal(!document.hidden);
 export const kept = signal<{ handle: string; loss: Loss }>();
 /** Resolves when `kept` is known. */
 export let resumed: Promise<void>;
+
+/** The last known policy of the server. It is stored, so that no button flashes at the start. */
+const policy = signal<Partial<Policy>>(JSON.parse(localStorage.policy ?? "{}"));
+
+/** Returns whether the server lets its users do this. A component that calls it is drawn again. */
+export const may = (action: keyof Policy) => policy.value[action] !== false;
 
 export const farewell = sessionStorage.getItem(FAREWELL);
 sessionStorage.removeItem(FAREWELL);
@@ -73,7 +80,10 @@ export function begin(opened: Client): void {
 }
 
 async function followConnection(): Promise<void> {
-  for await (const state of client.states()) connection.value = state;
+  for await (const state of client.states()) {
+    connection.value = state;
+    if (state.status === "connected") loadPolicy().catch(ignore);
+  }
   if (isLeaving) return;
   const { code = "none" } = client.state;
   if (code === "none") return restart("");
@@ -82,6 +92,11 @@ async function followConnection(): Promise<void> {
   phase.value = "opening";
   await client.close().catch(console.error);
   await restart(t("This device was logged out, or the account is suspended. Log in again to continue."), true);
+}
+
+async function loadPolicy(): Promise<void> {
+  policy.value = (await client.policy()) ?? policy.value;
+  localStorage.policy = JSON.stringify(policy.value);
 }
 
 /** Empties the store of a device that was logged out. */
