@@ -3,7 +3,7 @@
 
 .DEFAULT_GOAL := help
 BENCHES := $(addprefix bench-,quick real instructions import start micro load peers roaming)
-.PHONY: help run cluster build package sdk web test test-all verify fix tools sim sim-encrypted sim-dishonest faults abuse fuzz bench
+.PHONY: help run rides cluster build package sdk web test test-all verify fix tools sim sim-encrypted sim-dishonest faults abuse fuzz bench
 .PHONY: bootstrap bootstrap-quick release sdk-encryption test-rest test-package test-install test-webkit test-arm64 trial-links $(BENCHES)
 MAKEFLAGS += --no-print-directory
 
@@ -15,6 +15,9 @@ help:
 
 run: ## Demo: start a server and chat (without a terminal, the conversation is scripted)
 	@scripts/run.sh
+
+rides: ## Demo: the back end of a ride-hailing app controls the chat of a rider and a driver
+	@scripts/rides.sh $(ARGS)
 
 cluster: bootstrap-quick ## Demo: start a cluster of three nodes, and kill one while two people talk
 	@scripts/cluster.sh

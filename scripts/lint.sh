@@ -76,6 +76,8 @@ run_ruff() { "$(python)" -m ruff "$@" --no-cache --config ruff.toml "${python_fi
 run_mypy() {
     local folder file files status=0
     while read -r folder; do
+        # The sample imports a generated client, so `scripts/rides.sh --check` checks its types.
+        [ "$folder" != apps/rides ] || continue
         files=()
         for file in "${python_files[@]}"; do
             if [ "$(dirname "$file")" = "$folder" ] && ! is_test "$file"; then files+=("$file"); fi
