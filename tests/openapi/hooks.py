@@ -1,0 +1,103 @@
+"""Lets the requests of schemathesis reach the handlers, and checks that they did.
+
+Random ids name nothing, so most requests would end with 404. These hooks create the users, the
+conversation and the message that a request names, just before it is sent.
+"""
+
+import os
+import re
+from collections import Counter
+from typing import Any
+from urllib.parse import quote
+
+import requests
+import schemathesis
+from schemathesis import Case, CheckContext, HookContext, Response
+
+# Every fifth request of an operation gets no objects.
+UNPREPARED = 5
+# The server looks only at the first bytes of an avatar.
+JPEG = bytes.fromhex("ffd8ffe0")
+
+session = requests.Session()
+session.headers["Authorization"] = f"Bearer {os.environ['APP_KEY']}"
+sent: Counter[str] = Counter()
+succeeded: set[str] = set()
+
+
+def call(method: str, path: str, body: object) -> Any:
+    """Returns the answer, or None if the server refuses the generated values."""
+    response = session.request(method, f"{os.environ['APP_URL']}/v1/app/{path}", json=body, timeout=60)
+    assert response.status_code < 500, f"{method} {path}: {response.text}"
+    return response.json() if response.ok else None
+
+
+def users_in(fields: object) -> list[str]:
+    found: list[object] = []
+    if isinstance(fields, dict):
+        for value in map(fields.get, ("as", "user", "users", "members", "mentions")):
+            found += value if isinstance(value, list | dict) else [value]
+    return [user for user in found if isinstance(user, str)]
+
+
+def prepare(case: Case) -> None:
+    path, is_by_id = case.path_parameters, "/conversations-by-id/" in case.path
+    is_valid = case.meta is not None and case.meta.generation.mode.is_positive
+    named = users_in(case.body) + users_in(case.query)
+    users = [user for user in named if call("PUT", f"users/{quote(user, safe='', errors='replace')}", {})]
+    if "id" in path and not is_by_id:
+        call("PUT", f"users/{path['id']}", {})
+        call("POST", f"users/{path['id']}/restore", None)
+    if "key" in path or is_by_id:
+        place = f"conversations/{path.get('key', 'by-id')}"
+        conversation = call("PUT", place, {"members": dict.fromkeys(users, "member")})
+        if conversation and is_valid and "/messages" in case.path:
+            author = case.body.get("as") if isinstance(case.body, dict) else None
+            message = call("POST", f"{place}/messages", {"text": "Hello", "as": author})
+            # The server chooses ids and seqs.
+            if is_by_id:
+                path["id"] = conversation["id"]
+            if message and "seq" in path:
+                path["seq"] = message["seq"]
+            if message and isinstance(case.body, dict):
+                case.body |= {name: message["seq"] for name in ("reply_to", "thread") if case.body.get(name)}
+                case.body["data_type"] = None if case.body.get("data") is None else case.body.get("data_type") or "card"
+    if is_valid and case.operation.label == "PUT /v1/app/users/{id}/avatar":
+        case.body = JPEG
+
+
+@schemathesis.hook
+def before_call(context: HookContext, case: Case, kwargs: dict[str, Any]) -> None:
+    # A valid `wait` only costs time.
+    if case.query and str(case.query.get("wait")) in map(str, range(1, 31)):
+        case.query["wait"] = 0
+    sent[case.operation.label] += 1
+    # The stateful phase creates its own objects, and expects deleted ones to stay away.
+    if case.meta and case.meta.phase.name != "stateful" and sent[case.operation.label] % UNPREPARED:
+        prepare(case)
+
+
+@schemathesis.hook
+def after_call(context: HookContext, case: Case, response: Response) -> None:
+    if response.status_code < 300:
+        succeeded.add(case.operation.label)
+
+
+@schemathesis.check
+def error_names_a_field(ctx: CheckContext, response: Response, case: Case) -> None:
+    if response.status_code != 400:
+        return
+    names = [parameter.name for parameter in case.operation.iter_parameters()]
+    if isinstance(case.body, dict):
+        # `data` and `data_type` need each other, so an error may name the absent one.
+        names += [*case.body, "data", "data_type"]
+    else:
+        names += ["body", "avatar"]
+    pattern = rf"(unknown|missing) field `|\b({'|'.join(re.escape(name) for name in names if name)})\b"
+    assert re.search(pattern, response.json()["error"]["message"]), f"the error names none of {names}"
+
+
+@schemathesis.check
+class EveryOperationSucceeds:
+    def after_run(self, ctx: CheckContext) -> None:
+        assert sent and succeeded == set(sent), f"only errors from {sorted(set(sent) - succeeded)}"
