@@ -83,7 +83,7 @@ proptest! {
             let at = at % model.len().max(1);
             match (action, model.get_mut(at).filter(|message| !message.2)) {
                 (0 | 1, Some(message)) => (new.kind, new.refers_to, message.1) = (EventKind::Edit, message.0, data),
-                (2, Some(message)) => (new.kind, new.refers_to, new.author) = (EventKind::Edit, message.0, AccountId(3)),
+                (2, Some(other)) => (new.kind, new.refers_to, new.author) = (EventKind::Edit, other.0, AccountId(3)),
                 (3, Some(message)) => {
                     (new.kind, new.refers_to) = (EventKind::Deletion, message.0);
                     (message.1, message.2) = (None, true);
