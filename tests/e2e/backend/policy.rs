@@ -2,10 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, RequestId, WriterId};
+use rove_protocol::ids::{AccountId, ConversationId, RequestId, WriterId};
 use rove_protocol::message::{
     AccountRef, AnswerRequest, Block, Body, ChangeMembers, ChangeSettings, ControlDown, CreateDirect, CreateGroup,
     CreateGroupWith, FindAccounts, GetAccounts, GetKeys, HandleRef, Join, JoinLink, MemberChange, Message as _, Post,
@@ -14,7 +12,8 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ErrorCode, Method, ReportReason, RequestAnswer, Role, Setting};
 use rove_protocol::wire::List;
 use rove_tests::api::Api;
-use rove_tests::raw::{Credentials, Raw, RawStream, text_post};
+use rove_tests::people::logged_in_with;
+use rove_tests::raw::{Raw, RawStream, text_post};
 use rove_tests::{Server, http3};
 use serde_json::{Value, json};
 
@@ -56,18 +55,19 @@ struct User {
 
 impl User {
     async fn new(server: &Server, app: &App, id: &str) -> Self {
-        let (_, answer) =
-            http3::post(server, "/v1/log-in/oidc", &json!({ "id_token": app.token(server, id).await })).await;
-        let text = |name: &str| answer[name].to_string().trim_matches('"').to_owned();
-        let credentials = Credentials {
-            account: AccountId(text("account").parse().unwrap()),
-            device: DeviceId(text("device").parse().unwrap()),
-            secret: URL_SAFE_NO_PAD.decode(text("device_secret")).unwrap().into(),
-        };
+        let (credentials, token) = logged_in_with(server, &app.token(server, id).await).await;
+        let user = app.must(server, &format!("GET users/{}", escaped(id)), Value::Null).await;
         let (raw, control) = Raw::welcomed(server, &credentials).await;
         let mut api = Api::connect(server.quic, &server.address().trust).await.unwrap();
-        api.token = Some(text("access_token"));
-        Self { id: credentials.account, handle: text("handle"), raw, control, requests: 0, api }
+        api.token = Some(token);
+        Self {
+            id: credentials.account,
+            handle: user["handle"].as_str().unwrap().to_owned(),
+            raw,
+            control,
+            requests: 0,
+            api,
+        }
     }
 
     async fn ask(&mut self, (method, body): Ask) -> Result<Bytes, ErrorCode> {
