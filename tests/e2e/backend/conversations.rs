@@ -62,6 +62,7 @@ async fn a_conversation_is_created_changed_deleted_and_created_anew() {
         ("members", (0..501).map(|id| (id.to_string(), "member")).collect(), 400),
         ("rights", json!({ "post": "read_only" }), 400),
         ("disappear_after_s", json!(-1), 400),
+        ("disappear_after_s", json!(u32::MAX), 400),
         ("titel", json!("x"), 400),
     ] {
         for line in ["PUT conversations/r", "PUT conversations/new"] {

@@ -81,9 +81,9 @@ pub(super) struct PutConversation {
     #[serde(default, deserialize_with = "even_null")]
     #[schema(value_type = Value)]
     data: Option<Box<RawValue>>,
-    /// The roles of at most 500 users, by their ids. Null is the same as `none`.
+    /// The roles of at most 500 users, by their ids.
     #[serde(default)]
-    members: BTreeMap<String, Option<MemberRole>>,
+    members: BTreeMap<String, RoleOrNull>,
     /// Whether later members see what is written while this is true. The default is false.
     share_history: Option<bool>,
     /// The seconds after which new messages disappear. 0, the default, keeps them.
@@ -91,6 +91,10 @@ pub(super) struct PutConversation {
     #[serde(default)]
     rights: Rights,
 }
+
+/// A role. Null is the same as `none`.
+#[derive(Deserialize, ToSchema)]
+struct RoleOrNull(Option<MemberRole>);
 
 fn even_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Box<RawValue>>, D::Error> {
     Deserialize::deserialize(deserializer).map(Some)
@@ -101,6 +105,10 @@ impl PutConversation {
         self.title.iter().try_for_each(|title| short("title", title))?;
         if self.topic.as_ref().is_some_and(|topic| topic.len() > limits::TOPIC) {
             return Err(ApiError::invalid(format!("topic: at most {} bytes", limits::TOPIC)));
+        }
+        // The OpenAPI document has only signed types.
+        if self.disappear_after_s.is_some_and(|seconds| i32::try_from(seconds).is_err()) {
+            return Err(ApiError::invalid(format!("disappear_after_s: at most {}", i32::MAX)));
         }
         let unless = |is_default: bool, field: Field| if is_default { Setting(field.id).to_default() } else { field };
         let right = |right: Right, lowest: Option<LowestRole>| lowest.map(|lowest| right.setting().to(&lowest.role()));
@@ -224,7 +232,7 @@ pub(super) async fn put_conversation(
         return Err(ApiError::invalid(format!("members: at most {} in one request", limits::MEMBERS_PER_REQUEST)));
     }
     let (ids, roles): (Vec<_>, Vec<_>) =
-        request.members.into_iter().map(|(id, role)| (id, role.map_or(Role::None, MemberRole::role))).unzip();
+        request.members.into_iter().map(|(id, role)| (id, role.0.map_or(Role::None, MemberRole::role))).unzip();
     let members = backend.accounts_of("members", &ids).await?.into_iter().zip(roles).collect();
     let group = AppGroup { key: key.clone(), may_create: true, settings, members };
     let outcome = backend.apply(AppChange::Put(Box::new(group)), no_conversation(&key)).await?;

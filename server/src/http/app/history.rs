@@ -68,7 +68,8 @@ pub(super) struct MessagePage {
 #[into_params(parameter_in = Query)]
 pub(super) struct MessageQuery {
     /// Only the messages after this seq.
-    after: Option<u64>,
+    #[param(minimum = 0)]
+    after: Option<i64>,
     #[param(minimum = 1, maximum = 1000, default = 100)]
     limit: Option<u32>,
 }
@@ -97,7 +98,9 @@ pub(super) async fn list_messages_by_id(
 
 async fn page(backend: &Backend, place: Place, query: MessageQuery) -> Result<Json<MessagePage>, ApiError> {
     let (size, now_ms) = (page_size(query.limit)?, backend.api.node().now_ms());
-    let (located, seqs) = ((place.partition, place.id), (Seq(query.after.unwrap_or_default()), place.row.head));
+    let after =
+        u64::try_from(query.after.unwrap_or_default()).map_err(|_| ApiError::invalid("after: give a seq, or 0"))?;
+    let (located, seqs) = ((place.partition, place.id), (Seq(after), place.row.head));
     let page = backend.state(move |state| read::app::messages(state, located, seqs, size, now_ms)).await?;
     let accounts = page.found.iter().flat_map(|present| accounts_in(&present.message)).collect();
     let people = backend.people_among(accounts).await?;
