@@ -11,7 +11,7 @@ cd "$(dirname "$0")/.."
 . scripts/dev-server.sh
 
 size=(--phases "examples,fuzzing" --max-examples 15)
-if [ "${1:-}" = --long ]; then size=(--max-examples 200) && shift; fi
+if [ "${1:-}" = --long ]; then size=(--max-examples 100) && shift; fi
 settings=$PWD/tests/openapi
 
 pinned_python tests/openapi

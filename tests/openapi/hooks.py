@@ -16,6 +16,7 @@ from schemathesis import Case, CheckContext, HookContext, Response
 
 # Every fifth request of an operation gets no objects.
 UNPREPARED = 5
+LONGEST_KEY = 128
 # The server looks only at the first bytes of an avatar.
 JPEG = bytes.fromhex("ffd8ffe0")
 
@@ -48,6 +49,9 @@ def prepare(case: Case) -> None:
     if "id" in path and not is_by_id:
         call("PUT", f"users/{path['id']}", {})
         call("POST", f"users/{path['id']}/restore", None)
+    # Schemathesis validates a changed path again, and then counts the characters of its escapes.
+    if is_valid and "seq" in path and len(str(path.get("key"))) > LONGEST_KEY:
+        path["key"] = "short"
     if "key" in path or is_by_id:
         place = f"conversations/{path.get('key', 'by-id')}"
         conversation = call("PUT", place, {"members": dict.fromkeys(users, "member")})
