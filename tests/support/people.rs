@@ -48,7 +48,16 @@ pub async fn logged_in(server: &Server, handle: &str) -> (Credentials, String) {
 }
 
 async fn signed_in(server: &Server, handle: &str, path: &str) -> (Credentials, String) {
-    let (status, answer) = http3::post(server, path, &json!({ "handle": handle, "password": PASSWORD })).await;
+    enter(server, path, &json!({ "handle": handle, "password": PASSWORD })).await
+}
+
+/// Logs in with an ID token, or with a token of a back end. Returns the same as [`signed_up`].
+pub async fn logged_in_with(server: &Server, token: &str) -> (Credentials, String) {
+    enter(server, "/v1/log-in/oidc", &json!({ "id_token": token })).await
+}
+
+async fn enter(server: &Server, path: &str, body: &Value) -> (Credentials, String) {
+    let (status, answer) = http3::post(server, path, body).await;
     assert!([200, 201].contains(&status), "{answer}");
     let number = |name: &str| number(&answer[name]).unwrap_or_else(|| panic!("no {name} in {answer}"));
     let secret = answer["device_secret"].as_str().expect("a secret");

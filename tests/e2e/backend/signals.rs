@@ -1,24 +1,36 @@
 //! Who may send signals, and who gets them.
 
 use futures::FutureExt as _;
-use rove_client::{Conversation, Signal};
-use rove_protocol::ids::ConversationId;
+use rove_protocol::frame::datagram_frames;
+use rove_protocol::ids::{AccountId, ConversationId};
+use rove_protocol::message::{Message as _, Signal};
+use rove_protocol::transport::Connection as _;
 use rove_tests::cluster::edit;
-use rove_tests::{Cluster, answered};
+use rove_tests::people::logged_in_with;
+use rove_tests::raw::Raw;
+use rove_tests::{Cluster, until};
 use serde_json::{Value, json};
 
 use super::App;
 
+/// Sends a signal in the name of another account, and without the checks of the client library.
+fn send(from: &Raw, id: ConversationId, kind: &str) {
+    let signal = Signal::new(id, AccountId(7), kind.to_owned(), "[52.5,13.4]".to_owned());
+    from.connection.send_datagram(signal.to_frame().into());
+}
+
 /// Sends a signal until one arrives, because signals may be lost. Returns all that have arrived.
-async fn pass(from: &Conversation, to: &mut rove_client::Signals, kind: &str) -> Vec<Signal> {
+async fn pass(from: &Raw, to: &Raw, id: ConversationId, kind: &str) -> Vec<Signal> {
     let mut all = Vec::new();
-    answered("a signal", async || {
-        all.extend(std::iter::from_fn(|| to.next().now_or_never().map(Result::unwrap)));
+    until("a signal", async || {
+        while let Some(datagram) = to.connection.read_datagram().now_or_never() {
+            all.extend(datagram_frames(datagram.unwrap()).unwrap().iter().filter_map(Signal::of_frame));
+        }
         let has_arrived = all.iter().any(|signal| signal.data_type == kind);
         if !has_arrived {
-            from.signal(kind, "[52.5,13.4]").unwrap();
+            send(from, id, kind);
         }
-        has_arrived.then_some(())
+        has_arrived
     })
     .await;
     all
@@ -31,18 +43,18 @@ async fn signals_reach_only_the_members_at_any_node() {
         Cluster::start_after(dir.path(), 3, "", |home| edit(home, |text| text + "\n[policy]\nsignals = true\n"));
     cluster.raised().await;
     let (server, app) = (cluster.node(1), App::create(cluster.node(1), "rides"));
-    let (dov, ria) = tokio::join!(app.client(server, "dov"), app.client(cluster.node(2), "ria"));
+    let connect = async |node, id| {
+        let credentials = logged_in_with(server, &app.token(server, id).await).await.0;
+        (Raw::welcomed(cluster.node(node), &credentials).await, credentials.account)
+    };
+    let (((dov, _control), sender), ((ria, _second_control), _)) = (connect(1, "dov").await, connect(2, "ria").await);
     let put = async |key: &str, body: Value| app.must(server, &format!("PUT conversations/{key}"), body).await;
     let open = json!({ "members": { "dov": "member", "ria": "member" }, "rights": { "post": "member" } });
-    let ends = async |key| {
-        let id: ConversationId = put(key, open.clone()).await["id"].as_str().unwrap().parse().unwrap();
-        let (from, to) = (dov.open_conversation(id).await.unwrap(), ria.open_conversation(id).await.unwrap());
-        (from, to.signals())
-    };
-    let ((ride, mut of_ride), (other, mut of_other)) = (ends("ride").await, ends("other").await);
+    let create = async |key| put(key, open.clone()).await["id"].as_str().unwrap().parse::<ConversationId>().unwrap();
+    let (ride, other) = (create("ride").await, create("other").await);
     let before = put("ride", json!({})).await;
-    let first = pass(&ride, &mut of_ride, "position").await.remove(0);
-    assert_eq!((first.account, first.json.as_str()), (dov.account(), "[52.5,13.4]"));
+    let first = pass(&dov, &ria, ride, "position").await.remove(0);
+    assert_eq!((first.account, first.json.as_str()), (sender, "[52.5,13.4]"));
     assert_eq!(put("ride", json!({})).await, before, "a signal is no event");
 
     for (name, change) in [
@@ -52,10 +64,9 @@ async fn signals_reach_only_the_members_at_any_node() {
         ("receiver removed", json!({ "members": { "ria": "none" } })),
     ] {
         put("ride", change).await;
-        assert!(ride.signal("forbidden", "1").unwrap());
+        send(&dov, ride, "forbidden");
         // The signals of a session keep their order.
-        pass(&other, &mut of_other, name).await;
+        assert!(pass(&dov, &ria, other, name).await.iter().all(|signal| signal.data_type != "forbidden"), "{name}");
         put("ride", open.clone()).await;
-        assert!(pass(&ride, &mut of_ride, name).await.iter().all(|signal| signal.data_type != "forbidden"), "{name}");
     }
 }

@@ -126,8 +126,16 @@ pub(super) fn document() -> utoipa::openapi::OpenApi {
     document
 }
 
+/// The operations whose body has no required field. An empty body counts as `{}`.
+const OPTIONAL_BODIES: [&str; 4] = ["put_user", "create_token", "put_conversation", "put_member"];
+
 fn complete(operation: &mut Operation) {
     operation.tags = Some(vec!["app".to_owned()]);
+    if let (Some(id), Some(body)) = (&operation.operation_id, &mut operation.request_body)
+        && OPTIONAL_BODIES.contains(&id.as_str())
+    {
+        body.required = Some(utoipa::openapi::Required::False);
+    }
     for (status, description) in ERRORS {
         let body = Content::new(Some(Ref::from_schema_name("ErrorBody")));
         let response = ResponseBuilder::new().description(description).content("application/json", body);
