@@ -4,20 +4,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rove_core::directory::backends::{HookKind, HookRow};
-use rove_protocol::ids::AccountId;
+use rove_protocol::ids::{AccountId, NodeId};
 use rove_push::{CallError, Caller, Reply, Seal, Target, Traffic};
 use tokio::sync::watch;
 
 use crate::engine::Node;
 use crate::push::Push;
 
-const NOT_ENABLED: &str = "webhooks are not enabled on this node: see [push.webhook] in docs/backend/check.md";
-const OTHER_KEY: &str = "the hook was set with another push key: give every node the same push.key_file, \
+const NOT_ENABLED: &str = "webhooks are not enabled; see [push.webhook] in docs/backend/check.md";
+const OTHER_KEY: &str = "the hook was set with another push key; give every node the same push.key_file, \
                          or set the hook again with --new-secret";
 
 /// The hooks that this node knows. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Hooks {
+    node: NodeId,
     rows: watch::Receiver<Vec<HookRow>>,
     /// `None` also in a rehearsal.
     push: Option<Arc<Push>>,
@@ -25,7 +26,7 @@ pub(crate) struct Hooks {
 
 impl Hooks {
     pub(crate) fn new(node: &Node, push: Option<Arc<Push>>) -> Self {
-        Self { rows: node.hooks(), push }
+        Self { node: node.id(), rows: node.hooks(), push }
     }
 
     pub(crate) fn get(&self, backend: AccountId, kind: HookKind) -> Option<HookRow> {
@@ -49,7 +50,7 @@ impl Hooks {
     /// Returns the URL and the secret of a hook.
     pub(crate) fn open(&self, hook: &HookRow) -> Result<Target, CallError> {
         let (_, seal) = self.means()?;
-        seal.open(&owner(hook.backend), &hook.address).map_err(|_| CallError::Impossible(OTHER_KEY.to_owned()))
+        seal.open(&owner(hook.backend), &hook.address).map_err(|_| self.impossible(OTHER_KEY))
     }
 
     /// Returns the [`HookRow::address`] of a target, if this node may call it.
@@ -61,8 +62,13 @@ impl Hooks {
         seal.seal(&owner(backend), target).map_err(|error| CallError::Impossible(error.to_string()))
     }
 
+    /// Names this node in an error, because an operator may read it at another one.
+    fn impossible(&self, why: &str) -> CallError {
+        CallError::Impossible(format!("node {}: {why}", self.node.0))
+    }
+
     fn means(&self) -> Result<(&Caller, &Seal), CallError> {
-        self.push.as_deref().and_then(Push::caller).ok_or_else(|| CallError::Impossible(NOT_ENABLED.to_owned()))
+        self.push.as_deref().and_then(Push::caller).ok_or_else(|| self.impossible(NOT_ENABLED))
     }
 }
 

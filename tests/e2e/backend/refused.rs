@@ -76,9 +76,10 @@ async fn try_raw(server: &Server, receiver: &Receiver, id: ConversationId, [auth
     for (file, status) in [(refused, 404), (allowed, 200)] {
         assert_eq!(Http::new(server, &reader.token).download(id, seq, &file).await.status, status);
     }
-    let unknown = Post { content_type: ContentType(99), ..text_post(1, "new") };
+    let mut unknown = Post { content_type: ContentType(99), ..text_post(1, "new") };
+    unknown.extensions = unknown.extensions.with_expiry(Some(3_600));
     session.try_post(id, unknown).await.unwrap();
-    assert!(receiver.calls("check").iter().any(|call| call["body"] == "bmV3"));
+    assert!(receiver.calls("check").iter().any(|call| call["body"] == "bmV3" && call["disappear_after_s"] == 3_600));
 }
 
 async fn notices(mut stream: Notifications) -> String {

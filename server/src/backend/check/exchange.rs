@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 
 use crate::backend::json::{Content, EventType, People, accounts_in};
 
-const SUSPENDED: &str = "the bot is suspended or removed: restore it, or switch its check off";
+const SUSPENDED: &str = "the bot is suspended: restore it, or switch its check off";
 
 /// The body of a call to the check: a post, with the fields of the event that it would become.
 #[derive(Serialize, ToSchema)]
@@ -31,6 +31,9 @@ pub(crate) struct CheckRequest {
     account: String,
     #[serde(flatten)]
     content: Content,
+    /// The timer that the author has set, in seconds. That of the conversation may be shorter.
+    #[schema(required)]
+    disappear_after_s: Option<u64>,
 }
 
 /// The response of a back end to a call of its check.
@@ -68,6 +71,7 @@ impl Request {
             user: people.user(event.author),
             account: event.author.to_string(),
             content: Content::of(&event, &people),
+            disappear_after_s: event.extensions.expires_s(),
         };
         Ok(Self {
             bot,
