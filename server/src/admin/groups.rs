@@ -138,7 +138,7 @@ impl fmt::Display for GroupDetails {
             return write!(f, "\nto erase    {} events", group.events_to_erase);
         }
         let history = if group.shares_history { ", shared with new members" } else { "" };
-        write!(f, "\nmessages    {}{history}\nmembers     {}", group.messages, group.member_count)?;
+        write!(f, "\nposted      {} messages{history}\nmembers     {}", group.messages, group.member_count)?;
         self.members
             .iter()
             .try_for_each(|Member { account, handle, role }| write!(f, "\n  {role:9} {handle} ({account})"))

@@ -42,6 +42,10 @@ const TEXT_SETTINGS: [&str; 2] = ["/v1/settings/accounts.", "/v1/settings/policy
 /// Parameters that differ between the many requests for the files of one report or conversation.
 const PARTS_OF_FILES: [&str; 5] = ["account", "sha256", "size", "offset", "index"];
 
+/// An extension of a response: the id of the object that the request has created.
+#[derive(Clone)]
+pub(super) struct Created(pub(super) String);
+
 pub(super) async fn record(State(audit): State<Arc<Audit>>, request: Request, next: Next) -> Response {
     let is_read = request.method().is_safe();
     let route = request.extensions().get::<MatchedPath>().cloned();
@@ -65,6 +69,9 @@ pub(super) async fn record(State(audit): State<Arc<Audit>>, request: Request, ne
             Err(refusal) => refusal.into_response(),
         }
     };
+    if let Some(Created(id)) = response.extensions().get() {
+        trace.note("id", id);
+    }
     trace.answered(response.status());
     drop(trace);
     audit.settle(&[AuditKind::Operator]).await;

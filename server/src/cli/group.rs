@@ -122,7 +122,7 @@ fn list(args: &ListArgs) -> Result<(), AdminCliError> {
 
 fn delete(target: &Target, yes: bool) -> Result<(), AdminCliError> {
     if !yes && let Group { title, member_count, messages, deleted: false, .. } = target.ask(Method::GET)?.group {
-        say(&format!("The group {title:?} has {member_count} members and {messages} messages."));
+        say(&format!("The group {title:?} has {member_count} members; {messages} messages were posted."));
         if !confirmed("Delete it for all members?") {
             return Err(AdminCliError::GroupNotDeleted);
         }

@@ -78,6 +78,8 @@ async fn the_audit_log_names_actors_and_objects_but_no_secret_or_text() {
     let page = admin_json(&server, "audit --kind key --limit 2");
     assert_eq!(lines(&server, &format!("--kind key --after {}", page["next"].as_str().unwrap())), keys[..5]);
     assert_eq!(lines(&server, &format!("--actor {}", page["records"][1]["key"].as_str().unwrap())), keys[4..6]);
+    let created = lines(&server, &format!("--search {}", page["records"][1]["key"].as_str().unwrap()));
+    assert!(created.len() == 1 && created[0].ends_with("scopes:post}"), "{created:?}");
     let log_ins = [
         "null 401 GET * {credential:admin-token}",
         "alice 401 POST /v1/log-in {}",
@@ -102,14 +104,13 @@ async fn the_audit_log_outlives_a_node_and_a_time_without_a_quorum() {
     admin(cluster.node(1), "set accounts.sign_up closed");
     until("the record on another node", async || lines(cluster.node(2), "--search closed").len() == 1).await;
     cluster.node_mut(1).kill();
+    until("the record without its node", async || lines(cluster.node(3), "--search closed").len() == 1).await;
     cluster.node_mut(2).kill();
     admin(cluster.node(3), "set accounts.sign_up invitation");
     let alone = admin_json(cluster.node(3), "audit");
     assert_eq!((&alone["waiting"], &alone["current"]), (&json!(1), &json!(false)));
     cluster.node_mut(3).kill();
-    for (node, starting) in [2, 3].map(|node| (node, cluster.node(node).begin())) {
-        block_in_place(|| cluster.wait_for_node(node, starting));
-    }
+    block_in_place(|| cluster.restart_all());
     until("an empty queue", async || admin_json(cluster.node(3), "audit")["waiting"] == 0).await;
     let line = |value| format!("local 200 PUT /v1/settings/{{key}} {{key:accounts.sign_up,value:{value}}}");
     until("both records", async || lines(cluster.node(2), "--kind operator") == ["closed", "invitation"].map(line))
