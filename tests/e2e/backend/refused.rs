@@ -91,14 +91,36 @@ async fn notices(mut stream: Notifications) -> String {
 }
 
 async fn search(client: &Client) -> String {
-    let find = async |word| client.search_history(&SearchQuery::new(word)).await.unwrap().messages;
-    format!("{:?}", [find(ALLOWED).await, find(BANNED).await])
+    let mut found = Vec::new();
+    for word in [ALLOWED, BANNED] {
+        let mut query = SearchQuery::new(word);
+        loop {
+            let step = client.search_history(&query).await.unwrap();
+            found.push(format!("{:?}", step.messages));
+            let Some(next) = step.next else { break };
+            query.after = Some(next);
+        }
+    }
+    found.concat()
+}
+
+async fn export(client: &Client) -> String {
+    let (mut after, mut pages) = (None::<String>, Vec::new());
+    loop {
+        let page = client.export(after.as_deref()).await.unwrap();
+        pages.push(format!("{:?}", page.lines));
+        let Some(next) = page.next else { return pages.concat() };
+        after = Some(next);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_post_reaches_no_outlet_and_no_log() {
     let (dir, receiver) = (tempfile::tempdir().unwrap(), Receiver::start().await);
-    let mut server = Server::start_with(dir.path(), &format!("flush_s = 600\n{}", receiver.config(dir.path())));
+    let mut server = Server::start_with(
+        dir.path(),
+        &format!("notification_previews = true\nflush_s = 600\n{}", receiver.config(dir.path())),
+    );
     let (app, url) = (App::create(&server, "rides"), |path| format!("{}/{path}", receiver.server.url()));
     admin(&server, &["create", "ci"]);
     let secret = admin(&server, &["webhook", "ci", &url("bot")]);
@@ -136,7 +158,7 @@ async fn a_refused_post_reaches_no_outlet_and_no_log() {
         ("inbox", format!("{:?}", at_dora.summary())),
         ("notifications", notices(stream).await),
         ("search", search(&dora).await),
-        ("export", format!("{:?}", dora.export(None).await.unwrap().lines)),
+        ("export", export(&dora).await),
         ("cursor", app.must(&server, "GET events", Value::Null).await.to_string()),
     ];
     for kind in ["push", "bot", "events"] {
