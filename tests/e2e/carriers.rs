@@ -106,7 +106,7 @@ async fn a_stopping_node_sends_go_away_over_each_carrier() {
     let mut server = Server::start(dir.path());
     let sessions = join_all(Carrier::ALL.map(|carrier| session(&server, carrier, carrier.name()))).await;
     let stopped = tokio::task::spawn_blocking(move || server.terminate());
-    join_all(sessions.into_iter().map(async |(raw, mut control)| {
+    join_all(sessions.into_iter().map(|(raw, mut control)| async move {
         let frame = ControlDown::decode(control.next().await.unwrap());
         assert!(matches!(frame, Ok(Some(ControlDown::GoAway(_)))), "{frame:?}");
         assert_eq!(raw.close_code().await, ErrorCode::GoingAway);

@@ -10,6 +10,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use http::StatusCode;
 use rove_core::apply_version::{WITH_CODES, WITH_DELETION, WITH_QUOTAS};
+use rove_core::directory::backends::HookKind;
 use rove_core::directory::{
     AccountFilter, AccountRow, AccountState, CodePurpose, DAY_MS, DeviceRow, DirectoryCommand, DirectoryError,
     DirectoryOutcome, DirectoryRead, HandleLookup, NewCode,
@@ -20,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::server::failure;
 use super::size::Size;
-use crate::engine::Node;
+use crate::engine::{CallError, Node};
 use crate::http::{Api, codes};
 use crate::limits::table::POSTED_A_DAY;
 
@@ -77,7 +78,7 @@ impl AppUser {
 impl fmt::Display for AppUser {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // An id may contain line breaks and control characters.
-        write!(f, "{:?} of {}", self.id, self.backend)
+        write!(f, "{:?} of {}", self.id, if self.backend.is_empty() { "an erased bot" } else { &self.backend })
     }
 }
 
@@ -248,7 +249,10 @@ pub(super) async fn read<T: Send + 'static>(
     read: impl FnOnce(&dyn DirectoryRead) -> Result<T, DirectoryError> + Send + 'static,
 ) -> Result<T, Response> {
     let failed = |error: &dyn fmt::Display| failure(StatusCode::SERVICE_UNAVAILABLE, error.to_string());
-    api.node().catch_up_directory().await.map_err(|error| failed(&error))?;
+    api.node().catch_up_directory().await.map_err(|error| match error {
+        CallError::Unknown => failed(&"this node reaches no leader of the directory; see `rove-server cluster status`"),
+        error => failed(&error),
+    })?;
     api.node().read_directory(read).await.map_err(|error| failed(&error))?.map_err(|error| failed(&error))
 }
 
@@ -334,9 +338,23 @@ async fn delete(
 ) -> Result<Json<Deleted>, Response> {
     let account = find(&api, &handle).await?.id;
     needs(api.node(), WITH_DELETION).await?;
+    must_have_no_check(&api, account, &handle).await?;
     let erase_at_ms = if now { api.node().clock().earliest_ms() } else { api.erase_at_ms() };
     propose(api.node(), &DirectoryCommand::DeleteAccount { account, owner: None, erase_at_ms }).await?;
     Ok(Json(Deleted { erase_at_ms }))
+}
+
+/// Refuses to delete a back end with a check. Its erasure would end the check unnoticed.
+pub(super) async fn must_have_no_check(api: &Api, account: AccountId, handle: &str) -> Result<(), Response> {
+    let hooks = read(api, |directory| directory.hooks()).await?;
+    if !hooks.iter().any(|hook| (hook.backend, hook.kind) == (account, HookKind::Check)) {
+        return Ok(());
+    }
+    let message = format!(
+        "{handle} checks the posts of its users, who stay and could then post unchecked; to accept that, first run \
+         `rove-server admin bot check {handle} off`"
+    );
+    Err(failure(StatusCode::CONFLICT, message))
 }
 
 async fn set_quota(

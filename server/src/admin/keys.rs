@@ -14,7 +14,8 @@ use rove_protocol::ids::AccountId;
 use serde::{Deserialize, Serialize};
 
 use super::accounts::{needs, propose, read, time};
-use super::bots::{create_bot, find, find_with_device, invalid};
+use super::bots::{create_bot, find, invalid};
+use super::recorder::Created;
 use super::server::{Admin, failure};
 use crate::http::{Api, ApiError};
 use crate::secrets::{KEY_PREFIX, Secret};
@@ -93,7 +94,7 @@ async fn create(
     State(Admin { api, .. }): State<Admin>,
     Path(handle): Path<String>,
     Json(CreateKey { scopes, name, expires_in_s }): Json<CreateKey>,
-) -> Result<Json<NewKey>, Response> {
+) -> Result<(axum::Extension<Created>, Json<NewKey>), Response> {
     let scopes: Scopes = scopes.join(",").parse().map_err(invalid)?;
     if name.len() > NAME || name.chars().any(char::is_control) {
         return Err(invalid(format!("the name of a key may have {NAME} bytes, and no control characters")));
@@ -106,7 +107,11 @@ async fn create(
     if new_bot {
         create_bot(&api, &handle, String::new()).await?;
     }
-    let backend = find_with_device(&api, &handle).await?.account;
+    let backend = find(&api, &handle).await?;
+    if read(&api, move |directory| directory.erasure(backend)).await?.is_some() {
+        let removed = format!("{handle} was removed; run `rove-server admin account restore {handle}` first");
+        return Err(failure(StatusCode::CONFLICT, removed));
+    }
     if keys_of(&api, backend).await?.len() >= KEYS {
         return Err(failure(StatusCode::CONFLICT, format!("{handle} has {KEYS} keys already; revoke one first")));
     }
@@ -114,7 +119,8 @@ async fn create(
     let (key, expires_ms) = (secret.digest(), expires_in_s.map(|life_s| api.node().now_ms() + life_s * 1_000));
     let change = BackendChange::AddKey { key, scopes, name, expires_ms };
     propose(api.node(), &DirectoryCommand::Backend { backend, change }).await?;
-    Ok(Json(NewKey { id: AppKeyRow::id_of(&key), key: format!("{KEY_PREFIX}{}", secret.text()), new_bot }))
+    let new = NewKey { id: AppKeyRow::id_of(&key), key: format!("{KEY_PREFIX}{}", secret.text()), new_bot };
+    Ok((axum::Extension(Created(new.id.clone())), Json(new)))
 }
 
 async fn revoke(

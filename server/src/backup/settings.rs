@@ -153,6 +153,6 @@ mod tests {
         let keys = crate::config::keys(&trial).into_keys();
         let tables: std::collections::BTreeSet<_> =
             keys.filter_map(|key| Some(key.rsplit_once('.')?.0.to_owned())).collect();
-        assert_eq!(Vec::from_iter(tables), ["accounts", "cluster", "media"]);
+        assert_eq!(Vec::from_iter(tables), ["accounts", "cluster", "media", "policy"]);
     }
 }

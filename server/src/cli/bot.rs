@@ -59,7 +59,7 @@ pub(super) enum BotCommand {
         #[arg(long)]
         json: bool,
     },
-    /// End the token and the webhook, and erase the bot with its messages after erase_after_days
+    /// End its token, keys and calls, and erase the bot with its messages after erase_after_days
     ///
     /// To keep the messages, use `rove-server admin account suspend` instead.
     Remove(BotArgs),

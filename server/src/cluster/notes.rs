@@ -13,7 +13,7 @@ use crate::engine::Node;
 
 /// The keys whose effect must not depend on the node that a client reaches, or that leads. For a
 /// table, only its presence is compared.
-const SHARED: [&str; 25] = [
+const SHARED: [&str; 26] = [
     "accounts.sign_up",
     "accounts.consent",
     "accounts.rate_limits",
@@ -39,6 +39,7 @@ const SHARED: [&str; 25] = [
     "policy.encryption",
     "policy.signals",
     "push",
+    "push.webhook.enabled",
 ];
 /// The beginning of a problem that the doctor takes for a fault.
 pub(crate) const FOREIGN_NODE: &str = "is dialled by a node with another authority";

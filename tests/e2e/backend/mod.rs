@@ -17,6 +17,7 @@ mod audit;
 mod data;
 mod dropped;
 mod groups;
+mod removal;
 mod scopes;
 mod signals;
 mod terminal;

@@ -21,6 +21,7 @@ use super::Backend;
 use super::input::{Object, Segments, check_id, page_size};
 use super::members::MemberRole;
 use super::place::{KeyPath, Place, no_conversation, parse_id};
+use super::users::no_user;
 use crate::http::accounts::short;
 use crate::http::error::{ApiError, ErrorBody};
 use crate::http::extract::Parameters;
@@ -233,7 +234,15 @@ pub(super) async fn put_conversation(
     }
     let (ids, roles): (Vec<_>, Vec<_>) =
         request.members.into_iter().map(|(id, role)| (id, role.0.map_or(Role::None, MemberRole::role))).unzip();
-    let members = backend.accounts_of("members", &ids).await?.into_iter().zip(roles).collect();
+    let mut members = Vec::new();
+    for ((account, role), id) in backend.find_users("members", &ids).await?.into_iter().zip(roles).zip(&ids) {
+        match account {
+            Some(account) => members.push((account, role)),
+            // An erased user is no member any more.
+            None if role == Role::None => {}
+            None => return Err(no_user("members", id)),
+        }
+    }
     let group = AppGroup { key: key.clone(), may_create: true, settings, members };
     let outcome = backend.apply(AppChange::Put(Box::new(group)), no_conversation(&key)).await?;
     let Place { id, row, .. } = backend.place_here(&key).await?;

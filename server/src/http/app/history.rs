@@ -28,7 +28,7 @@ pub(super) struct Message {
     user: Option<String>,
     /// The account of the author.
     account: String,
-    /// Whether the back end has posted the message, also in the name of a user.
+    /// Whether the back end has written the present content, also in the name of a user.
     from_backend: bool,
     #[schema(required)]
     edited_ms: Option<u64>,

@@ -52,7 +52,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Object<T> {
 
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
         let bytes = Bytes::from_request(request, state).await.map_err(|error| ApiError::invalid(error.body_text()))?;
-        let bytes = if bytes.trim_ascii().is_empty() { Bytes::from_static(b"{}") } else { bytes };
+        let bytes = if bytes.is_empty() { Bytes::from_static(b"{}") } else { bytes };
         // Serde would also fill a struct from an array.
         if bytes.iter().find(|byte| byte.is_ascii_graphic()) != Some(&b'{') {
             return Err(ApiError::invalid("the body must be a JSON object"));

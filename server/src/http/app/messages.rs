@@ -116,8 +116,8 @@ async fn post_of(backend: &Backend, message: NewMessage) -> Result<Post, ApiErro
 /// Returns the writer of an author's post. Requests may be repeated after an upgrade, so the result
 /// never changes.
 fn writer_of(backend: &Backend, author: AccountId, purpose: &str, key: &[u8]) -> WriterId {
-    let (device, author) = (backend.actor.device.0.to_be_bytes(), author.0.to_be_bytes());
-    WriterId::derived(&Digest::of_parts(&[purpose.as_bytes(), &device, &author, key]).0)
+    let (bot, author) = (backend.account().0.to_be_bytes(), author.0.to_be_bytes());
+    WriterId::derived(&Digest::of_parts(&[purpose.as_bytes(), &bot, &author, key]).0)
 }
 
 async fn append(
@@ -170,11 +170,25 @@ pub(super) async fn send_message(
             return Err(ApiError::invalid(format!("{field}: the conversation has no message at {seq}")));
         }
     }
-    let post = post_of(&backend, NewMessage { text, reply_to, thread, mentions, format, data_type, data }).await?;
+    let message = NewMessage { text, reply_to, thread, mentions, format, data_type, data };
     let unique = idempotency.map_or_else(|| rand::random::<[u8; 16]>().to_vec(), String::into_bytes);
-    let posted = append(&backend, id, (author, writer_of(&backend, author, "app post", &unique)), &post).await?;
-    let sent = MessageSent { seq: posted.seq.0, id: posted.message_id.0.to_string(), time_ms: posted.time_ms };
-    Ok((StatusCode::CREATED, Json(sent)))
+    let writer = writer_of(&backend, author, "app post", &unique);
+    let posted = async { append(&backend, id, (author, writer), &post_of(&backend, message).await?).await };
+    let (seq, message_id, time_ms) = match posted.await {
+        Ok(posted) => (posted.seq, posted.message_id, posted.time_ms),
+        // The log cannot answer a repeat if the author was suspended since, a mentioned user was
+        // erased, or the bot has got a new device.
+        Err(error) => {
+            let first = backend.state(move |state| read::app::only_post(state, (partition, id), writer)).await?;
+            let has_changed = |first: &Event| match error.code() {
+                ErrorCode::PostNoReused => first.device != backend.actor.device,
+                code => [ErrorCode::Revoked, ErrorCode::NotFound].contains(&code),
+            };
+            let first = first.filter(has_changed).ok_or(error)?;
+            (first.seq, first.message_id, first.time_ms)
+        }
+    };
+    Ok((StatusCode::CREATED, Json(MessageSent { seq: seq.0, id: message_id.0.to_string(), time_ms })))
 }
 
 /// Replaces the text and the data of a message. Its files stay.

@@ -33,9 +33,11 @@ pub(super) struct UnreadRequest {
 #[derive(Serialize, ToSchema)]
 pub(super) struct UnreadCounts {
     users: Vec<UnreadOfUser>,
+    /// The ids that name no user, such as those of erased users.
+    unknown: Vec<String>,
 }
 
-/// What a user has not read in the conversations of this back end, also in muted ones.
+/// What a user has not read in the conversations of this back end, also muted or archived.
 #[derive(Serialize, ToSchema)]
 pub(super) struct UnreadOfUser {
     id: String,
@@ -76,17 +78,21 @@ pub(super) async fn count_unread(
     if request.users.len() > USERS {
         return Err(ApiError::invalid(format!("users: at most {USERS} ids")));
     }
-    let (accounts, node) = (backend.accounts_of("users", &request.users).await?, backend.node());
+    let (accounts, node) = (backend.find_users("users", &request.users).await?, backend.node());
     let partitions = backend.api.hub().published().partitions();
     futures::future::try_join_all(partitions.map(|partition| node.catch_up(partition))).await?;
-    let mut users = Vec::new();
+    let (mut users, mut unknown) = (Vec::new(), Vec::new());
     // One read for each user, so that other accounts get their turns.
     for (id, account) in request.users.into_iter().zip(accounts) {
+        let Some(account) = account else {
+            unknown.push(id);
+            continue;
+        };
         let backend = backend.clone();
         let counted = node.read(move |state| count(state, &backend, id, account)).await?;
         users.push(counted.map_err(|error| ApiError::internal(&error))?);
     }
-    Ok(Json(UnreadCounts { users }))
+    Ok(Json(UnreadCounts { users, unknown }))
 }
 
 fn count(state: &impl StateRead, backend: &Backend, id: String, account: AccountId) -> Result<UnreadOfUser, ReadError> {

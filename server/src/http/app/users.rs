@@ -135,15 +135,18 @@ impl Backend {
 
     /// Returns the accounts of users. An error names `field`, and the first id that is unknown.
     pub(super) async fn accounts_of(&self, field: &str, ids: &[String]) -> Result<Vec<AccountId>, ApiError> {
+        let found = self.find_users(field, ids).await?;
+        found.into_iter().zip(ids).map(|(account, id)| account.ok_or_else(|| no_user(field, id))).collect()
+    }
+
+    /// Returns the account for each id, or `None` if there is no such user.
+    pub(super) async fn find_users(&self, field: &str, ids: &[String]) -> Result<Vec<Option<AccountId>>, ApiError> {
         ids.iter().try_for_each(|id| check_id(field, id))?;
-        let wanted = ids.to_vec();
-        let found: Vec<_> =
-            self.directory(move |rows, backend| wanted.iter().map(|id| rows.app_user(backend, id)).collect()).await?;
-        found
-            .into_iter()
-            .zip(ids)
-            .map(|(row, id)| row.map(|row| row.account).ok_or_else(|| no_user(field, id)))
-            .collect()
+        let ids = ids.to_vec();
+        let found = self.directory(move |rows, backend| {
+            ids.iter().map(|id| Ok(rows.app_user(backend, id)?.map(|row| row.account))).collect()
+        });
+        found.await
     }
 
     /// Proposes a command about the user `id`.
@@ -173,8 +176,9 @@ impl Backend {
     }
 }
 
-fn no_user(field: &str, id: &str) -> ApiError {
-    let message = format!("{field}: there is no user {id:?}; create it with PUT /v1/app/users/{{id}}");
+pub(super) fn no_user(field: &str, id: &str) -> ApiError {
+    let message =
+        format!("{field}: there is no user {id:?}; it is erased, or PUT /v1/app/users/{{id}} has not created it");
     ApiError::new(ErrorCode::NotFound, message)
 }
 

@@ -2,11 +2,12 @@
 
 use bytes::Bytes;
 use rove_protocol::file::Attachments;
-use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq};
+use rove_protocol::ids::{AccountId, ConversationId, PartitionId, Seq, WriterId};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
 use super::{conversation, event, events, last_edit, member, memberships_after};
+use crate::conversation::rows::{Recorded, WriterRow};
 use crate::conversation::{ConversationRow, ReadError, content, keys};
 use crate::store::StateRead;
 
@@ -94,7 +95,7 @@ fn indexed(
     Ok(ids)
 }
 
-/// A message with the text, the data and the mentions of its last edit.
+/// A message with the text, the data, the mentions and the device of its last edit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Present {
     pub message: Event,
@@ -118,6 +119,7 @@ impl Present {
             return Ok(Some(Self { message, edited_ms: None }));
         };
         let edit = edit.decode()?;
+        message.device = edit.device;
         if let Some(text) = content::text(&edit) {
             message.body = with_text(&message, text);
         }
@@ -138,6 +140,19 @@ pub fn with_text(message: &Event, text: String) -> Bytes {
     let Some(Ok(mut files)) = files else { return text.into() };
     files.caption = text;
     files.encode_body().into()
+}
+
+/// Returns the event of a writer that has a single post, if that post was accepted.
+pub fn only_post(
+    store: &impl StateRead,
+    (partition, id): (PartitionId, ConversationId),
+    writer: WriterId,
+) -> Result<Option<Event>, ReadError> {
+    let row: Option<WriterRow> = super::row(store, &keys::writer(partition, id, writer))?;
+    let Some(Recorded::Posted(seq)) = row.and_then(|row| row.open.first().map(|post| post.recorded)) else {
+        return Ok(None);
+    };
+    event(store, partition, id, seq)?.map(|stored| stored.decode()).transpose()
 }
 
 /// Returns the message at `seq`, unless it is deleted or expired.

@@ -25,6 +25,10 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         match change {
             BackendChange::AddKey { .. } if self.tx.app_keys(backend)?.len() >= KEYS => return Ok(TOO_MANY),
             BackendChange::AddKey { key, scopes, name, expires_ms } => {
+                // The bot was removed and restored.
+                if self.tx.devices_of(backend)?.is_empty() {
+                    self.new_bot_device(backend)?;
+                }
                 self.tx.put_app_key(&AppKeyRow { key, backend, scopes, name, created_ms: now_ms, expires_ms })?;
             }
             BackendChange::RevokeKey { key } if self.tx.app_key(&key)?.is_some_and(|row| row.backend != backend) => {

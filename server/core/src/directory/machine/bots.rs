@@ -53,7 +53,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         Ok(DirectoryOutcome::SignedIn { account, device })
     }
 
-    fn new_bot_device(&mut self, account: AccountId) -> Result<DeviceId, DirectoryError> {
+    pub(super) fn new_bot_device(&mut self, account: AccountId) -> Result<DeviceId, DirectoryError> {
         self.meta.last_device = self.number_after(self.meta.last_device);
         let (id, name, created_ms) = (DeviceId(self.meta.last_device), "bot".to_owned(), self.meta.time_ms);
         self.tx.put_device(&DeviceRow { id, account, name, secret: NO_SECRET, created_ms, revoked_ms: None })?;
