@@ -9,6 +9,7 @@
 //! 5. Announces the addresses when the node is ready.
 //! 6. After a signal, moves leaders and sessions to other nodes, then stops.
 
+mod error;
 mod join;
 mod listen;
 pub(crate) mod logging;
@@ -46,21 +47,22 @@ use crate::cluster::{MapKeeper, opening, raise, time};
 use crate::config::NotificationLimits;
 use crate::config::{AdminSection, Config, Source};
 use crate::edge::{Edge, EdgeConfig, EndpointSecret, Hub, Refusals};
-use crate::engine::{FatalError, Node, NodeRunner, StartError};
+use crate::engine::{Node, NodeRunner};
 use crate::erasure;
 use crate::expiry::Expiry;
 use crate::http::{self, Api, ApiConfig, ApiSlot, Files, Languages, TcpTls, TrustedProxies, Web};
-use crate::interconnect::{Interconnect, InterconnectError};
+use crate::interconnect::Interconnect;
 use crate::invitations::Inviter;
 use crate::media::{Buckets, Media};
 use crate::oidc::Issuer;
 use crate::push::{News, Push};
-use crate::storage::formation::FormationFileError;
 use crate::storage::space::space_of;
-use crate::tls::{Identity, Served, TlsError};
+use crate::tls::{Identity, Served};
 
+pub(crate) use error::RunError;
 pub(crate) use listen::Announce;
 
+use error::system;
 use join::{Joined, join};
 use listen::{Listening, bind};
 use logging::LogLevel;
@@ -80,70 +82,6 @@ const LEADERS_AT_STOP: Duration = Duration::from_secs(3);
 const ENDPOINT_SECRET: &str = "quic.secret";
 /// The exit code after a second signal, as a shell reports it for an interrupt.
 const INTERRUPTED: i32 = 130;
-
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum RunError {
-    #[error(transparent)]
-    Tls(#[from] TlsError),
-    #[error("{key} = {address}: {source}; {advice}", advice = crate::sockets::advice(.source))]
-    Listen { key: &'static str, address: SocketAddr, source: io::Error },
-    #[error(
-        "{key} = {address}: only a privileged process may use this port; give the node the capability \
-         CAP_NET_BIND_SERVICE, or forward the port to a higher one"
-    )]
-    Privileged { key: &'static str, address: SocketAddr },
-    #[error(transparent)]
-    Start(#[from] StartError),
-    #[error(transparent)]
-    Formation(#[from] FormationFileError),
-    #[error(transparent)]
-    Interconnect(#[from] InterconnectError),
-    #[error("this node is not admitted to the cluster: {0}")]
-    NotAdmitted(FormationError),
-    #[error(
-        "data_dir {data_dir} is empty, but this node has had data. Check that its disk is mounted, and the \
-         setting. If the data is lost, restore a backup. To begin a new, empty server, delete {mark}"
-    )]
-    DataGone { data_dir: PathBuf, mark: PathBuf },
-    #[error("a restore to data_dir {0} is not finished; run the same `rove-server restore` again")]
-    HalfRestored(PathBuf),
-    #[error("the node must stop: {0}; {advice}", advice = .0.advice())]
-    Fatal(#[from] FatalError),
-    /// The node can continue, but only with a new process.
-    #[error("the node starts again: {0}")]
-    StartAgain(FatalError),
-    #[error("the HTTP API cannot start: the system's random number generator failed")]
-    Randomness,
-    #[error("QUIC: {0}")]
-    Quic(String),
-    #[error(transparent)]
-    Push(#[from] rove_push::ConfigError),
-    #[error(transparent)]
-    Bucket(#[from] crate::config::ConfigError),
-    #[error("oidc.ca: {0}")]
-    Oidc(rove_push::DocumentError),
-    #[error("{what}: {source}")]
-    System { what: &'static str, source: io::Error },
-    #[error("{path}: {source}")]
-    EndpointSecret { path: PathBuf, source: io::Error },
-    #[error("web_dir = {path}: {source}; name a directory with the files of a page")]
-    WebDir { path: PathBuf, source: io::Error },
-    #[error(transparent)]
-    Language(#[from] http::LanguageError),
-    #[error("--ready-file {path}: {source}")]
-    ReadyFile { path: PathBuf, source: io::Error },
-}
-
-impl RunError {
-    /// Returns the error for a node that cannot continue while it serves.
-    fn failed(error: FatalError) -> Self {
-        if matches!(error, FatalError::StateDamaged(..)) { Self::StartAgain(error) } else { Self::Fatal(error) }
-    }
-}
-
-fn system(what: &'static str) -> impl FnOnce(io::Error) -> RunError {
-    move |source| RunError::System { what, source }
-}
 
 /// The parts of a start that are not in the configuration.
 pub(crate) struct Start {
