@@ -105,8 +105,7 @@ groups:
 
       - alert: RoveBackendEventsLost
         # After a restore, the counter has risen before the first scrape.
-        expr: >-
-          increase(rove_backend_event_gaps_total[6h]) > 0
+        expr: increase(rove_backend_event_gaps_total[6h]) > 0
           or (rove_backend_event_gaps_total > 0 unless rove_backend_event_gaps_total offset 6h)
         labels: {severity: warning}
         annotations:

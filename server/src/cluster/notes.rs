@@ -132,6 +132,7 @@ mod tests {
         let mut all = BTreeMap::from([(NodeId(1), notes(&Config::default())), (NodeId(2), Notes::default())]);
         assert_eq!(warnings(&all), [""; 0]);
         all.insert(NodeId(3), notes(&with_push));
-        assert_eq!(warnings(&all), ["push differs between the nodes: not set on node 1; set on node 3"]);
+        let webhook = "push.webhook.enabled differs between the nodes: not set on node 1; true on node 3";
+        assert_eq!(warnings(&all), ["push differs between the nodes: not set on node 1; set on node 3", webhook]);
     }
 }

@@ -58,7 +58,7 @@ impl Call {
         // The control stream is covered by the methods. The inbox has only the caller's own
         // conversations. Datagrams have no answer.
         let others = [FrameType::Hello, FrameType::Request, FrameType::Suspend, FrameType::InboxOpen];
-        let datagrams = [FrameType::Heartbeat, FrameType::Typing];
+        let datagrams = [FrameType::Heartbeat, FrameType::Typing, FrameType::Signal];
         let frames = frames.filter(|frame| !others.contains(frame) && !datagrams.contains(frame));
         methods.chain(frames.map(Self::Frame)).collect()
     }
