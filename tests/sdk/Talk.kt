@@ -23,7 +23,7 @@ fun main(args: Array<String>) = runBlocking {
         coroutineScope {
             val sending = launch {
                 for (number in 0..<count) {
-                    chat.send("$handle $number", dataType = "n", data = "$number").posted()
+                    chat.sendData("$handle $number", dataType = "n", data = "$number").posted()
                     println("sent ${number + 1}")
                 }
             }

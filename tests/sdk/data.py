@@ -22,9 +22,9 @@ async def main(server: str, directory: str) -> None:
     async with await sign_up("alice") as alice, await sign_up("bob") as bob:
         hers = await alice.create_group("Ride", [bob.account()])
         his = await bob.conversation(hers.id())
-        post = await hers.send("here", data_type="place", data="[1]")
+        post = await hers.send_data("here", data_type="place", data="[1]")
         await post.posted()
-        await hers.edit(post.item(), "here", data_type="place", data="[2]")
+        await hers.edit_data(post.item(), "here", data_type="place", data="[2]")
         await hers.set_data("81")
         async for entries in bob.conversations():
             if any(entry.data == "81" and entry.last and entry.last.data == "[2]" for entry in entries):

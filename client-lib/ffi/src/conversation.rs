@@ -48,15 +48,31 @@ impl Conversation {
     /// `thread` is the position of a thread's root. With `formatted`, marks for bold text and code
     /// count. Bots set `automatic`, so that other bots do not answer. With `keep_seconds`, the
     /// message disappears after this time, or earlier by a setting of the conversation.
-    ///
-    /// `data` is a JSON text of at most 4,096 bytes, and `data_type` is the app's name for its
-    /// sort. Give both, or neither.
+    #[uniffi::method(default(
+        reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false, keep_seconds = None
+    ))]
+    #[allow(clippy::too_many_arguments, reason = "the other languages have named arguments with defaults")]
+    pub async fn send(
+        &self,
+        text: String,
+        reply_to: Option<String>,
+        thread: Option<i64>,
+        formatted: bool,
+        automatic: bool,
+        quiet_reply: bool,
+        keep_seconds: Option<i64>,
+    ) -> Result<Arc<Post>, RoveError> {
+        self.send_data(text, reply_to, thread, formatted, automatic, quiet_reply, keep_seconds, None, None).await
+    }
+
+    /// Like `send`, with custom data. `data` is a JSON text of at most 4,096 bytes, and `data_type`
+    /// is the app's name for its sort. Give both, or neither.
     #[uniffi::method(default(
         reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false, keep_seconds = None,
         data_type = None, data = None
     ))]
     #[allow(clippy::too_many_arguments, reason = "the other languages have named arguments with defaults")]
-    pub async fn send(
+    pub async fn send_data(
         &self,
         text: String,
         reply_to: Option<String>,
@@ -88,9 +104,14 @@ impl Conversation {
         run(async move { conversation.forward(&text, formatted).await }).await.map(|post| Post::new(post, sent))
     }
 
-    /// Replaces the text of an own message or the caption of its files, and its data.
+    /// Replaces the text of an own message, or the caption of its files.
+    pub async fn edit(&self, item: String, text: String) -> Result<Arc<Post>, RoveError> {
+        self.edit_data(item, text, None, None).await
+    }
+
+    /// Like `edit`, which removes the custom data. This call replaces it.
     #[uniffi::method(default(data_type = None, data = None))]
-    pub async fn edit(
+    pub async fn edit_data(
         &self,
         item: String,
         text: String,

@@ -198,10 +198,42 @@ impl Conversation {
     /// A file above the limit of the server fails at once, with `ErrorCode::BodyTooLarge`.
     #[uniffi::method(default(
         caption = "", reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false,
-        keep_seconds = None, data_type = None, data = None
+        keep_seconds = None
     ))]
     #[allow(clippy::too_many_arguments, reason = "the other languages have named arguments with defaults")]
     pub async fn send_files(
+        &self,
+        files: Vec<Arc<Attachment>>,
+        caption: String,
+        reply_to: Option<String>,
+        thread: Option<i64>,
+        formatted: bool,
+        automatic: bool,
+        quiet_reply: bool,
+        keep_seconds: Option<i64>,
+    ) -> Result<Arc<Post>, RoveError> {
+        self.send_files_data(
+            files,
+            caption,
+            reply_to,
+            thread,
+            formatted,
+            automatic,
+            quiet_reply,
+            keep_seconds,
+            None,
+            None,
+        )
+        .await
+    }
+
+    /// Like `send_files`, with custom data as in `send_data`.
+    #[uniffi::method(default(
+        caption = "", reply_to = None, thread = None, formatted = false, automatic = false, quiet_reply = false,
+        keep_seconds = None, data_type = None, data = None
+    ))]
+    #[allow(clippy::too_many_arguments, reason = "the other languages have named arguments with defaults")]
+    pub async fn send_files_data(
         &self,
         files: Vec<Arc<Attachment>>,
         caption: String,

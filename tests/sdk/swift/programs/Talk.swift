@@ -9,7 +9,7 @@ func talk(server: String, _ arguments: [String]) async throws {
     let timeline = try await chat.timeline()
     let sending = Task {
         for number in 0..<count {
-            try await chat.send(text: "\(handle) \(number)", dataType: "n", data: "\(number)").posted()
+            try await chat.sendData(text: "\(handle) \(number)", dataType: "n", data: "\(number)").posted()
             say("sent \(number + 1)")
         }
     }
