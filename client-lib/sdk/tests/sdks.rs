@@ -26,6 +26,7 @@ const DIFFERENCES: &[(Platform, &str, &str, &str)] = &[
     ),
     (Native, "Conversation", "preview readFile saveFile", "an app has paths, and names files by items"),
     (Native, "Conversation", "forwardFiles", "`forward` of the web takes the item, with its files"),
+    (Native, "Conversation", "sendData sendFilesData editData", "a new argument would break compiled Kotlin apps"),
     (Web, "Conversation", "summaries", "`summary` waits for the worker there; a native app calls it after each change"),
 ];
 
