@@ -81,10 +81,11 @@ impl Checks {
     pub(crate) async fn ask(&self, question: Question) -> Result<Verdict, ErrorCode> {
         let (began, backend, author) = (Instant::now(), question.backend, question.actor.account);
         let (node, partition) = (self.node_for(author), self.node.partition_of(question.conversation));
-        let rows = node.read(move |state| question.read(state, partition).map(|row| (question, row)));
-        let (question, Some(row)) = found(rows.await)? else { return Ok(Verdict::Unasked) };
-        let key = row.app_key();
-        let request = found(node.read_directory(move |directory| Request::read(directory, &question, key)).await)?;
+        let read = node.read_both(move |state, directory| {
+            let row = question.read(state, partition).map_err(drop)?;
+            row.map(|row| Request::read(directory, &question, row.app_key()).map_err(drop)).transpose()
+        });
+        let Some(request) = found(read.await)? else { return Ok(Verdict::Unasked) };
         let _place = self.calls.enter(backend, author).map_err(|limit| {
             self.node.stats().checks_busy.inc();
             self.warn(backend, &request.bot, "posts wait, because the check is overloaded", limit);

@@ -256,7 +256,7 @@ impl Node {
         &self,
         f: impl FnOnce(&StateDb) -> T + Send + 'static,
     ) -> Result<T, CallError> {
-        self.0.reads.state(&self.0.shared.stats, self.1.as_ref(), f).await
+        self.read_both(move |state, _| f(state)).await
     }
 
     /// Runs a short read on a snapshot that it shares with other such reads.
@@ -271,7 +271,15 @@ impl Node {
         &self,
         f: impl FnOnce(&dyn DirectoryRead) -> T + Send + 'static,
     ) -> Result<T, CallError> {
-        self.0.reads.directory(&self.0.shared.stats, self.1.as_ref(), f).await
+        self.read_both(move |_, directory| f(directory)).await
+    }
+
+    /// Reads the conversation state and the directory in one turn of the read pool.
+    pub(crate) async fn read_both<T: Send + 'static>(
+        &self,
+        f: impl FnOnce(&StateDb, &dyn DirectoryRead) -> T + Send + 'static,
+    ) -> Result<T, CallError> {
+        self.0.reads.run(&self.0.shared.stats, self.1.as_ref(), f).await
     }
 
     /// Returns the conversation state, for short reads on the caller's thread: a row or two that

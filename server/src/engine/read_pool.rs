@@ -173,29 +173,11 @@ impl ReadPool {
         Ok(())
     }
 
-    pub(super) async fn state<T: Send + 'static>(
+    pub(super) async fn run<T: Send + 'static>(
         &self,
         stats: &NodeStats,
         reader: Option<&Reader>,
-        f: impl FnOnce(&StateDb) -> T + Send + 'static,
-    ) -> Result<T, CallError> {
-        self.run(stats, reader, move |state, _| f(state)).await
-    }
-
-    pub(super) async fn directory<T: Send + 'static>(
-        &self,
-        stats: &NodeStats,
-        reader: Option<&Reader>,
-        f: impl FnOnce(&dyn DirectoryRead) -> T + Send + 'static,
-    ) -> Result<T, CallError> {
-        self.run(stats, reader, move |_, rows| f(rows)).await
-    }
-
-    async fn run<T: Send + 'static>(
-        &self,
-        stats: &NodeStats,
-        reader: Option<&Reader>,
-        f: impl FnOnce(&StateDb, &DirectoryRows<Box<Connection>>) -> T + Send + 'static,
+        f: impl FnOnce(&StateDb, &dyn DirectoryRead) -> T + Send + 'static,
     ) -> Result<T, CallError> {
         let (sender, receiver) = oneshot::channel();
         let job: Job = Box::new(move |state, rows| {
