@@ -55,7 +55,7 @@ def prepare(case: Case) -> None:
     if "key" in path or is_by_id:
         place = f"conversations/{path.get('key', 'by-id')}"
         conversation = call("PUT", place, {"members": dict.fromkeys(users, "member")})
-        if conversation and is_valid and "/messages" in case.path:
+        if conversation and is_valid and (is_by_id or "/messages" in case.path):
             author = case.body.get("as") if isinstance(case.body, dict) else None
             message = call("POST", f"{place}/messages", {"text": "Hello", "as": author})
             # The server chooses ids and seqs.

@@ -139,6 +139,18 @@ async fn edits_and_deletions_can_be_repeated_and_reach_devices_and_lists() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_group_of_a_user_can_be_deleted_but_no_direct_conversation() {
+    let ride = Ride::start().await;
+    let direct = ride.dan.create_direct(ride.ria.client().handle()).await.unwrap();
+    let group = ride.dan.create_group("Cash only", &[]).await.unwrap();
+    for (id, statuses) in [(direct, [403, 200]), (group, [204, 404]), (group, [204, 404])] {
+        let deleted = ride.status(&format!("DELETE conversations-by-id/{id}"), Value::Null).await;
+        let read = ride.app.call(&ride.server, &format!("GET conversations-by-id/{id}/messages"), Value::Null).await.0;
+        assert_eq!([deleted, read], statuses);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn data_keeps_its_digits_and_a_repeat_may_spell_it_differently() {
     const STORED: &str = r#"{"a":[1.10,{"x":null,"y":"é\n"}],"b":123456789012345678901234567890}"#;
     const OTHER: &str = r#"{ "b": 123456789012345678901234567890, "a": [ 1.10, {"y": "\u00e9\u000a", "x": null} ] }"#;

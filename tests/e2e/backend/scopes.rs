@@ -97,7 +97,7 @@ async fn every_route_needs_its_scope_a_valid_key_and_its_own_objects() {
         let expected = match route.line.as_str() {
             "GET users" | "GET conversations" | "GET events" => 200,
             "POST unread" if answer == json!({ "users": [], "unknown": ["ria"] }) => 200,
-            "DELETE conversations/ride" => 204,
+            line if line.starts_with("DELETE conversations") && line.matches('/').count() == 1 => 204,
             _ if creates(route) => 201,
             _ => 404,
         };
@@ -108,7 +108,7 @@ async fn every_route_needs_its_scope_a_valid_key_and_its_own_objects() {
     // The documented scope alone is enough. Deletions come last, the innermost first.
     let apps = SCOPES.map(|scope| (scope, App::with_scopes(&server, "rides", scope)));
     let ends = |route: &Route| route.line.starts_with("DELETE") || route.line.ends_with("suspend");
-    routes.sort_by_key(|route| (ends(route), std::cmp::Reverse(route.line.len())));
+    routes.sort_by_key(|route| (ends(route), std::cmp::Reverse(route.line.matches('/').count())));
     for route in &routes {
         let (status, answer) = route.call(&apps.iter().find(|app| app.0 == route.scope).unwrap().1, &server).await;
         assert!((200..300).contains(&status), "{}: {status} {answer}", route.line);

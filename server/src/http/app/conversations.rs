@@ -20,7 +20,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::Backend;
 use super::input::{Object, Segments, check_id, page_size};
 use super::members::MemberRole;
-use super::place::{KeyPath, Place, no_conversation, parse_id};
+use super::place::{IdPath, KeyPath, Place, no_conversation, parse_id};
 use super::users::no_user;
 use crate::http::accounts::short;
 use crate::http::error::{ApiError, ErrorBody};
@@ -269,11 +269,26 @@ pub(super) async fn delete_conversation(
     backend: Backend,
     Segments(KeyPath { key }): Segments<KeyPath>,
 ) -> Result<StatusCode, ApiError> {
-    let conversation = match backend.place(&key).await {
+    delete(&backend, backend.place(&key).await).await
+}
+
+/// Deletes a group, also one that a user has created. A direct conversation cannot be deleted.
+#[utoipa::path(delete, path = "/v1/app/conversations-by-id/{id}", security(("key" = ["conversations"])), params(IdPath),
+    responses((status = 204, description = "The back end has no group with this id any more")))]
+pub(super) async fn delete_conversation_by_id(
+    backend: Backend,
+    Segments(IdPath { id }): Segments<IdPath>,
+) -> Result<StatusCode, ApiError> {
+    delete(&backend, backend.place_by_id(&id).await).await
+}
+
+async fn delete(backend: &Backend, place: Result<Place, ApiError>) -> Result<StatusCode, ApiError> {
+    let conversation = match place {
         Err(error) if error.code() == ErrorCode::NotFound => return Ok(StatusCode::NO_CONTENT),
         found => found?.id,
     };
     let command = ConversationCommand::Group { conversation, change: GroupChange::Delete { by: backend.account() } };
-    backend.run(conversation, command, no_conversation(&key)).await?;
+    let no_group = "id: only groups can be deleted; delete the messages of this conversation instead";
+    backend.run(conversation, command, ApiError::new(ErrorCode::Forbidden, no_group)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
