@@ -36,10 +36,7 @@ pub struct AboutArgs {
 }
 
 pub async fn run(at: Option<&Path>, args: AboutArgs) -> Result<(), Failure> {
-    let client = profile::open(at).await?;
-    let result = set_and_show(&client, args).await;
-    client.close().await;
-    result
+    profile::run(at, async |client| set_and_show(client, args).await).await
 }
 
 async fn set_and_show(client: &Client, args: AboutArgs) -> Result<(), Failure> {

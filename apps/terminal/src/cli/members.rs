@@ -48,10 +48,7 @@ pub async fn run(at: Option<&Path>, args: MembersArgs) -> Result<(), Failure> {
     if !target::names_group(&args.group) {
         return Err(Failure::usage(format!("name a group: write '#{}', or its id", args.group)));
     }
-    let client = profile::open(at).await?;
-    let result = carry_out(&client, args).await;
-    client.close().await;
-    result
+    profile::run(at, async |client| carry_out(client, args).await).await
 }
 
 async fn carry_out(client: &Client, args: MembersArgs) -> Result<(), Failure> {

@@ -35,10 +35,7 @@ pub struct PeopleArgs {
 }
 
 pub async fn run(at: Option<&Path>, args: PeopleArgs) -> Result<(), Failure> {
-    let client = profile::open(at).await?;
-    let result = list(&client, &args).await;
-    client.close().await;
-    result
+    profile::run(at, async |client| list(client, &args).await).await
 }
 
 async fn list(client: &Client, args: &PeopleArgs) -> Result<(), Failure> {

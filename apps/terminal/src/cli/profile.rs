@@ -83,6 +83,17 @@ pub async fn open(given: Option<&Path>) -> Result<Client, Failure> {
     open_with(given, |_| {}).await.inspect(super::key_warning::print)
 }
 
+/// Opens the profile for one command, and closes it also after a failure.
+pub async fn run(
+    given: Option<&Path>,
+    command: impl AsyncFnOnce(&Client) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let client = open(given).await?;
+    let result = command(&client).await;
+    client.close().await;
+    result
+}
+
 /// Like [`open`], with changed options.
 pub async fn open_with(given: Option<&Path>, change: impl FnOnce(&mut Options)) -> Result<Client, Failure> {
     let mut options = existing(given)?;

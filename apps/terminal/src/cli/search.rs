@@ -20,10 +20,7 @@ use crate::wrap::clean_line;
 const CONNECT: Duration = Duration::from_secs(3);
 
 pub async fn run(at: Option<&Path>, args: SearchArgs) -> Result<(), Failure> {
-    let client = profile::open(at).await?;
-    let result = search(&client, &args).await;
-    client.close().await;
-    result
+    profile::run(at, async |client| search(client, &args).await).await
 }
 
 async fn query(client: &Client, args: &SearchArgs) -> Result<SearchQuery, Failure> {

@@ -46,10 +46,7 @@ The server needs the setting policy.signals. Signals are never encrypted end to 
 }
 
 pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
-    let client = profile::open(at).await?;
-    let result = carry_out(&client, command).await;
-    client.close().await;
-    result
+    profile::run(at, async |client| carry_out(client, command).await).await
 }
 
 async fn carry_out(client: &Client, command: Command) -> Result<(), Failure> {
