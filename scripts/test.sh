@@ -3,7 +3,7 @@
 #
 #   scripts/test.sh                  all tests
 #   scripts/test.sh --quick          the quick tier of tests/tiers.txt, which needs no optional tool
-#   scripts/test.sh --long           its long tier, and the web chat in Firefox
+#   scripts/test.sh --long           its long tier, and the tests in Firefox
 #   scripts/test.sh --rest [PART…]   all others, or only these parts: rust, interfaces, web
 #   scripts/test.sh NAME… [FLAG…]    the Rust tests whose names contain NAME. It builds only their
 #                                    programs. Flags go to nextest, or else to `cargo test`
@@ -137,11 +137,14 @@ web_tests() {
         return
     fi
     check "tests in Node" web_npm test
-    check "tests in browsers" web_npm run test:browser
-    if [ "$tier" = rest ]; then chat_tests_in chromium; else check "tests of the web chat" chat_npm test; fi
+    if [ "$tier" = rest ]; then tests_in chromium; else browser_tests; fi
 }
 
-chat_tests_in() { ROVE_BROWSER=${ROVE_BROWSER:-$1} check "tests of the web chat" chat_npm test; }
+browser_tests() {
+    check "tests in browsers" web_npm run test:browser
+    check "tests of the web chat" chat_npm test
+}
+tests_in() { ROVE_BROWSER=${ROVE_BROWSER:-$1} browser_tests; }
 
 interfaces_tests() {
     check "released interfaces" scripts/interfaces.sh
@@ -182,7 +185,7 @@ case $tier in
     long)
         select_tier
         check "tests" run_rust_and_simulations
-        if reason=$(web_tools_missing); then skipped "tests of apps/web: $reason"; else chat_tests_in firefox; fi
+        if reason=$(web_tools_missing); then skipped "tests in Firefox: $reason"; else tests_in firefox; fi
         ;;
     *) for part in $parts; do "${part}_tests"; done ;;
 esac
