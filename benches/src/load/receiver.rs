@@ -21,7 +21,7 @@ use crate::{Histogram, Progress, Span};
 /// Time limit for the next batch while events are missing. It allows an election and some retries.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// What the receiver does with a webhook.
+/// The response of the receiver to a webhook.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
     Accept,
@@ -30,7 +30,7 @@ pub enum Answer {
     Hold,
 }
 
-/// What has arrived. A repeated event counts once.
+/// The calls that have arrived. A repeated event counts once.
 #[derive(Debug, Clone, Default)]
 pub struct Received {
     pub checks: u64,

@@ -117,14 +117,14 @@ pub struct OutboxRow {
     pub refused: Option<ErrorCode>,
 }
 
-/// What the device knows about an account.
+/// The stored details of an account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NameRow {
     pub info: AccountInfo,
     pub app: AppInfo,
 }
 
-/// What an account is to the app's back end. Only profiles tell that.
+/// The relation of an account to the app's back end. Only profiles contain it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AppInfo {
     pub is_bot: bool,

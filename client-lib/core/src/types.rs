@@ -260,7 +260,7 @@ pub struct ConversationDetails {
     pub members: Vec<(AccountId, Role)>,
 }
 
-/// What is unread in all conversations of the main list, for a badge.
+/// The unread counts of all conversations of the main list, for a badge.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TotalUnread {

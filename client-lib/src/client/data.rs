@@ -1,4 +1,4 @@
-//! What an app adds to the chat: custom data, its user ids and signals. Also its policy and badge.
+//! Calls for apps with a back end: custom data, user ids, signals, the policy and the badge.
 
 use rove_client_core::client::Shows;
 use rove_client_core::compose::Message;

@@ -424,7 +424,7 @@ export interface ConversationSummary {
   readonly data?: unknown;
 }
 
-/** What is unread in all conversations of the filter `all`, for a badge. */
+/** The unread counts of all conversations of the filter `all`, for a badge. */
 export interface TotalUnread {
   /** The sum of `unread` of the summaries. */
   readonly messages: number;
@@ -442,7 +442,7 @@ export interface Signal {
   readonly data: unknown;
 }
 
-/** What the server lets its users do. Use it to hide buttons: the server decides. */
+/** The actions that the server allows. Use them to hide buttons: the server decides. */
 export interface Policy {
   /** Start direct conversations, create groups, add members, and create or use join links. */
   readonly createConversations: boolean;

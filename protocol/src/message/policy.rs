@@ -7,7 +7,7 @@ use crate::extension::Extensions;
 use crate::registry::WelcomeExtension;
 use crate::wire::{Reader, Wire as _};
 
-/// What a server lets its users do. The server enforces it; an app can hide what is forbidden.
+/// The actions that a server allows its users. It refuses the others, so an app can hide them.
 ///
 /// The default allows everything except signals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -19,7 +19,7 @@ use super::server::{Admin, failure};
 use crate::http::{Api, ApiError};
 use crate::secrets::Secret;
 
-/// What happens to a post whose check gets no answer.
+/// The handling of a post whose check gets no answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum OnFailure {

@@ -112,7 +112,7 @@ pub(crate) struct EventMember {
     pub(crate) role: EventRole,
 }
 
-/// What a message, an edit or a reaction says.
+/// The content of a message, an edit or a reaction.
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[schema(as = MessageContent)]
 #[allow(clippy::struct_excessive_bools, reason = "they are independent")]

@@ -20,7 +20,7 @@ pub(super) enum HookCommand {
     Check {
         #[command(flatten)]
         hook: HookArgs,
-        /// What happens without an answer [default: as before, or hold]
+        /// Hold or allow a post without an answer [default: as before, or hold]
         #[arg(long, value_enum)]
         on_failure: Option<OnFailure>,
     },

@@ -8,7 +8,7 @@ use toml::{Table, Value};
 
 use super::{ConfigError, Environment, WEB_PUSH_KEY, edit, wrong};
 
-/// What users may do. [`commented()`](super::commented()) describes each key.
+/// The rights of users. [`commented()`](super::commented()) describes each key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[expect(clippy::struct_excessive_bools, reason = "the switches are independent")]

@@ -1,4 +1,4 @@
-//! What the policy forbids, and what the users of a back end know of each other.
+//! Tests the switches of the policy, and the profiles that a back end's users can see.
 
 use std::collections::BTreeSet;
 

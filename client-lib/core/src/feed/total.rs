@@ -8,7 +8,7 @@ use crate::types::TotalUnread;
 pub(crate) struct Total {
     /// The unread messages and mentions, ascending by conversation.
     unread: Vec<(ConversationId, (u64, u64))>,
-    /// What the app has.
+    /// The total that the app has received.
     given: Option<TotalUnread>,
 }
 

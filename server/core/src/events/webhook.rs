@@ -29,7 +29,7 @@ pub enum Due {
     Events(Vec<Listed>),
 }
 
-/// What a webhook has yet to get from one partition.
+/// The backlog of a webhook in one partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Lag {
     pub waiting: u64,

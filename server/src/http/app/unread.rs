@@ -1,4 +1,4 @@
-//! What the users of a back end have not read, for badges and digests.
+//! Counts the unread messages of a back end's users, for badges and digests.
 
 use std::cmp::Reverse;
 
@@ -37,7 +37,7 @@ pub(super) struct UnreadCounts {
     unknown: Vec<String>,
 }
 
-/// What a user has not read in the conversations of this back end, also muted or archived.
+/// A user's unread counts in the conversations of this back end, also muted or archived.
 #[derive(Serialize, ToSchema)]
 pub(super) struct UnreadOfUser {
     id: String,
@@ -51,7 +51,7 @@ pub(super) struct UnreadOfUser {
     complete: bool,
 }
 
-/// What a user has not read in one conversation.
+/// A user's unread counts in one conversation.
 #[derive(Serialize, ToSchema)]
 pub(super) struct UnreadConversation {
     /// Null if a user has created the conversation.
