@@ -3,7 +3,6 @@
 import { useLayoutEffect, useMemo } from "preact/hooks";
 import { Later } from "../later.tsx";
 import { ConnectionBanner } from "../list/connection.tsx";
-import { Panel } from "../panel/panel.tsx";
 import { titleOf } from "../state/conversations.ts";
 import { describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
@@ -37,7 +36,7 @@ export function ChatPage({ id }: { id: string }) {
     return (
       <ChatContext.Provider value={chat}>
         <Conversation />
-        <Panel />
+        {!!(route.value.thread || route.value.panel) && <Later show={({ Panel }) => <Panel />} />}
       </ChatContext.Provider>
     );
   }

@@ -5,12 +5,16 @@ import { useMemo } from "preact/hooks";
 import { Composer } from "../chat/composer.tsx";
 import { Pane, useChat } from "../chat/model.ts";
 import { Timeline } from "../chat/timeline.tsx";
-import { Later } from "../later.tsx";
+import { LostMessages } from "../encryption/lost.tsx";
+import { Readers } from "../encryption/readers.tsx";
+import { Gallery } from "../files/gallery.tsx";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { addressOf, goUp, route } from "../state/route.ts";
 import { IconButton, PageTitle, type Parent } from "../ui/basics.tsx";
 import { t } from "../ui/language.ts";
+import { Details } from "./details.tsx";
+import { Pins } from "./pins.tsx";
 
 export function Panel() {
   const { thread, panel } = route.value;
@@ -18,28 +22,28 @@ export function Panel() {
   if (panel === "pins") {
     return (
       <Frame key={panel} title={t("Pinned messages")}>
-        <Later show={({ Pins }) => <Pins />} />
+        <Pins />
       </Frame>
     );
   }
   if (panel === "files") {
     return (
       <Frame key={panel} title={t("Pictures and files")}>
-        <Later show={({ Gallery }) => <Gallery />} />
+        <Gallery />
       </Frame>
     );
   }
   if (panel === "lost") {
     return (
       <Frame key={panel} title={t("Lost by the server")}>
-        <Later show={({ LostMessages }) => <LostMessages />} />
+        <LostMessages />
       </Frame>
     );
   }
   if (panel !== "details") return null;
   return (
     <Frame title={t("Details")}>
-      <Later show={({ Details }) => <Details />} />
+      <Details />
     </Frame>
   );
 }
@@ -79,7 +83,7 @@ function Thread({ root }: { root: number }) {
   return (
     <Frame title={t("Thread")} extra={button}>
       <Timeline pane={pane} />
-      {isEncrypted.value && <Later isOptional show={({ Readers }) => <Readers />} />}
+      {isEncrypted.value && <Readers />}
       {canPost.value && <Composer pane={pane} />}
     </Frame>
   );
