@@ -13,6 +13,10 @@ use super::Files;
 
 /// The page asks for its language here, with the tags that it wants in the query.
 pub(super) const PATH: &str = "/language.json";
+/// The page's file with all its texts.
+const TEMPLATE: &str = "/template.json";
+/// The page's file with the present key of each released text that was reworded.
+const REWORDED: &str = "/reworded.json";
 /// The language of the page itself. It needs no file.
 const ENGLISH: &str = "en";
 /// The plural categories of Unicode.
@@ -34,6 +38,14 @@ struct Language {
     #[serde(default)]
     direction: Option<Direction>,
     texts: Map<String, Value>,
+}
+
+impl Language {
+    /// Returns the texts. The translation of a reworded text also stands in for its present key.
+    fn present_texts(&self, reworded: &BTreeMap<String, String>) -> Map<String, Value> {
+        let carried = reworded.iter().filter_map(|(old, new)| Some((new.clone(), self.texts.get(old)?.clone())));
+        carried.chain(self.texts.clone()).collect()
+    }
 }
 
 #[derive(Debug, Clone, Copy, Deserialize, serde::Serialize)]
@@ -82,13 +94,19 @@ impl Languages {
         Ok(languages)
     }
 
-    /// Adds the answer for each language to the files of the page.
+    /// Adds the answer for each language to the files of the page, and warns of missing texts.
     pub fn add_to(&self, files: &mut Files) {
         let available: Vec<_> = self.0.iter().map(|(tag, it)| json!({ "tag": tag, "name": it.name })).collect();
+        let reworded: BTreeMap<String, String> = json_of(files, REWORDED).unwrap_or_default();
+        let template = json_of::<Language>(files, TEMPLATE).map(|it| it.texts).unwrap_or_default();
         for tag in self.0.keys() {
             // `pt` comes before `pt-BR`, so the regional texts replace the general ones.
             let layers = self.0.iter().filter(|(other, _)| is_within(tag, other)).map(|(_, language)| language);
-            let texts: Map<_, _> = layers.clone().flat_map(|language| language.texts.clone()).collect();
+            let texts: Map<_, _> = layers.clone().flat_map(|language| language.present_texts(&reworded)).collect();
+            let missing = template.keys().filter(|key| !texts.contains_key(*key)).count();
+            if missing > 0 && !is_within(tag, ENGLISH) {
+                tracing::warn!(language = %tag, missing, "some texts stay English; compare the file with {TEMPLATE}");
+            }
             let direction = layers.filter_map(|language| language.direction).next_back().unwrap_or(Direction::Ltr);
             let answer = json!({ "tag": tag, "direction": direction, "texts": texts, "available": available });
             let answer = Bytes::from(answer.to_string());
@@ -113,6 +131,10 @@ impl Languages {
         let tags = || self.0.keys().map(String::as_str);
         tags().rfind(|tag| is_within(wanted, tag)).or_else(|| tags().find(|tag| is_within(tag, base)))
     }
+}
+
+fn json_of<T: serde::de::DeserializeOwned>(files: &Files, path: &str) -> Option<T> {
+    serde_json::from_slice(&files.get(path, "")?.0.bytes).ok()
 }
 
 /// The name has no leading slash, so no address leads to it.
@@ -196,7 +218,8 @@ mod tests {
     }
 
     fn answer(languages: &Languages, wanted: &str) -> Value {
-        let mut files = Files::default();
+        let reworded = Bytes::from_static(br#"{"old": "new", "older": "newer"}"#);
+        let mut files: Files = [(REWORDED.to_owned(), reworded)].into_iter().collect();
         languages.add_to(&mut files);
         let (file, _) = files.get(&languages.file_for(&format!("wanted={wanted}")), "").unwrap();
         serde_json::from_slice(&file.bytes).unwrap()
@@ -231,6 +254,13 @@ mod tests {
         let regional = answer(&languages, "ar-EG");
         assert_eq!((&regional["texts"], &regional["direction"]), (&json!({"a": "1", "b": "3"}), &json!("rtl")));
         assert_eq!(answer(&languages, "ar")["texts"], json!({"a": "1", "b": "2"}));
+    }
+
+    #[test]
+    fn a_reworded_text_keeps_its_translation_until_it_has_a_new_one() {
+        let file = r#"{"name": "A", "texts": {"old": "1", "older": "2", "newer": "3"}}"#;
+        let german = answer(&read(&[("de.json", file)]).unwrap(), "de");
+        assert_eq!((&german["texts"]["new"], &german["texts"]["newer"]), (&json!("1"), &json!("3")));
     }
 
     #[test]
