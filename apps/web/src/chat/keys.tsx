@@ -1,9 +1,11 @@
 // The keys that work everywhere, and the list of all keys.
 
+import { changeChat } from "../list/neighbour.ts";
 import { route } from "../state/route.ts";
 import { phase } from "../state/session.ts";
 import { Section } from "../ui/basics.tsx";
 import { Dialog, show } from "../ui/dialog.tsx";
+import { entersText, isCommand, shortcutOf } from "../ui/keys.ts";
 import { t } from "../ui/language.ts";
 
 const IS_APPLE = /Mac|iPhone|iPad/.test(navigator.userAgent);
@@ -22,6 +24,7 @@ const SECTIONS: [string, string[][]][] = [
       [t("Previous or next unread chat"), ALT, SHIFT, "↑ ↓"],
       [t("Move through a list, the messages or a menu"), "↑ ↓"],
       [t("Open the menu of a message"), ENTER],
+      [t("Move through the links and buttons of a message"), t("key|Tab")],
       [t("Close or cancel"), t("key|Esc")],
       [t("Show this list"), CTRL, "/"],
     ],
@@ -75,18 +78,6 @@ export function showKeys(): void {
   );
 }
 
-/** Opens the neighbour of the open chat in the list as it is shown, with its filter. */
-function changeChat(isDown: boolean, isUnread: boolean): void {
-  const rows = [...document.querySelectorAll<HTMLAnchorElement>(".sidebar .row > a")];
-  if (!isDown) rows.reverse();
-  // The drawing of the list can lag behind a key that is held down.
-  const at = rows.findIndex(({ hash }) => hash.split("?")[0] === location.hash.split("?")[0]);
-  const others = [...rows.slice(at + 1), ...rows.slice(0, Math.max(at, 0))];
-  const next = others.find((row) => !isUnread || row.parentElement!.dataset.unread === "true");
-  next?.scrollIntoView({ block: "nearest" });
-  next?.click();
-}
-
 /** Moves the focus to a composer, so that the browser puts the pressed key there. */
 function focusComposer(target: Element): void {
   if (!route.value.conversation || target.closest("input, textarea, select")) return;
@@ -97,17 +88,15 @@ function focusComposer(target: Element): void {
 }
 
 addEventListener("keydown", (event) => {
-  const { key, altKey, shiftKey, metaKey } = event;
+  const { key, altKey, shiftKey } = event;
   if (event.defaultPrevented || phase.value !== "loggedIn" || document.querySelector("dialog[open]")) return;
-  // Windows reports AltGr, with which many keyboards type `@`, as Ctrl and Alt.
-  const isCommand = metaKey || (event.ctrlKey && !altKey);
-  if (altKey && !isCommand && (key === "ArrowUp" || key === "ArrowDown")) {
+  if (altKey && !isCommand(event) && (key === "ArrowUp" || key === "ArrowDown")) {
     event.preventDefault();
     changeChat(key === "ArrowDown", shiftKey);
-  } else if (isCommand && key === "/") {
+  } else if (shortcutOf(event) === "/") {
     event.preventDefault();
     showKeys();
-  } else if (isCommand ? key === "v" : /^(\S|Dead)$/u.test(key)) {
+  } else if (entersText(event)) {
     focusComposer(event.target as Element);
   }
 });

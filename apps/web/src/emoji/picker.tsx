@@ -8,6 +8,7 @@ import { useLoad } from "../state/hooks.ts";
 import { Empty } from "../ui/basics.tsx";
 import { dismiss } from "../ui/dialog.tsx";
 import { Icon } from "../ui/icon.tsx";
+import { entersText } from "../ui/keys.ts";
 import { isRightToLeft, plural, t } from "../ui/language.ts";
 import { type Catalogue, type Emoji, TONES, catalogue, loadCatalogue } from "./data.ts";
 import { recent, remember, search, textOf, tone } from "./data.ts";
@@ -183,7 +184,7 @@ function moveInGrid(event: KeyboardEvent, field: HTMLElement): void {
   if (event.key in moves) {
     event.preventDefault();
     (moves[event.key] as HTMLElement | undefined)?.focus();
-  } else if (/^(\S|Backspace)$/.test(event.key)) field.focus();
+  } else if (entersText(event) || event.key === "Backspace") field.focus();
 }
 
 /** The name of the emoji under the pointer, and the skin tones. */
