@@ -1,6 +1,7 @@
 // Finds the texts in a script, and what would not follow the language in a script or a style.
 
 import { parsers } from "prettier/plugins/typescript";
+import { LABEL_SELECTOR, misuseOf, readsLabel, readsModifier } from "./misuse.mjs";
 
 /** Attributes and properties whose values the user sees or hears. */
 const SHOWN =
@@ -64,12 +65,30 @@ function collect({ callee, arguments: [first, one, other] }, texts) {
   return isConflict && `"${key}" has other forms in another place`;
 }
 
+/** Returns the uses of a variable that follow its declaration, each with its parents. */
+function usesOf({ id, range }, parents) {
+  const at = parents.findIndex(({ type }) => type === "BlockStatement" || type === "Program");
+  const isUse = ([node]) => node.type === "Identifier" && node.name === id.name && node.range[0] >= range[1];
+  return [...walk(parents[at], parents.slice(at + 1))].filter(isUse);
+}
+
+const NO_LABELS = "select by a class, because labels are translated";
+
+/** Returns a problem if a node would fail in another language or keyboard layout. */
+function dependenceOf(path, node, parents) {
+  if (readsModifier(path, node)) return "read shortcuts with shortcutOf() of ui/keys.ts";
+  if (LABEL_SELECTOR.test(isString(node) ? node.value : (node.value?.cooked ?? ""))) return NO_LABELS;
+  const misuse = (isText(node) || readsLabel(node)) && misuseOf(node, parents, usesOf);
+  return misuse && `a translated text is only for people, but this one reaches ${misuse}`;
+}
+
 /** Adds the texts of a script to the map `texts`, and returns its problems. */
 export function scanScript(path, source, texts) {
   const problems = [];
   for (const [node, parents] of walk(parsers.typescript.parse(source, { filepath: path }))) {
     const literal = literalOf(node, parents);
-    const problem = isText(node) ? collect(node, texts) : literal && `pass "${literal}" through t()`;
+    const ofText = isText(node) ? collect(node, texts) : literal && `pass "${literal}" through t()`;
+    const problem = ofText || dependenceOf(path, node, parents);
     if (problem) problems.push(`${path}:${source.slice(0, node.range[0]).split("\n").length}: ${problem}`);
   }
   return problems;
@@ -89,9 +108,10 @@ function isUneven(line) {
   return property === "border-radius" ? first !== second || third !== fourth : second !== fourth;
 }
 
-/** Returns the lines of a style that name the left or the right side. */
+/** Returns the lines of a style that name the left or the right side, or select by a label. */
 export function scanStyle(path, source) {
   return source.split("\n").flatMap((line, index) => {
+    if (LABEL_SELECTOR.test(line)) return `${path}:${index + 1}: ${NO_LABELS}`;
     const isPhysical = SIDE.test(line) || SIDE_VALUE.test(line) || isUneven(line);
     if (!isPhysical || line.includes("/* physical */")) return [];
     return `${path}:${index + 1}: use a logical property for "${line.trim()}"`;

@@ -16,10 +16,15 @@ for (const name of readdirSync("src", { recursive: true, encoding: "utf8" }).toS
   if (/\.tsx?$/.test(name)) problems.push(...scanScript(path, readFileSync(path, "utf8"), texts));
 }
 
+// The server gives the translation of a released text to its present key.
+for (const key of Object.values(JSON.parse(readFileSync("reworded.json", "utf8")))) {
+  if (!texts.has(key)) problems.push(`reworded.json: the page no longer has the text "${key}"`);
+}
+
 const sorted = [...texts].toSorted(([one], [other]) => (one < other ? -1 : 1));
 const catalogue = `${JSON.stringify({ name: "English", direction: "ltr", texts: Object.fromEntries(sorted) }, null, 2)}\n`;
 if (!process.argv.includes("--check")) writeFileSync(CATALOGUE, catalogue);
 else if (readFileSync(CATALOGUE, "utf8") !== catalogue) problems.push(`${CATALOGUE} is stale: run npm run texts`);
 
-for (const problem of problems) console.error(problem);
+for (const problem of new Set(problems)) console.error(problem);
 process.exitCode = problems.length > 0 ? 1 : 0;

@@ -47,3 +47,31 @@ test("the scanner finds styles that name a side", () => {
   const good = ["inset-inline-end: 0;", "inset: calc(1px + 2px) 0 auto;", "left: 0; /* physical */"];
   for (const line of good) assert.deepEqual(scanStyle("a.css", line), [], line);
 });
+
+test("the scanner refuses code that depends on a language or a layout", () => {
+  const uses = [
+    "types.includes(X)",
+    "event.key === X",
+    "switch (key) { case X: }",
+    "moves[X]",
+    "moves = { [X]: 1 }",
+    "[X].includes(key)",
+    "document.querySelector(`.${X}`)",
+    "localStorage.getItem(X)",
+    "localStorage.view = X",
+    "addEventListener(X, run)",
+    "client.report({ kind: X })",
+    "<input name={X} />",
+    "<p data-state={X} />",
+  ];
+  const texts = ['t("Files")', 't("Files").toLowerCase()', '(a ? t("Files") : b)', "word", "button.ariaLabel"];
+  const count = (source: string) => scanScript("a.tsx", `const word = t("Files"); ${source}`, new Map()).length;
+  for (const text of texts) {
+    for (const use of uses) assert.equal(count(use.replace("X", text)), 1, `${use} with ${text}`);
+    assert.equal(count(`toast(${text}); <p title={${text}}>{${text}}</p>`), 0, text);
+  }
+  for (const source of ["find('[title=Close]')", "find(`[aria-label^=${a}]`)", "event.ctrlKey"]) {
+    assert.equal(count(source), 1, source);
+  }
+  assert.equal(scanStyle("a.css", '[aria-label="Close"] {').length, 1);
+});
