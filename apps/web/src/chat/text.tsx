@@ -3,8 +3,8 @@
 import type { ComponentChild } from "preact";
 import type { TextSpan } from "rove-client";
 import { showProfile } from "../later.tsx";
-import { pendingLink } from "../state/route.ts";
 import { client } from "../state/session.ts";
+import { LINK } from "../ui/links.ts";
 
 export { summarize } from "./summary.ts";
 
@@ -83,15 +83,10 @@ function Mention({ span }: { span: TextSpan }) {
 }
 
 /** The client finds only web addresses. This check keeps a bug there from running scripts. */
-function Link({ url }: { url: string }) {
+export function Link({ url }: { url: string }) {
   if (!/^https?:\/\//i.test(url)) return <>{url}</>;
-  function joinHere(event: Event) {
-    if (![location.origin, `https://${location.host}`].some((it) => url.startsWith(`${it}/j#`))) return;
-    event.preventDefault();
-    pendingLink.value = url;
-  }
   return (
-    <a href={url} target="_blank" rel="noopener noreferrer" dir="ltr" onClick={joinHere}>
+    <a href={url} dir="ltr" {...LINK}>
       {url}
     </a>
   );
