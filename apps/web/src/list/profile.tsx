@@ -1,6 +1,7 @@
 // The card of an account, which a click on its name opens.
 
-import { accountOf, describePresence, usePresence } from "../state/accounts.ts";
+import { Description } from "../chat/description.tsx";
+import { accountOf, describePresence, statusOf, usePresence } from "../state/accounts.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { client, may } from "../state/session.ts";
@@ -17,7 +18,7 @@ function Profile({ id }: { id: string }) {
   const presence = usePresence([id]).get(id);
   const isMe = id === client.account;
   const about = describePresence(presence && { ...presence, status: undefined });
-  const status = profile?.status?.text;
+  const status = statusOf(profile)?.text;
   return (
     <Dialog title={t("Profile")}>
       <div class="profile">
@@ -28,7 +29,7 @@ function Profile({ id }: { id: string }) {
             <bdi>@{handle}</bdi> {profile?.isBot && <span class="tag">{t("Bot")}</span>}
           </p>
         )}
-        {status && <p dir="auto">{status}</p>}
+        <Description text={status} />
         {about && !isMe && <p>{about}</p>}
         {handle && !isDeleted && !isMe && may("createConversations") && (
           <button class="button primary" onClick={() => (dismiss(), void attempt(enter(client.createDirect(handle))))}>

@@ -1,16 +1,19 @@
 // The facts and the settings of a conversation.
 
 import type { Account, NotifyLevel, Right, Role } from "rove-client";
+import { Description } from "../chat/description.tsx";
 import { type Chat, useChat } from "../chat/model.ts";
 import { EncryptionDetails } from "../encryption/conversation.tsx";
 import { PictureButton } from "../files/picture-button.tsx";
 import { block, mayBlock, report } from "../list/menus.tsx";
+import { statusOf } from "../state/accounts.ts";
 import { titleOf } from "../state/conversations.ts";
 import { attempt } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { HOME, goUp } from "../state/route.ts";
 import { client, may } from "../state/session.ts";
 import { ConversationAvatar, LineButton, Section } from "../ui/basics.tsx";
+import { isOver } from "../ui/clock.ts";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { type Choices, Field, Select, Switch } from "../ui/form.tsx";
 import { formatDuration, formatFull } from "../ui/format.ts";
@@ -62,7 +65,7 @@ export function Details() {
           <ConversationAvatar summary={summary} />
         )}
         <h3 dir="auto">{titleOf(summary)}</h3>
-        {peer ? <About account={peer} /> : settings.topic && <p dir="auto">{settings.topic}</p>}
+        {peer ? <About account={peer} /> : <Description text={settings.topic} />}
         {isMember && can.edit && (
           <button class="button" onClick={() => show(<EditDialog chat={chat} />)}>
             {t("Edit name and topic")}
@@ -132,7 +135,7 @@ function About({ account }: { account: Account }) {
       <p>
         <bdi>@{account.handle}</bdi> {profile?.isBot && <span class="tag">{t("Bot")}</span>}
       </p>
-      {profile?.status && <p dir="auto">{profile.status.text}</p>}
+      <Description text={statusOf(profile)?.text} />
     </>
   );
 }
@@ -140,14 +143,19 @@ function About({ account }: { account: Account }) {
 function Preferences() {
   const { conversation, summary } = useChat();
   const { id, notify, notifyUntilMs, isFavourite, settings, can } = summary.value;
+  const hasEnded = isOver(notifyUntilMs);
   const keep = settings.keepSeconds ?? 0;
   const keeps = [...new Set([...KEEP_SECONDS, keep])].map((it) => [it, it ? formatDuration(it) : t("Off")] as const);
   return (
     <Section title={t("Settings")}>
       <Select
-        label={notifyUntilMs ? t("Notify me (until {time})", { time: formatFull(notifyUntilMs) }) : t("Notify me")}
+        label={
+          notifyUntilMs && !hasEnded
+            ? t("Notify me (until {time})", { time: formatFull(notifyUntilMs) })
+            : t("Notify me")
+        }
         choices={LEVELS}
-        value={notify}
+        value={hasEnded ? "default" : notify}
         save={(level) => client.setNotify(id, level)}
       />
       <Select

@@ -3,6 +3,7 @@ import { useChat } from "../chat/model.ts";
 import { DURATIONS } from "../list/menus.tsx";
 import { copy } from "../platform/files.ts";
 import { IconButton, LineButton, Section } from "../ui/basics.tsx";
+import { isOver } from "../ui/clock.ts";
 import { FormDialog, confirm, show } from "../ui/dialog.tsx";
 import { Field, Select, Switch, endAfter } from "../ui/form.tsx";
 import { formatFull } from "../ui/format.ts";
@@ -53,9 +54,9 @@ function describeLink({ used, maxUses, untilMs, approval }: Link): string {
   const uses = maxUses
     ? plural(maxUses, "Used {used} of {count} time", "Used {used} of {count} times", { used })
     : plural(used, "Used {count} time", "Used {count} times");
-  return [uses, untilMs && t("valid until {time}", { time: formatFull(untilMs) }), approval && t("needs approval")]
-    .filter(Boolean)
-    .join(" · ");
+  const time = untilMs && formatFull(untilMs);
+  const end = time && (isOver(untilMs) ? t("expired on {time}", { time }) : t("valid until {time}", { time }));
+  return [uses, end, approval && t("needs approval")].filter(Boolean).join(" · ");
 }
 
 function LinkDialog({ conversation }: { conversation: Conversation }) {

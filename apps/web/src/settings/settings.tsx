@@ -7,7 +7,7 @@ import { PictureButton } from "../files/picture-button.tsx";
 import { enter } from "../list/actions.tsx";
 import { DURATIONS } from "../list/menus.tsx";
 import { theme } from "../platform/theme.ts";
-import { accountOf } from "../state/accounts.ts";
+import { accountOf, statusOf } from "../state/accounts.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { useLoad } from "../state/hooks.ts";
 import { HOME, goUp } from "../state/route.ts";
@@ -56,7 +56,7 @@ export function Settings() {
 function Profile() {
   const { id, name, handle, avatar } = accountOf(client.account);
   const { value: profile, reload } = useLoad(() => client.profile(id), []);
-  const status = profile?.status;
+  const status = statusOf(profile);
   const picture = <Avatar id={id} name={name} avatar={avatar} />;
 
   async function saveName({ text = "" }) {

@@ -1,7 +1,8 @@
 // The names and the presence of accounts.
 
 import { type Signal, signal } from "@preact/signals";
-import type { Account, Presence } from "rove-client";
+import type { Account, Presence, Status } from "rove-client";
+import { isOver } from "../ui/clock.ts";
 import { formatMoment } from "../ui/format.ts";
 import { isEnglish, t } from "../ui/language.ts";
 import { ignore } from "./errors.ts";
@@ -43,7 +44,12 @@ export function usePresence(accounts: readonly string[]): Map<string, Presence> 
   return new Map(current.map((presence) => [presence.account, presence]));
 }
 
+/** Returns the status of a profile or a presence, until it ends. */
+export function statusOf({ status }: { status?: Status } = {}): Status | undefined {
+  return isOver(status?.untilMs) ? undefined : status;
+}
+
 export function describePresence(presence?: Presence): string {
   const seen = presence?.lastSeenMs && t("last seen {time}", { time: formatMoment(presence.lastSeenMs) });
-  return [presence?.isOnline ? t("online") : seen, presence?.status?.text].filter(Boolean).join(" · ");
+  return [presence?.isOnline ? t("online") : seen, statusOf(presence)?.text].filter(Boolean).join(" · ");
 }

@@ -1,5 +1,7 @@
 // Times and numbers, in the locale of the browser. Words within sentences follow the language.
 
+import { computed } from "@preact/signals";
+import { today } from "./clock.ts";
 import { language, plural, t } from "./language.ts";
 
 export { formatNumber } from "./language.ts";
@@ -10,9 +12,10 @@ export const DAY_MS = 24 * HOUR_MS;
 const wordLocale = () => language.locale ?? (navigator.language.startsWith("en") ? navigator.language : "en-GB");
 
 function format(options: Intl.DateTimeFormatOptions): (timeMs: number) => string {
-  let formatter: Intl.DateTimeFormat | undefined;
+  // A formatter keeps the time zone in which it was made.
+  const formatter = computed(() => (today(), new Intl.DateTimeFormat(language.locale, options)));
   // Another account chooses some times, and `Intl` throws above the range of `Date`.
-  return (timeMs) => (formatter ??= new Intl.DateTimeFormat(language.locale, options)).format(Math.min(timeMs, 8e15));
+  return (timeMs) => formatter.value.format(Math.min(timeMs, 8e15));
 }
 
 export const formatTime = format({ timeStyle: "short" });
@@ -24,7 +27,7 @@ const formatOldDate = format({ day: "numeric", month: "short", year: "numeric" }
 
 /** Returns the number of midnights between a time and now. */
 export function daysAgo(timeMs: number): number {
-  return Math.round((new Date().setHours(0, 0, 0, 0) - new Date(timeMs).setHours(0, 0, 0, 0)) / DAY_MS);
+  return Math.round((today().setHours(0, 0, 0, 0) - new Date(timeMs).setHours(0, 0, 0, 0)) / DAY_MS);
 }
 
 export function formatDay(timeMs: number, older = formatDate): string {
@@ -35,7 +38,7 @@ export function formatDay(timeMs: number, older = formatDate): string {
 /** Returns the time for today, and otherwise the day. A day of another year has that year. */
 export function formatMoment(timeMs: number): string {
   if (daysAgo(timeMs) === 0) return formatTime(timeMs);
-  const isThisYear = new Date(timeMs).getFullYear() === new Date().getFullYear();
+  const isThisYear = new Date(timeMs).getFullYear() === today().getFullYear();
   return formatDay(timeMs, isThisYear ? formatShortDate : formatOldDate);
 }
 
