@@ -2,12 +2,12 @@
 
 import type { FileInfo, TimelineItem } from "rove-client";
 import { type Pane, useChat } from "../chat/model.ts";
-import { withExtras } from "../later.tsx";
+import { Later, withExtras } from "../later.tsx";
 import { attempt } from "../state/errors.ts";
 import { formatLength, formatSize } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
-import { Sound } from "./sound.tsx";
+import { LINK } from "../ui/links.ts";
 import { Thumbnail } from "./thumbnail.tsx";
 import { Failure, Ring, useDownload } from "./transfer.tsx";
 
@@ -28,7 +28,7 @@ export function Attachments({ item, pane }: { item: TimelineItem; pane: Pane }) 
           ))}
         </div>
       )}
-      {item.files.map((file) => !isVisual(file) && !isLink(file) && <Card key={file.id} file={file} />)}
+      {item.files.map((file) => !isVisual(file) && !isLink(file) && <Card key={file.id} item={item} file={file} />)}
     </>
   );
 }
@@ -66,8 +66,9 @@ export function Tile({ file, span, onOpen }: { file: FileInfo; span?: number; on
   );
 }
 
-export function Card({ file }: { file: FileInfo }) {
-  return file.kind === "voice" || file.kind === "audio" ? <Sound file={file} /> : <FileCard file={file} />;
+export function Card({ item, file }: { item: TimelineItem; file: FileInfo }) {
+  if (file.kind !== "voice" && file.kind !== "audio") return <FileCard file={file} />;
+  return <Later show={({ Sound }) => <Sound item={item} file={file} />} />;
 }
 
 function FileCard({ file }: { file: FileInfo }) {
@@ -100,7 +101,7 @@ export function LinkCard({ file }: { file: FileInfo }) {
   const { url = "", name, description } = file;
   if (!/^https?:\/\//i.test(url) || !URL.canParse(url)) return null;
   return (
-    <a class="page-card" href={url} target="_blank" rel="noopener noreferrer" title={url}>
+    <a class="page-card" href={url} title={url} {...LINK}>
       <span class="grow">
         <small dir="ltr">{new URL(url).host}</small>
         <b dir="auto">{name}</b>

@@ -55,9 +55,9 @@ export function Gallery() {
     .flatMap((item) => item.files.filter(TABS[tab].has).map((file) => ({ item, file })))
     .reverse();
   const hasOlder = !!items?.length && !isComplete && items[0]!.kind !== "created";
-  function entry(file: FileInfo) {
+  function entry(item: TimelineItem, file: FileInfo) {
     if (isVisual(file)) return <Tile file={file} onOpen={() => showViewer(chat, found, file)} />;
-    return isLink(file) ? <LinkCard file={file} /> : <Card file={file} />;
+    return isLink(file) ? <LinkCard file={file} /> : <Card item={item} file={file} />;
   }
   return (
     <div class="details gallery">
@@ -71,7 +71,7 @@ export function Gallery() {
       <ul data-tab={tab}>
         {shown.map(({ item, file }) => (
           <li key={file.id}>
-            {entry(file)}
+            {entry(item, file)}
             <Caution item={item} inEncrypted={chat.isEncrypted.value} />
           </li>
         ))}

@@ -8,7 +8,8 @@ import { HOUR_MS, formatLength } from "../ui/format.ts";
 import { t } from "../ui/language.ts";
 import { toast } from "../ui/notices.tsx";
 import { nameOfCapture, useDevice } from "./devices.ts";
-import { BARS, Wave, silence, toBars } from "./sound.tsx";
+import { silence } from "./player.ts";
+import { BARS, Wave, toBars } from "./sound.tsx";
 import type { Attached } from "./tray.ts";
 
 /** The formats and their endings. More devices can play the earlier ones. */
@@ -88,6 +89,12 @@ export function Recorder({ onEnd }: RecorderProps) {
   const choice = useRef<"send" | "discard" | undefined>(undefined);
   const bar = useRef<HTMLDivElement>(null!);
 
+  // A reload would lose the recording.
+  useLayoutEffect(() => {
+    const warn = (event: Event) => event.preventDefault();
+    addEventListener("beforeunload", warn);
+    return () => removeEventListener("beforeunload", warn);
+  }, []);
   useLayoutEffect(() => (silence(), bar.current.querySelector<HTMLElement>(".primary")!.focus()), []);
   useLayoutEffect(() => void (error && (toast(error), onEnd(undefined, false))), [error]);
   useLayoutEffect(() => {

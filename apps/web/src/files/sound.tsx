@@ -1,77 +1,72 @@
-// The player of voice messages and of music.
+// The controls of voice messages and of music.
 
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { FileInfo } from "rove-client";
-import { ignore } from "../state/errors.ts";
+import { signal, useComputed } from "@preact/signals";
+import { useLayoutEffect } from "preact/hooks";
+import type { FileInfo, TimelineItem } from "rove-client";
+import { useChat } from "../chat/model.ts";
+import { addressOf, go } from "../state/route.ts";
+import { IconButton } from "../ui/basics.tsx";
 import { formatLength, formatSize } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
 import { formatNumber, t } from "../ui/language.ts";
-import { Failure, NOT_SHOWN, Ring, useDownload } from "./transfer.tsx";
+import * as player from "./player.ts";
+import { Failure, Ring } from "./transfer.tsx";
 
 /** 40 bars: each is about 5 px wide in a message. */
 export const BARS = 40;
 
-const SPEEDS = [1, 1.5, 2];
+/** The tracks that have their controls in a timeline or in the gallery. */
+const shown = signal<readonly player.Track[]>([]);
 
-/** A container such as MP4 counts as a video, even if it has only sound. */
-export const PLAYABLE = /^(audio|video)\//;
-
-/** Pauses all players, except one. */
-export function silence(except?: EventTarget | null): void {
-  for (const player of document.querySelectorAll("audio")) if (player !== except) player.pause();
+export function Sound({ item, file }: { item: TimelineItem; file: FileInfo }) {
+  const track = { conversation: useChat().conversation.id, item, file };
+  useLayoutEffect(() => {
+    // An own message can play before it has a position.
+    if (player.isCurrent(track)) player.follow(track);
+    shown.value = [...shown.value, track];
+    return () => (shown.value = shown.value.filter((other) => other !== track));
+  }, [item.position]);
+  return <Controls key={player.keyOf(track)} track={track} />;
 }
 
-export function Sound({ file }: { file: FileInfo }) {
-  const download = useDownload();
-  const audio = useRef<HTMLAudioElement>(null!);
-  const [state, setState] = useState({ isPlaying: false, timeMs: 0, lengthMs: file.durationMs, speed: 1 });
-  const { isPlaying, timeMs, lengthMs, speed } = state;
-  useLayoutEffect(() => () => audio.current?.pause(), []);
+/** The bar above the page, for an unfinished sound whose message the user has left. */
+export function PlayerBar() {
+  useLayoutEffect(() => player.stop, []);
+  const track = player.current.value;
+  if (!track || shown.value.some(player.isCurrent)) return null;
+  const isActive = player.isPlaying.value || player.download.progress.value !== undefined;
+  if (!isActive && player.placeOf(track).timeMs === 0) return null;
+  const { isMine, authorName, position, thread } = track.item;
+  return (
+    <section class="player" aria-label={t("Player")}>
+      <Controls key={player.keyOf(track)} track={track} />
+      <button class="stack" onClick={() => go(addressOf(track.conversation, { at: position, thread }))}>
+        <bdi>{isMine ? t("You") : authorName}</bdi>
+        <small>{t("Show message")}</small>
+      </button>
+      <IconButton icon="close" label={t("Close the player")} onClick={player.stop} />
+    </section>
+  );
+}
 
-  function read() {
-    const { paused, ended, currentTime, duration, playbackRate } = audio.current;
-    // The recordings of browsers lack their length, so a player knows too little or nothing.
-    const lengthMs = Math.max(Number.isFinite(duration) ? duration * 1000 : 0, file.durationMs);
-    setState({ isPlaying: !paused && !ended, timeMs: ended ? 0 : currentTime * 1000, lengthMs, speed: playbackRate });
-  }
-  async function toggle() {
-    const player = audio.current;
-    if (download.progress.value !== undefined) return download.cancel();
-    if (isPlaying) return player.pause();
-    if (!player.src || player.error) {
-      const url = await download.open(file, PLAYABLE);
-      if (!url) return;
-      player.src = url;
-      player.currentTime = timeMs / 1000;
-    }
-    player.play().catch(ignore);
-  }
-  function seek(toMs: number) {
-    if (audio.current.src) audio.current.currentTime = toMs / 1000;
-    setState({ ...state, timeMs: toMs });
-  }
-  const faster = () => (audio.current.playbackRate = SPEEDS[SPEEDS.indexOf(speed) + 1] ?? 1);
-
-  const share = download.progress.value;
+function Controls({ track }: { track: player.Track }) {
+  const { file } = track;
+  // The progress of another track does not draw these controls again.
+  const { timeMs, speed, lengthMs = file.durationMs } = useComputed(() => player.placeOf(track)).value;
+  const download = player.isCurrent(track) ? player.download : undefined;
+  const isPlaying = !!download && player.isPlaying.value;
+  const share = download?.progress.value;
   const name = file.kind === "voice" ? t("voice message") : file.name;
   const action = isPlaying ? t("Pause {name}", { name }) : t("Play {name}", { name });
   const length = lengthMs ? formatLength(lengthMs) : formatSize(file.size);
   const hasStarted = isPlaying || timeMs > 0;
   return (
     <div class="file sound">
-      <audio
-        ref={audio}
-        onPlay={({ target }) => (silence(target), read())}
-        onPause={read}
-        onTimeUpdate={read}
-        onRateChange={read}
-        onError={() => (audio.current.pause(), (download.error.value = NOT_SHOWN))}
-      />
       <div class="file-line">
         <button
           class="disc"
           aria-label={share === undefined ? action : t("Stop loading {name}", { name })}
-          onClick={toggle}
+          onClick={() => player.toggle(track)}
         >
           {share !== undefined ? <Ring share={share} /> : <Icon name={isPlaying ? "pause" : "play"} />}
         </button>
@@ -87,19 +82,19 @@ export function Sound({ file }: { file: FileInfo }) {
               max={lengthMs}
               step="any"
               value={timeMs}
-              onInput={({ currentTarget }) => seek(currentTarget.valueAsNumber)}
+              onInput={({ currentTarget }) => player.seek(track, currentTarget.valueAsNumber)}
               onKeyDown={(event) => /^(Arrow|Home|End)/.test(event.key) && event.stopPropagation()}
             />
           </span>
           <small>{hasStarted ? `${formatLength(timeMs)} / ${length}` : length}</small>
         </span>
         {hasStarted && (
-          <button class="chip" aria-label={t("Speed: {speed}×", { speed })} onClick={faster}>
+          <button class="chip" aria-label={t("Speed: {speed}×", { speed })} onClick={() => player.changeSpeed(track)}>
             {formatNumber(speed)}×
           </button>
         )}
       </div>
-      <Failure text={download.error.value} />
+      <Failure text={download?.error.value ?? ""} />
     </div>
   );
 }

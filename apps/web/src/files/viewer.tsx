@@ -13,7 +13,7 @@ import { Modal, dismiss, show } from "../ui/dialog.tsx";
 import { formatFull } from "../ui/format.ts";
 import { isRightToLeft, t } from "../ui/language.ts";
 import { isVisual } from "./attachments.tsx";
-import { PLAYABLE, silence } from "./sound.tsx";
+import { PLAYABLE, silence } from "./player.ts";
 import { Failure, NOT_SHOWN, Ring, useDownload } from "./transfer.tsx";
 
 /** 60 px: farther than a finger moves in a tap. */
