@@ -11,6 +11,14 @@ Events on standard output, each with the time of the monotonic clock in "at":
     {"event": "received", "conversation": 0, "position": 7, "text": "…"}
     {"event": "acknowledged", "text": "…"}
     {"event": "note", "text": "…"}                    only for the log
+
+Only the web chat has these:
+
+    {"do": "hide"}                                    a message then counts with its notification
+    {"do": "visit", "restarts": false}                opens the page again, in a new tab or browser
+    {"event": "hidden"}
+    {"event": "posted", "text": "…"}                  the page has got the key that sends
+    {"event": "listed", "navigated": 12.5}            the list is drawn; when its navigation began
 """
 
 import asyncio

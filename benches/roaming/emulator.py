@@ -86,6 +86,9 @@ class Forwarder:
     def forget(self, number: int) -> None:
         self.links[number][0].forget()
 
+    def cut(self, number: int) -> None:
+        self.links[number][0].cut()
+
     def set_down(self, number: int, is_down: bool) -> None:
         self.links[number][0].is_down = is_down
 
@@ -211,6 +214,10 @@ class Network:
     def forget(self) -> None:
         """Makes the NAT forget all mappings."""
         self.emulator.call("forget", self.number)
+
+    def cut(self) -> None:
+        """Silences all present connections. The device keeps its address."""
+        self.emulator.call("cut", self.number)
 
     def set_down(self, is_down: bool) -> None:
         self.emulator.call("set_down", self.number, is_down)

@@ -69,6 +69,8 @@ class Lane:
         self.has_session = False
         # The sessions of the preparation do not count.
         self.is_measuring = False
+        # The web chat's last events "hidden" and "listed".
+        self.page: dict[str, Event] = {}
         self.log = (directory / "events.log").open("a", buffering=1)
         self.began = now()
 
@@ -89,7 +91,8 @@ class Lane:
         await self.start_partner()
         await self.start_device()
         await self.connected(self.device)
-        for conversation in range(conversations):
+        # The web chat shows one conversation.
+        for conversation in range(1 if self.system.is_browser else conversations):
             self.post(is_up=True, conversation=conversation)
             self.post(is_up=False, conversation=conversation)
         if not await self.until(lambda: not self.undelivered):
@@ -122,6 +125,12 @@ class Lane:
         if app.session is None:
             raise app.process.failure(f"has no session after {PATIENCE:.0f} s")
         return app.session
+
+    async def page_event(self, name: str) -> Event:
+        """Waits for an event of the web chat, and takes it."""
+        if not await self.until(lambda: name in self.page):
+            raise self.device.process.failure(f"does not report {name!r}")
+        return self.page.pop(name)
 
     def post(self, *, is_up: bool, conversation: int = 0, file: Path | None = None) -> Message:
         number = len(self.messages)
@@ -178,6 +187,8 @@ class Lane:
         """Records one repeat. A message that has not arrived counts with its wait so far."""
         ended = [Message(each.is_up, each.posted, min(each.delivered, now())) for each in messages]
         self.row.add_times("delivery", (each.delay for each in ended))
+        for name, is_up in (("down", False), ("up", True)):
+            self.row.add_times(name, (each.delay for each in ended if each.is_up == is_up))
         self.row.add_times("silence", [longest_silence(ended, since)])
         self.row.counts["repeats"] += 1
 
@@ -197,6 +208,9 @@ class Lane:
         who = "device" if is_device else "partner"
         if event["event"] == "note":
             self.note(f"{who}: {event['text']}", event["at"])
+        elif event["event"] in ("hidden", "listed"):
+            self.note(f"{who}: {event['event']}", event["at"])
+            self.page[event["event"]] = event
         elif event["event"] == "connected":
             self.note(f"{who}: session over {event['carrier']}", event["at"])
             if is_device and self.is_measuring:
@@ -214,6 +228,8 @@ class Lane:
         message = self.messages[number]
         if event["event"] == "acknowledged":
             message.acknowledged = event["at"]
+        elif event["event"] == "posted":
+            message.posted = event["at"]
         elif message.is_up == is_device:
             return
         elif number in self.undelivered:

@@ -100,10 +100,17 @@ class Link:
         self.ports: dict[tuple[int, int, int], int] = {}
         self.mappings: dict[int, Mapping] = {}
         self.mapped = 0
+        # The flows that never get a mapping again.
+        self.cut_flows: set[tuple[int, int, int]] = set()
 
     def forget(self) -> None:
         self.ports.clear()
         self.mappings.clear()
+
+    def cut(self) -> None:
+        """Silences all present connections for ever. New ones work, from the same address."""
+        self.cut_flows.update(self.ports)
+        self.forget()
 
     def switch(self) -> None:
         """Moves the device to its other access. Packets on the old one are lost."""
@@ -128,6 +135,8 @@ class Link:
             return None
         own_port, server_port = struct.unpack_from("!HH", packet, 20)
         flow = (packet[9], own_port, server_port)
+        if flow in self.cut_flows:
+            return None
         port = self.ports.get(flow)
         if port is None or not self._use(port, now):
             port = self.ports[flow] = PUBLIC_PORTS[self.mapped % len(PUBLIC_PORTS)]

@@ -51,13 +51,14 @@ def arguments() -> argparse.Namespace:
     add("--check", action="store_true", help="check the arguments and the tools, and exit")
     add("--repeats", type=positive, metavar="N", help="repeats of each scenario (default: more of the shorter ones)")
     add("--idle-seconds", type=positive, default=3600, metavar="N", help="the length of the idle hour")
-    add("--pause-seconds", type=positive, default=LIVELY, metavar="N", help="the shortest pause in the scenarios nat")
+    add("--pause-seconds", type=positive, default=LIVELY, metavar="N", help="the shortest pause in nat and hidden")
     add("--lanes", type=positive, default=12 * cores, metavar="N", help="lively lanes at once (default: 12 a core)")
     add("--browsers", type=positive, default=cores, metavar="N", help="lively browsers at once (default: 1 a core)")
     add("--lane-seconds", type=positive, default=300, metavar="N", help="longer work is divided into more lanes")
     add("--seed", default="1", help="selects the phases, the times of posts and the lost packets")
     add("--tcp", default="cubic", metavar="NAME", help="the congestion control of TCP (default: cubic)")
     add("--bin-dir", type=Path, default=Path(), metavar="DIR", help="the directory with rove-server and rove-device")
+    add("--web-dir", type=Path, metavar="DIR", help="a built web chat, in place of the one in rove-server")
     add("--out", type=Path, default=Path(), metavar="DIR", help="the directory for the results and the servers' data")
     add("--keep", action="store_true", help="keep the logs and the data; they are always kept after a failure")
     add("--packets", action="store_true", help="also log each packet; implies --keep")
@@ -162,6 +163,8 @@ def measure(args: argparse.Namespace) -> int:
     # Debian installs mosquitto there.
     os.environ["PATH"] += os.pathsep + "/usr/sbin"
     check_machine(plan)
+    if args.web_dir and not (args.web_dir / "index.html").is_file():
+        raise BenchError(f"{args.web_dir} has no index.html; --web-dir names a directory such as apps/web/dist")
     if args.check:
         return 0
     has_rove = any(system.server == "rove" for _, system in plan.rows)
@@ -175,8 +178,10 @@ def measure(args: argparse.Namespace) -> int:
     # A build during the run must not replace the programs.
     for program in programs:
         shutil.copy(program, root)
+    web_dir = args.web_dir and shutil.copytree(args.web_dir, root / "page")
+    setup = Setup(root, find_chromium(), web_dir, browsers_yield=not all(system.is_browser for _, system in plan.rows))
     say(f"{len(jobs_of(plan))} lanes, about {minutes_of(plan):.0f} min; the logs are in {root}")
-    code = isolated(lambda: measure_in_namespaces(plan, Setup(root, find_chromium()), out))
+    code = isolated(lambda: measure_in_namespaces(plan, setup, out))
     if args.keep or args.packets or code not in (0, INTERRUPTED):
         say(f"the logs are kept in {root}")
     else:
@@ -190,7 +195,7 @@ def main() -> int:
         if args.list:
             for scenario in scenarios():
                 systems = ",".join(system.name for system in SYSTEMS if scenario.suits(system))
-                print(f"{scenario.name:26}{scenario.title:46}{systems}")
+                print(f"{scenario.name:26}{scenario.title:50}{systems}")
             return 0
         return merge(args.merge, args.out) if args.merge else measure(args)
     except BrokenPipeError:

@@ -58,6 +58,14 @@ class LinkTest(unittest.TestCase):
         self.assertEqual([link.leave_server(udp, at) is not None for at in (9, 18, 29)], [True, True, False])
         self.assertIsNotNone(link.leave_server(tcp, 29))
 
+    def test_a_cut_silences_only_the_present_connections(self):
+        link = Link(1, Shape(), "1")
+        old = link.reach_server(request(UDP), 0, 0)
+        link.cut()
+        self.assertIsNone(link.reach_server(request(UDP), 0, 0))
+        self.assertIsNone(link.leave_server(answer(old), 0))
+        self.assertIsNotNone(link.leave_server(answer(link.reach_server(request(TCP), 0, 0)), 0))
+
     def test_a_switch_loses_what_belongs_to_the_old_access(self):
         link = Link(1, Shape(), "1")
         old = link.reach_server(request(), 0, 0)

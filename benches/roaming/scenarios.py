@@ -63,6 +63,26 @@ async def usual_delay(lane: Lane) -> float:
     return statistics.median(message.delay for message in messages)
 
 
+async def post_history(lane: Lane, count: int) -> list[Message]:
+    history: list[Message] = []
+    # In small batches, so that the server stays quick for the other lanes.
+    while len(history) < count:
+        history.extend(lane.post(is_up=False) for _ in range(20))
+        await asyncio.sleep(0.1)
+        if not await lane.until(lambda: history[-1].acknowledged < math.inf):
+            raise BenchError("the server does not acknowledge the history")
+    return history
+
+
+async def fill_store(lane: Lane, count: int) -> None:
+    """Gives the device `count` messages in the first conversation, and one in each other."""
+    for conversation in range(1, len(lane.conversations)):
+        lane.partner.send(do="post", conversation=conversation, text="unread", file=None)
+    await lane.delivered(await post_history(lane, count))
+    # The start of the app, and these messages, are not part of the measurement.
+    await asyncio.sleep(3)
+
+
 def record_recovery(lane: Lane, probe: Message, since: float, usual: float) -> None:
     recovery = min(probe.delivered, now()) - since
     lane.note(f"recovered after {recovery * 1000:.0f} ms")
@@ -131,6 +151,23 @@ class Switch(Change):
 
     async def happen(self, lane: Lane) -> None:
         lane.network.switch()
+
+
+@dataclass(frozen=True, kw_only=True)
+class SwitchesInARow(Change):
+    """Each switch follows soon after the recovery from the last one."""
+
+    # Whether the device's address changes. Chromium and the native client watch it.
+    is_seen: bool
+
+    def span(self, system: System) -> float:
+        return 2.0
+
+    async def happen(self, lane: Lane) -> None:
+        if self.is_seen:
+            lane.network.switch()
+        else:
+            lane.network.cut()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -222,15 +259,41 @@ class ForgetfulNat(Scenario):
 
 
 @dataclass(frozen=True, kw_only=True)
+class HiddenTab(Scenario):
+    """The connections of a hidden tab fall silent in a quiet chat, and then a message is posted."""
+
+    pause: float
+
+    def suits(self, system: System) -> bool:
+        return system.is_browser
+
+    def seconds(self, system: System) -> float:
+        return self.pause + 1.5 * system.heartbeat
+
+    async def run(self, lane: Lane, phases: Sequence[float]) -> None:
+        lane.device.send(do="hide")
+        await lane.page_event("hidden")
+        for phase in phases:
+            await asyncio.sleep(self.pause + phase * lane.system.heartbeat)
+            lane.note("the connections fall silent")
+            lane.network.cut()
+            probe = lane.post(is_up=False)
+            await lane.delivered([probe])
+            lane.record([probe], probe.posted)
+
+
+@dataclass(frozen=True, kw_only=True)
 class Steady(Scenario):
     """Both sides talk, and the link stays as it is."""
 
     lasts: float = 15.0
+    history: int = 0
 
     def seconds(self, system: System) -> float:
         return self.lasts
 
     async def run(self, lane: Lane, phases: Sequence[float]) -> None:
+        await fill_store(lane, self.history)
         for _ in phases:
             first, began = len(lane.messages), now()
             async with lane.chatting(RATE / 2, RATE / 2):
@@ -263,7 +326,7 @@ class CatchUp(Scenario):
                 return
             await asyncio.sleep(1)
             await lane.device.close()
-            history = await self._post_history(lane)
+            history = await post_history(lane, self.history)
             lane.network.reshape(lossy)
             await lane.start_device()
             began = (await lane.connected(lane.device))["at"]
@@ -275,16 +338,6 @@ class CatchUp(Scenario):
             lane.record(live, began)
             lane.row.add_times("catch_up", [min(max(each.delivered for each in history), now()) - began])
         lane.network.reshape(replace(lossy, loss=0))
-
-    async def _post_history(self, lane: Lane) -> list[Message]:
-        history: list[Message] = []
-        # In small batches, so that the server stays quick for the other lanes.
-        while len(history) < self.history:
-            history.extend(lane.post(is_up=False) for _ in range(20))
-            await asyncio.sleep(0.1)
-            if not await lane.until(lambda: history[-1].acknowledged < math.inf):
-                raise BenchError("the server does not acknowledge the history")
-        return history
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -312,6 +365,40 @@ class ColdStart(Scenario):
         first_sent = lane.network.take_traffic().first_sent or began
         lane.row.add_times("start", [message.acknowledged - began])
         lane.row.add_times("start_on_network", [message.acknowledged - first_sent])
+        lane.row.counts["repeats"] += 1
+        await lane.delivered([message])
+
+
+@dataclass(frozen=True, kw_only=True)
+class Visit(Scenario):
+    """The user opens the web chat again, and posts at once."""
+
+    # Whether the browser is a new process, without connections and without caches in memory.
+    restarts: bool = False
+    history: int = 0
+
+    def suits(self, system: System) -> bool:
+        return system.is_browser
+
+    def seconds(self, system: System) -> float:
+        return 6 if self.restarts else 4
+
+    async def run(self, lane: Lane, phases: Sequence[float]) -> None:
+        await fill_store(lane, self.history)
+        for _ in phases:
+            await asyncio.sleep(1)
+            lane.page.clear()
+            lane.device.started, lane.has_session = now(), False
+            lane.device.send(do="visit", restarts=self.restarts)
+            await self._measure(lane, lane.post(is_up=True))
+
+    async def _measure(self, lane: Lane, message: Message) -> None:
+        listed = await lane.page_event("listed")
+        lane.note("the navigation begins", listed["navigated"])
+        if not await lane.until(lambda: message.acknowledged < math.inf):
+            raise BenchError("the first message of a visit is not acknowledged")
+        lane.row.add_times("list", [listed["at"] - listed["navigated"]])
+        lane.row.add_times("start", [message.acknowledged - listed["navigated"]])
         lane.row.counts["repeats"] += 1
         await lane.delivered([message])
 
@@ -386,10 +473,14 @@ def changes(is_reported: bool) -> list[Change]:
             change(Switch, f"switch-{ms}ms", f"Wi-Fi to LTE, listening, {ms} ms", talks=False, shape=shape, least=4)
             for ms, shape in ROUND_TRIPS[1:]
         ),
+        change(SwitchesInARow, "row-seen", "switches in a row, talking", is_seen=True, most=24),
+        change(SwitchesInARow, "row-unseen", "unseen switches in a row, talking", is_seen=False, most=24),
+        change(SwitchesInARow, "row-listen", "unseen switches in a row, listening", is_seen=False, talks=False),
         change(Rebinding, "rebind-talk", "NAT rebinding, talking", least=6, most=10),
         change(Rebinding, "rebind-listen", "NAT rebinding, listening", talks=False),
         change(Tunnel, "tunnel-2s", "tunnel of 2 s, talking", lasts=2, most=10),
         change(Tunnel, "tunnel-30s", "tunnel of 30 s, talking", lasts=30),
+        change(Tunnel, "tunnel-150s", "tunnel of 150 s, talking", lasts=150, least=4, per_lane=1, is_quiet=True),
         change(Tunnel, "tunnel-10min", "tunnel of 10 min, talking", lasts=600, least=4, is_quiet=True),
         change(Kill, "kill", "Wi-Fi to LTE, node killed", nodes=3, most=10),
     ]
@@ -407,10 +498,12 @@ def scenarios(idle_seconds: float = 3600, pause_seconds: float = LIVELY) -> list
             ForgetfulNat(name=name, title=title, shape=shape, pause=pause_seconds, least=12, per_lane=4, is_quiet=True)
             for name, title, shape in nats
         ),
+        HiddenTab(name="hidden", title="unseen switch, quiet chat", pause=pause_seconds, per_lane=1, is_quiet=True),
         *(
             Steady(name=f"steady-{ms}ms", title=f"round trip of {ms} ms", shape=shape, least=2, most=2)
             for ms, shape in ROUND_TRIPS
         ),
+        Steady(name="steady-long", title="50 ms, after 1,000 messages", history=1000, least=2, most=2),
         Steady(name="steady-lossy", title="5 % loss, one conversation", shape=Shape(loss=0.05), most=10),
         *(
             CatchUp(
@@ -427,6 +520,9 @@ def scenarios(idle_seconds: float = 3600, pause_seconds: float = LIVELY) -> list
             ColdStart(name=f"cold-{ms}ms", title=f"round trip of {ms} ms", shape=shape, most=10)
             for ms, shape in ROUND_TRIPS
         ),
+        Visit(name="visit-tab", title="a new tab"),
+        Visit(name="visit-restart", title="a restarted browser", restarts=True),
+        Visit(name="visit-large", title="a new tab, 200 chats, 1,000 messages", conversations=200, history=1000),
         Upload(name="upload", title="upload at 1 Mbit/s", shape=Shape(rate_up=1e6, queue=1), least=4, most=4),
         Idle(name="idle", title="idle in the foreground", lasts=idle_seconds, least=1, most=1, is_quiet=True),
     ]

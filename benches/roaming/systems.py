@@ -68,6 +68,10 @@ class Setup:
     # The directory of the run, with `cert.pem`, `key.pem` and the programs of Rove.
     root: Path
     chromium: str | None
+    # The page that the servers serve in place of their own.
+    web_dir: Path | None
+    # Whether browsers get a lower priority, because other systems run at the same time.
+    browsers_yield: bool
 
     async def create_certificate(self) -> None:
         # A browser accepts the hash of a certificate for WebTransport only if it lasts two weeks or
@@ -114,8 +118,8 @@ class Service(ABC):
         for process in self.processes.values():
             await process.kill()
 
-    async def _launch(self, node: int, command: Sequence[object], port: int) -> None:
-        process = self.processes[node] = await start(command, self.directory / f"server-{node + 1}.log")
+    async def _launch(self, node: int, command: Sequence[object], port: int, env: Mapping[str, str] = {}) -> None:
+        process = self.processes[node] = await start(command, self.directory / f"server-{node + 1}.log", env)
         for _ in range(START_SECONDS * 10):
             if process.child.poll() is not None:
                 raise process.failure("has ended")
@@ -155,7 +159,8 @@ class Rove(Service):
 
     async def start_node(self, node: int) -> None:
         """Starts a node, and waits until it serves clients."""
-        await self._launch(node, [self.program, "serve", "--config", self._config(node)], self.ports[node])
+        env = {"ROVE_WEB_DIR": str(self.setup.web_dir)} if self.setup.web_dir else {}
+        await self._launch(node, [self.program, "serve", "--config", self._config(node)], self.ports[node], env)
         process = self.processes[node]
         while not (pin := re.search(rb"^listening .* pin=(\S+)", line := await process.output.readline())):
             if not line:
@@ -185,8 +190,9 @@ class Rove(Service):
         if app.is_browser:
             url = f"https://{SERVER}:{self.ports[app.node]}"
             more = {"url": url, "password": PASSWORD, "chromium": self.setup.chromium, "store": app.store}
-            # Chromium needs all cores for seconds when it starts. The other lanes must not wait.
-            return ["nice", *self._script("web.js", app, **more)]
+            script = self._script("web.js", app, **more)
+            # Chromium needs all cores for seconds when it starts. The other systems must not wait.
+            return ["nice", *script] if self.setup.browsers_yield else script
         store = ["--store", app.store / "rove.db"] if app.store else []
         cursors = [f"{conversation}:{position}" for conversation, position in app.cursors.items()]
         return [*self._device(app.node), "run", app.account, *store, *cursors]

@@ -4,7 +4,19 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from results import Results, Row, percentile
-from scenarios import CatchUp, Change, ColdStart, ForgetfulNat, Idle, Scenario, Steady, Upload, scenarios
+from scenarios import (
+    CatchUp,
+    Change,
+    ColdStart,
+    ForgetfulNat,
+    HiddenTab,
+    Idle,
+    Scenario,
+    Steady,
+    Upload,
+    Visit,
+    scenarios,
+)
 from systems import SYSTEMS
 
 Column = tuple[str, Callable[[Scenario, Row], str]]
@@ -79,7 +91,28 @@ TABLES: Sequence[tuple[str, tuple[type[Scenario], ...], Sequence[Column]]] = [
         (ForgetfulNat,),
         [count("repeats"), DELIVERY, ("packets / bytes in an hour of such pauses", IDLE_HOUR)],
     ),
-    ("Delay and loss", (Steady, CatchUp), [MESSAGES, DELIVERY, SILENCE, ("history p50", times("catch_up", 0.5))]),
+    ("A hidden tab", (HiddenTab,), [count("repeats"), ("notification p50 / p99", times("delivery", 0.5, 0.99))]),
+    (
+        "Delay and loss",
+        (Steady, CatchUp),
+        [
+            MESSAGES,
+            DELIVERY,
+            ("to the device", times("down", 0.5, 0.99)),
+            ("from the device", times("up", 0.5, 0.99)),
+            SILENCE,
+            ("history p50", times("catch_up", 0.5)),
+        ],
+    ),
+    (
+        "A second visit, from the navigation",
+        (Visit,),
+        [
+            count("repeats"),
+            ("list on screen p50 / p99", times("list", 0.5, 0.99)),
+            ("first acknowledged post", times("start", 0.5, 0.99)),
+        ],
+    ),
     (
         "Cold start to the first acknowledged message",
         (ColdStart,),

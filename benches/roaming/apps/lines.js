@@ -14,8 +14,8 @@ export function report(event, fields = {}) {
 export async function serve(app) {
     for await (const line of createInterface({ input: process.stdin })) {
         const command = JSON.parse(line);
-        if (command.do === "changed") await app.changed();
-        else await app.post(conversations[command.conversation], command.text);
+        if (command.do === "post") await app.post(conversations[command.conversation], command.text);
+        else await app[command.do](command);
     }
     await app.close();
     process.exit(0);

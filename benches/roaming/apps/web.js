@@ -3,34 +3,23 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { getPriority } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import puppeteer from "puppeteer-core";
 import { conversations, report, serve, settings } from "./lines.js";
+import { instrument } from "./page.js";
 
 /** Time limit for a step, also while many browsers start on a busy machine. */
 const PATIENCE_MS = 180_000;
-const COMPOSER = "textarea[aria-label=Message]";
+/** 2 s: a new browser or tab has finished its own start before a visit begins. */
+const SETTLE_MS = 2_000;
+const PHONE = { width: 390, height: 780 };
+/** It shows the list beside the conversation. */
+const DESKTOP = { width: 1280, height: 800 };
 
-/** Runs in the page. Reports each message that the server has stored. */
-function watchMessages() {
-    const shown = new Set();
-    new MutationObserver(() => {
-        for (const message of document.querySelectorAll("main [data-delivery=posted]")) {
-            const text = message.querySelector(".text")?.textContent;
-            if (!text || shown.has(message.dataset.item)) continue;
-            shown.add(message.dataset.item);
-            window.shown(text);
-        }
-    }).observe(document, { subtree: true, childList: true, attributeFilter: ["data-delivery"] });
-}
-
-/** Runs in the page. Enters a text and sends it. */
-async function send(selector, text) {
-    const field = document.querySelector(selector);
-    field.value = text;
-    field.dispatchEvent(new Event("input", { bubbles: true }));
-    await Promise.resolve();
-    field.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter", bubbles: true, cancelable: true }));
-}
+const address = `${settings.url}/#/c/${conversations[0]}`;
+const profile = join(settings.store, "chromium");
+/** The texts of own messages that are not acknowledged yet. */
+const posted = new Set();
 
 /** Reports the sessions that a worker of the page opens. The page does not show the carrier. */
 function watchSessions({ client }) {
@@ -43,32 +32,58 @@ function watchSessions({ client }) {
     client.send("Network.enable").catch((error) => report("note", { text: error.message }));
 }
 
-const profile = join(settings.store, "chromium");
-const isLoggedIn = existsSync(profile);
-const browser = await puppeteer.launch({
-    executablePath: settings.chromium,
-    userDataDir: profile,
-    pipe: true,
-    timeout: PATIENCE_MS,
-    defaultViewport: { width: 390, height: 780 },
-    // Chromium does not start as root with its sandbox. It can reach only the benchmark's servers.
-    args: ["--no-sandbox", "--disable-gpu", "--ignore-certificate-errors", "--force-prefers-reduced-motion"],
-});
-// The browser runs in a session of its own, and Linux may share the processor between sessions.
-const group = `/proc/${browser.process().pid}/autogroup`;
-if (existsSync(group)) writeFileSync(group, String(getPriority()));
-const [page] = await browser.pages();
-page.setDefaultTimeout(PATIENCE_MS);
-page.on("workercreated", watchSessions);
-page.on("pageerror", (error) => report("note", { text: String(error) }));
+async function launch() {
+    const browser = await puppeteer.launch({
+        executablePath: settings.chromium,
+        userDataDir: profile,
+        pipe: true,
+        timeout: PATIENCE_MS,
+        defaultViewport: PHONE,
+        networkEnabled: false,
+        // A hidden tab is slowed down as in a user's browser.
+        ignoreDefaultArgs: ["--disable-background-timer-throttling", "--disable-renderer-backgrounding"],
+        args: [
+            // Chromium does not start as root with its sandbox. It can reach only the benchmark's servers.
+            "--no-sandbox",
+            "--disable-gpu",
+            "--ignore-certificate-errors",
+            "--force-prefers-reduced-motion",
+            // Each window would render the pages of an address bar that nobody sees.
+            "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,PreloadTopChromeWebUI",
+        ],
+    });
+    // The browser runs in a session of its own, and Linux may share the processor between sessions.
+    const group = `/proc/${browser.process().pid}/autogroup`;
+    if (existsSync(group)) writeFileSync(group, String(getPriority()));
+    return browser;
+}
 
-const posted = new Set();
-await page.exposeFunction("shown", (text) => {
-    if (posted.delete(text)) report("acknowledged", { text });
-    else report("received", { conversation: 0, position: 0, text });
-});
-await page.evaluateOnNewDocument(watchMessages);
-const address = `${settings.url}/#/c/${conversations[0]}`;
+/** Reports the events of a tab, which then loads one document. */
+async function watch(page) {
+    page.setDefaultTimeout(PATIENCE_MS);
+    page.on("workercreated", watchSessions);
+    page.on("pageerror", (error) => report("note", { text: String(error) }));
+    const session = await page.createCDPSession();
+    let metrics;
+    session.on("Runtime.bindingCalled", async ({ payload }) => {
+        const { event, text, ms } = JSON.parse(payload);
+        // The page's clock begins at the navigation. Chromium names that time by the monotonic clock.
+        metrics ??= session.send("Performance.enable").then(() => session.send("Performance.getMetrics"));
+        const navigated = (await metrics).metrics.find(({ name }) => name === "NavigationStart").value;
+        const at = navigated + ms / 1000;
+        if (event !== "shown") report(event, { at, text, navigated });
+        else if (posted.delete(text)) report("acknowledged", { at, text });
+        else report("received", { at, conversation: 0, position: 0, text });
+    });
+    await session.send("Runtime.enable");
+    await session.send("Runtime.addBinding", { name: "tell" });
+    await page.evaluateOnNewDocument(instrument);
+    return page;
+}
+
+const isLoggedIn = existsSync(profile);
+let browser = await launch();
+let page = await watch((await browser.pages())[0]);
 await page.goto(address);
 if (!isLoggedIn) {
     await page.locator("input[name=handle]").fill(settings.account);
@@ -76,11 +91,38 @@ if (!isLoggedIn) {
     await page.keyboard.press("Enter");
     await page.waitForSelector("[data-connection=connected]");
     await page.goto(address);
+    await page.evaluate(() => navigator.serviceWorker.ready.then(() => {}));
 }
-await page.waitForSelector(COMPOSER);
+
+async function visit({ restarts }) {
+    if (restarts) {
+        await browser.close();
+        browser = await launch();
+    }
+    const old = await browser.pages();
+    page = await watch(await browser.newPage());
+    await Promise.all(old.map((it) => it.close()));
+    await page.setViewport(DESKTOP);
+    await sleep(SETTLE_MS);
+    await page.goto(address);
+}
+
+/** Turns the notifications on, and puts another tab in front. */
+async function hide() {
+    await browser.defaultBrowserContext().overridePermissions(settings.url, ["notifications"]);
+    await page.evaluate((key) => {
+        localStorage.setItem(key, JSON.stringify({ notifies: true }));
+        dispatchEvent(new StorageEvent("storage", { key }));
+    }, "/alerts");
+    await (await browser.newPage()).bringToFront();
+    await page.waitForFunction(() => document.hidden, { polling: 100 });
+    report("hidden");
+}
 
 await serve({
-    post: (_, text) => (posted.add(text), page.evaluate(send, COMPOSER, text)),
+    post: (_, text) => (posted.add(text), page.evaluate((it) => window.send(it), text)),
     changed: () => page.evaluate(() => dispatchEvent(new Event("online"))),
+    visit,
+    hide,
     close: () => browser.close(),
 });
