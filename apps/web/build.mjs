@@ -8,12 +8,14 @@ import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { brotliCompressSync, constants as zlib, gzipSync } from "node:zlib";
 import { build } from "esbuild";
+import { minify } from "terser";
 import { emojiData } from "./emoji.mjs";
 import * as icon from "./icon.mjs";
 
 /** 50 kB with Brotli: the first screen, Preact, and the part of the package in the tab. */
 const PAGE_BUDGET = 50_000;
 
+const require = createRequire(import.meta.url);
 process.chdir(fileURLToPath(new URL(".", import.meta.url)));
 
 /** The content of each file, by its address. */
@@ -56,7 +58,9 @@ const oneChunk = {
 /** Adds the late parts, and `app.js` with all that runs before the first paint. */
 async function addScripts() {
   const names = { outdir: "assets", entryNames: "[name]-[hash]", chunkNames: "[name]-[hash]" };
-  const options = { format: "esm", splitting: true, metafile: true, plugins: [oneChunk], ...names };
+  // Browsers keep a script by its name, so the hash in the name must depend on Terser too.
+  const banner = { js: `// Terser ${require("terser/package.json").version}` };
+  const options = { format: "esm", banner, splitting: true, metafile: true, plugins: [oneChunk], ...names };
   const { outputFiles, metafile } = await compile("src/main.tsx", { ASSETS: assets }, options);
   const addressOf = (path) => `/assets/${basename(path)}`;
   for (const { path, contents } of outputFiles) files.set(addressOf(path), contents);
@@ -70,11 +74,13 @@ async function addScripts() {
     throw new Error("the first screen has several scripts; load only files of src/late with import()");
   }
   assets["app.js"] = addressOf(first);
+  // Terser is slow, but saves 3 % more than esbuild.
+  const script = new TextDecoder().decode(files.get(assets["app.js"]));
+  files.set(assets["app.js"], (await minify(script, { module: true, ecma: 2020, compress: { passes: 2 } })).code);
 }
 
-const { resolve } = createRequire(import.meta.url);
 for (const name of ["worker.js", "rove.wasm", "rove-encryption.wasm"]) {
-  addAsset(name, readFileSync(resolve(`rove-client/${name}`)));
+  addAsset(name, readFileSync(require.resolve(`rove-client/${name}`)));
 }
 addAsset("emoji.json", emojiData());
 addAsset("icon.svg", icon.svg);
@@ -95,6 +101,17 @@ files.set(
 
 // The template for translators. The page does not load it, so the service worker keeps no copy.
 files.set("/template.json", readFileSync("languages/en.json"));
+// The server gives the translations of reworded texts to their present keys.
+files.set("/reworded.json", readFileSync("reworded.json"));
+
+// The minified scripts have no comments, so the licences of their packages are a file of their own.
+const { dependencies } = JSON.parse(readFileSync("package.json", "utf8"));
+const licences = Object.keys(dependencies).flatMap((name) =>
+  readdirSync(`node_modules/${name}`)
+    .filter((file) => /^licen[sc]e/i.test(file))
+    .map((file) => `=== ${name}\n\n${readFileSync(`node_modules/${name}/${file}`, "utf8")}`),
+);
+files.set("/third-party.txt", licences.join("\n"));
 
 const manifest = {
   id: "/",
