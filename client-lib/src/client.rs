@@ -311,6 +311,12 @@ impl Client {
         self.inner.on_screen.send_replace(foreground);
     }
 
+    /// Sets whether the app needs its messages at once while it is off the screen, as on a desktop.
+    /// The client then keeps sending heartbeats. Presence and pushes do not change.
+    pub fn set_listening(&self, listening: bool) {
+        self.inner.submit(Command::Listening(listening));
+    }
+
     /// Closes all connections, the store's files and the socket until [`Client::resume`]. Call this
     /// before the system suspends the app: iOS kills a suspended app that holds a file lock.
     ///

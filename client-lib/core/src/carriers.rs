@@ -2,9 +2,13 @@
 //!
 //! A WebSocket that wins a race proves nothing about UDP: one lost packet is enough for that. So
 //! the first try of QUIC follows at once, and has a long time-out. Only if this try fails, or its
-//! session ends on a WebSocket again, does the network count as one without UDP. Later tries follow
-//! at intervals that double.
+//! session answers no heartbeat, does the network count as one without UDP. Later tries follow at
+//! intervals that double.
+//!
+//! A session that works and soon falls silent has probably met another change of the network. But
+//! some firewalls end each flow of UDP early, so many such sessions in a row delay the next try.
 
+use crate::reconnect::STABLE_MS;
 use crate::types::Carrier;
 
 /// The head start of QUIC: its handshake on a slow mobile network. A user hardly notices it.
@@ -14,6 +18,8 @@ pub const HEAD_START_MS: u64 = 500;
 pub const QUIC_RETRY_MS: u64 = 300_000;
 /// How often the interval doubles: to 80 minutes by default.
 const DOUBLINGS: u32 = 4;
+/// How many short sessions on QUIC in a row delay no try: a device at the edge of its Wi-Fi.
+const SHORT_SESSIONS: u32 = 3;
 /// Limit of remembered networks: more than a person uses in a week.
 pub const MAX_NETWORKS: usize = 16;
 /// Limit of a network's name, in bytes: enough for an IPv6 address or a hash.
@@ -47,13 +53,15 @@ pub(crate) struct Udp {
     first_interval_ms: u64,
     /// The tries since QUIC last worked on this network.
     tries: u32,
+    /// The tries that have worked since a session on QUIC last became stable.
+    short: u32,
     next_try_ms: u64,
 }
 
 impl Udp {
     pub(crate) fn new(mut blocked: Vec<String>, first_interval_ms: u64) -> Self {
         blocked.truncate(MAX_NETWORKS);
-        Self { network: String::new(), blocked, first_interval_ms, tries: 0, next_try_ms: 0 }
+        Self { network: String::new(), blocked, first_interval_ms, tries: 0, short: 0, next_try_ms: 0 }
     }
 
     pub(crate) fn set_network(&mut self, mut name: String) {
@@ -100,8 +108,17 @@ impl Udp {
         self.tries = self.tries.saturating_add(1);
     }
 
+    /// Notes that the session of the last try has answered a heartbeat.
+    pub(crate) fn worked(&mut self, now_ms: u64) {
+        if std::mem::take(&mut self.tries) > 0 {
+            let excess = self.short.checked_sub(SHORT_SESSIONS);
+            self.next_try_ms = excess.map_or(0, |excess| now_ms + (STABLE_MS << (2 * excess.min(DOUBLINGS))));
+            self.short = self.short.saturating_add(1);
+        }
+    }
+
     /// Makes the next try due at once: QUIC has worked for a while, or the network has changed.
     pub(crate) fn reset_tries(&mut self) {
-        (self.tries, self.next_try_ms) = (0, 0);
+        (self.tries, self.short, self.next_try_ms) = (0, 0, 0);
     }
 }

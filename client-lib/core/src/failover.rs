@@ -28,7 +28,12 @@ impl FailoverBackoff {
         if self.unnecessary > 0 && prompt_ms > self.not_before_ms {
             *self = Self::default();
         }
-        now_ms >= self.not_before_ms && now_ms >= heard_ms.saturating_add(TRY_OTHERS_MS)
+        now_ms >= self.allowed_ms(heard_ms)
+    }
+
+    /// Returns from when [`FailoverBackoff::allows_attempt`] is true.
+    pub fn allowed_ms(&self, heard_ms: u64) -> u64 {
+        self.not_before_ms.max(heard_ms.saturating_add(TRY_OTHERS_MS))
     }
 
     /// Starts the next wait after an unnecessary attempt. `random` is any uniformly distributed

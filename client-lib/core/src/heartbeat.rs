@@ -13,7 +13,9 @@
 //! 3. **When three heartbeats are unanswered**, sent 2 s apart: the connection is dead, and the
 //!    client reconnects. QUIC's idle time-out would take 60 s.
 //!
-//! [`path`](crate::path) adds heartbeats that find a NAT that has forgotten the connection.
+//! [`path`](crate::path) adds heartbeats that find a NAT that has forgotten the connection. In a
+//! lively conversation, and on a connection that cannot move, one unanswered heartbeat is enough
+//! for step 1. An app that listens in the background counts as in the foreground here.
 
 use std::collections::VecDeque;
 

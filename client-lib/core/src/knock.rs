@@ -94,6 +94,11 @@ impl Knocks {
         (lost > 0).then_some(sent_ms)
     }
 
+    /// Returns the number of knocks since the last answer, up to 8.
+    pub fn unanswered(&self) -> usize {
+        self.outage.as_ref().map_or(0, |outage| outage.unanswered.len())
+    }
+
     /// Returns whether the network seems to be gone for a while, so that attempts to connect burden
     /// no node. This is also the answer for a shell that cannot knock.
     pub fn is_in_tunnel(&self, now_ms: u64) -> bool {

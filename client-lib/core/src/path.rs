@@ -4,6 +4,7 @@
 //! then lost until the client sends one. Two rules add heartbeats to the regular ones:
 //!
 //! - **While a conversation is lively**, the client checks after 1 s of silence, then every 2 s.
+//!   A connection that cannot move to another network is checked every 1.5 s.
 //! - **On a network that forgets mappings early**, the client checks before the mapping ends. It
 //!   shortens its silence by a third whenever it has lost two mappings within ten minutes.
 
@@ -14,6 +15,8 @@ pub const LIVELY_MS: u64 = 30_000;
 const FIRST_CHECK_MS: u64 = 1_000;
 /// The silence between later checks. With two round trips, a lost mapping costs less than 3 s.
 const NEXT_CHECK_MS: u64 = 2_000;
+/// The same for a connection that cannot move. Its replacement must also fit into the 3 s.
+const NEXT_FIXED_CHECK_MS: u64 = 1_500;
 /// The shortest learned silence. A mapping that ends earlier has not timed out.
 pub const SHORTEST_MS: u64 = 4_000;
 /// Two losses count if they are this close. A single one may be a router that has restarted.
@@ -36,6 +39,8 @@ struct Mapping {
 pub struct Checks {
     /// When a conversation was last active.
     active_ms: Option<u64>,
+    /// Whether the connection cannot move to another network.
+    pub is_fixed: bool,
     current: Mapping,
     /// Other networks that have lost mappings, newest first.
     others: Vec<Mapping>,
@@ -60,12 +65,18 @@ impl Checks {
         self.active_ms = Some(now_ms);
     }
 
+    /// Returns whether a conversation has been active at this time or later.
+    pub fn is_active_since(&self, since_ms: u64) -> bool {
+        self.active_ms.is_some_and(|active_ms| active_ms >= since_ms)
+    }
+
     /// Returns when the next check is due, if the server's interval is not enough. `heard_ms` is
     /// when the server was last heard, and `checked_ms` when the last heartbeat was sent.
     pub fn due_ms(&self, heard_ms: u64, checked_ms: u64) -> Option<u64> {
         let since_ms = heard_ms.max(checked_ms);
         let lively = self.active_ms.and_then(|active_ms| {
-            let due_ms = since_ms + if active_ms >= checked_ms { FIRST_CHECK_MS } else { NEXT_CHECK_MS };
+            let next_ms = if self.is_fixed { NEXT_FIXED_CHECK_MS } else { NEXT_CHECK_MS };
+            let due_ms = since_ms + if active_ms >= checked_ms { FIRST_CHECK_MS } else { next_ms };
             (due_ms <= active_ms + LIVELY_MS).then_some(due_ms)
         });
         let learned = self.current.learned.filter(|(_, at_ms)| since_ms < at_ms + LEARNED_FOR_MS);

@@ -65,7 +65,7 @@ export class Caller {
   }
 
   /** Makes a call now, and again for each new engine until `release`. */
-  hold<N extends "foreground" | "hold">(name: N, args: ArgsOf<N>): void {
+  hold<N extends "foreground" | "listening" | "hold">(name: N, args: ArgsOf<N>): void {
     this.#held.set(args.handle, () => this.tell(name, args));
     this.tell(name, args);
   }

@@ -26,8 +26,13 @@ const INTERNAL = 1;
 
 export type Connect = Extract<NetworkAction, { type: "connect" }>;
 
-/** Starts to connect. It gives up when `signal` aborts. */
-export type Dial = (action: Connect, signal: AbortSignal) => Promise<WebTransport>;
+/** How a platform reaches a node. Both functions give up when `signal` aborts. */
+export interface Dialer {
+  /** Starts to connect. WebTransport calls `dialing` when its handshake begins. */
+  dial(action: Connect, signal: AbortSignal, dialing: () => void): Promise<WebTransport>;
+  /** Resolves if the node answers. */
+  knock(origin: string, signal: AbortSignal): Promise<void>;
+}
 
 type Report = (event: NetworkEvent) => void;
 
@@ -40,6 +45,16 @@ export function overWebSocket(socket: WebSocket): WebTransport {
   const config = { maxStreamsBidi: 0n, maxStreamsUni: 0n, maxIdleTimeout: 0n, maxData: 16n << 20n };
   // The types of the library lack the statistics of WebTransport, which are not used here.
   return new Session(socket as never, { config }) as unknown as WebTransport;
+}
+
+export function closeTransport(transport: WebTransport, closeCode: number): void {
+  const close = () => transport.close({ closeCode });
+  try {
+    close();
+  } catch {
+    // A browser may refuse to close a connection that is not established yet.
+    transport.ready.then(close).catch(ignore);
+  }
 }
 
 /** Reads the body of an HTTP answer. It rejects if the body is too large. */
@@ -59,9 +74,10 @@ export async function readBody(body: ReadableStream<Uint8Array> | null, expected
 export class Network {
   readonly #connections = new Map<number, Connection>();
   readonly #streams = new Map<number, Stream>();
+  readonly #knocks = new Set<AbortController>();
 
   constructor(
-    private readonly dial: Dial,
+    private readonly dialer: Dialer,
     private readonly report: Report,
   ) {}
 
@@ -73,8 +89,11 @@ export class Network {
           this.report(event);
         });
         this.#connections.set(action.connection, connection);
-        return void connection.run((signal) => this.dial(action, signal));
+        const dialing = () => connection.report({ type: "dialing", connection: connection.id });
+        return void connection.run((signal) => this.dialer.dial(action, signal, dialing));
       }
+      case "knock":
+        return this.#knock(action);
       case "disconnect":
         return this.#disconnect(action.connection, action.code);
       case "datagram":
@@ -98,6 +117,20 @@ export class Network {
   /** Ends all connections. */
   close(): void {
     for (const id of this.#connections.keys()) this.#disconnect(id, 0);
+    for (const knock of this.#knocks) knock.abort();
+  }
+
+  #knock({ knock, node, origin, waitMs }: Extract<NetworkAction, { type: "knock" }>): void {
+    const controller = new AbortController();
+    const timer = setTimeout(() => controller.abort(), waitMs);
+    this.#knocks.add(controller);
+    void this.dialer
+      .knock(origin, controller.signal)
+      .then(() => this.report({ type: "knocked", knock, node }), ignore)
+      .finally(() => {
+        clearTimeout(timer);
+        this.#knocks.delete(controller);
+      });
   }
 
   #disconnect(id: number, code: number): void {
@@ -175,13 +208,7 @@ class Connection {
 
   close(closeCode: number): void {
     this.#ended.abort();
-    const close = () => this.#transport?.close({ closeCode });
-    try {
-      close();
-    } catch {
-      // A browser may refuse to close a connection that is not established yet.
-      this.#transport?.ready.then(close).catch(ignore);
-    }
+    if (this.#transport) closeTransport(this.#transport, closeCode);
   }
 }
 

@@ -1,20 +1,33 @@
 // The network of a browser: WebTransport, WebSocket and fetch.
 
-import { SESSION_PATH, SUBPROTOCOL, overWebSocket, readBody } from "../network.ts";
+import { SESSION_PATH, closeTransport, readBody } from "../network.ts";
 import type { Io } from "../shell.ts";
+import { discoverHash, knownHash } from "./certificates.ts";
+import { webSocket } from "./sockets.ts";
 import { isWebKit } from "./webkit.ts";
 
-/** The options for origins where WebTransport has worked. */
-const working = new Map<string, WebTransportOptions>();
+/** How long a handshake that has lost its race may go on. Chromium counts a cut one as failed. */
+const GRACE_MS = 1_000;
 
 export const io: Io = {
   // WebKit stalls after about 16 MiB over WebTransport (its bug 319818), so it gets the WebSocket.
   carriers: "WebTransport" in globalThis && !isWebKit() ? ["webtransport", "websocket"] : ["websocket"],
 
-  async dial({ origin, carrier }, signal) {
-    if (carrier === "webtransport") return webTransport(origin, signal);
-    const socket = new WebSocket(origin.replace("http", "ws") + SESSION_PATH, SUBPROTOCOL);
-    return overWebSocket(socket);
+  isBrowser: true,
+
+  dial: ({ origin, carrier }, signal, dialing) =>
+    carrier === "webtransport" ? webTransport(origin, signal, dialing) : webSocket(origin, signal),
+
+  async knock(origin, signal) {
+    // Unanswered knocks fill their pool of sockets. Requests without credentials have another pool.
+    const response = await fetch(`${origin}/healthz`, {
+      signal,
+      credentials: "same-origin",
+      redirect: "error",
+      cache: "no-store",
+    });
+    const text = new TextDecoder().decode(await readBody(response.body));
+    if (text.trim() !== "ok") throw new Error("a portal or a proxy has answered in place of the node");
   },
 
   async http({ url, method, headers, body, expectedBytes }, signal) {
@@ -24,32 +37,31 @@ export const io: Io = {
   },
 };
 
-async function webTransport(origin: string, signal: AbortSignal): Promise<WebTransport> {
-  const options = working.get(origin) ?? (await discover(origin, signal));
+/** Dials with the known hash, and asks for the present one meanwhile. */
+async function webTransport(origin: string, signal: AbortSignal, dialing: () => void): Promise<WebTransport> {
+  const discovered = discoverHash(origin);
+  const hash = (await knownHash(origin)) ?? (await discovered) ?? "";
+  dialing();
+  try {
+    return await handshake(origin, hash, signal);
+  } catch (error) {
+    // The node may have a new certificate.
+    const present = (await discovered) ?? hash;
+    if (present === hash) throw error;
+    return handshake(origin, present, signal);
+  }
+}
+
+async function handshake(origin: string, hash: string, signal: AbortSignal): Promise<WebTransport> {
   signal.throwIfAborted();
   const url = new URL(SESSION_PATH, origin.replace("http:", "https:"));
   // Browsers try only ::1 for this name, where a development server does not listen.
-  if (url.hostname === "localhost" && options.serverCertificateHashes) url.hostname = "127.0.0.1";
-  const transport = new WebTransport(url, options);
-  // After a failure, the node may have a new certificate.
-  transport.ready.then(
-    () => working.set(origin, options),
-    () => working.delete(origin),
-  );
+  if (url.hostname === "localhost" && hash) url.hostname = "127.0.0.1";
+  const value = Uint8Array.from(atob(hash.replace(/-/g, "+").replace(/_/g, "/")), (byte) => byte.charCodeAt(0));
+  const transport = new WebTransport(url, hash ? { serverCertificateHashes: [{ algorithm: "sha-256", value }] } : {});
+  transport.closed.catch(() => {});
+  const close = () => setTimeout(() => closeTransport(transport, 0), GRACE_MS);
+  signal.addEventListener("abort", close);
+  await transport.ready.finally(() => signal.removeEventListener("abort", close));
   return transport;
-}
-
-/** Asks a node for the hash of its certificate. Only a short-lived certificate has one. */
-async function discover(origin: string, signal: AbortSignal): Promise<WebTransportOptions> {
-  try {
-    const request = { method: "GET", url: `${origin}/v1/discovery`, headers: {}, server: origin };
-    const { body } = await io.http(request, signal);
-    const hash = (JSON.parse(new TextDecoder().decode(body)) as { certificate_sha256?: string }).certificate_sha256;
-    if (!hash) return {};
-    const value = Uint8Array.from(atob(hash.replace(/-/g, "+").replace(/_/g, "/")), (byte) => byte.charCodeAt(0));
-    return { serverCertificateHashes: [{ algorithm: "sha-256", value }] };
-  } catch {
-    // The browser then checks the certificate as usual.
-    return {};
-  }
 }

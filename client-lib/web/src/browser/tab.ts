@@ -104,12 +104,16 @@ export class Tab implements Port {
     on(document, ["resume"], () => this.#stand());
 
     const networkChanged = () => this.#candidate?.post({ type: "networkChanged" });
-    on(window, ["online", "offline"], networkChanged);
-    // `change` also reports each new estimate of the speed.
+    // Only one tab gets the focus, and another one may lead. No answer is awaited for the id 0.
+    const checkPath = () => this.#engine?.post({ type: "call", tab: this.id, id: 0, name: "checkPath", args: {} });
+    on(window, ["online"], networkChanged);
+    on(window, ["offline", "focus"], checkPath);
+    // `change` also reports each new estimate of the speed, and desktop browsers have no `type`.
     const { connection } = navigator as { connection?: EventTarget & { type?: string } };
     let type = connection?.type;
     on(connection, ["change"], () => {
       if (type !== connection?.type) networkChanged();
+      else checkPath();
       type = connection?.type;
     });
   }

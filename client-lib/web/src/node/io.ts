@@ -31,6 +31,11 @@ export const io: Io = {
     return overWebSocket(webSocket as unknown as WebSocket);
   },
 
+  async knock(origin, signal) {
+    const socket = net.connect(placeOf(new URL(origin)));
+    await once(socket, "connect", { signal }).finally(() => socket.destroy());
+  },
+
   async http({ url, method, headers, body: given, server, expectedBytes }, signal) {
     const body = given && (await bytesOf(given));
     const { host, pathname, search } = new URL(url);
@@ -54,10 +59,14 @@ export const io: Io = {
   },
 };
 
+function placeOf(url: URL): { host: string; port: number } {
+  return { host: withoutBrackets(url.hostname), port: Number(url.port || (url.protocol === "http:" ? 80 : 443)) };
+}
+
 /** Connects to a node of `server`, and checks its certificate before anything is sent. */
 async function connect(url: URL, server: string, signal: AbortSignal): Promise<net.Socket> {
   const isPlain = url.protocol === "http:";
-  const place = { host: withoutBrackets(url.hostname), port: Number(url.port || (isPlain ? 80 : 443)) };
+  const place = placeOf(url);
   const { name, pins } = trustOf(server);
   const socket = isPlain
     ? net.connect(place)

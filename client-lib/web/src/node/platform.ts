@@ -38,9 +38,9 @@ export async function openPort(options: Options, files: Files): Promise<Port> {
   const cache = new MemoryStore();
   const vault = options.store === undefined ? new StoreVault(cache) : new FileVault(resolve(options.store, "outgoing"));
   const routes = new Routes();
-  const dial: Io["dial"] = (target, signal) => {
+  const dial: Io["dial"] = (target, signal, dialing) => {
     routes.watch(withoutBrackets(new URL(target.origin).hostname));
-    return io.dial(target, signal);
+    return io.dial(target, signal, dialing);
   };
   const load = () => compileEncryption(files);
   const port = await ShellPort.open(small, (module, restart) =>

@@ -52,6 +52,7 @@ pub(crate) struct Tabs {
     app: String,
     carriers: Carriers,
     asks_about_readers: bool,
+    is_browser: bool,
     current: RefCell<Option<Rc<Client>>>,
     attached: RefCell<Vec<Rc<Tab>>>,
     /// The number of clients so far.
@@ -77,6 +78,7 @@ impl Tabs {
             app: app.unwrap_or(concat!("rove-client ", env!("CARGO_PKG_VERSION"), " (web)")).to_owned(),
             carriers,
             asks_about_readers: start.flag("askAboutReaders"),
+            is_browser: start.flag("isBrowser"),
             current: RefCell::default(),
             attached: RefCell::default(),
             clients: Cell::new(0),
@@ -178,6 +180,9 @@ impl Tabs {
         if encryption::HAS_ENCRYPTION && self.asks_about_readers {
             // The core has it at once, and so before it seals the posts of the outbox.
             drop(client.api().ask_about_readers(true));
+        }
+        if self.is_browser {
+            client.submit(Command::InBrowser);
         }
         client.submit(Command::Start);
         if encryption::HAS_ENCRYPTION {

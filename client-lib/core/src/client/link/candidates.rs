@@ -4,16 +4,18 @@
 //! moves when the candidate's `Welcome` arrives. [`Reason`] lists when this happens.
 //!
 //! A `Hello` makes the node close the device's older session. So a candidate on the session's own
-//! node sends it only if the session is meant to move.
+//! node sends it only if the session is meant to move. After a change of the network, the client
+//! does not wait for that `Welcome` unless the old connection still answers.
 
 use std::collections::VecDeque;
 
 use rove_protocol::message::GoAway;
 use rove_protocol::registry::ErrorCode;
 
-use super::connections::{CONNECT_MS, CONNECT_NEXT_MS, Connection};
+use super::connections::{CONNECT_MS, CONNECT_NEXT_MS, Connection, Connections};
+use super::fallback::Fallback;
 use super::{Link, begin_session, trace_lost};
-use crate::carriers::Carriers;
+use crate::carriers::{Carriers, HEAD_START_MS};
 use crate::client::io::Io;
 use crate::client::{Action, ConnectionId, TraceEvent};
 use crate::reconnect::{Backoff, STABLE_MS};
@@ -30,6 +32,36 @@ const CANDIDATES: usize = 4;
 const RACE_EVERY_MS: u64 = 125;
 /// How many short sessions in a row follow `GoAway` at once: one for each node of a usual cluster.
 const PROMPT_MOVES: u32 = 3;
+/// How many useless sessions in a row are replaced. Changes of the network rarely cause as many.
+const USELESS_SESSIONS: u32 = 3;
+/// How long a link counts as slow after its last silence: longer than the pauses of a conversation.
+const SLOW_LINK_MS: u64 = 60_000;
+
+/// Tells a slow link from a dead one. On a slow link, one large frame silences each new connection.
+#[derive(Debug, Default)]
+pub(super) struct Replacements {
+    /// The sessions in a row that fell silent early, without an event since the one before.
+    useless: u32,
+    last_ms: u64,
+    slow_until_ms: u64,
+}
+
+impl Replacements {
+    fn replaced(&mut self, was_useless: bool, now_ms: u64) {
+        self.last_ms = now_ms;
+        self.useless = if was_useless { self.useless.saturating_add(1) } else { 0 };
+        self.slow_until_ms = if self.useless >= USELESS_SESSIONS { now_ms + SLOW_LINK_MS } else { 0 };
+    }
+
+    /// Notes a silence, and returns whether a new connection may end it.
+    fn may_help(&mut self, now_ms: u64) -> bool {
+        let is_slow = now_ms < self.slow_until_ms;
+        if is_slow {
+            self.slow_until_ms = now_ms + SLOW_LINK_MS;
+        }
+        !is_slow
+    }
+}
 
 /// Slows down a client that every node sends away.
 #[derive(Debug, Default)]
@@ -60,13 +92,52 @@ pub(super) struct Candidate {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Reason {
-    /// The session's node drains, or its connection has not survived a change or an outage.
+    /// The session's node drains.
     Leaving,
+    /// The connection has probably not survived a change or an outage.
+    Broken,
     /// The session's node was found to be silent at this time. The other nodes are tried, and then
-    /// a WebSocket to this one: the network may have begun to drop UDP.
+    /// a WebSocket to this one: the network may have changed, or begun to drop UDP.
     Silent(u64),
     /// The session is on a WebSocket, and QUIC may work again.
     Quic,
+}
+
+impl Connections {
+    fn reason(&self) -> Option<Reason> {
+        self.candidate.as_ref().map(|candidate| candidate.reason)
+    }
+
+    /// Returns the candidate that gets the session even if the old connection answers.
+    fn destination(&self) -> Option<&Connection> {
+        let candidate = self.candidate.as_ref()?;
+        matches!(candidate.reason, Reason::Leaving | Reason::Broken).then_some(&candidate.connection)
+    }
+
+    /// Returns whether the candidate is on the session's own node.
+    fn is_candidate_at_home(&self) -> bool {
+        let both = self.candidate.as_ref().zip(self.current.as_ref());
+        both.is_some_and(|(candidate, current)| candidate.connection.node == current.node)
+    }
+
+    fn has_candidate_begun(&self) -> bool {
+        self.candidate.as_ref().is_some_and(|candidate| candidate.connection.control.is_some())
+    }
+
+    /// Returns whether the candidate is a try of QUIC that has no connection yet.
+    fn is_waiting_for_quic(&self) -> bool {
+        self.reason() == Some(Reason::Quic) && !self.has_candidate_begun()
+    }
+
+    /// Takes the candidate's connection, which gets the session.
+    fn take_candidate(&mut self, io: &Io) -> Option<Connection> {
+        let candidate = self.candidate.take()?;
+        if candidate.reason == Reason::Quic {
+            // If UDP ends soon after this, the session must not move back and forth.
+            self.udp.tried(io.now_ms());
+        }
+        Some(candidate.connection)
+    }
 }
 
 impl Link {
@@ -98,8 +169,8 @@ impl Link {
             let at_ms = current.leaving.as_ref().map_or(u64::MAX, |(at_ms, _)| *at_ms);
             return io.wake_at(at_ms);
         };
-        if !others.is_empty() && self.is_candidate_at_home() {
-            self.drop_candidate(io);
+        if !others.is_empty() && self.connections.is_candidate_at_home() {
+            self.connections.drop_candidate(io);
         }
         match &mut self.connections.candidate {
             Some(Candidate { reason: Reason::Quic, .. }) => {}
@@ -111,53 +182,77 @@ impl Link {
     /// Connects to another node too, because the session's node is silent.
     pub(super) fn try_others(&mut self, io: &mut Io) {
         let mut others = self.connections.nodes.elsewhere();
-        if !others.is_empty() && self.is_waiting_for_quic() {
-            self.drop_candidate(io);
+        if self.is_fixed() && !self.connections.replacements.may_help(io.now_ms()) {
+            return;
+        }
+        if self.connections.reason() == Some(Reason::Quic) {
+            self.connections.drop_candidate(io);
         }
         if self.connections.candidate.is_some() {
             return;
         }
         io.trace(TraceEvent::Silent { others: others.clone() });
         self.liveness.timed_ms.get_or_insert(io.now_ms());
-        let may_fall_back = self.carriers == Carriers::Both;
-        let on_quic = self.session().filter(|session| may_fall_back && session.carrier == Carrier::Quic);
-        others.extend(on_quic.map(|session| session.node.clone()));
+        // The second try is for another change during the first.
+        let tries = if self.is_fixed() { 2 } else { usize::from(self.carriers == Carriers::Both) };
+        for _ in 0..tries {
+            others.extend(self.session().map(|session| session.node.clone()));
+        }
         self.next_candidate(io, others.into(), Reason::Silent(io.now_ms()));
     }
 
     /// Replaces the connections that cannot move to the new network.
     pub(super) fn leave_network(&mut self, io: &mut Io) {
         self.connections.udp.reset_tries();
+        self.connections.replacements = Replacements::default();
         let Some(current) = &self.connections.current else { return };
-        let is_leaving = self
-            .connections
-            .candidate
-            .as_ref()
-            .is_some_and(|candidate| candidate.reason == Reason::Leaving && !candidate.connection.can_migrate());
+        let is_leaving = self.connections.destination().is_some_and(|connection| !self.can_migrate(connection));
         if current.welcome.is_some() {
-            if is_leaving || !current.can_migrate() {
+            if is_leaving || !self.can_migrate(current) {
                 self.replace_connection(io, current.node.clone());
             }
-        } else if !current.can_migrate() {
+        } else if !self.can_migrate(current) {
             self.connect_again(io, current.node.clone());
         }
     }
 
     /// Moves the session to a new connection: to `node`, unless it is already on its way.
     pub(super) fn replace_connection(&mut self, io: &mut Io, node: String) {
-        let leaving = self.connections.candidate.as_ref().filter(|candidate| candidate.reason == Reason::Leaving);
-        let node = leaving.map_or(node, |candidate| candidate.connection.node.clone());
+        let node = self.connections.destination().map_or(node, |connection| connection.node.clone());
         // The node may have died meanwhile.
         let others = self.connections.nodes.elsewhere().into_iter().filter(|other| *other != node);
         let nodes = std::iter::once(node.clone()).chain(others).take(CANDIDATES).collect();
-        self.drop_candidate(io);
-        self.next_candidate(io, nodes, Reason::Leaving);
+        self.connections.drop_candidate(io);
+        self.liveness.timed_ms.get_or_insert(io.now_ms());
+        self.next_candidate(io, nodes, Reason::Broken);
+    }
+
+    /// Handles a complete handshake, after which `Hello` was sent. A candidate for a broken
+    /// connection opens its other streams in the same flight, which saves a round trip.
+    pub(super) fn candidate_connected(&mut self, io: &mut Io, id: ConnectionId) {
+        if !self.is_fixed() || !matches!(self.connections.reason(), Some(Reason::Broken | Reason::Silent(_))) {
+            return;
+        }
+        let deadline_ms = io.now_ms() + self.replace_ms();
+        let has_answered = self.liveness.timed_ms.is_none();
+        if self.connections.reason() == Some(Reason::Broken)
+            && !has_answered
+            && let Some(old) = self.connections.current.take()
+        {
+            trace_lost(io, &old, ErrorCode::Unavailable);
+            self.connections.abandon(io, &old);
+            self.session_over(io);
+            self.continue_with_candidate(io);
+        }
+        if let Some(connection) = self.connections.get_mut(id) {
+            connection.deadline_ms = deadline_ms;
+        }
     }
 
     /// Repeats an unanswered heartbeat while a candidate connects. If only the network was gone,
     /// the session then answers before the candidate does, and stays.
     fn race_silent_session(&mut self, io: &mut Io) {
-        let is_racing = matches!(self.connections.candidate, Some(Candidate { reason: Reason::Silent(_), .. }));
+        let is_racing = matches!(self.connections.reason(), Some(Reason::Silent(_))) && self.loses_heartbeats();
         let sent_ms = self.unanswered_heartbeat_ms().filter(|sent_ms| is_racing && *sent_ms >= self.liveness.heard_ms);
         match sent_ms.map(|sent_ms| sent_ms + RACE_EVERY_MS) {
             Some(due_ms) if due_ms <= io.now_ms() => self.send_heartbeat_now(io),
@@ -170,18 +265,23 @@ impl Link {
     pub(super) fn advance_candidates(&mut self, io: &mut Io) {
         self.advance_leaving(io);
         self.race_silent_session(io);
-        if self.is_candidate_at_home() && self.has_answered_since_silence() && !self.has_candidate_begun() {
-            self.drop_candidate(io);
-            self.tried_unnecessarily(io);
+        if self.connections.is_candidate_at_home()
+            && self.has_answered_since_silence()
+            && !self.connections.has_candidate_begun()
+        {
+            self.connections.drop_candidate(io);
+            self.liveness.tried_unnecessarily(io);
         }
         let Some(session) = self.session().filter(|_| self.carriers == Carriers::Both) else { return };
         if session.carrier == Carrier::Quic {
             if self.liveness.heard_ms >= session.welcomed_at_ms + STABLE_MS {
                 self.connections.udp.reset_tries();
+            } else if self.liveness.round_trip_ms.is_some() {
+                self.connections.udp.worked(io.now_ms());
             }
             return;
         }
-        if self.connections.candidate.is_some() || self.is_stopping() {
+        if self.connections.candidate.is_some() || self.is_stopping() || self.spares_quic() {
             return;
         }
         let (node, at_ms) = (session.node.clone(), self.connections.udp.next_try_ms());
@@ -195,7 +295,10 @@ impl Link {
     fn next_candidate(&mut self, io: &mut Io, mut rest: VecDeque<String>, reason: Reason) {
         let Some(node) = rest.pop_front() else {
             if matches!(reason, Reason::Silent(_)) {
-                self.tried_unnecessarily(io);
+                self.liveness.tried_unnecessarily(io);
+            } else {
+                // The session may be silent by now.
+                io.wake_at(io.now_ms());
             }
             return;
         };
@@ -207,9 +310,11 @@ impl Link {
             Reason::Silent(_) if is_home => {
                 // If the node is only slow, its answer arrives before the WebSocket is connected.
                 self.send_heartbeat_soon(io);
-                Connection::open(io, node, Carrier::WebSocket, false, CONNECT_NEXT_MS)
+                let carrier = if let Carriers::Only(only) = self.carriers { only } else { Carrier::WebSocket };
+                Connection::open(io, node, carrier, false, self.replace_ms())
             }
-            Reason::Silent(_) | Reason::Leaving => self.new_attempt(io, node, true, CONNECT_NEXT_MS),
+            Reason::Silent(_) | Reason::Broken => self.new_attempt(io, node, true, self.replace_ms()),
+            Reason::Leaving => self.new_attempt(io, node, true, CONNECT_NEXT_MS),
         };
         self.connections.candidate = Some(Candidate { connection, rest, reason });
     }
@@ -217,15 +322,15 @@ impl Link {
     /// Moves the session to the candidate. Returns false if the session's node was silent and has
     /// answered in the meantime.
     pub(super) fn take_over(&mut self, io: &mut Io) -> bool {
-        if self.has_answered_since_silence() && !self.is_candidate_at_home() {
-            self.tried_unnecessarily(io);
-            self.drop_candidate(io);
+        if self.has_answered_since_silence() && !self.connections.is_candidate_at_home() {
+            self.liveness.tried_unnecessarily(io);
+            self.connections.drop_candidate(io);
             return false;
         }
-        let Some(connection) = self.take_candidate(io) else { return false };
-        if let Some(old) = self.connections.current.take() {
-            self.abandon(io, &old);
-        }
+        let Some(old) = self.connections.current.take() else { return false };
+        self.note_replacement(io, &old);
+        self.connections.abandon(io, &old);
+        let Some(connection) = self.connections.take_candidate(io) else { return false };
         self.session_over(io);
         let id = connection.id;
         self.connections.current = Some(connection);
@@ -233,19 +338,35 @@ impl Link {
         true
     }
 
+    /// Learns from the end of a session that a candidate has raced because of its silence.
+    pub(super) fn note_replacement(&mut self, io: &Io, old: &Connection) {
+        let Some(Reason::Silent(since_ms)) = self.connections.reason().filter(|_| !self.can_migrate(old)) else {
+            return;
+        };
+        let is_early = since_ms < old.welcomed_at_ms + STABLE_MS / 2;
+        let was_useless = is_early && !self.roaming.checks.is_active_since(self.connections.replacements.last_ms);
+        // The late events of the new session say nothing about a NAT.
+        self.roaming.after_silence = None;
+        self.connections.replacements.replaced(was_useless, io.now_ms());
+        if old.carrier == Carrier::WebSocket && !was_useless {
+            // The network has probably changed, and the new one may carry UDP.
+            self.connections.udp.reset_tries();
+        }
+    }
+
     /// Continues with the candidate's connection before its `Welcome`, because the session has
     /// ended. If the candidate was the reason for that, its `Welcome` arrives soon. Returns false
     /// if there is no candidate to continue with.
     pub(super) fn continue_with_candidate(&mut self, io: &mut Io) -> bool {
-        if self.is_waiting_for_quic() {
-            self.drop_candidate(io);
+        if self.connections.is_waiting_for_quic() {
+            self.connections.drop_candidate(io);
         }
-        let is_try = self.connections.candidate.as_ref().is_some_and(|candidate| candidate.reason == Reason::Quic);
-        let Some(mut connection) = self.take_candidate(io) else { return false };
+        let is_try = self.connections.reason() == Some(Reason::Quic);
+        let Some(mut connection) = self.connections.take_candidate(io) else { return false };
         let (id, has_begun) = (connection.id, connection.control.is_some());
         connection.deadline_ms = io.now_ms() + CONNECT_NEXT_MS;
         if is_try {
-            connection.fallback = self.new_fallback(io);
+            connection.fallback = Fallback::Due(io.now_ms() + HEAD_START_MS);
         }
         self.connections.current = Some(connection);
         io.act(Action::Connection(ConnectionState::Connecting));
@@ -262,39 +383,12 @@ impl Link {
         if lost.reason == Reason::Quic {
             self.connections.udp.tried(io.now_ms());
             // A refusal has arrived over UDP.
-            self.remember_udp(io, !by_peer);
+            self.connections.remember_udp(io, !by_peer);
         }
         self.next_candidate(io, lost.rest, lost.reason);
     }
 
-    /// Takes the candidate's connection, which gets the session.
-    fn take_candidate(&mut self, io: &Io) -> Option<Connection> {
-        let candidate = self.connections.candidate.take()?;
-        if candidate.reason == Reason::Quic {
-            // If UDP ends soon after this, the session must not move back and forth.
-            self.connections.udp.tried(io.now_ms());
-        }
-        Some(candidate.connection)
-    }
-
-    /// Returns whether the candidate is on the session's own node.
-    fn is_candidate_at_home(&self) -> bool {
-        let both = self.connections.candidate.as_ref().zip(self.connections.current.as_ref());
-        both.is_some_and(|(candidate, current)| candidate.connection.node == current.node)
-    }
-
-    fn has_candidate_begun(&self) -> bool {
-        self.connections.candidate.as_ref().is_some_and(|candidate| candidate.connection.control.is_some())
-    }
-
-    /// Returns whether the candidate is a try of QUIC that has no connection yet.
-    fn is_waiting_for_quic(&self) -> bool {
-        matches!(self.connections.candidate, Some(Candidate { reason: Reason::Quic, .. }))
-            && !self.has_candidate_begun()
-    }
-
     fn has_answered_since_silence(&self) -> bool {
-        let reason = self.connections.candidate.as_ref().map(|candidate| candidate.reason);
-        matches!(reason, Some(Reason::Silent(since_ms)) if self.liveness.heard_ms >= since_ms)
+        matches!(self.connections.reason(), Some(Reason::Silent(since_ms)) if self.liveness.heard_ms >= since_ms)
     }
 }

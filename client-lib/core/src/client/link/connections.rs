@@ -9,7 +9,8 @@ use rove_protocol::message::Welcome;
 use rove_protocol::registry::{ClientState, ErrorCode};
 
 use super::Link;
-use super::candidates::{Candidate, Moves};
+use super::browser::TUNNEL_ATTEMPT_MS;
+use super::candidates::{Candidate, Moves, Replacements};
 use super::fallback::Fallback;
 use super::liveness::Liveness;
 use crate::carriers::Udp;
@@ -27,6 +28,9 @@ pub(super) const CONNECT_MS: u64 = 10_000;
 /// A candidate must send its `Welcome` within this time. The session still works until then, but
 /// perhaps not for long.
 pub(super) const CONNECT_NEXT_MS: u64 = 3_000;
+/// The least time for the handshake, and again for the `Welcome`, that replace a connection that
+/// cannot move. If the network changes again meanwhile, the next attempt still ends within 3 s.
+const REPLACE_MS: u64 = 2_200;
 /// One in this many attempts in a tunnel has [`CONNECT_MS`], in case the network is only very slow.
 const PATIENT_EVERY: u32 = 10;
 
@@ -39,6 +43,8 @@ pub(super) struct Connection {
     pub(super) fallback: Fallback,
     pub(super) phase: Phase,
     pub(super) began_ms: u64,
+    /// When a handshake without early data was complete. 0: not yet.
+    pub(super) connected_ms: u64,
     pub(super) is_early: bool,
     /// The deadline of the handshake, then of `Welcome`.
     pub(super) deadline_ms: u64,
@@ -63,6 +69,7 @@ impl Connection {
             fallback: Fallback::None,
             phase: Phase::Connecting,
             began_ms: io.now_ms(),
+            connected_ms: 0,
             is_early: false,
             deadline_ms: io.now_ms() + wait_ms,
             control: None,
@@ -75,11 +82,6 @@ impl Connection {
 
     pub(super) fn has_handshake(&self) -> bool {
         self.phase == Phase::Complete
-    }
-
-    /// Returns whether it goes on when the device's address changes. A handshake does not.
-    pub(super) fn can_migrate(&self) -> bool {
-        self.carrier == Carrier::Quic && self.has_handshake() && self.fallback.connection().is_none()
     }
 
     /// Returns whether its `Hello` may replace another session of the device. Early data does not
@@ -102,11 +104,14 @@ pub(super) struct Connections {
     pub(super) current: Option<Connection>,
     pub(super) candidate: Option<Candidate>,
     pub(super) udp: Udp,
+    /// Whether the last session was on a WebSocket.
+    pub(super) was_on_websocket: bool,
     /// When the client last gave up a connection whose `Hello` may still reach the server.
     pub(super) stray_hello_ms: Option<u64>,
     /// Nodes that have sent `GoAway`, and when.
     pub(super) left: BTreeMap<String, u64>,
     pub(super) moves: Moves,
+    pub(super) replacements: Replacements,
     /// The attempts that have timed out in a tunnel since the last session.
     pub(super) tunnel_attempts: u32,
     /// When to connect next, and where.
@@ -123,9 +128,11 @@ impl Connections {
             current: None,
             candidate: None,
             udp,
+            was_on_websocket: false,
             stray_hello_ms: None,
             left: BTreeMap::new(),
             moves: Moves::default(),
+            replacements: Replacements::default(),
             tunnel_attempts: 0,
             retry: None,
             closing: None,
@@ -151,6 +158,38 @@ impl Connections {
     pub(super) fn is_ending(&self) -> bool {
         self.closed.is_some() || self.closing.is_some()
     }
+
+    pub(super) fn is_current(&self, id: ConnectionId) -> bool {
+        self.current.as_ref().is_some_and(|current| current.id == id)
+    }
+
+    pub(super) fn get_mut(&mut self, id: ConnectionId) -> Option<&mut Connection> {
+        let candidate = self.candidate.as_mut().map(|candidate| &mut candidate.connection);
+        self.current.iter_mut().chain(candidate).find(|connection| connection.id == id)
+    }
+
+    /// Closes a connection that is no longer needed, and its fallback.
+    pub(super) fn abandon(&mut self, io: &mut Io, connection: &Connection) {
+        if connection.may_replace() {
+            self.stray_hello_ms = Some(io.now_ms());
+        }
+        connection.fallback.cancel(io);
+        disconnect(io, connection.id, ErrorCode::None);
+    }
+
+    pub(super) fn drop_candidate(&mut self, io: &mut Io) {
+        if let Some(candidate) = self.candidate.take() {
+            self.abandon(io, &candidate.connection);
+        }
+    }
+
+    /// Makes a pending attempt now, and allows all nodes again.
+    pub(super) fn hurry(&mut self, io: &Io) {
+        if let Some((at_ms, _)) = &mut self.retry {
+            *at_ms = io.now_ms();
+            self.nodes.hurry();
+        }
+    }
 }
 
 pub(super) fn client_state(foreground: bool) -> ClientState {
@@ -168,6 +207,23 @@ impl Link {
         self.connections.current.as_ref().filter(|connection| connection.welcome.is_some())
     }
 
+    /// Returns whether a connection goes on when the device's address changes. A handshake does
+    /// not, and neither does WebTransport.
+    pub(super) fn can_migrate(&self, connection: &Connection) -> bool {
+        let is_native_quic = connection.carrier == Carrier::Quic && !self.is_browser;
+        is_native_quic && connection.has_handshake() && connection.fallback.connection().is_none()
+    }
+
+    /// Returns whether there is a session that a change of the network would end.
+    pub(super) fn is_fixed(&self) -> bool {
+        self.session().is_some_and(|session| !self.can_migrate(session))
+    }
+
+    /// Returns whether the user waits for messages, so that the client watches its path.
+    pub(super) fn is_attentive(&self) -> bool {
+        self.foreground || self.is_listening
+    }
+
     /// Connects to the node of the last session, which may accept early data, or else to the first
     /// node.
     pub(crate) fn start(&mut self, io: &Io) {
@@ -176,53 +232,32 @@ impl Link {
         self.connections.retry = Some((io.now_ms(), node));
     }
 
-    /// Makes a pending attempt now, and allows all nodes again.
-    pub(super) fn hurry(&mut self, io: &Io) {
-        if let Some((at_ms, _)) = &mut self.connections.retry {
-            *at_ms = io.now_ms();
-            self.connections.nodes.hurry();
-        }
+    /// Returns the time-out of a candidate for a silent or broken connection.
+    pub(super) fn replace_ms(&self) -> u64 {
+        let slow_ms = 5 * self.liveness.round_trip_ms.unwrap_or(0);
+        if self.is_fixed() { slow_ms.clamp(REPLACE_MS, CONNECT_MS) } else { CONNECT_NEXT_MS }
     }
 
     /// Returns the time-out of an attempt.
-    pub(super) fn connect_ms(&self, io: &Io, is_candidate: bool) -> u64 {
+    pub(super) fn connect_ms(&self, io: &Io) -> u64 {
+        let knocks = &self.roaming.knocks;
+        if self.is_browser && knocks.unanswered() > 1 && knocks.is_in_tunnel(io.now_ms()) {
+            // A network that is only slow answers a knock in the end: the browser keeps its socket.
+            return TUNNEL_ATTEMPT_MS;
+        }
         let is_hurried = self.sessions > 0
             && self.roaming.knocks.is_in_tunnel(io.now_ms())
             && self.connections.tunnel_attempts % PATIENT_EVERY < PATIENT_EVERY - 1;
-        if is_candidate || is_hurried || self.connections.nodes.count() > 1 { CONNECT_NEXT_MS } else { CONNECT_MS }
-    }
-
-    pub(super) fn connection(&mut self, id: ConnectionId) -> Option<&mut Connection> {
-        let candidate = self.connections.candidate.as_mut().map(|candidate| &mut candidate.connection);
-        self.connections.current.iter_mut().chain(candidate).find(|connection| connection.id == id)
-    }
-
-    pub(super) fn is_current(&self, id: ConnectionId) -> bool {
-        self.connections.current.as_ref().is_some_and(|current| current.id == id)
-    }
-
-    /// Closes a connection that is no longer needed, and its fallback.
-    pub(super) fn abandon(&mut self, io: &mut Io, connection: &Connection) {
-        if connection.may_replace() {
-            self.connections.stray_hello_ms = Some(io.now_ms());
-        }
-        connection.fallback.cancel(io);
-        disconnect(io, connection.id, ErrorCode::None);
+        if is_hurried || self.connections.nodes.count() > 1 { CONNECT_NEXT_MS } else { CONNECT_MS }
     }
 
     pub(super) fn disconnect_all(&mut self, io: &mut Io) {
         if let Some(current) = self.connections.current.take() {
-            self.abandon(io, &current);
+            self.connections.abandon(io, &current);
         }
-        self.drop_candidate(io);
+        self.connections.drop_candidate(io);
         self.session_over(io);
         self.connections.retry = None;
-    }
-
-    pub(super) fn drop_candidate(&mut self, io: &mut Io) {
-        if let Some(candidate) = self.connections.candidate.take() {
-            self.abandon(io, &candidate.connection);
-        }
     }
 
     pub(super) fn session_over(&mut self, io: &mut Io) {

@@ -12,7 +12,7 @@
 
 use rove_protocol::registry::ErrorCode;
 
-use super::connections::{CONNECT_NEXT_MS, Connection, disconnect};
+use super::connections::{CONNECT_NEXT_MS, Connection, Connections, disconnect};
 use super::{Link, trace_lost};
 use crate::carriers::{Carriers, HEAD_START_MS};
 use crate::client::io::Io;
@@ -24,6 +24,9 @@ use crate::types::{Carrier, ConnectionState};
 /// The head start from the handshake to `Welcome`. A busy server is more likely than a network that
 /// drops UDP only now, so it is as long as the patience with a silent node.
 const AFTER_HANDSHAKE_MS: u64 = TRY_OTHERS_MS;
+/// How long a browser's first attempt waits for the certificate's hash before the head start:
+/// an HTTPS request on a slow mobile network.
+const DISCOVERY_MS: u64 = 1_000;
 
 #[derive(Debug, Default)]
 pub(super) enum Fallback {
@@ -49,11 +52,25 @@ impl Fallback {
     }
 }
 
+impl Connections {
+    /// Returns the QUIC connection whose fallback is `id`.
+    fn raced_by(&self, id: ConnectionId) -> Option<ConnectionId> {
+        let is_it = |quic: &&Connection| quic.fallback.connection().is_some_and(|fallback| fallback.id == id);
+        self.all().find(is_it).map(|quic| quic.id)
+    }
+
+    pub(super) fn remember_udp(&mut self, io: &mut Io, is_blocked: bool) {
+        if let Some(networks) = self.udp.set_blocked(is_blocked) {
+            io.write(Change::NetworksWithoutUdp(networks));
+        }
+    }
+}
+
 impl Link {
     pub(crate) fn likely_carrier(&self) -> Carrier {
         match self.session() {
             Some(session) => session.carrier,
-            None if self.connections.udp.is_blocked() => Carrier::WebSocket,
+            None if self.connections.udp.is_blocked() || self.connections.was_on_websocket => Carrier::WebSocket,
             None => self.carriers.first(),
         }
     }
@@ -63,16 +80,31 @@ impl Link {
     pub(super) fn new_fallback(&self, io: &Io) -> Fallback {
         match self.carriers {
             Carriers::Both if self.likely_carrier() == Carrier::WebSocket => Fallback::Due(io.now_ms()),
+            Carriers::Both if self.is_browser && self.sessions == 0 => {
+                Fallback::Due(io.now_ms() + DISCOVERY_MS + HEAD_START_MS)
+            }
+            // After failures, the browser may hold WebTransport back.
+            Carriers::Both if self.is_browser => Fallback::Due(io.now_ms()),
             Carriers::Both => Fallback::Due(io.now_ms() + HEAD_START_MS),
             Carriers::Only(_) => Fallback::None,
         }
     }
 
+    /// Begins the head start of a browser's QUIC connection.
+    pub(crate) fn dialing(&mut self, io: &Io, id: ConnectionId) {
+        if let Some(Connection { fallback: Fallback::Due(due_ms), .. }) = self.connections.get_mut(id) {
+            *due_ms = (io.now_ms() + HEAD_START_MS).min(*due_ms);
+        }
+    }
+
     /// Gives QUIC more time, because its handshake is complete.
-    pub(super) fn delay_fallback(&mut self, io: &Io, id: ConnectionId) {
+    pub(super) fn delay_fallback(&mut self, io: &mut Io, id: ConnectionId) {
         let at_ms = io.now_ms() + AFTER_HANDSHAKE_MS;
-        if let Some(Connection { fallback: Fallback::Due(due_ms), .. }) = self.connection(id) {
-            *due_ms = at_ms;
+        // The `Welcome` over WebTransport takes as long as the handshake of a WebSocket.
+        let ends_race = self.is_browser && !self.connections.udp.is_blocked();
+        let Some(Connection { fallback, .. }) = self.connections.get_mut(id) else { return };
+        if matches!(fallback, Fallback::Due(_)) || (ends_race && fallback.connection().is_some()) {
+            std::mem::replace(fallback, Fallback::Due(at_ms)).cancel(io);
         }
     }
 
@@ -92,26 +124,21 @@ impl Link {
     }
 
     fn begin_fallback(&mut self, io: &mut Io, id: ConnectionId) {
-        let Some(Connection { fallback: Fallback::Due(_), node, .. }) = self.connection(id) else { return };
-        let (node, wait_ms) = (node.clone(), self.connect_ms(io, !self.is_current(id)));
+        let Some(Connection { fallback: Fallback::Due(_), node, .. }) = self.connections.get_mut(id) else { return };
+        let (node, wait_ms) =
+            (node.clone(), if self.connections.is_current(id) { self.connect_ms(io) } else { self.replace_ms() });
         let fallback = Connection::open(io, node, Carrier::WebSocket, false, wait_ms);
-        if let Some(connection) = self.connection(id) {
+        if let Some(connection) = self.connections.get_mut(id) {
             connection.fallback = Fallback::Connecting(Box::new(fallback));
         }
     }
 
-    /// Returns the QUIC connection whose fallback is `id`.
-    fn raced_by(&self, id: ConnectionId) -> Option<ConnectionId> {
-        let is_it = |quic: &&Connection| quic.fallback.connection().is_some_and(|fallback| fallback.id == id);
-        self.connections.all().find(is_it).map(|quic| quic.id)
-    }
-
     /// Ends the race if `id` is a fallback that has connected.
     pub(super) fn fallback_connected(&mut self, io: &mut Io, id: ConnectionId) {
-        if let Some(quic) = self.raced_by(id)
+        if let Some(quic) = self.connections.raced_by(id)
             && let Some(lost) = self.fall_back(io, quic, ErrorCode::Timeout)
         {
-            self.abandon(io, &lost);
+            self.connections.abandon(io, &lost);
         }
     }
 
@@ -119,7 +146,7 @@ impl Link {
     pub(super) fn fallback_lost(&mut self, io: &mut Io, id: ConnectionId, code: ErrorCode) {
         let is_blocked = self.likely_carrier() == Carrier::WebSocket;
         let wait_ms = if self.connections.nodes.count() > 1 { HEAD_START_MS } else { CONNECT_NEXT_MS };
-        let Some(quic) = self.raced_by(id).and_then(|quic| self.connection(quic)) else { return };
+        let Some(quic) = self.connections.raced_by(id).and_then(|quic| self.connections.get_mut(quic)) else { return };
         if is_blocked && !quic.has_handshake() {
             // The node may be dead or restarting. The next WebSocket must not wait long for QUIC.
             quic.deadline_ms = quic.deadline_ms.min(quic.began_ms + wait_ms);
@@ -132,8 +159,8 @@ impl Link {
     /// Replaces a QUIC connection by its fallback, if it has one. Returns the replaced connection.
     pub(super) fn fall_back(&mut self, io: &mut Io, id: ConnectionId, code: ErrorCode) -> Option<Connection> {
         self.begin_fallback(io, id);
-        let is_current = self.is_current(id);
-        let connection = self.connection(id)?;
+        let is_current = self.connections.is_current(id);
+        let connection = self.connections.get_mut(id)?;
         let Fallback::Connecting(fallback) = std::mem::take(&mut connection.fallback) else { return None };
         let lost = std::mem::replace(connection, *fallback);
         trace_lost(io, &lost, code);
@@ -143,20 +170,17 @@ impl Link {
         Some(lost)
     }
 
-    pub(super) fn remember_udp(&mut self, io: &mut Io, is_blocked: bool) {
-        if let Some(networks) = self.connections.udp.set_blocked(is_blocked) {
-            io.write(Change::NetworksWithoutUdp(networks));
-        }
-    }
-
     /// Begins an attempt with all carriers that the shell has.
     pub(super) fn new_attempt(&mut self, io: &mut Io, node: String, resume: bool, wait_ms: u64) -> Connection {
+        if self.spares_quic() {
+            return Connection::open(io, node, Carrier::WebSocket, false, wait_ms);
+        }
         let fallback = self.new_fallback(io);
         Connection { fallback, ..Connection::open(io, node, self.carriers.first(), resume, wait_ms) }
     }
 
     pub(super) fn connect(&mut self, io: &mut Io, node: String, resume: bool) {
-        self.connections.current = Some(self.new_attempt(io, node, resume, self.connect_ms(io, false)));
+        self.connections.current = Some(self.new_attempt(io, node, resume, self.connect_ms(io)));
         io.act(Action::Connection(ConnectionState::Connecting));
     }
 

@@ -8,21 +8,49 @@ use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{ConnectionId, TraceEvent};
 use crate::failover::FailoverBackoff;
 use crate::heartbeat::{Beat, Heartbeats, TRY_OTHERS_MS};
+use crate::path::LIVELY_MS;
+use crate::types::Carrier;
+
+/// The least wait for the answer to a heartbeat on a connection that cannot move: enough for one
+/// retransmission of TCP.
+const FIXED_PATIENCE_MS: u64 = 700;
 
 #[derive(Debug, Default)]
 pub(super) struct Liveness {
     /// `None` before `Welcome`.
     beats: Option<Heartbeats>,
     awaits: bool,
+    /// When the client last began to wait for an answer.
+    asked_ms: u64,
     /// When the client began to check a path that has probably changed, until the node answers.
     checking_ms: Option<u64>,
-    /// When the node was last heard, or when the client began to wait for an answer.
+    /// When the node was last heard.
     pub(super) heard_ms: u64,
     /// When the node last answered a heartbeat within [`TRY_OTHERS_MS`]. 0: never.
     prompt_ms: u64,
+    /// The round trip of the last answered heartbeat.
+    pub(super) round_trip_ms: Option<u64>,
     failover: FailoverBackoff,
     /// When the measurement for [`TraceEvent::Answered`] began.
     pub(super) timed_ms: Option<u64>,
+}
+
+impl Liveness {
+    /// Returns since when a post or request has waited, and nothing has arrived.
+    fn awaited_ms(&self) -> Option<u64> {
+        self.awaits.then_some(self.heard_ms.max(self.asked_ms))
+    }
+
+    /// Notes that other nodes were tried unnecessarily.
+    pub(super) fn tried_unnecessarily(&mut self, io: &mut Io) {
+        let random = io.random();
+        self.failover.tried_unnecessarily(io.now_ms(), random);
+    }
+
+    /// Returns since when the client has waited for any answer, and has heard nothing.
+    pub(super) fn unanswered_since_ms(&self) -> Option<u64> {
+        self.beats.as_ref()?.unanswered_since_ms().into_iter().chain(self.awaited_ms()).min()
+    }
 }
 
 /// A node that does not answer.
@@ -37,13 +65,15 @@ impl Link {
     pub(super) fn begin_heartbeats(&mut self, io: &Io, interval_ms: u32) {
         let now_ms = io.now_ms();
         let mut beats = Heartbeats::new(u64::from(interval_ms), now_ms);
-        beats.set_active(self.foreground, now_ms);
+        beats.set_active(self.is_attentive(), now_ms);
+        self.roaming.checks.is_fixed = self.is_fixed();
+        self.liveness.heard_ms = now_ms;
         self.liveness.beats = Some(beats);
     }
 
     /// Notes that a connection has received something.
     pub(crate) fn heard(&mut self, io: &mut Io, id: ConnectionId) {
-        if self.is_current(id) {
+        if self.connections.is_current(id) {
             self.liveness.heard_ms = io.now_ms();
             self.liveness.checking_ms = None;
             if let Some(since_ms) = self.liveness.timed_ms.take() {
@@ -61,14 +91,8 @@ impl Link {
     /// silence starts here.
     pub(crate) fn awaits(&mut self, io: &Io) {
         if !std::mem::replace(&mut self.liveness.awaits, true) {
-            self.liveness.heard_ms = io.now_ms();
+            self.liveness.asked_ms = io.now_ms();
         }
-    }
-
-    /// Notes that other nodes were tried unnecessarily.
-    pub(super) fn tried_unnecessarily(&mut self, io: &mut Io) {
-        let random = io.random();
-        self.liveness.failover.tried_unnecessarily(io.now_ms(), random);
     }
 
     /// Sends a heartbeat at once: the app came to the foreground or left it, or the network has
@@ -76,8 +100,9 @@ impl Link {
     pub(super) fn probe(&mut self, io: &Io) {
         self.liveness.failover.reset();
         self.liveness.checking_ms = None;
+        let is_attentive = self.is_attentive();
         if let Some(beats) = &mut self.liveness.beats {
-            beats.set_active(self.foreground, io.now_ms());
+            beats.set_active(is_attentive, io.now_ms());
             beats.probe(io.now_ms());
         }
     }
@@ -87,7 +112,16 @@ impl Link {
     pub(super) fn check_path(&mut self, io: &Io) {
         self.probe(io);
         self.time_answer(io);
-        self.liveness.checking_ms = self.liveness.timed_ms.filter(|_| self.foreground);
+        self.liveness.checking_ms = self.liveness.timed_ms.filter(|_| self.is_attentive());
+    }
+
+    /// Handles a weak sign of a change. Frequent signs do not delay the end of a dead connection.
+    pub(crate) fn doubt_path(&mut self, io: &mut Io) {
+        if self.is_attentive() {
+            self.liveness.failover.reset();
+            self.send_heartbeat_soon(io);
+            self.connections.hurry(io);
+        }
     }
 
     /// Makes a heartbeat due at once, even if others are unanswered.
@@ -103,18 +137,25 @@ impl Link {
         self.liveness.beats.as_ref()?.newest_unanswered_ms()
     }
 
-    /// Returns since when the client has waited for any answer, and has heard nothing.
-    pub(super) fn unanswered_since_ms(&self) -> Option<u64> {
-        let Liveness { beats, awaits, heard_ms, .. } = &self.liveness;
-        beats.as_ref()?.unanswered_since_ms().into_iter().chain(awaits.then_some(*heard_ms)).min()
-    }
-
     /// Makes a heartbeat due at once, unless one is unanswered.
     pub(crate) fn send_heartbeat_soon(&mut self, io: &mut Io) {
         if let Some(beats) = &mut self.liveness.beats {
             beats.probe_if_idle(io.now_ms());
             io.wake_at(io.now_ms());
         }
+    }
+
+    /// Returns how long a single heartbeat may stay unanswered before another connection is tried.
+    fn patience_ms(&self, now_ms: u64) -> Option<u64> {
+        let is_lively = self.roaming.checks.is_active_since(now_ms.saturating_sub(LIVELY_MS + TRY_OTHERS_MS));
+        let least_ms = if self.is_fixed() { FIXED_PATIENCE_MS } else { is_lively.then_some(TRY_OTHERS_MS)? };
+        let slow_ms = self.liveness.round_trip_ms.map_or(TRY_OTHERS_MS, |round_trip_ms| 2 * round_trip_ms);
+        self.is_attentive().then_some(least_ms.max(slow_ms))
+    }
+
+    /// Returns whether a heartbeat can be lost on a path that works.
+    pub(super) fn loses_heartbeats(&self) -> bool {
+        self.session().is_some_and(|session| session.carrier == Carrier::Quic)
     }
 
     /// Sends a heartbeat that is due, with the versions that the client has.
@@ -126,25 +167,44 @@ impl Link {
     ) -> Option<Silence> {
         let now_ms = io.now_ms();
         self.liveness.awaits &= io.has_unanswered();
-        let Liveness { beats, awaits, checking_ms, heard_ms, prompt_ms, failover, timed_ms } = &mut self.liveness;
+        let (is_attentive, is_fixed, is_lossy) = (self.is_attentive(), self.is_fixed(), self.loses_heartbeats());
+        let (patience_ms, awaited_ms) = (self.patience_ms(now_ms), self.liveness.awaited_ms());
+        let Liveness { beats, asked_ms, checking_ms, heard_ms, prompt_ms, failover, timed_ms, .. } = &mut self.liveness;
         let beats = beats.as_mut()?;
         beats.heard(*heard_ms);
-        let silent_since_ms = awaits.then_some(*heard_ms).or(*checking_ms);
+        let silent_since_ms = awaited_ms.or(*checking_ms);
         let silent_ms = silent_since_ms.and_then(|since_ms| beats.probe_if_silent(since_ms, now_ms));
-        let is_idle = self.foreground && beats.unanswered_since_ms().is_none();
-        let check_ms = self.roaming.checks.due_ms(*heard_ms, beats.sent_at_ms()).filter(|_| is_idle);
+        // Any packet of the client mends the path of a connection that can move.
+        let used_ms = (*heard_ms).max(*asked_ms);
+        let proven_ms = if is_fixed { *heard_ms } else { used_ms };
+        let is_idle = is_attentive && beats.unanswered_since_ms().is_none();
+        let check_ms = self.roaming.checks.due_ms(proven_ms, beats.sent_at_ms()).filter(|_| is_idle);
         if check_ms.is_some_and(|check_ms| check_ms <= now_ms) {
             beats.probe(now_ms);
         }
         // A heartbeat after a change or after time in the background says nothing about the NAT.
         let is_regular = is_idle && timed_ms.is_none();
-        let silence_ms = if is_regular { now_ms.saturating_sub(beats.sent_at_ms().max(*heard_ms)) } else { 0 };
+        let silence_ms = if is_regular { now_ms.saturating_sub(beats.sent_at_ms().max(used_ms)) } else { 0 };
+        // One lost datagram must not cost a handshake, so the heartbeat is repeated once.
+        let repeat_ms = |beats: &Heartbeats| {
+            let since_ms = beats.unanswered_since_ms().filter(|_| is_lossy)?;
+            (beats.newest_unanswered_ms()? == since_ms).then_some(since_ms + patience_ms? * 3 / 5)
+        };
+        if repeat_ms(beats).is_some_and(|repeat_ms| repeat_ms <= now_ms) {
+            beats.send_now(now_ms);
+        }
         let beat = beats.poll(now_ms);
         let check_ms = check_ms.filter(|_| beat == Beat::Wait);
-        let should_try = beats.should_try_others(silent_since_ms, now_ms);
+        let overdue_ms = beats.unanswered_since_ms().zip(patience_ms).map(|(since_ms, wait_ms)| since_ms + wait_ms);
+        let should_try =
+            beats.should_try_others(silent_since_ms, now_ms) || overdue_ms.is_some_and(|at_ms| at_ms <= now_ms);
         let tries_others = should_try && failover.allows_attempt(*heard_ms, *prompt_ms, now_ms);
         let try_others_ms = silent_since_ms.filter(|_| !should_try).map(|since_ms| since_ms + TRY_OTHERS_MS);
-        for at_ms in [beats.due_ms(), check_ms, silent_ms, try_others_ms].into_iter().flatten() {
+        let race_ms = if should_try { is_fixed.then(|| failover.allowed_ms(*heard_ms)) } else { overdue_ms };
+        let race_ms = race_ms.filter(|at_ms| *at_ms > now_ms);
+        for at_ms in
+            [beats.due_ms(), check_ms, silent_ms, try_others_ms, race_ms, repeat_ms(beats)].into_iter().flatten()
+        {
             io.wake_at(at_ms);
         }
         let session = self.session()?.id;
@@ -163,6 +223,7 @@ impl Link {
     pub(crate) fn heartbeat_answered(&mut self, io: &mut Io, ack: &HeartbeatAck, inbox_version: u64) {
         let now_ms = io.now_ms();
         let Some(sent_ms) = self.liveness.beats.as_mut().and_then(|beats| beats.answered(ack.number)) else { return };
+        self.liveness.round_trip_ms = Some(now_ms.saturating_sub(sent_ms));
         // The server has sent an entry of the inbox before this answer, and it has not arrived.
         if ack.inbox_version > inbox_version {
             self.roaming.mapping_lost(io);

@@ -8,8 +8,10 @@
 //! | `candidates` | moves of the session to another node or carrier |
 //! | `liveness` | whether the node still answers |
 //! | `roaming` | changes of the network, lost mappings of a NAT, and outages |
+//! | `browser` | the attempts of a browser during an outage |
 //! | `sleep` | pauses while the app is suspended |
 
+mod browser;
 mod candidates;
 mod connections;
 mod fallback;
@@ -33,11 +35,15 @@ pub use roaming::SLEPT_MS;
 use sleep::Sleep;
 
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts about the app")]
 pub(super) struct Link {
     /// The name of the app, for `Hello`.
     name: String,
     carriers: Carriers,
     foreground: bool,
+    /// Whether the app needs its messages at once, also in the background.
+    is_listening: bool,
+    is_browser: bool,
     /// Whether the app has asked for a log-out or a deletion.
     is_leaving: bool,
     /// How many sessions have begun.
@@ -57,6 +63,8 @@ impl Link {
             name: options.name,
             carriers: options.carriers,
             foreground: options.foreground,
+            is_listening: false,
+            is_browser: false,
             is_leaving: false,
             sessions: 0,
             file_limits: None,
@@ -107,7 +115,16 @@ impl Link {
         if foreground {
             self.time_answer(io);
             // The user is looking at the app, so it connects now.
-            self.hurry(io);
+            self.connections.hurry(io);
+        }
+    }
+
+    pub(super) fn set_listening(&mut self, io: &Io, is_listening: bool) {
+        if std::mem::replace(&mut self.is_listening, is_listening) != is_listening && !self.foreground {
+            self.probe(io);
+            if is_listening {
+                self.connections.hurry(io);
+            }
         }
     }
 

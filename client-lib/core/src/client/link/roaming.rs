@@ -27,7 +27,7 @@ pub(super) struct Roaming {
     /// When the shell has noticed a change that the app has not reported yet.
     noticed_ms: Option<u64>,
     /// When the last heartbeat after a long silence was sent, and the length of this silence.
-    after_silence: Option<(u64, u64)>,
+    pub(super) after_silence: Option<(u64, u64)>,
     /// When the network came back, the deadline for the session's answer, and a node that works.
     reviving: Option<(u64, u64, String)>,
 }
@@ -70,7 +70,7 @@ impl Link {
         if self.has_noticed_change(io.now_ms()) {
             // The app may know of a second change, which needs only a packet from the new address.
             self.send_heartbeat_soon(io);
-            self.hurry(io);
+            self.connections.hurry(io);
         } else {
             self.change_network(io);
         }
@@ -80,10 +80,15 @@ impl Link {
     fn change_network(&mut self, io: &mut Io) {
         io.trace(TraceEvent::NetworkChanged);
         (self.roaming.after_silence, self.roaming.reviving) = (None, None);
+        if self.is_browser {
+            // The unanswered knocks say nothing about the new network.
+            self.roaming.knocks.stop();
+        }
+        self.connections.nodes.hurry();
         self.leave_network(io);
         io.emit(Output::Link(LinkEvent::NetworkChanged));
         self.check_path(io);
-        self.hurry(io);
+        self.connections.hurry(io);
     }
 
     /// Checks the path if the machine has slept since `before`. Time-outs have stood still
@@ -94,16 +99,16 @@ impl Link {
         if slept_ms >= SLEPT_MS && self.connections.is_running() {
             io.trace(TraceEvent::Slept { slept_ms });
             self.roaming.after_silence = None;
-            if self.foreground {
+            if self.is_attentive() {
                 self.check_path(io);
-                self.hurry(io);
+                self.connections.hurry(io);
             }
         }
     }
 
     /// Handles the sign of a NAT that gives each mapping a new port.
     pub(crate) fn rebound(&mut self, io: &Io, connection: ConnectionId) {
-        if self.is_current(connection) {
+        if self.connections.is_current(connection) {
             self.roaming.mapping_lost(io);
         }
     }
@@ -122,8 +127,8 @@ impl Link {
     /// an outage.
     pub(crate) fn advance_roaming(&mut self, io: &mut Io) {
         let now_ms = io.now_ms();
-        let since_ms = if self.session().is_some() { self.unanswered_since_ms() } else { Some(now_ms) };
-        let is_wanted = self.foreground && self.connections.is_running() && self.sleep.is_awake();
+        let since_ms = if self.session().is_some() { self.liveness.unanswered_since_ms() } else { Some(now_ms) };
+        let is_wanted = self.is_attentive() && self.connections.is_running() && self.sleep.is_awake();
         let Some(since_ms) = since_ms.filter(|_| is_wanted) else {
             self.roaming.reviving = None;
             return self.roaming.knocks.stop();
@@ -158,7 +163,12 @@ impl Link {
         if self.session().is_some() {
             self.send_heartbeat_now(io);
             self.roaming.reviving = Some((now_ms, now_ms + REVIVE_MS + 3 * now_ms.saturating_sub(sent_ms), node));
-        } else if self.connections.current.as_ref().is_none_or(|attempt| attempt.began_ms < sent_ms) {
+        } else if self
+            .connections
+            .current
+            .as_ref()
+            .is_none_or(|attempt| attempt.began_ms.max(attempt.connected_ms) < sent_ms)
+        {
             self.connections.nodes.hurry();
             self.connect_again(io, node);
         }

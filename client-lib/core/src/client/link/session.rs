@@ -9,6 +9,7 @@ use rove_protocol::message::{GoAway, Hello, Welcome};
 use rove_protocol::registry::{ErrorCode, MINOR};
 use rove_protocol::session::client as machines;
 
+use super::candidates::Replacements;
 use super::connections::{Connection, Phase, client_state, disconnect};
 use super::fallback::Fallback;
 use super::liveness::Silence;
@@ -31,13 +32,20 @@ const REPLACED_MS: u64 = 5_000;
 /// Bound of the wait after an attempt that timed out in a tunnel. It is for shells that cannot
 /// knock: their next attempt must begin before TCP would have repeated its first packet.
 const TUNNEL_WAIT_MS: u64 = 250;
+/// A connection that cannot move, and breaks after this time, has probably lost its network. Its
+/// successor skips the backoff, which costs a faulty server at most one handshake in this time.
+const WORKED_MS: u64 = 2_000;
 
 impl Link {
     /// Sends a heartbeat that is due, with the versions that the client has. Tries other nodes if
     /// this one has been silent for too long.
     pub(crate) fn advance_liveness(&mut self, io: &mut Io, inbox_version: u64, presence_version: u64) {
         match self.advance_heartbeats(io, inbox_version, presence_version) {
-            Some(Silence::Dead(session)) => self.give_up(io, session, ErrorCode::Timeout),
+            Some(Silence::Dead(session)) => {
+                // The link was not only slow.
+                self.connections.replacements = Replacements::default();
+                self.give_up(io, session, ErrorCode::Timeout);
+            }
             Some(Silence::Long) => self.try_others(io),
             None => {}
         }
@@ -70,10 +78,10 @@ impl Link {
         if early.is_none() {
             self.delay_fallback(io, id);
         }
-        let Some(connection) = self.connection(id) else { return };
+        let Some(connection) = self.connections.get_mut(id) else { return };
         connection.is_early = early.is_some();
         match early {
-            None => connection.phase = Phase::Complete,
+            None => (connection.phase, connection.connected_ms) = (Phase::Complete, now_ms),
             Some(early) => {
                 connection.phase = Phase::Early(early);
                 if early.has_other_addresses {
@@ -82,13 +90,16 @@ impl Link {
             }
         }
         self.begin(io, id, account);
+        if early.is_none() && !self.connections.is_current(id) {
+            self.candidate_connected(io, id);
+        }
     }
 
     pub(crate) fn handshake_done(&mut self, io: &mut Io, id: ConnectionId, early_accepted: bool, account: &AccountRow) {
         let deadline_ms = io.now_ms() + WELCOME_MS;
-        let is_current = self.is_current(id);
+        let is_current = self.connections.is_current(id);
         self.delay_fallback(io, id);
-        let Some(connection) = self.connection(id) else { return };
+        let Some(connection) = self.connections.get_mut(id) else { return };
         connection.phase = Phase::Complete;
         connection.is_early &= early_accepted;
         if is_current {
@@ -130,7 +141,7 @@ impl Link {
         let stream = io.open_stream(id, Kind::Control(machines::Control::new()));
         io.put_hello(stream, &hello);
         let foreground = self.foreground;
-        if let Some(connection) = self.connection(id) {
+        if let Some(connection) = self.connections.get_mut(id) {
             connection.control = Some(stream);
             connection.sent_foreground = foreground;
         }
@@ -139,13 +150,13 @@ impl Link {
     /// Handles `Welcome`: the session begins, or moves to the candidate.
     pub(crate) fn welcomed(&mut self, io: &mut Io, id: ConnectionId, welcome: Welcome) {
         let now_ms = io.now_ms();
-        let Some(connection) = self.connection(id) else { return };
+        let Some(connection) = self.connections.get_mut(id) else { return };
         connection.welcome = Some(welcome);
         connection.welcomed_at_ms = now_ms;
         let (carrier, fallback) = (connection.carrier, std::mem::take(&mut connection.fallback));
         fallback.cancel(io);
         let from = self.connections.current.as_ref().filter(|current| current.id != id).map(|old| old.node.clone());
-        if !self.is_current(id) && !self.take_over(io) {
+        if !self.connections.is_current(id) && !self.take_over(io) {
             return;
         }
         let Some(current) = &self.connections.current else { return };
@@ -160,12 +171,13 @@ impl Link {
             io.write(Change::Nodes(nodes));
         }
         match carrier {
-            Carrier::Quic => self.remember_udp(io, false),
-            Carrier::WebSocket if self.connections.udp.has_tried() => self.remember_udp(io, true),
+            Carrier::Quic => self.connections.remember_udp(io, false),
+            Carrier::WebSocket if self.connections.udp.has_tried() => self.connections.remember_udp(io, true),
             Carrier::WebSocket => {}
         }
         io.trace(connected);
         self.connections.tunnel_attempts = 0;
+        self.connections.was_on_websocket = carrier == Carrier::WebSocket;
         self.roaming.knocks.stop();
         self.sessions += 1;
         self.begin_heartbeats(io, heartbeat_ms);
@@ -177,7 +189,7 @@ impl Link {
     /// Ends all connections, because their streams began with a wrong state, and connects to the
     /// node of `id` again.
     pub(crate) fn start_again(&mut self, io: &mut Io, id: ConnectionId) {
-        let Some(node) = self.connection(id).map(|found| found.node.clone()) else { return };
+        let Some(node) = self.connections.get_mut(id).map(|found| found.node.clone()) else { return };
         self.disconnect_all(io);
         if !self.is_stopping() {
             self.connect(io, node, true);
@@ -185,7 +197,7 @@ impl Link {
     }
 
     pub(crate) fn going_away(&mut self, io: &mut Io, id: ConnectionId, going: &GoAway) {
-        if self.is_current(id) {
+        if self.connections.is_current(id) {
             self.leave_node(io, going);
         } else {
             self.refused(io, id, ErrorCode::GoingAway);
@@ -205,7 +217,7 @@ impl Link {
 
     pub(crate) fn connection_lost(&mut self, io: &mut Io, id: ConnectionId, code: ErrorCode, by_peer: bool) {
         io.drop_streams(id);
-        let is_current = self.is_current(id);
+        let is_current = self.connections.is_current(id);
         let Some(lost) = self.connections.all().find(|connection| connection.id == id) else {
             return self.fallback_lost(io, id, code);
         };
@@ -251,10 +263,18 @@ impl Link {
         if !self.sleep.is_awake() {
             return;
         }
+        self.note_replacement(io, &lost);
         if self.continue_with_candidate(io) {
             return;
         }
-        let next = self.next_after(io, &lost, code);
+        let mut next = self.next_after(io, &lost, code);
+        if !by_peer {
+            let has_worked = lost.welcome.is_some() && io.now_ms() >= lost.welcomed_at_ms + WORKED_MS;
+            if has_worked && self.is_attentive() && !self.can_migrate(&lost) {
+                next.wait_ms %= TUNNEL_WAIT_MS;
+            }
+            next = self.paced(io, next, code);
+        }
         if next.wait_ms == 0 {
             return self.connect(io, next.node, true);
         }

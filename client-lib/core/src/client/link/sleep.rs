@@ -69,7 +69,7 @@ impl Link {
         self.wake_up(io);
         if self.connections.closed.is_none() && self.connections.current.is_none() {
             self.start(io);
-            self.hurry(io);
+            self.connections.hurry(io);
         }
     }
 
