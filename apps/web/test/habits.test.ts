@@ -277,6 +277,8 @@ async function returning({ step, server, alice, log }: World): Promise<void> {
     for (let entry = 1; entry <= 90; entry++) await log.send(`entry ${entry}`);
     await log.send("as said", { replyTo: id });
     await alice.sees("as said", ".text");
+    // The timeline does not follow a burst.
+    await page.$eval(".scroller", (it) => it.scrollTo(0, it.scrollHeight));
     await alice.misses("", ".badge.unread");
     await alice.enter("Crew");
     await alice.enter("Logbook");

@@ -143,6 +143,11 @@ impl Unread {
         self.shown - earlier.map(|run| run.count() - run.after(read)).sum::<u64>()
     }
 
+    /// Returns the first message after `read`.
+    pub(crate) fn first(&self, read: Seq) -> Option<Seq> {
+        self.runs.iter().find(|run| run.after(read) > 0).map(|run| run.first.max(read.next()))
+    }
+
     /// Like [`Unread::count`], for a seq near the end of the log.
     pub fn count_newest(&self, after: Seq) -> u64 {
         self.runs.iter().rev().take_while(|run| run.last > after).map(|run| run.after(after)).sum()

@@ -165,6 +165,16 @@ impl Conversation {
         Ok(TimelineFeed::new(run(async move { conversation.timeline_at(seq, items).await }).await?, client, id))
     }
 
+    /// Returns the timeline, or the thread with the root `thread`, around its first unread message.
+    /// Without one, the feed has the last items. Report the items on the screen with `mark_seen`.
+    #[uniffi::method(default(thread = None, items = 50))]
+    pub async fn unread_timeline(&self, thread: Option<i64>, items: i32) -> Result<Arc<TimelineFeed>, RoveError> {
+        let (conversation, items) = (self.get()?, take(&items)?);
+        let thread = take(&thread)?;
+        let (client, id) = (conversation.client().clone(), conversation.id());
+        Ok(TimelineFeed::new(run(async move { conversation.unread_timeline(thread, items).await }).await?, client, id))
+    }
+
     /// Returns a thread as a feed: the message at the position `root`, then its replies.
     pub async fn thread(&self, root: i64) -> Result<Arc<TimelineFeed>, RoveError> {
         let (conversation, root) = (self.get()?, take(&root)?);

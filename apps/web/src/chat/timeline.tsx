@@ -1,13 +1,12 @@
 // The messages of a conversation or of a thread.
 
 import { Fragment } from "preact";
-import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import type { TimelineItem } from "rove-client";
+import { Later } from "../later.tsx";
 import { nameOf } from "../state/accounts.ts";
 import { useFeed } from "../state/hooks.ts";
 import { route } from "../state/route.ts";
-import { isVisible } from "../state/session.ts";
-import { IconButton } from "../ui/basics.tsx";
 import { daysAgo, formatDay, listOf } from "../ui/format.ts";
 import { plural, t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
@@ -16,11 +15,10 @@ import { withCaution } from "./caution.tsx";
 import { Message } from "./message.tsx";
 import { type Chat, type Pane, useChat } from "./model.ts";
 import { summarize } from "./text.tsx";
-import { type Target, Viewport } from "./viewport.ts";
+import { Viewport, firstFrom } from "./viewport.ts";
 
-/** The number of messages at the start: a few screens. Unread ones are added, up to `MOST`. */
-const FIRST = 50;
-const MOST = 500;
+/** The number of messages around the target of a jump: a few screens on each side. */
+const AROUND = 100;
 
 /** 5 minutes: after a longer pause, a message shows its author again. */
 const RUN_MS = 300_000;
@@ -31,39 +29,30 @@ export function Timeline({ pane }: { pane: Pane }) {
   const { root } = pane;
   const place = route.value;
   const at = place.thread === root ? place.at : undefined;
-  // The line above the unread messages stays while they are read, until the user writes or leaves.
-  const { read, unread } = useMemo(() => chat.summary.peek(), [isVisible.value, pane.sent.value]);
-
-  const viewport = useMemo(() => new Viewport(chat, pane), []);
-  // The position around which the feed is opened. Without one, it shows the newest messages.
-  const [origin, setOrigin] = useState(() => ({ position: at ?? viewport.resume() }));
+  const viewport = useMemo(() => new Viewport(chat, pane, at), []);
+  const origin = viewport.origin.value;
   const { items = [], feed } = useFeed(() => {
+    const { target } = origin;
+    if (target === "new" || target === viewport.unread.peek()) return conversation.unreadTimeline(root);
     if (root) return conversation.thread(root);
-    return origin.position
-      ? conversation.timelineAt(origin.position, 2 * FIRST)
-      : conversation.timeline(Math.min(FIRST + unread, MOST));
+    return typeof target === "number" ? conversation.timelineAt(target, AROUND) : conversation.timeline();
   }, [origin]);
   pane.items.value = items;
 
   const element = useRef<HTMLDivElement>(null);
-  function jump(target: Target) {
-    viewport.target = target;
-    const isLoaded = typeof target === "number" ? viewport.covers(target) : feed?.isNewest;
-    if (feed && !isLoaded && !root) setOrigin({ position: typeof target === "number" ? target : undefined });
-    viewport.update(feed);
-  }
+  const line = viewport.line.value;
   useLayoutEffect(() => viewport.attach(element.current!), []);
+  useLayoutEffect(() => void (at && viewport.jump(at)), [place]);
   useLayoutEffect(() => {
-    if (unread > 0 && !root && isVisible.value && !viewport.isAway.value) viewport.target ??= "new";
-  }, [isVisible.value]);
-  useLayoutEffect(() => void (at && jump(at)), [place]);
-  useLayoutEffect(() => void (pane.sent.value && jump("end")), [pane.sent.value]);
-  useLayoutEffect(() => viewport.update(feed), [items, place, isVisible.value]);
+    if (!pane.sent.value) return;
+    viewport.line.value = undefined;
+    viewport.jump("end");
+  }, [pane.sent.value]);
+  useLayoutEffect(() => viewport.update(feed), [items, line]);
   useNews(chat, items, !!feed?.isNewest);
 
   const byPosition = new Map(items.map((item) => [item.position, item]));
-  const isNew = ({ position = 0, isMine, kind }: TimelineItem) => position > read && !isMine && kind === "message";
-  const firstNew = unread > 0 && !root && items.find(isNew);
+  const firstNew = firstFrom(items, line);
   return (
     <div class="timeline">
       <div
@@ -77,7 +66,7 @@ export function Timeline({ pane }: { pane: Pane }) {
         <div class="items">
           {items.map((item, index) => {
             const before = items[index - 1];
-            const isNewDay = !before || daysAgo(before.timeMs) !== daysAgo(item.timeMs);
+            const isNewDay = !before || !isSameDay(before.timeMs, item.timeMs);
             const continues = !isNewDay && item !== firstNew && isRun(before, item);
             return (
               <Fragment key={item.id}>
@@ -96,10 +85,15 @@ export function Timeline({ pane }: { pane: Pane }) {
         </div>
       </div>
       <FloatingDate viewport={viewport} />
-      <Shortcuts viewport={viewport} showEnd={() => jump("end")} />
+      <Later isOptional show={({ Shortcuts }) => <Shortcuts viewport={viewport} />} />
       {!root && <Typing />}
     </div>
   );
+}
+
+/** Every midnight is at a full quarter of an hour, which saves most calls of the slow calendar. */
+function isSameDay(aMs: number, bMs: number): boolean {
+  return Math.floor(aMs / 900_000) === Math.floor(bMs / 900_000) || daysAgo(aMs) === daysAgo(bMs);
 }
 
 function isRun(before: TimelineItem, item: TimelineItem): boolean {
@@ -131,33 +125,6 @@ function FloatingDate({ viewport }: { viewport: Viewport }) {
     <p class="floating-date" aria-hidden="true">
       {formatDay(timeMs)}
     </p>
-  );
-}
-
-function Shortcuts({ viewport, showEnd }: { viewport: Viewport; showEnd(): void }) {
-  const { chat, pane, isAway } = viewport;
-  const { unreadMentions, unread } = chat.summary.value;
-  const mention =
-    !pane.root && unreadMentions.find(({ thread }) => (thread ? thread !== route.value.thread : isAway.value));
-  return (
-    <div class="shortcuts">
-      {mention && (
-        <IconButton
-          icon={mention.thread ? "thread" : "at"}
-          label={mention.thread ? t("Go to the next unread thread") : t("Go to the next mention")}
-          onClick={() => chat.go({ at: mention.position, thread: mention.thread })}
-          count={unreadMentions.length}
-        />
-      )}
-      {isAway.value && (
-        <IconButton
-          icon="down"
-          label={t("Go to the newest message")}
-          count={pane.root ? 0 : unread}
-          onClick={showEnd}
-        />
-      )}
-    </div>
   );
 }
 

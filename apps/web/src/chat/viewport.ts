@@ -1,12 +1,16 @@
-// Loads messages, marks them as read and jumps, by the scroll position of a timeline.
+// Loads messages and jumps by the scroll position of a timeline, and notes what the user has seen.
 
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
 import type { Feed, TimelineItem } from "rove-client";
-import { clearNotifications } from "../platform/push.ts";
-import { ignore } from "../state/errors.ts";
-import { isVisible } from "../state/session.ts";
+import { isInFront } from "../state/attention.ts";
+import { hasOverlay } from "../ui/dialog.tsx";
 import type { Chat, Pane } from "./model.ts";
 import { Scroller } from "./scroller.ts";
+
+/** 2 s: for this long, newer messages do not push a message off the screen. */
+const GLANCE_MS = 2_000;
+/** 60 px: room for the line above the unread messages. */
+const LINE_PX = 60;
 
 /** The first visible message, and its distance from the top of the timeline in pixels. */
 interface Bookmark {
@@ -14,48 +18,105 @@ interface Bookmark {
   offset: number;
 }
 
-/** Where a timeline scrolls next: a position, a bookmark, the first unread message, or the end. */
-export type Target = number | Bookmark | "new" | "end";
+/**
+ * Where a timeline scrolls next: a position, the first unread message, or the end. `skip` is the
+ * end too, and counts like scrolling there.
+ */
+export type Target = number | "new" | "end" | "skip";
+
+/** The positions on the screen, and whether the user has scrolled there from the last ones. */
+export interface Sight {
+  first: number;
+  last: number;
+  isScrolled?: boolean;
+}
 
 /** The places of the timelines that the user has left before their end, while the page is open. */
 const bookmarks = new Map<string, Bookmark>();
+
+/** Returns the first message of another account at or after a position. */
+export function firstFrom(items: readonly TimelineItem[], least = Infinity): TimelineItem | undefined {
+  return items.find(
+    ({ position = 0, isMine, kind, notice }) =>
+      position >= least && !isMine && (kind === "message" || notice?.kind === "notOpened"),
+  );
+}
 
 export class Viewport {
   /** True while the newest message is not on the screen. */
   readonly isAway = signal(false);
   /** The time of the first visible message, while the line with its date is out of sight. */
   readonly dayMs = signal<number>();
-  target?: Target;
+  readonly isWatched = computed(() => isInFront(this.pane.root) && !hasOverlay());
+  /** Absent while the user cannot see the timeline. */
+  readonly sight = signal<Sight>();
+  /** The position from which messages are unread, if any are. */
+  readonly unread = computed(() => {
+    const { read, unread, unreadMentions } = this.chat.summary.value;
+    const { root } = this.pane;
+    if (root) return unreadMentions.find(({ thread }) => thread === root)?.position;
+    return unread ? read + 1 : undefined;
+  });
+  /** The position of the line "New". It stays while the messages below it are read. */
+  readonly line = signal<number>();
+  /** Where the feed is opened. Each new object opens another feed. */
+  readonly origin = signal<{ target: Target }>({ target: "new" });
+  /** True once the user has scrolled or jumped. */
+  hasMoved = false;
+  #target?: Target | Bookmark;
   #scroller!: Scroller;
   #feed?: Feed<TimelineItem>;
+  /** The feed that a jump replaces. */
+  #stale?: Feed<TimelineItem>;
   /** The edge of the feed at the last request for more. An edge is requested once. */
   #requested: { older?: string; newer?: string } = {};
-  #marked = 0;
+  /** The position up to which newer messages may push others off the screen. */
+  #passed = 0;
+  /** The scroll position after the last change. Any other one comes from the user. */
+  #top = 0;
+  /** The highest position that the user has seen here. */
+  #seen = 0;
 
+  /** Begins at `at`, else where the user has left, else at the first unread message. */
   constructor(
     readonly chat: Chat,
     readonly pane: Pane,
-  ) {}
+    at?: number,
+  ) {
+    const unread = (this.line.value = this.unread.peek());
+    let bookmark = bookmarks.get(this.#key);
+    // The read position of a long thread moves only near its end.
+    if (bookmark && unread && bookmark.position > unread && !pane.root) bookmark = undefined;
+    this.#target = at ?? bookmark ?? (unread ? "new" : pane.root ? "end" : undefined);
+    this.origin.value = { target: at ?? bookmark?.position ?? "new" };
+    if (unread) this.#pass(unread - 1);
+  }
 
   get #key(): string {
     return `${this.chat.conversation.id}/${this.pane.root}`;
   }
 
-  /** Makes the place where the user has left this timeline the target, and returns its position. */
-  resume(): number | undefined {
-    const bookmark = bookmarks.get(this.#key);
-    this.target = bookmark;
-    return bookmark?.position;
-  }
-
   /** Starts to watch the scrolling element. Returns a function that stops. */
   attach(element: HTMLElement): () => void {
     this.#scroller = new Scroller(element);
-    const observer = new ResizeObserver(() => this.update(this.#feed));
+    const update = () => this.update(this.#feed);
+    const observer = new ResizeObserver(update);
     observer.observe(element);
     observer.observe(element.firstElementChild!);
-    element.onscroll = () => (this.#scroller.onScroll(), this.#react());
-    return () => observer.disconnect();
+    element.onscroll = () => this.#onScroll();
+    const stop = this.isWatched.subscribe(update);
+    return () => (observer.disconnect(), stop());
+  }
+
+  jump(target: Target): void {
+    const feed = this.#feed;
+    this.#target = target;
+    this.hasMoved = true;
+    if (feed && !(typeof target === "number" ? this.#covers(target) : target !== "new" && feed.isNewest)) {
+      this.#stale = feed;
+      this.origin.value = { target };
+    }
+    this.update(feed);
   }
 
   /** Call it after each drawing. */
@@ -63,39 +124,63 @@ export class Viewport {
     if (feed !== this.#feed) this.#requested = {};
     this.#feed = feed;
     if (!feed) return;
+    const target = this.#target;
+    const follows = this.#scroller.isAtEnd;
+    // A drawing can come between the scrolling and its event.
+    const isScrolled = this.#scroller.element.scrollTop > this.#top;
     this.#scroller.restore(feed.isNewest);
-    if (this.target && this.#reach(this.target, feed)) this.target = undefined;
-    this.#react();
+    if (follows && !target) this.#holdUnseen();
+    const isReached = !!target && feed !== this.#stale && this.#reach(target, feed);
+    if (isReached) this.#target = undefined;
+    this.#react(isReached ? target !== "new" : isScrolled, isReached ? target === "skip" : isScrolled);
+  }
+
+  #onScroll(): void {
+    if (this.#scroller.element.scrollTop === this.#top) return;
+    this.#scroller.onScroll();
+    if (this.#feed !== this.#stale) this.#target = undefined;
+    this.hasMoved = true;
+    this.#react(true, true);
+  }
+
+  /** Stops following the end before a message that the user has not seen leaves the screen. */
+  #holdUnseen(): void {
+    const { read } = this.chat.summary.peek();
+    // Another window or device has read this far.
+    if (read > this.#seen && !this.pane.root) this.#pass(read);
+    const position = firstFrom(this.pane.items.peek(), this.#passed + 1)?.position;
+    const row = position && this.#rowAt(position);
+    if (!row || row.offsetTop >= this.#scroller.element.scrollTop) return;
+    this.#scroller.show(row, LINE_PX);
+    this.line.value = position;
+  }
+
+  #pass(position: number): void {
+    this.#passed = Math.max(this.#passed, position);
   }
 
   /** Returns whether the feed has the place of a position, even if no item is there. */
-  covers(position: number): boolean {
+  #covers(position: number): boolean {
     const positions = this.pane.items.peek().flatMap((item) => item.position ?? []);
     return positions[0]! <= position && position <= positions.at(-1)!;
   }
 
-  #reach(target: Target, feed: Feed<TimelineItem>): boolean {
-    const { element } = this.#scroller;
-    if (target === "end") {
-      if (feed.isNewest) this.#scroller.showEnd();
-      return feed.isNewest;
-    }
-    if (target === "new") {
-      const line = element.querySelector<HTMLElement>(".divider.new");
+  #reach(target: Target | Bookmark, feed: Feed<TimelineItem>): boolean {
+    if (typeof target === "string") {
+      const line = target === "new" && this.#scroller.element.querySelector<HTMLElement>(".divider.new");
       if (line) this.#scroller.show(line);
-      return !!line;
+      else this.#scroller.showEnd();
+      return target === "new" && this.line.peek() ? !!line : feed.isNewest;
     }
-    if (typeof target === "object") {
-      const row = this.#rowAt(target.position);
-      if (row) this.#scroller.show(row, target.offset);
-      // The message may have disappeared since.
-      return feed.items.length > 0;
-    }
-    const row = this.covers(target) && this.#rowAt(target);
-    if (!row) return false;
-    this.#scroller.show(row);
-    row.focus({ preventScroll: true });
-    return true;
+    const isBookmark = typeof target === "object";
+    const position = isBookmark ? target.position : target;
+    // A thread begins with its newest replies.
+    if (this.pane.root && position < (feed.items[0]?.position ?? 0)) return (this.#load(feed, "older", 500), false);
+    const row = (isBookmark || this.#covers(position)) && this.#rowAt(position);
+    if (row) this.#scroller.show(row, isBookmark ? target.offset : undefined);
+    if (row && !isBookmark) row.focus({ preventScroll: true });
+    // The message of a bookmark may have disappeared since.
+    return isBookmark ? feed.items.length > 0 : !!row;
   }
 
   /** Returns the first row at or after a position. */
@@ -105,8 +190,7 @@ export class Viewport {
   }
 
   /** Notes the first visible message, for the floating date and for the user's return. */
-  #notePlace(): void {
-    const [row] = this.#scroller.visibleRows();
+  #notePlace(row?: HTMLElement): void {
     const item = row && this.pane.items.peek().find(({ id }) => id === row.dataset.item);
     if (!item) return;
     const isAway = this.isAway.peek();
@@ -117,32 +201,39 @@ export class Viewport {
     else bookmarks.delete(this.#key);
   }
 
-  #react(): void {
+  /** `isChosen` is true if the user has asked for this place. */
+  #react(isChosen: boolean, isScrolled: boolean): void {
     const feed = this.#feed;
     if (!feed) return;
+    const { scrollTop, clientHeight } = this.#scroller.element;
+    const rows = this.#scroller.visibleRows();
+    this.#top = scrollTop;
     this.isAway.value = !this.#scroller.isAtEnd || !feed.isNewest;
-    this.#notePlace();
-    if (this.#scroller.isNear("older") && !this.pane.root) this.#load(feed, "older", feed.items[0]);
-    if (this.#scroller.isNear("newer") && !feed.isNewest) this.#load(feed, "newer", feed.items.at(-1));
-    // On a phone, a side panel hides the timeline.
-    if (isVisible.peek() && getComputedStyle(this.#scroller.element).visibility === "visible") this.#markRead();
+    this.#notePlace(rows[0]);
+    if (this.#scroller.isNear("older")) this.#load(feed, "older");
+    if (this.#scroller.isNear("newer") && !feed.isNewest) this.#load(feed, "newer");
+
+    // The mere top of a row shows no text.
+    const ids = rows.map(
+      (row) =>
+        row.offsetTop + Math.min(row.offsetHeight, clientHeight / 2) <= scrollTop + clientHeight && row.dataset.item,
+    );
+    const shown = this.pane.items.peek().filter(({ id, position }) => position && ids.includes(id));
+    const last = shown.at(-1)?.position;
+    if (last && isChosen) this.#pass(last);
+    if (!last || !this.isWatched.peek()) return void (this.sight.value = undefined);
+    if (last > this.#seen) {
+      this.#seen = last;
+      setTimeout(() => this.#pass(last), GLANCE_MS);
+    }
+    this.sight.value = { first: shown[0]!.position!, last, isScrolled };
   }
 
-  #load(feed: Feed<TimelineItem>, edge: "older" | "newer", item?: TimelineItem): void {
-    if (!item || item.kind === "created" || this.#requested[edge] === item.id) return;
+  #load(feed: Feed<TimelineItem>, edge: "older" | "newer", count?: number): void {
+    const item = feed.items.at(edge === "older" ? 0 : -1);
+    if (!item || (edge === "older" && item.kind === "created") || this.#requested[edge] === item.id) return;
     this.#requested[edge] = item.id;
     // Without a connection it fails, and the next scrolling tries again.
-    feed[edge]().catch(() => (this.#requested[edge] = undefined));
-  }
-
-  #markRead(): void {
-    const visible = new Set(this.#scroller.visibleRows().map((row) => row.dataset.item));
-    const item = this.pane.items.peek().findLast(({ id, position }) => position && visible.has(id));
-    if (!item || item.position! <= this.#marked) return;
-    this.#marked = item.position!;
-    const { conversation } = this.chat;
-    const { root } = this.pane;
-    const marking = root ? conversation.markThreadRead(root, this.#marked) : conversation.markRead(item.id);
-    marking.then(() => clearNotifications(conversation.id)).catch(ignore);
+    feed[edge](count).catch(() => (this.#requested[edge] = undefined));
   }
 }

@@ -40,6 +40,17 @@ export function isOutdated(item: TimelineItem | undefined, shown?: string): bool
   return item.isEdited && !!shown && shown !== item.summary && !isCut;
 }
 
+/** Returns whether the account has left, was removed, or has declined or blocked. */
+export function hasEnded({ standing, role }: ConversationSummary): boolean {
+  return standing === "normal" ? role === "none" : standing === "blocked" || standing === "declined";
+}
+
+/** Returns whether any device has read a message. */
+export function isRead(summary: ConversationSummary, { position = 0, thread }: TimelineItem): boolean {
+  if (!thread) return position <= summary.read;
+  return !summary.unreadMentions.some((first) => first.thread === thread && first.position <= position);
+}
+
 /** Returns whether another account has written the item since `sinceMs`, and not long ago. */
 export function isNews(item: TimelineItem, sinceMs: number, nowMs: number): boolean {
   return item.kind === "message" && !item.isMine && item.timeMs >= Math.max(sinceMs, nowMs - FRESH_MS);

@@ -5,16 +5,16 @@ import type { ConversationSummary, TimelineItem } from "rove-client";
 import { withCaution } from "../chat/caution.tsx";
 import { summarize } from "../chat/summary.ts";
 import { use } from "../list/actions.tsx";
-import { titleOf } from "../state/conversations.ts";
+import { EVERY, titleOf } from "../state/conversations.ts";
 import { ignore } from "../state/errors.ts";
 import { follow } from "../state/hooks.ts";
-import { addressOf, go, route } from "../state/route.ts";
-import { beganMs, client, isVisible } from "../state/session.ts";
+import { addressOf, go } from "../state/route.ts";
+import { beganMs, client } from "../state/session.ts";
 import { t } from "../ui/language.ts";
 import { type Candidate, FRESH_MS, NOTIFY_ALL_MEMBERS, candidateOf, isNews } from "./alert-rules.ts";
 import { alerts, mayNotify } from "./alert-settings.ts";
 import { canChime, chime } from "./chime.ts";
-import { closeOutdated, ownNotifications } from "./outdated.ts";
+import { checkNotifications, closeOutdated, ownNotifications } from "./outdated.ts";
 import type { Notified } from "./shared.ts";
 import { hasPush } from "./subscription.ts";
 
@@ -25,23 +25,19 @@ const SKEW_MS = 3_000;
 
 /** The newest position of each conversation about which this tab has decided. */
 const decided = new Map<string, number>();
-/** The functions that close the notifications of this tab, by conversation. */
-const shown = new Map<string, () => unknown>();
 
 const sleep = (ms: number) => new Promise((done) => setTimeout(done, ms));
 
 /** Tells of new messages for as long as the page is open. */
 export function followAlerts(): void {
   const skew = measureSkew().catch(() => 0);
-  effect(announceReading);
+  // A tab with Web Push listens too, to close outdated notifications.
+  effect(() => client.setListening(alerts.value.hasSound || mayNotify()));
   closeOutdated();
-  follow(client.conversations("anyStanding"), (list) => {
+  follow(client.findConversations("", { filter: "anyStanding", limit: EVERY }), (list) => {
+    checkNotifications(list);
     for (const summary of list) {
-      const { id, unread, unreadMentions } = summary;
-      if (unread === 0 && unreadMentions.length === 0) {
-        shown.get(id)?.();
-        shown.delete(id);
-      }
+      const { id } = summary;
       const candidate = candidateOf(summary, Date.now());
       const before = decided.get(id) ?? 0;
       // Of a request, only the first message notifies.
@@ -64,18 +60,17 @@ async function measureSkew(): Promise<number> {
   return serverMs < beforeMs - SKEW_MS || serverMs > Date.now() + SKEW_MS ? serverMs - Date.now() : 0;
 }
 
-/** Holds a lock while the user looks at a conversation, so that all tabs stay silent about it. */
-function announceReading(): () => void {
-  const id = isVisible.value && route.value.conversation;
+/** Keeps all tabs silent about a timeline that the user sees. Returns a function that stops. */
+export function announceReading(id: string, root = 0): () => void {
   let release = (): void => {};
   const left = new Promise<void>((resolve) => (release = resolve));
-  if (id) void navigator.locks.request(`reading ${id}`, { mode: "shared" }, () => left);
+  void navigator.locks.request(`reading ${id} ${root}`, { mode: "shared" }, () => left);
   return release;
 }
 
-async function isBeingRead(id: string): Promise<boolean> {
+async function isBeingRead(id: string, root = 0): Promise<boolean> {
   const { held = [] } = await navigator.locks.query();
-  return held.some(({ name }) => name === `reading ${id}`);
+  return held.some(({ name }) => name === `reading ${id} ${root}`);
 }
 
 /** Returns true in the first tab that asks. It keeps the lock until the message is too old. */
@@ -88,7 +83,8 @@ function claim(name: string): Promise<boolean> {
 async function consider(summary: ConversationSummary, candidate: Candidate, skew: Promise<number>): Promise<void> {
   const { id, last, memberCount } = summary;
   const { position, needsSmallGroup } = candidate;
-  if (hasPush() || !(alerts.value.hasSound || mayNotify()) || (await isBeingRead(id))) return;
+  const root = [last, ...summary.unreadMentions].find((it) => it?.position === position)?.thread;
+  if (hasPush() || !(alerts.value.hasSound || mayNotify()) || (await isBeingRead(id, root))) return;
   const skewMs = await skew;
   const sinceMs = beganMs + skewMs;
   // This saves opening each conversation with an old mention at the start.
@@ -105,6 +101,8 @@ async function consider(summary: ConversationSummary, candidate: Candidate, skew
   const { hasSound } = alerts.value;
   if (hasSound && canChime()) chime();
   if (mayNotify()) await notify(summary, item, !hasSound || canChime());
+  // The message may have changed in the meantime.
+  checkNotifications();
 }
 
 async function notify(summary: ConversationSummary, item: TimelineItem, silent: boolean): Promise<void> {
@@ -114,20 +112,19 @@ async function notify(summary: ConversationSummary, item: TimelineItem, silent: 
   // The text of a message cannot reach the title.
   const heading = withCaution(titleOf(summary), item, summary.isEncrypted);
   const [title, body] = alerts.value.hasPreview ? [heading, line] : ["Rove", t("New message")];
-  const data: Notified = [{ position: item.position!, text: alerts.value.hasPreview ? item.summary : undefined }];
+  const data: Notified = [
+    { position: item.position!, text: alerts.value.hasPreview ? item.summary : undefined, expiresMs: item.expiresMs },
+  ];
   const options = { body, tag, data, silent, icon: ASSETS["icon-192.png"], renotify: true };
   // Android shows only the notifications of a service worker, and a private window has none.
   const registration = await navigator.serviceWorker?.getRegistration().catch(ignore);
   if (registration?.active) {
-    const close = async () => (await registration.getNotifications({ tag })).forEach((it) => it.close());
     // In Safari, a tag replaces nothing.
-    await close();
-    shown.set(tag, () => close().catch(ignore));
+    for (const old of await registration.getNotifications({ tag })) old.close();
     return registration.showNotification(title, options);
   }
   const notification = new Notification(title, options);
   ownNotifications.set(tag, notification);
   notification.onclose = () => ownNotifications.get(tag) === notification && ownNotifications.delete(tag);
   notification.onclick = () => (focus(), go(addressOf(tag)), notification.close());
-  shown.set(tag, () => notification.close());
 }

@@ -1,46 +1,108 @@
-// Closes the notifications whose messages are deleted, edited or gone, also those of pushes.
+// Closes the notifications whose messages are read, deleted, edited or gone, also those of pushes.
 
-import { watch } from "../state/copies.ts";
+import type { ConversationSummary, TimelineItem } from "rove-client";
+import { look, watch } from "../state/copies.ts";
 import { ignore } from "../state/errors.ts";
 import { connection } from "../state/session.ts";
-import { isOutdated } from "./alert-rules.ts";
+import { hasEnded, isOutdated, isRead } from "./alert-rules.ts";
 import type { Notified } from "./shared.ts";
 
 /** 2 s: no event tells a page of the notifications that other tabs and pushes have shown. */
 const LIST_MS = 2_000;
 
+interface Watched {
+  /** The counts and the connection when the watch began. A block changes only the counts. */
+  state?: string;
+  /** The loaded messages, in the order of the notification's data. */
+  items: (TimelineItem | undefined)[];
+  isOutdated?: boolean;
+  isLooking?: boolean;
+  wasListed?: boolean;
+  stops: (() => void)[];
+}
+
 /** The notifications that this tab has shown without a service worker, by their tags. */
 export const ownNotifications = new Map<string, Notification>();
-/** The functions that stop watching the messages of each notification. */
-let watched = new Map<string, (() => void)[]>();
+let watched = new Map<string, Watched>();
+let summaries: readonly ConversationSummary[] = [];
+/** The number of requests for a check that no finished check has covered. */
+let due = 0;
 
 export function closeOutdated(): void {
-  setInterval(() => void list().catch(ignore), LIST_MS);
+  setInterval(() => checkNotifications(), LIST_MS);
+  // No later page can reach these, such as the one after a log-out.
+  addEventListener("pagehide", () => ownNotifications.forEach((it) => it.close()));
 }
 
-async function list(): Promise<void> {
-  if (globalThis.Notification?.permission !== "granted") return;
+/** Call it with each new list: the timers of a hidden tab may run only once a minute. */
+export function checkNotifications(list = summaries): void {
+  summaries = list;
+  if (globalThis.Notification?.permission !== "granted" || due++ > 0) return;
+  void checkAll()
+    .catch(ignore)
+    .then(() => {
+      const isStale = due > 1;
+      due = 0;
+      if (isStale) checkNotifications();
+    });
+}
+
+async function checkAll(): Promise<void> {
   const registration = await navigator.serviceWorker?.getRegistration().catch(ignore);
-  const all = [...ownNotifications.values(), ...((await registration?.getNotifications()) ?? [])];
+  const all = [...((await registration?.getNotifications()) ?? []), ...ownNotifications.values()];
   const before = watched;
   watched = new Map();
-  // Each connection checks all messages again.
-  for (const notification of connection.value.status === "connected" ? all : []) {
+  for (const notification of all) {
     const key = JSON.stringify([notification.tag, notification.data]);
-    watched.set(key, watched.get(key) ?? before.get(key) ?? watchMessages(notification));
+    const entry = watched.get(key) ?? before.get(key) ?? { items: [], stops: [] };
+    watched.set(key, entry);
     before.delete(key);
+    // Only a fresh list may close one: a notification takes the identity of the one it replaces.
+    if (mustGo(notification, entry)) notification.close();
+    else follow(notification, entry);
   }
-  for (const stop of [...before.values()].flat()) stop();
+  for (const { stops } of before.values()) stops.forEach((stop) => stop());
 }
 
-function watchMessages(notification: Notification): (() => void)[] {
-  const messages: Notified = notification.data ?? [];
-  return messages.map(({ position, text }) =>
-    watch({
-      conversation: notification.tag,
-      position,
-      revision: -1,
-      onLoad: (item) => isOutdated(item, text) && notification.close(),
-    }),
-  );
+const summaryOf = (tag: string) => summaries.find(({ id }) => id === tag);
+
+function mustGo({ tag, data }: Notification, entry: Watched): boolean {
+  const messages: Notified = data ?? [];
+  const hasExpired = [...messages, ...entry.items].some((it) => (it?.expiresMs ?? Infinity) <= Date.now());
+  if (entry.isOutdated || hasExpired) return true;
+  const summary = summaryOf(tag);
+  // A push may be ahead of the list. A conversation that has left the list was deleted.
+  if (!summary) return !!entry.wasListed;
+  entry.wasListed = true;
+  const newest = entry.items[messages.length - 1];
+  return (hasEnded(summary) && connection.value.status === "connected") || (!!newest && isRead(summary, newest));
+}
+
+/** Loads the messages of a notification, and again when they may have changed. */
+function follow({ tag, data }: Notification, entry: Watched): void {
+  const summary = summaryOf(tag);
+  const isConnected = connection.value.status === "connected";
+  if (!summary && !isConnected) return;
+  const state = `${isConnected} ${summary?.unread} ${summary?.mentions}`;
+  if (state !== entry.state) {
+    entry.state = state;
+    entry.stops.forEach((stop) => stop());
+    entry.stops = ((data ?? []) as Notified).map(({ position, text }, index) =>
+      watch({
+        conversation: tag,
+        position,
+        revision: -1,
+        onLoad(item) {
+          entry.items[index] = item;
+          entry.isOutdated ||= isOutdated(item, text);
+          checkNotifications();
+        },
+      }),
+    );
+  }
+  if (entry.isLooking) return;
+  entry.isLooking = true;
+  void look(tag)
+    .catch(ignore)
+    .then(() => (entry.isLooking = false));
 }

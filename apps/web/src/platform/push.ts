@@ -7,14 +7,8 @@ export const isPushOn = signal(false);
 
 /** Ends the browser's half. After a log-out without a connection, the server would still push. */
 export async function forgetPush(): Promise<void> {
-  await caches.delete(PUSH_CACHE);
   const registration = await navigator.serviceWorker.getRegistration();
   for (const shown of (await registration?.getNotifications()) ?? []) shown.close();
+  await caches.delete(PUSH_CACHE);
   await (await registration?.pushManager.getSubscription())?.unsubscribe();
-}
-
-/** Removes the notifications of a conversation that the user has read. */
-export async function clearNotifications(tag: string): Promise<void> {
-  if (!isPushOn.peek()) return;
-  for (const shown of await (await navigator.serviceWorker.ready).getNotifications({ tag })) shown.close();
 }

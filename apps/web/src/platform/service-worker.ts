@@ -69,6 +69,13 @@ async function download(path: string, cache: RequestCache): Promise<void> {
   await (await caches.open(CACHE)).add(new Request(path, { integrity: SHELL[path], cache }));
 }
 
+/** Downloads a file only if its policy has changed. A new copy loses its compiled code. */
+async function renewPolicy(path: string, kept?: Response): Promise<void> {
+  const name = "content-security-policy";
+  const { headers } = await fetch(path, { method: "HEAD", cache: "no-store" });
+  if (headers.get(name) !== kept?.headers.get(name)) await download(path, "reload");
+}
+
 /** Returns whether a version of the page has kept this file, with any hash in its name. */
 async function wasNeeded(path: string): Promise<boolean> {
   const unhashed = (address: string) => address.replace(/-\w+(\.\w+)$/, "$1");
@@ -103,7 +110,7 @@ self.addEventListener("fetch", (event) => {
   event.respondWith(cached.then((response) => response ?? fetch(event.request)));
   // The security policy in the headers of these two names the nodes of the cluster, which change.
   if (path === "/" || path === ASSETS["worker.js"]) {
-    event.waitUntil(cached.then(() => download(path, "reload")).catch(() => {}));
+    event.waitUntil(cached.then((kept) => renewPolicy(path, kept)).catch(() => {}));
   }
 });
 
@@ -113,15 +120,18 @@ self.addEventListener("push", (event) => event.waitUntil(notify(event.data.json(
 async function notify(push: Push): Promise<void> {
   Object.assign(language, await readNote(LANGUAGE_CACHE, LANGUAGE));
   const { hasSound = true, hasPreview = true }: Partial<Alerts> = await readNote(PUSH_CACHE, ALERTS);
-  const sound = push.sound && hasSound;
   const details = hasPreview ? await loadDetails(push).catch(() => undefined) : undefined;
+  // The message was read or deleted since the push began, or this device may no longer see it.
+  const isVoid = details?.messages.length === 0;
+  const sound = push.sound && hasSound && !isVoid;
   const isDirect = details?.kind === "Direct";
   const lines = details?.messages.map((message) => {
     // The server has no text of an encrypted message, and this worker has no keys.
     const text = message.text || t("New message");
     return isDirect ? text : t("{author}: {text}", { author: message.from, text });
   });
-  const title = (isDirect ? details.messages[0]?.from : details?.title) || (hasPreview && push.title) || "Rove";
+  const title =
+    (isDirect ? details.messages[0]?.from : details?.title) || (hasPreview && !isVoid && push.title) || "Rove";
   if (push.badge !== undefined) navigator.setAppBadge?.(push.badge).catch(() => {});
   const tag = push.content.conversation;
   // In Safari, a tag replaces nothing. The new notification repeats the texts of the old ones.
@@ -151,6 +161,7 @@ async function loadDetails({ content: { conversation, push } }: Push): Promise<D
     headers: { authorization: `Bearer ${token}` },
     signal: AbortSignal.timeout(DETAILS_MS),
   });
+  if (token && [401, 403, 404].includes(response.status)) return { kind: "", title: "", messages: [] };
   return response.ok ? response.json() : undefined;
 }
 

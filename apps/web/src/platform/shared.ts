@@ -31,4 +31,4 @@ export interface Alerts {
 }
 
 /** The `data` of a notification: its messages, with the texts that it shows. */
-export type Notified = { position: number; text?: string }[];
+export type Notified = { position: number; text?: string; expiresMs?: number }[];

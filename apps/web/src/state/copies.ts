@@ -37,7 +37,8 @@ async function keepLooking(): Promise<void> {
   isLooking = false;
 }
 
-async function look(id: string): Promise<void> {
+/** Loads the changed messages of a conversation now. */
+export async function look(id: string): Promise<void> {
   const some = [...copies].filter(({ conversation }) => conversation === id);
   const positions = some.map(({ position }) => position);
   const revisions = await client.revisions(id, positions);

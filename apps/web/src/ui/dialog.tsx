@@ -12,6 +12,9 @@ import { t } from "./language.ts";
 const current = signal<{ key: number; address: string; content: ComponentChild }>();
 let opened = 0;
 
+/** Returns whether a dialog, a menu or the viewer lies over the page. */
+export const hasOverlay = () => !!current.value;
+
 /** Shows a dialog or a menu, in place of the present one. */
 export function show(content: ComponentChild): void {
   dismiss();

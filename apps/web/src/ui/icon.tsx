@@ -64,6 +64,7 @@ const PATHS = {
   strike: "M4 12h16M17 7c-1-3-10-3-10 1.5S17 11 17 15.5 8 20 7 17",
   thread: `${BUBBLE}M9 10h6M9 14h4`,
   trash: "M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13",
+  up: "M6 15l6-6 6 6",
 };
 
 export type IconName = keyof typeof PATHS;

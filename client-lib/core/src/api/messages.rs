@@ -110,6 +110,8 @@ impl<S: Shell> Api<S> {
         match shows {
             Shows::Conversations(..) | Shows::People(_) | Shows::Signals(_) | Shows::TotalUnread => return Ok(()),
             Shows::Timeline(_) | Shows::Thread(..) => {}
+            Shows::Unread(_, Some(_)) => return self.load_unread(feed, LINES).await,
+            Shows::Unread(_, None) => return self.load_unread(feed, items.min(LINES / 2)).await,
             Shows::TimelineAt(id, seq) => {
                 items = items.min(LINES) / 2;
                 self.more(feed, End::Newer, items).await?;
@@ -119,6 +121,45 @@ impl<S: Shell> Api<S> {
             }
         }
         self.more(feed, End::Older, items).await.map(drop)
+    }
+
+    /// Loads up to `items` items before the first unread message, and as many from there on.
+    async fn load_unread(&self, feed: FeedId, items: usize) -> Result<(), Error> {
+        let mut may_fetch = true;
+        loop {
+            let find = Command::FindUnread { feed, items, may_fetch };
+            if let Some(events) = self.ask(Ok(find), only!(Answer::Unread(events) => events)).await? {
+                return self.more(feed, End::Older, items + events).await.map(drop);
+            }
+            match self.more(feed, End::Newer, items).await {
+                Ok(_) => break,
+                Err(_) if may_fetch => may_fetch = false,
+                Err(error) => return Err(error),
+            }
+        }
+        // The older items are only context, and may need a connection.
+        _ = self.more(feed, End::Older, items).await;
+        Ok(())
+    }
+
+    /// Marks the items `first..=last` of an open feed as read, unless that would pass a message
+    /// that the user has not seen. Returns whether none is left up to `last`.
+    pub async fn mark_seen(
+        &self,
+        id: ConversationId,
+        first: Seq,
+        last: Seq,
+        thread: Option<Seq>,
+    ) -> Result<bool, Error> {
+        if first > last {
+            return Err(Error::InvalidArgument("the first position is after the last one".to_owned()));
+        }
+        let seen = Command::MarkSeen(id, thread, (first, last));
+        let (is_read, reply) = self.ask(Ok(seen), only!(Answer::Seen(is_read, reply) => (is_read, reply))).await?;
+        if let Some((root, read)) = thread.zip(reply) {
+            self.mark_thread_read(id, root, read).await?;
+        }
+        Ok(is_read)
     }
 
     /// Marks all messages up to `item` as read.

@@ -11,6 +11,7 @@
 
 mod erasing;
 mod line;
+mod reading;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -79,6 +80,10 @@ pub struct Timeline {
     thread: Option<Seq>,
     /// True if the lines began at an old message, so that they may be outside of the store.
     is_jump: bool,
+    /// Where the user reads, if the app reports that. New events do not push this place out.
+    place: Option<Seq>,
+    /// The result of [`Timeline::follows`] when the app last got changes.
+    has_followed: bool,
     /// No line or reply expires before this time.
     next_expiry_ms: u64,
     lines: BTreeMap<Seq, Line>,
@@ -108,6 +113,8 @@ impl Timeline {
             me,
             thread: None,
             is_jump: false,
+            place: None,
+            has_followed: false,
             next_expiry_ms: u64::MAX,
             lines: BTreeMap::new(),
             tags: BTreeMap::new(),
@@ -164,7 +171,10 @@ impl Timeline {
     pub fn cut_thread(&self, page: &mut Page, end: End, items: usize) {
         let replies = page.references.iter().filter(|event| thread_of(event) == self.thread);
         let seqs = self.thread.into_iter().chain(replies.map(|event| event.seq));
-        let (from, to) = self.range.unwrap_or(NOTHING);
+        let (from, to) = self.range.unwrap_or_else(|| {
+            let beyond = self.place.and_then(|place| seqs.clone().filter(|seq| *seq > place).nth(items / 2));
+            beyond.map_or(NOTHING, |seq| (seq, Seq(seq.0 - 1)))
+        });
         (page.from, page.to) = match end {
             End::Older => (seqs.rev().filter(|seq| *seq < from).nth(items).map_or(Seq(1), Seq::next), to),
             End::Newer => (from, seqs.filter(|seq| *seq > to).nth(items).map_or(Seq(u64::MAX), |seq| Seq(seq.0 - 1))),
@@ -264,6 +274,7 @@ impl Timeline {
         if loading.0 != self.restarts {
             return;
         }
+        let was_empty = self.lines.is_empty();
         let is_first = self.range.is_none();
         let (from, to) = self.range.unwrap_or((page.from, page.to));
         if page.from.0 <= to.0.saturating_add(1) && from.0 <= page.to.0.saturating_add(1) {
@@ -277,7 +288,10 @@ impl Timeline {
             self.erase(&erasure);
         }
         self.not_loaded(loading);
-        self.trim(if end == End::Older && !is_first { End::Newer } else { End::Older });
+        self.trim(match end {
+            End::Older if !is_first => Some(End::Newer),
+            _ => (!was_empty).then_some(End::Older),
+        });
     }
 
     pub fn not_loaded(&mut self, loading: Loading) {
@@ -324,7 +338,7 @@ impl Timeline {
             self.since.push(origin.clone());
         }
         self.follow(origin);
-        self.trim(End::Older);
+        self.trim(None);
     }
 
     fn follow(&mut self, origin: Origin) {
@@ -419,8 +433,10 @@ impl Timeline {
         }
     }
 
-    fn trim(&mut self, end: End) {
+    /// Drops the surplus lines at one end, by default far from the user.
+    fn trim(&mut self, end: Option<End>) {
         while self.lines.len() > LINES || (self.bytes > BYTES && self.lines.len() > 1) {
+            let end = end.unwrap_or_else(|| self.far_end());
             let line = if end == End::Older { self.lines.pop_first() } else { self.lines.pop_last() };
             let (Some((at, line)), Some((from, to))) = (line, &mut self.range) else { return };
             if end == End::Older {
@@ -430,6 +446,12 @@ impl Timeline {
             }
             self.removed(&line);
         }
+    }
+
+    /// Returns the end at which a full timeline drops a line.
+    fn far_end(&self) -> End {
+        let is_early = |place| self.lines.range(..place).count() < self.lines.len() / 2;
+        if self.place.is_some_and(is_early) { End::Newer } else { End::Older }
     }
 
     fn removed(&mut self, line: &Line) {
@@ -462,6 +484,14 @@ impl Timeline {
             }
         }
         self.mark_outbox(&posts, &changing);
+        // An app learns only with a change whether it has the newest item.
+        if self.has_followed != self.follows()
+            && !self.feed.has_changes()
+            && let Some(line) = self.lines.values().next_back()
+        {
+            self.feed.mark(line.id);
+        }
+        self.has_followed = self.follows();
         let (me, lines, tags) = (self.me, &self.lines, &self.tags);
         Some(self.feed.changes(|id| {
             let at = match id {
@@ -474,14 +504,16 @@ impl Timeline {
                 return Some((Rank::Log(at), line.item(me, &pending)?));
             }
             let pending = **posts.get(id)?;
-            let source = Source { me, events: &[], references: &[], unavailable: &[], pending: &[pending] };
+            let both: Vec<_> = [pending].into_iter().chain(last_edit(&changing, &pending).copied()).collect();
+            let source = Source { me, events: &[], references: &[], unavailable: &[], pending: &both };
             Some((Rank::Outbox(pending.local), fold(&source).pop()?))
         }))
     }
 
     fn mark_outbox(&mut self, posts: &BTreeMap<ItemId, &Pending<'_>>, changing: &BTreeMap<Seq, Vec<&Pending<'_>>>) {
         let shown = |(id, pending): (&ItemId, &&Pending<'_>)| {
-            (pending.local, (*id, pending.delivery, pending.draft.body.clone(), pending.draft.extensions.clone()))
+            let draft = last_edit(changing, pending).map_or(pending.draft, |edit| edit.draft);
+            (pending.local, (*id, pending.delivery, draft.body.clone(), draft.extensions.clone()))
         };
         let now: BTreeMap<LocalId, (ItemId, Delivery, Bytes, Extensions)> = small::tree(posts.iter().map(shown));
         for (local, post) in &now {
@@ -504,6 +536,12 @@ impl Timeline {
         }
         self.changing = now;
     }
+}
+
+/// Returns the newest edit of a message that is still in the outbox. Deferred edits have the seq 0.
+fn last_edit<'a>(changing: &BTreeMap<Seq, Vec<&'a Pending<'a>>>, message: &Pending<'_>) -> Option<&'a Pending<'a>> {
+    let at = |seq| changing.get(&seq)?.iter().copied().rfind(|edit| edit.edits(message));
+    message.seq.and_then(at).or_else(|| at(Seq(0)))
 }
 
 #[cfg(test)]

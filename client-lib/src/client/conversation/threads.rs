@@ -1,4 +1,4 @@
-//! Threads, and jumps to old messages.
+//! Threads, and jumps to old and to unread messages.
 
 use rove_client_core::client::Shows;
 use rove_client_core::feed::timeline::LINES;
@@ -63,6 +63,30 @@ impl Conversation {
     /// The errors of [`Conversation::message`].
     pub async fn timeline_at(&self, seq: Seq, items: usize) -> Result<Feed<TimelineItem>, Error> {
         Feed::timeline(self, Shows::TimelineAt(self.id, seq), items).await
+    }
+
+    /// Returns the timeline as a feed, with up to `items` items on each side of its first unread
+    /// message, or else with its last ones. With `thread`, it returns up to 1,000 items of the
+    /// thread of this root. [`Feed::older`] and [`Feed::newer`] load more.
+    ///
+    /// Without a connection, it begins at the oldest unread message on this device. A full feed
+    /// keeps the place of the last [`Conversation::mark_seen`], and leaves out newer items.
+    ///
+    /// # Errors
+    /// The errors of [`Conversation::timeline`] or [`Conversation::thread`].
+    pub async fn unread_timeline(&self, thread: Option<Seq>, items: usize) -> Result<Feed<TimelineItem>, Error> {
+        Feed::timeline(self, Shows::Unread(self.id, thread), items).await
+    }
+
+    /// Reports that the user sees the items `first..=last` of an open timeline, or of the thread
+    /// with the root `thread`. They become read unless an unread message lies before them. Reading
+    /// stops before a message that is not decrypted. Returns false if one up to `last` is left.
+    ///
+    /// # Errors
+    /// [`Error::InvalidArgument`] if `first` is after `last`. In a thread, [`Error::Timeout`] if
+    /// there is no connection.
+    pub async fn mark_seen(&self, first: Seq, last: Seq, thread: Option<Seq>) -> Result<bool, Error> {
+        self.api().mark_seen(self.id, first, last, thread).await
     }
 
     /// Returns the seq of the first event at or after a time in milliseconds of the Unix epoch, or

@@ -9,6 +9,7 @@
 //! | `resolving` | the mentions of queued posts |
 //! | `feeds` | lists that the app receives as changes |
 //! | `pages` | older messages, jumps and threads, from the store or the server |
+//! | `reading` | the first unread message, and which messages the user has seen |
 //! | `files` | uploads for the outbox, and when the shell deletes files |
 //! | `encryption` | keys, commits, and the sealing and opening of messages |
 //! | `linking` | the steps of linking and recovery |
@@ -40,6 +41,7 @@ pub(crate) mod names;
 pub(crate) mod pages;
 pub(crate) mod posts;
 pub(crate) mod preferences;
+pub(crate) mod reading;
 pub(crate) mod resolving;
 pub(crate) mod typing;
 
