@@ -25,7 +25,7 @@ export function encode(root: unknown): ArrayLike<number>[] {
     else if (typeof value === "boolean") head(BOOLEAN, Number(value));
     else if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) head(NUMBER, value);
     else if (typeof value === "string" || value instanceof Uint8Array) {
-      const bytes = typeof value === "string" ? encoder.encode(value) : value;
+      const bytes = typeof value === "string" ? bytesOf(value) : value;
       head(typeof value === "string" ? TEXT : BYTES, bytes.length);
       pieces.push(bytes);
     } else if (typeof value === "object" && depth < MAX_DEPTH) {
@@ -42,6 +42,23 @@ export function encode(root: unknown): ArrayLike<number>[] {
   return pieces;
 }
 
+/** Up to this length, a loop is faster than the browser's codec. Most texts are field names. */
+const SHORT_TEXT = 24;
+
+function textOf(bytes: Uint8Array, from: number, to: number): string {
+  let text = "";
+  if (to - from <= SHORT_TEXT)
+    for (; from < to && bytes[from]! < 128; from++) text += String.fromCharCode(bytes[from]!);
+  return from < to ? text + decoder.decode(bytes.subarray(from, to)) : text;
+}
+
+function bytesOf(text: string): ArrayLike<number> {
+  if (text.length > SHORT_TEXT) return encoder.encode(text);
+  const codes = [];
+  for (let at = 0; at < text.length; at++) codes.push(text.charCodeAt(at));
+  return codes.every((code) => code < 128) ? codes : encoder.encode(text);
+}
+
 /** Decodes a value of the engine. The result does not refer to `bytes`. */
 export function decode(bytes: Uint8Array): unknown {
   let at = 0;
@@ -55,13 +72,16 @@ export function decode(bytes: Uint8Array): unknown {
       case NUMBER:
         return number;
       case TEXT:
-        return decoder.decode(bytes.subarray(at, (at += number)));
+        return textOf(bytes, at, (at += number));
       case JSON_TEXT:
         return JSON.parse(decoder.decode(bytes.subarray(at, (at += number))));
       case BYTES:
         return bytes.slice(at, (at += number));
-      case LIST:
-        return Array.from({ length: number }, get);
+      case LIST: {
+        const list = [];
+        while (number-- > 0) list.push(get());
+        return list;
+      }
       case RECORD: {
         const record: Record<string, unknown> = {};
         for (; number > 0; number -= 2) record[get() as string] = get();

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use rove_protocol::ids::{ConversationId, MessageId};
 
 use super::{Change, Feed};
-use crate::small;
 
 /// Sorts the newest message first.
 type Rank = Reverse<(MessageId, ConversationId)>;
@@ -18,6 +17,7 @@ pub struct List {
     order: BTreeSet<Rank>,
     ranks: BTreeMap<ConversationId, Rank>,
     feed: Feed<ConversationId, Rank>,
+    /// The beginning of `order`. [`Self::changes`] brings it to the length of the limit.
     shown: BTreeSet<Rank>,
 }
 
@@ -29,13 +29,18 @@ impl List {
     /// Handles a change of a conversation. `newest` is its newest message, or `None` if the
     /// conversation does not match the list.
     pub fn update(&mut self, id: ConversationId, newest: Option<MessageId>) {
+        let last = self.shown.last().copied();
         if let Some(before) = self.ranks.remove(&id) {
             self.order.remove(&before);
+            self.shown.remove(&before);
         }
         if let Some(newest) = newest {
             let rank = Reverse((newest, id));
             self.ranks.insert(id, rank);
             self.order.insert(rank);
+            if Some(rank) <= last {
+                self.shown.insert(rank);
+            }
         }
         self.feed.mark(id);
     }
@@ -48,12 +53,19 @@ impl List {
 
     /// Returns the changes since the last call. `find` returns the item of a conversation.
     pub fn changes<T>(&mut self, mut find: impl FnMut(ConversationId) -> Option<T>) -> Vec<Change<T>> {
-        let shown: BTreeSet<Rank> = small::tree(self.order.iter().take(self.limit).copied());
         // A conversation that moves to the top may push out the last one.
-        for Reverse((_, id)) in shown.symmetric_difference(&self.shown) {
-            self.feed.mark(*id);
+        while self.shown.len() > self.limit
+            && let Some(Reverse((_, id))) = self.shown.pop_last()
+        {
+            self.feed.mark(id);
         }
-        self.shown = shown;
+        // A shell asks after every change of anything, so only a short list walks the order.
+        if self.shown.len() < self.limit.min(self.order.len()) {
+            for &Reverse((newest, id)) in self.order.iter().take(self.limit).skip(self.shown.len()) {
+                self.shown.insert(Reverse((newest, id)));
+                self.feed.mark(id);
+            }
+        }
         let (shown, ranks) = (&self.shown, &self.ranks);
         self.feed.changes(|id| {
             let rank = ranks.get(id).filter(|rank| shown.contains(rank))?;

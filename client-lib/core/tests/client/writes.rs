@@ -167,3 +167,50 @@ fn a_refused_message_stays_if_its_retry_fails() {
     // The post that could not be stored has used a slot.
     assert_eq!(texts(&shell), 10);
 }
+
+/// Returns a client that merges its writes, and has received a message.
+fn merging() -> Shell {
+    let (mut shell, _) = Shell::in_room(&[]);
+    shell.client.merge_writes();
+    shell.down(StreamType::Conversation, &event(1, 1));
+    assert!(shell.writes.is_empty());
+    shell
+}
+
+fn has_event(changes: &[Change]) -> bool {
+    changes.iter().any(|change| matches!(change, Change::Event { .. }))
+}
+
+#[test]
+fn a_command_or_a_read_ends_the_wait_of_merged_writes() {
+    let commands = [
+        hello(),
+        Command::SaveDraft(ROOM, "draft".to_owned()),
+        Command::MarkRead(ROOM, Seq(1).into()),
+        Command::Events(ROOM, Seq(0), 1),
+        Command::Close,
+    ];
+    for (index, command) in commands.into_iter().enumerate() {
+        let mut shell = merging();
+        shell.command(1, command);
+        assert!(shell.writes.len() == 1 && has_event(&shell.writes[0]), "command {index}");
+        assert!(shell.done(1).is_none() && shell.posts() == 0, "command {index}");
+    }
+}
+
+#[test]
+fn later_messages_do_not_prolong_the_wait_of_merged_writes() {
+    let mut shell = merging();
+    let due_ms = shell.client.next_wake_ms().unwrap();
+    shell.now_ms = due_ms - 1;
+    shell.down(StreamType::Conversation, &event(2, 1));
+    assert!(shell.writes.is_empty());
+    shell.now_ms = due_ms;
+    shell.handle(Event::Woke);
+    assert!(has_event(&shell.writes[0]));
+    shell.now_ms += 1_000;
+    shell.handle(Event::Woke);
+    assert_eq!(shell.marks(), []);
+    shell.store();
+    assert_eq!(shell.marks(), [Mark { delivered: Seq(2), read: Seq(0) }]);
+}

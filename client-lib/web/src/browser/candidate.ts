@@ -75,6 +75,7 @@ export class Candidate {
       if (signal.aborted) return;
       this.leads = true;
       const { store, app, carriers, askAboutReaders } = this.options;
+      this.post({ type: "open", options: { store } });
       this.program
         .compile()
         .then((module) => this.post({ type: "start", module, options: { store, app, carriers, askAboutReaders } }))

@@ -22,6 +22,8 @@ export interface Answer {
 /** From a page to its own worker. */
 export type ToWorker =
   | Call
+  /** The tab leads. The worker opens the store while the page compiles the wasm for `start`. */
+  | { type: "open"; options: Options }
   | { type: "start"; module: WebAssembly.Module; options: Options }
   /** The answer to `needsEncryption`. */
   | { type: "encryption"; module?: WebAssembly.Module; failure?: Failure }

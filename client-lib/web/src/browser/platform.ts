@@ -91,7 +91,11 @@ function compile(files: Files, withEncryption: boolean): Promise<WebAssembly.Mod
     // With keys, the store has the only readable copy of encrypted messages.
     if (withEncryption) persist();
     const response = await fetch(wasm).catch(() => undefined);
-    if (response?.ok) return WebAssembly.compile(await response.arrayBuffer());
+    if (response?.ok) {
+      // Browsers cache the code only of a stream, and accept a stream only with exactly this type.
+      if (response.headers.get("content-type") === "application/wasm") return WebAssembly.compileStreaming(response);
+      return WebAssembly.compile(await response.arrayBuffer());
+    }
     const kind = response ? "internal" : "offline";
     throw new RoveError({ kind, message: `${wasm} cannot be loaded; check the network, or see \`configure\`` });
   };

@@ -33,6 +33,8 @@ export class IndexedStore implements OpenStore {
   /** Present while a new connection opens. It stays, rejected, if that has failed. */
   #reconnected: Promise<void> | undefined;
   #isClosed = false;
+  /** The transaction of the scans that begin together. A write ends the sharing. */
+  #reading: IDBTransaction | undefined;
 
   private constructor(
     private database: IDBDatabase,
@@ -46,10 +48,12 @@ export class IndexedStore implements OpenStore {
     try {
       const request = indexedDB.open(name, 1);
       request.onupgradeneeded = () => [ROWS, OWNER].forEach((store) => request.result.createObjectStore(store));
-      const database = await result(request);
+      const [database, key] = await Promise.all([
+        result(request),
+        crypto.subtle.generateKey({ name: "AES-GCM", length: 256 }, false, ["encrypt", "decrypt"]),
+      ]);
       database.onversionchange = () => database.close();
 
-      const key = await crypto.subtle.generateKey({ name: "AES-GCM", length: 256 }, false, ["encrypt", "decrypt"]);
       const transaction = database.transaction(OWNER, "readwrite");
       const owners = transaction.objectStore(OWNER);
       const last = await result<Owner | undefined>(owners.get(0));
@@ -76,30 +80,42 @@ export class IndexedStore implements OpenStore {
     }
     const durability = durable ? "strict" : "relaxed";
     await this.#run((database) => {
+      this.#reading = undefined;
       const transaction = database.transaction([ROWS, OWNER], "readwrite", { durability });
       const owner: IDBRequest<Owner | undefined> = transaction.objectStore(OWNER).get(0);
-      owner.onsuccess = () => {
-        if (owner.result?.epoch !== this.epoch) return transaction.abort();
-        // An exception in this handler aborts the transaction.
+      // The changes travel with the question for the owner. An abort takes them back.
+      owner.onsuccess = () => (owner.result?.epoch === this.epoch ? transaction.commit() : transaction.abort());
+      try {
         const rows = transaction.objectStore(ROWS);
         for (const change of changes) {
           if (change.type === "put") rows.put(sealed.get(change) ?? change.value, change.key as Bytes);
           else rows.delete(range(change));
         }
-      };
+      } catch (error) {
+        transaction.abort();
+        throw error;
+      }
       return committed(transaction);
     });
   }
 
   async scan(scan: Scan): Promise<Row[]> {
-    const read = scan.reverse ? descending : ascending;
-    const found = await this.#run((database) => read(database.transaction(ROWS).objectStore(ROWS), scan));
+    const read = "getAllRecords" in IDBObjectStore.prototype ? records : scan.reverse ? descending : ascending;
+    const found = await this.#run((database) => read(this.#reader(database), scan));
     return Promise.all(found.map(async ([key, value]) => [new Uint8Array(key), await this.#unseal(value)] as const));
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
     this.database.close();
+  }
+
+  #reader(database: IDBDatabase): IDBObjectStore {
+    if (this.#reading?.db !== database) {
+      this.#reading = database.transaction(ROWS);
+      queueMicrotask(() => (this.#reading = undefined));
+    }
+    return this.#reading.objectStore(ROWS);
   }
 
   #use(database: IDBDatabase): void {
@@ -151,15 +167,27 @@ export class IndexedStore implements OpenStore {
 
 type Found = [key: ArrayBuffer, value: Value][];
 
+/** IndexedDB takes a count of 32 bits. */
+const countOf = ({ limit }: Scan) => Math.min(limit, 2 ** 32 - 1);
+
+interface WithRecords {
+  getAllRecords(options: object): IDBRequest<{ key: ArrayBuffer; value: Value }[]>;
+}
+
+/** Reads keys and values with one request, in either direction. Only new browsers can. */
+async function records(rows: IDBObjectStore, scan: Scan): Promise<Found> {
+  const options = { query: range(scan), count: countOf(scan), direction: scan.reverse ? "prev" : "next" };
+  const found = await result((rows as unknown as WithRecords).getAllRecords(options));
+  return found.map(({ key, value }) => [key, value]);
+}
+
 async function ascending(rows: IDBObjectStore, scan: Scan): Promise<Found> {
-  // IndexedDB takes a count of 32 bits.
-  const count = Math.min(scan.limit, 2 ** 32 - 1);
+  const count = countOf(scan);
   const requests = [result(rows.getAllKeys(range(scan), count)), result(rows.getAll(range(scan), count))] as const;
   const [keys, values] = await Promise.all(requests);
   return keys.map((key, index) => [key as ArrayBuffer, values[index]]);
 }
 
-/** Uses a cursor, because only the newest browsers have `getAll` with a direction. */
 async function descending(rows: IDBObjectStore, scan: Scan): Promise<Found> {
   const found: Found = [];
   const request = rows.openCursor(range(scan), "prev");

@@ -12,6 +12,8 @@ const tell = (message: FromWorker) => postMessage(message);
 const fail = (error: unknown) => tell({ type: "failed", failure: toFailure(error) });
 
 let shell: Shell | undefined;
+/** The store of the first engine. */
+let opening: Promise<IndexedStore> | undefined;
 /** The end of the change to the wasm with encryption. */
 let restarted: Promise<void> | undefined;
 /** Receives the page's answer to `needsEncryption`. */
@@ -21,8 +23,12 @@ const followers = new Map<string, BroadcastChannel>();
 
 onmessage = async ({ data }: MessageEvent<ToWorker>) => {
   switch (data.type) {
+    case "open":
+      opening = IndexedStore.open(namesOf(data.options).database);
+      // `start` reports a failure.
+      return opening.catch(() => {});
     case "start":
-      return start(data.module, data.options).catch(fail);
+      return start(data.module, data.options, opening).catch(fail);
     case "call":
       return tell(await answer(data));
     case "encryption":
@@ -37,9 +43,9 @@ onmessage = async ({ data }: MessageEvent<ToWorker>) => {
 };
 
 /** Opens the store with a new epoch, which makes all tabs attach to the new engine. */
-async function start(module: WebAssembly.Module, options: Options): Promise<void> {
+async function start(module: WebAssembly.Module, options: Options, early?: Promise<IndexedStore>): Promise<void> {
   const names = namesOf(options);
-  const store = await IndexedStore.open(names.database);
+  const store = await (early ?? IndexedStore.open(names.database));
   store.onLost = (cause) => fail(storeFailed(names.database, cause));
   const restart = async (larger: WebAssembly.Module) => {
     await shell?.close();

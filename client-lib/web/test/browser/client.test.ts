@@ -97,6 +97,28 @@ for (const name of BROWSERS) {
       });
     });
 
+    it("the store also works without `getAllRecords`", async (t) => {
+      await (
+        await newTab(t)
+      ).evaluate(async () => {
+        Reflect.deleteProperty(IDBObjectStore.prototype, "getAllRecords");
+        const open = () => app.IndexedStore.open("cursors");
+        await app.checkStore(await open(), (store) => store.close().then(open));
+      });
+    });
+
+    it("a write with an invalid change stores nothing", async (t) => {
+      const found = await (
+        await newTab(t)
+      ).evaluate(async () => {
+        const store = await app.IndexedStore.open("whole");
+        const backwards = { type: "delete", from: Uint8Array.of(9), to: Uint8Array.of(5) } as const;
+        const error = await store.write([app.put([1], [1]), backwards], true).catch(({ name }) => name);
+        return [error, (await store.scan(app.EVERYTHING)).length];
+      });
+      assert.deepEqual(found, ["DataError", 0]);
+    });
+
     it("secrets are sealed, and only the newest owner writes", async (t) => {
       const found = await (
         await newTab(t)

@@ -14,6 +14,10 @@
 //! - before the app learns that a post is queued or cancelled
 //! - before it sends key packages or a commit: their secrets must be stored
 //! - before it sends a `Mark`, which confirms that this device has the events
+//!
+//! A shell with expensive transactions lets the client merge them. Data that the server would send
+//! again then waits a moment for further changes. Any other change, a command that waits for the
+//! store, and a read begin the transaction at once.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,6 +27,7 @@ use rove_protocol::ids::ConversationId;
 use super::{Io, Output, StoreEvent};
 use crate::client::{Action, Answer, CallId};
 use crate::error::Error;
+use crate::outbox;
 use crate::store::{AccountRow, Change, ConversationRow};
 use crate::timeline::{ItemId, LocalId};
 
@@ -31,6 +36,14 @@ use crate::timeline::{ItemId, LocalId};
 const MAX_WAITING: usize = 1 << 20;
 /// Pause before a failed transaction is repeated. A full disk does not recover faster.
 const RETRY_MS: u64 = 1_000;
+/// How long merged events wait. 30 ms: the app shows a message first, and its read position then
+/// joins the same transaction.
+const EVENTS_WAIT_MS: u64 = 30;
+/// How long merged cursors and rows wait. 250 ms: the inbox entry of a message, its `Mark` and the
+/// answer to that follow within a few round trips.
+const CURSORS_WAIT_MS: u64 = 250;
+/// From this number of changes, a transaction does not wait: its own cost no longer matters.
+const MAX_MERGED: usize = 64;
 
 #[derive(Debug, Default)]
 pub(super) struct Writes {
@@ -46,6 +59,9 @@ pub(super) struct Writes {
     /// Commands that are answered after the current transaction.
     waiting_under_way: Vec<Waiting>,
     retry_at_ms: u64,
+    merges: bool,
+    /// The end of the wait for further changes.
+    merged_until_ms: Option<u64>,
     /// Whether the disk is too slow, so that streams are not read.
     pub(super) is_behind: bool,
 }
@@ -61,9 +77,31 @@ pub(crate) struct Waiting {
 }
 
 impl Writes {
+    /// Returns when the transaction with the pending changes begins.
+    fn due_ms(&mut self, now_ms: u64) -> u64 {
+        if !self.merges || !self.waiting.is_empty() || self.pending.len() >= MAX_MERGED {
+            return self.retry_at_ms;
+        }
+        let latest_ms = now_ms + self.pending.iter().map(wait_ms).min().unwrap_or(CURSORS_WAIT_MS);
+        let until_ms = self.merged_until_ms.map_or(latest_ms, |until_ms| until_ms.min(latest_ms));
+        self.merged_until_ms = Some(until_ms);
+        until_ms.max(self.retry_at_ms)
+    }
+
     /// Returns the commands that wait for a transaction of this kind.
     fn take_waiting(&mut self, is_account: bool) -> Vec<Waiting> {
         self.waiting.extract_if(.., |waiting| waiting.needs_account == is_account).collect()
+    }
+}
+
+/// Returns how long a change may wait for others.
+fn wait_ms(change: &Change) -> u64 {
+    match change {
+        Change::Inbox(..) => CURSORS_WAIT_MS,
+        Change::Event { .. } | Change::Expires { .. } | Change::Outbox { change: outbox::Change::Remove(_), .. } => {
+            EVENTS_WAIT_MS
+        }
+        _ => 0,
     }
 }
 
@@ -79,6 +117,10 @@ fn event_bytes(change: &Change) -> usize {
 }
 
 impl Io {
+    pub(crate) fn merge_writes(&mut self) {
+        self.writes.merges = true;
+    }
+
     pub(crate) fn write(&mut self, change: Change) {
         self.revisions.follow(&change);
         self.loaded_data.follow(&change);
@@ -158,9 +200,13 @@ impl Io {
             if self.writes.account.is_none() {
                 self.written(true);
             }
-        } else if now_ms < self.writes.retry_at_ms {
-            self.wake_at(self.writes.retry_at_ms);
+            return;
+        }
+        let due_ms = self.writes.due_ms(now_ms);
+        if now_ms < due_ms {
+            self.wake_at(due_ms);
         } else {
+            self.writes.merged_until_ms = None;
             let mut changes = std::mem::take(&mut self.writes.pending);
             for row in std::mem::take(&mut self.writes.rows).into_iter().filter_map(row) {
                 changes.push(Change::Conversation(Box::new(row.clone())));

@@ -42,6 +42,8 @@ impl Call<'_> {
         if self.is_known(id, tag) {
             return Ok(item);
         }
+        // The event may wait for its transaction. A read of nothing ends after that.
+        self.api.events_after(id, Seq(0), 0).await?;
         let me = self.client.core().account().account;
         Ok(store::find_own(&self.client.io, me, id, tag).await?.map_or(item, ItemId::Event))
     }

@@ -13,6 +13,10 @@ use super::rows::{take, take_account, take_conversation, take_many, take_post};
 use super::{Result, Row, Scan, Table, VERSION, VERSION_WITH_KEYS, damaged};
 use crate::io::Io;
 
+/// How many conversations are read at the same time. Each scan is a round trip to the browser's
+/// database, and keeps a page in memory.
+const SCANS_AT_ONCE: usize = 16;
+
 /// Returns whether the store has keys for encryption. It reads one row.
 pub(crate) async fn has_keys(io: &Io) -> Result<bool> {
     let rows = Scan::within(io, &Table::Version.key()).all().await?;
@@ -36,12 +40,21 @@ pub(crate) async fn load(io: &Io) -> Result<Loaded> {
         add(&mut loaded, row).map_err(|_| damaged())?;
     }
     let Some(me) = loaded.account.as_ref().map(|account| account.account) else { return Ok(loaded) };
-    for row in loaded.conversations.iter().filter(|row| row.read < row.held.cursor) {
-        let log = Table::Event.of(row.id);
-        let mut scan = Scan::new(io, log.number(row.read.0).end(), log.end());
-        while let Some(rows) = scan.page().await? {
-            for event in &events(rows) {
-                loaded.unread.entry(row.id).or_default().newer(event, me);
+    let mut unread = loaded.conversations.iter().filter(|row| row.read < row.held.cursor).peekable();
+    while unread.peek().is_some() {
+        let mut scans = Vec::new();
+        for row in unread.by_ref().take(SCANS_AT_ONCE) {
+            let log = Table::Event.of(row.id);
+            let scan = Scan::new(io, log.number(row.read.0).end(), log.end());
+            scans.push((row.id, scan.ask(), scan));
+        }
+        for (id, mut next, mut scan) in scans {
+            while let Some(asked) = next {
+                let rows = scan.take(asked.await)?;
+                next = scan.ask();
+                for event in &events(rows) {
+                    loaded.unread.entry(id).or_default().newer(event, me);
+                }
             }
         }
     }

@@ -35,6 +35,8 @@ const VERSION_WITH_KEYS: u32 = 2;
 const PAGE: usize = 512;
 
 type Result<T> = std::result::Result<T, Error>;
+/// The answer of TypeScript to a scan.
+type Scanned = std::result::Result<Value, String>;
 
 /// The first byte of a key. The comments name the rest of the key. Never change a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -168,13 +170,23 @@ impl<'a> Scan<'a> {
 
     /// Returns the next rows, or `None` after the last one.
     async fn page(&mut self) -> Result<Option<Vec<Row>>> {
+        let Some(asked) = self.ask() else { return Ok(None) };
+        self.take(asked.await).map(Some)
+    }
+
+    /// Requests the next rows at once, unless there are none. The answer goes to [`Self::take`].
+    fn ask(&self) -> Option<impl Future<Output = Scanned> + use<>> {
         let limit = self.left.min(PAGE);
         if limit == 0 || self.from >= self.to {
-            return Ok(None);
+            return None;
         }
         let scan =
             record! { "type": "scan", "from": &self.from, "to": &self.to, "limit": limit, "reverse": self.reverse };
-        let answer = self.io.ask(scan).await.map_err(Error::Store)?;
+        Some(self.io.ask(scan))
+    }
+
+    fn take(&mut self, answer: Scanned) -> Result<Vec<Row>> {
+        let (limit, answer) = (self.left.min(PAGE), answer.map_err(Error::Store)?);
         let mut rows = Vec::new();
         for row in answer.to::<&[Value]>().ok_or_else(damaged)? {
             let Some([Value::Bytes(key), Value::Bytes(value)]) = row.to::<&[Value]>() else { return Err(damaged()) };
@@ -186,7 +198,7 @@ impl<'a> Scan<'a> {
             Some(last) => self.from = last.key.bytes(&[0]),
         }
         self.left -= limit;
-        Ok(Some(rows))
+        Ok(rows)
     }
 
     async fn all(mut self) -> Result<Vec<Row>> {

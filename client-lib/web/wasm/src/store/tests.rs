@@ -91,6 +91,23 @@ fn full_row() -> ConversationRow {
 }
 
 #[test]
+fn the_unread_messages_of_many_conversations_are_all_counted() {
+    let mut host = new_store();
+    let counts = || (1..40).map(|id| (ConversationId([id; 16]), if id == 20 { PAGE as u64 + 1 } else { id.into() }));
+    let mut changes = vec![Change::Account(Box::new(AccountRow { account: AccountId(99), ..AccountRow::default() }))];
+    for (id, count) in counts() {
+        let held = Held { cursor: Seq(count), ..Held::default() };
+        changes.push(Change::Conversation(Box::new(ConversationRow { held, ..ConversationRow::new(id) })));
+        changes.extend((1..=count).map(|seq| stored(id, &event(seq, EventKind::Message, 0, "text"))));
+    }
+    host.write(changes);
+    let loaded = reload(&mut host).unwrap();
+    for (id, count) in counts() {
+        assert_eq!(loaded.unread[&id].count(Seq(0)), count);
+    }
+}
+
+#[test]
 fn rows_load_as_they_were_written() {
     let mut host = new_store();
     let account =
