@@ -18,9 +18,19 @@ export class Scroller {
   /** Returns the rows that are on the screen, at least in part. */
   visibleRows(): HTMLElement[] {
     const { scrollTop, clientHeight } = this.element;
-    return [...this.element.querySelectorAll<HTMLElement>("[data-item]")].filter(
-      ({ offsetTop, offsetHeight }) => offsetTop + offsetHeight > scrollTop && offsetTop < scrollTop + clientHeight,
-    );
+    const rows = this.element.firstElementChild!.children as HTMLCollectionOf<HTMLElement>;
+    // A binary search, because this runs for each message and each step of scrolling.
+    let at = 0;
+    for (let end = rows.length; at < end;) {
+      const middle = (at + end) >> 1;
+      if (rows[middle]!.offsetTop + rows[middle]!.offsetHeight > scrollTop) end = middle;
+      else at = middle + 1;
+    }
+    const visible = [];
+    for (let row; (row = rows[at++]) && row.offsetTop < scrollTop + clientHeight;) {
+      if (row.dataset.item) visible.push(row);
+    }
+    return visible;
   }
 
   /** Returns whether less than a screen is left in a direction. */

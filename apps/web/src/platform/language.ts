@@ -8,9 +8,8 @@ export const CHOICE = "language";
 /** A key of `localStorage`: the last answer of the server, for a start without a network. */
 const KEPT = "texts";
 
-/** 5 s without any translation, and 0.3 s if an earlier one can stand in. */
-const FIRST_WAIT_MS = 5_000;
-const LATER_WAIT_MS = 300;
+/** 5 s: the wait for the first translation. A later start uses the kept one, and does not wait. */
+const WAIT_MS = 5_000;
 
 /** The answer of `GET /language.json`. */
 export interface Answer extends Language {
@@ -45,9 +44,8 @@ async function download(): Promise<Answer> {
 export const newest = download().catch(kept);
 
 let answer = kept();
-if (!/^en\b/.test(wanted)) {
-  const waitMs = answer ? LATER_WAIT_MS : FIRST_WAIT_MS;
-  answer = (await Promise.race([newest, new Promise<undefined>((done) => setTimeout(done, waitMs))])) ?? answer;
+if (!answer && !/^en\b/.test(wanted)) {
+  answer = await Promise.race([newest, new Promise<undefined>((done) => setTimeout(done, WAIT_MS))]);
 }
 Object.assign(language, answer);
 
