@@ -69,10 +69,20 @@ pub fn code_advice(error: &Error) -> Option<&'static str> {
     advice.into_iter().find_map(|(words, advice)| text.contains(words).then_some(advice))
 }
 
-/// Describes a notice, with the names of its accounts. A warning begins with that word.
+/// Describes a notice, with the names of its accounts and the remedy for an unreadable message.
+/// A warning begins with that word.
 pub fn notice_text(notice: &EncryptionNotice, names: &BTreeMap<AccountId, String>) -> String {
     let text = notice.describe(&|account| names.get(&account).cloned().unwrap_or_default());
-    if notice.is_warning() { format!("Warning: {text}") } else { text }
+    match notice {
+        EncryptionNotice::NotOpened => format!(
+            "{text}: this device has no key for it yet. To get it, run `rove encryption link` on a device that \
+             shows it, and `rove encryption use-code` here"
+        ),
+        EncryptionNotice::BeforeDevice => format!("{text}: `rove encryption use-code` takes both codes"),
+        EncryptionNotice::Unreadable { .. } => format!("{text}. Ask the author to send it again"),
+        _ if notice.is_warning() => format!("Warning: {text}"),
+        _ => text,
+    }
 }
 
 /// Explains an error with the code `NoKeys`. `message` is the text of the client library.
@@ -199,5 +209,21 @@ async fn member_among(
             .into_iter()
             .map(|(info, _)| info)
             .find(|info| accounts.contains(&info.account))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_unreadable_message_has_a_remedy() {
+        for (notice, remedy) in [
+            (EncryptionNotice::NotOpened, "use-code"),
+            (EncryptionNotice::BeforeDevice, "use-code"),
+            (EncryptionNotice::Unreadable { committer: None }, "send it again"),
+        ] {
+            assert!(notice_text(&notice, &BTreeMap::new()).contains(remedy), "{notice:?}");
+        }
     }
 }

@@ -1,9 +1,8 @@
-//! The code that `rove search` and `/search` share, and the parser of `/search`.
+//! The searches for messages and conversations, for the commands and for the chat.
 
 use jiff::tz::TimeZone;
 use rove_client::ids::AccountId;
-use rove_client::{Client, Error, Partial, SearchQuery};
-use rove_text::{bare_handle, handle_key};
+use rove_client::{Client, ConversationQuery, Error, Filter, Partial, SearchQuery};
 
 /// A search as the user has typed it in the chat.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,38 +19,29 @@ impl TypedSearch {
     /// Reads words and filters, such as `hotel from:bob in:here since:3d has:file`. An error is a
     /// message for the user.
     pub fn parse(words: &[&str], zone: &TimeZone, now_ms: u64) -> Result<Self, String> {
-        let mut search = Self { line: words.join(" "), query: SearchQuery::new(""), author: None, here: false };
-        let mut text = Vec::new();
-        for word in words {
-            let (name, value) = word.split_once(':').unwrap_or_default();
-            match (name.to_ascii_lowercase().as_str(), value.to_ascii_lowercase().as_str()) {
-                ("in", "here") => search.here = true,
-                ("has", "file" | "files") => search.query.files = true,
-                ("in" | "has", _) | ("from" | "since" | "before", "") => {
-                    return Err("the filters are from:HANDLE in:here since:DATE before:DATE has:file".to_owned());
-                }
-                ("from", _) => search.author = Some(value.to_owned()),
-                ("since", _) => search.query.from_ms = Some(crate::date::parse(value, zone, now_ms)?),
-                ("before", _) => search.query.until_ms = Some(crate::date::parse(value, zone, now_ms)?),
-                _ => text.push(*word),
-            }
-        }
-        search.query.text = text.join(" ");
-        Ok(search)
+        let line = words.join(" ");
+        let typed = rove_client::TypedSearch::parse(&line).map_err(|error| crate::explain::error(&error))?;
+        let date = |text: Option<String>| text.map(|text| crate::date::parse(&text, zone, now_ms)).transpose();
+        let mut query = SearchQuery::new(typed.text);
+        (query.from_ms, query.until_ms, query.files) = (date(typed.since)?, date(typed.before)?, typed.files);
+        Ok(Self { line, query, author: typed.author, here: typed.here })
     }
 }
 
-/// Returns the account with a handle. The own one and those of direct chats need no connection.
-pub async fn author(client: &Client, handle: &str) -> Result<AccountId, Error> {
-    let key = handle_key(bare_handle(handle));
-    if key == handle_key(client.handle()) {
-        return Ok(client.account());
+/// Returns the account with a handle or a name. Known accounts need no connection.
+pub async fn author(client: &Client, name: &str) -> Result<AccountId, Error> {
+    match client.find_author(name, false).await? {
+        Some(account) => Ok(account),
+        // The other commands report an unknown handle with this error.
+        None => Ok(crate::consent::account(client, name).await?.account),
     }
-    let mut peers = client.conversation_list().into_iter().filter_map(|summary| summary.peer);
-    match peers.find(|peer| handle_key(&peer.handle) == key) {
-        Some(peer) => Ok(peer.account),
-        None => Ok(crate::consent::account(client, handle).await?.account),
-    }
+}
+
+/// Selects every conversation whose name has these words, also requests and archived ones.
+pub fn among_all(words: &str) -> ConversationQuery {
+    let mut query = ConversationQuery::new(words);
+    (query.filter, query.limit) = (Filter::AnyStanding, usize::MAX);
+    query
 }
 
 pub fn why_partial(partial: Partial) -> &'static str {

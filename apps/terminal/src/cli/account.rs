@@ -7,7 +7,9 @@ use jiff::tz::TimeZone;
 use rove_client::registry::ErrorCode;
 use rove_client::{Client, EncryptionStatus, Error, Options, PasswordChange, Proof};
 
-use super::args::{DeviceArgs, LogInArgs, PasswordArgs, RecoveryCodesArgs, ResetPasswordArgs, SignUpArgs};
+use super::args::{
+    DeviceArgs, LinkIdentityArgs, LogInArgs, PasswordArgs, PasswordInput, ResetPasswordArgs, SignUpArgs,
+};
 use super::error::Failure;
 use super::loss::Warning;
 use super::unsent::{self, Outbox};
@@ -124,13 +126,33 @@ pub async fn change_password(at: Option<&Path>, args: &PasswordArgs) -> Result<(
 }
 
 /// Prints new password reset codes, one per line.
-pub async fn recovery_codes(at: Option<&Path>, args: &RecoveryCodesArgs) -> Result<(), Failure> {
+pub async fn recovery_codes(at: Option<&Path>, args: &PasswordInput) -> Result<(), Failure> {
     let password = password::get(args.password_stdin, false)?;
     let client = profile::open(at).await?;
     let codes = client.recovery_codes(&password).await;
     client.close().await;
     output::print_line(&codes?.join("\n"))
         .map_err(|failure| failure.prefixed("only the new codes work, and they are lost; create others"))
+}
+
+/// Lets the identity in an ID token log in to this account.
+pub async fn link_identity(at: Option<&Path>, args: &LinkIdentityArgs) -> Result<(), Failure> {
+    if args.input.password_stdin && args.id_token_file == Path::new("-") {
+        return Err(Failure::usage("standard input cannot have both the token and the password: use a token file"));
+    }
+    let token = password::id_token(&args.id_token_file)?;
+    let password = password::get(args.input.password_stdin, false)?;
+    profile::run(at, async |client| Ok(client.link_identity(&password, &token).await?)).await?;
+    tell!("the identity is linked: single sign-on now logs in to this account");
+    Ok(())
+}
+
+/// Removes the identity that [`link_identity`] has added.
+pub async fn unlink_identity(at: Option<&Path>, args: &PasswordInput) -> Result<(), Failure> {
+    let password = password::get(args.password_stdin, false)?;
+    profile::run(at, async |client| Ok(client.unlink_identity(&password).await?)).await?;
+    tell!("no identity is linked now: log in with your password");
+    Ok(())
 }
 
 /// Sets a new password with a code.

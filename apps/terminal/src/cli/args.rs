@@ -47,7 +47,15 @@ pub enum Command {
     #[command(after_help = "Write the codes down, and keep them in a safe place. Each works once.
 New codes replace the old ones. They do not bring back encrypted messages: that needs your
 history code, from `rove encryption recovery new`.")]
-    RecoveryCodes(RecoveryCodesArgs),
+    RecoveryCodes(PasswordInput),
+
+    /// Link your account to your identity at the server's provider of single sign-on
+    #[command(after_help = "Example:\n  rove link-identity --id-token-file token.txt")]
+    LinkIdentity(LinkIdentityArgs),
+
+    /// End the single sign-on to your account
+    #[command(after_help = "Example:\n  rove unlink-identity")]
+    UnlinkIdentity(PasswordInput),
 
     /// Set a new password with a password reset code of yours or from the operator
     #[command(after_help = "Example:
@@ -270,10 +278,20 @@ pub struct PasswordArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct RecoveryCodesArgs {
+pub struct PasswordInput {
     /// Read the password from the first line of standard input [default: $ROVE_PASSWORD, or ask]
     #[arg(long)]
     pub password_stdin: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct LinkIdentityArgs {
+    /// A file with a new ID token of the provider; - is standard input
+    #[arg(long, value_name = "PATH")]
+    pub id_token_file: PathBuf,
+
+    #[command(flatten)]
+    pub input: PasswordInput,
 }
 
 #[derive(Debug, Args)]

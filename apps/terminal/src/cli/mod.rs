@@ -52,6 +52,8 @@ pub async fn run(cli: Cli) -> ExitCode {
         Command::SignUp(args) => account::sign_up(at, args).await,
         Command::LogIn(args) => account::log_in(at, args).await,
         Command::Password(args) => account::change_password(at, &args).await,
+        Command::LinkIdentity(args) => account::link_identity(at, &args).await,
+        Command::UnlinkIdentity(args) => account::unlink_identity(at, &args).await,
         Command::RecoveryCodes(args) => account::recovery_codes(at, &args).await,
         Command::ResetPassword(args) => account::reset_password(&args).await,
         Command::Devices(args) => devices::run(at, &args).await,

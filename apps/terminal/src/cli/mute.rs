@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rove_client::ids::{ConversationId, Seq};
 use rove_client::registry::NotifyLevel;
-use rove_client::{Client, Filter, NotifyPreference};
+use rove_client::{Client, NotifyPreference};
 
 use super::args::{MuteArgs, ReadArgs};
 use super::error::Failure;
@@ -45,7 +45,7 @@ pub async fn mute(at: Option<&Path>, args: &MuteArgs) -> Result<(), Failure> {
 
 /// Waits until the server has answered, and returns the setting that applies now.
 async fn wait_until_stored(client: &Client, id: ConversationId) -> Result<NotifyPreference, Failure> {
-    let mut conversations = client.conversations(Filter::AnyStanding);
+    let mut conversations = client.find_conversations(crate::search::among_all(""));
     loop {
         let preference = client.summary(id).map(|summary| summary.notify);
         match preference {

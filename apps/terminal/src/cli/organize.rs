@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use rove_client::ids::{AccountId, ConversationId, Seq};
-use rove_client::{Client, Filter, Flag, SettingChange};
+use rove_client::{Client, Flag, SettingChange};
 use rove_protocol::limits;
 
 use super::error::Failure;
@@ -89,10 +89,9 @@ async fn set_flag(client: &Client, args: &FlagArgs, flag: Flag) -> Result<(), Fa
 
 /// Waits until the server has answered the flags. Without an answer, it prints a warning.
 pub async fn flags_sent(client: &Client, id: ConversationId) -> Result<(), Failure> {
-    let mut conversations = client.conversations(Filter::AnyStanding);
+    let mut conversations = client.find_conversations(crate::search::among_all(""));
     let is_unsent = || client.summary(id).is_some_and(|summary| summary.flags_unsent);
     let sent = async {
-        conversations.older(usize::MAX).await?;
         while is_unsent() {
             conversations.next().await?;
         }

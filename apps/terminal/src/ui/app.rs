@@ -2,6 +2,7 @@
 
 mod actions;
 mod copies;
+mod drafts;
 mod encryption;
 mod files;
 mod groups;
@@ -9,6 +10,7 @@ mod jumps;
 mod list;
 mod lost;
 mod mentions;
+mod reading;
 mod search;
 mod shown;
 
@@ -23,7 +25,7 @@ use futures::StreamExt as _;
 use jiff::tz::TimeZone;
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ErrorCode, Role};
-use rove_client::{AccountInfo, Change, Client, ConnectionState, ConversationSummary, Feed, Filter, PresenceMap};
+use rove_client::{AccountInfo, Change, Client, ConnectionState, ConversationSummary, Feed, PresenceMap, TimelineItem};
 #[cfg(unix)]
 use tokio::signal::unix::{SignalKind, signal};
 #[cfg(windows)]
@@ -32,13 +34,13 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::picture::Palette;
-use super::render;
 use super::screen::{self, Screen};
 use super::state::{Action, Connection, Glyphs, MoreItems, Page, State};
 use super::view::{self, Names};
+use super::{layout, render};
 use crate::explain;
 
-/// Timeline items, and conversations, per page: several screens of the tallest terminal.
+/// Timeline items per page: several screens of the tallest terminal.
 const PAGE: usize = 200;
 /// A typing notice expires after 6 s and is renewed before that.
 const TYPING_RENEW: Duration = Duration::from_secs(3);
@@ -92,22 +94,27 @@ impl Look {
 /// The chat keeps its own files in the directory `profile`.
 pub async fn run(client: Client, first: Option<ConversationId>, look: Look, profile: &Path) -> Result<(), UiError> {
     let mut app = App::new(client, look, profile)?;
+    let (columns, rows) = crossterm::terminal::size()?;
+    app.state.resize(columns, rows);
     app.refresh_rows();
     if let Some(first) = first {
         app.open(first).await?;
     }
     let mut screen = Screen::take()?;
-    app.run(&mut screen).await
+    let ended = app.run(&mut screen).await;
+    // A closed window ends the chat with an error, which must not lose the last words.
+    app.stop_typing();
+    ended.and(app.save_drafts().await.map(drop))
 }
 
 /// The result of a background task.
 enum Done {
     Named(Vec<(AccountId, Result<String, rove_client::Error>)>),
-    Made(Result<ConversationId, rove_client::Error>),
+    /// With the [`App::visit`] in which the task began.
+    Made(u64, Result<ConversationId, rove_client::Error>),
     Decided(Result<String, rove_client::Error>),
     Older(ConversationId, Result<bool, rove_client::Error>),
     Newer(ConversationId, Result<bool, rove_client::Error>),
-    Conversations(Result<bool, rove_client::Error>),
     Others(ConversationId, Result<u32, rove_client::Error>),
     Members(Result<Vec<(AccountInfo, Role)>, rove_client::Error>),
     Handles(ConversationId, Result<Vec<(AccountInfo, Role)>, rove_client::Error>),
@@ -116,18 +123,15 @@ enum Done {
     Outsiders(ConversationId, Vec<String>),
     /// A post without an item in the timeline has failed.
     NotPosted(String),
-    EditRejected {
-        id: ConversationId,
-        seq: Seq,
-        text: String,
-        why: String,
-    },
+    /// The message of a stored reply or edit.
+    Subject(copies::MessageKey, Box<Result<Option<TimelineItem>, rove_client::Error>>),
     LinkCreated(ConversationId),
     /// With the [`App::visit`] in which the task began.
     Loaded(u64, Result<jumps::Loaded, rove_client::Error>),
     Following(u64, bool),
     Offered(Result<groups::Offer, rove_client::Error>),
-    ThreadNotMarked,
+    /// The visit, the last seen seq, and whether it is read now. `None` after an error.
+    Seen(u64, Seq, Option<bool>),
     Searched(Box<search::Step>),
     File(files::FileDone),
     Reloaded(copies::Reloaded),
@@ -140,11 +144,12 @@ struct App {
     names: Names,
     connection: watch::Receiver<ConnectionState>,
     conversations: Feed<ConversationSummary>,
+    /// All conversations, also requests and the archive.
     list: Vec<ConversationSummary>,
-    request_feed: Feed<ConversationSummary>,
-    requests: Vec<ConversationSummary>,
-    /// Whether all conversations are in the list, or more are being loaded.
-    is_whole: bool,
+    /// The words of the finder when the rows were made.
+    found_for: Option<String>,
+    /// The date at the last tick.
+    today: String,
     presence: watch::Receiver<Arc<PresenceMap>>,
     watched: BTreeSet<AccountId>,
     open: Option<shown::Open>,
@@ -154,6 +159,7 @@ struct App {
     transfers: files::Transfers,
     search: search::Search,
     copies: copies::Copies,
+    reading: reading::Reading,
     /// Whether the last action was an attempt to quit that the user has to repeat.
     is_quitting: bool,
     typing: Option<(Instant, Instant)>,
@@ -177,11 +183,10 @@ impl App {
             state,
             names,
             connection,
-            conversations: client.conversations(Filter::All),
+            conversations: client.find_conversations(crate::search::among_all("")),
             list: Vec::new(),
-            request_feed: client.conversations(Filter::Requests),
-            requests: Vec::new(),
-            is_whole: false,
+            found_for: None,
+            today: String::new(),
             presence: client.presence()?,
             watched: BTreeSet::new(),
             open: None,
@@ -190,6 +195,7 @@ impl App {
             transfers,
             search: search::Search::default(),
             copies: copies::Copies::default(),
+            reading: reading::Reading::default(),
             is_quitting: false,
             typing: None,
             client,
@@ -206,10 +212,11 @@ impl App {
         let size = screen.terminal().size()?;
         self.state.resize(size.width, size.height);
         loop {
+            self.follow_finder();
             self.ask_for_names();
-            self.state.see_mentions();
             self.load_previews();
             screen.terminal().draw(|frame| render::render(&self.state, frame))?;
+            self.begin_glance();
             let go_on = tokio::select! {
                 event = keys.next() => match event {
                     Some(event) => self.event(event?).await?,
@@ -223,12 +230,10 @@ impl App {
                 changes = self.conversations.next() => {
                     apply(changes.map_err(|_| self.closed())?, &mut self.list);
                     self.refresh_rows();
-                    self.mark_read().await?;
                     true
                 }
-                changes = self.request_feed.next() => {
-                    apply(changes.map_err(|_| self.closed())?, &mut self.requests);
-                    self.refresh_rows();
+                () = self.reading.glanced() => {
+                    self.end_glance();
                     true
                 }
                 changed = self.presence.changed() => {
@@ -239,7 +244,7 @@ impl App {
                 changed = shown::changed(&mut self.open) => {
                     changed.map_err(|_| self.closed())?;
                     self.refresh_details();
-                    self.refresh_pane().await?;
+                    self.refresh_pane();
                     true
                 }
                 Some(done) = self.jobs.join_next(), if !self.jobs.is_empty() => {
@@ -252,18 +257,17 @@ impl App {
                     self.tick();
                     self.tick_files();
                     self.check_copies();
-                    // An archived conversation is in no list that reports its changes.
                     self.refresh_details();
-                    self.follow_lost().await?;
-                    self.save_draft().await?;
+                    self.follow_lost();
+                    self.load_subject();
+                    self.resume_refused_edit().await?;
+                    self.save_drafts().await?;
                     true
                 }
                 _ = terminate.recv() => false,
                 _ = hang_up.recv() => false,
             };
             if !go_on {
-                self.stop_typing();
-                self.save_draft().await?;
                 return Ok(());
             }
         }
@@ -287,20 +291,25 @@ impl App {
     async fn event(&mut self, event: Event) -> Result<bool, UiError> {
         self.state.now_ms = now_ms();
         let action = match event {
-            Event::Key(key) => self.state.key(key),
+            Event::Key(key) if !key.is_release() => {
+                self.see_screen();
+                self.state.key(key)
+            }
             Event::Paste(text) => self.state.paste(&text),
             Event::Resize(columns, rows) => {
                 self.state.resize(columns, rows);
                 None
             }
-            Event::FocusGained | Event::FocusLost | Event::Mouse(_) => None,
+            Event::FocusGained | Event::FocusLost => {
+                self.state.has_focus = event == Event::FocusGained;
+                None
+            }
+            Event::Key(_) | Event::Mouse(_) => None,
         };
         let go_on = match action {
             Some(action) => self.act(action).await?,
             None => true,
         };
-        self.mark_read().await?;
-        self.more_conversations();
         self.load_handles();
         Ok(go_on)
     }
@@ -308,28 +317,28 @@ impl App {
     async fn act(&mut self, action: Action) -> Result<bool, UiError> {
         let was_quitting = std::mem::replace(&mut self.is_quitting, action == Action::Quit);
         match action {
+            Action::Quit if !was_quitting && !self.may_leave().await? => {}
             Action::Quit if self.transfers.preparing == 0 || was_quitting => return Ok(false),
             Action::Quit => {
                 self.state.notice = Some("files are being encrypted: ^C again quits without sending them".to_owned());
             }
             Action::File(action) => self.act_on_files(action),
             Action::Open(id) => self.open(id).await?,
-            Action::OpenHandle(handle) => self.make(|client| async move { client.create_direct(&handle).await }),
+            Action::OpenHandle(handle) => self.open_handle(handle).await?,
             Action::NewGroup(title, handles) => self.offer_group(&title, &handles),
             Action::OpenNotes => self.make(|client| async move { client.notes().await }),
             Action::Join(link) => self.preview_link(link),
             Action::Encryption(action) => self.act_on_encryption(action),
             Action::Group(action) => self.act_on_group(action),
             Action::Send { text, reply_to, formatted } => self.send(&text, reply_to, formatted).await?,
-            Action::Thread(root) => self.open_thread(root, None, None),
+            Action::Thread(root) => self.open_thread(root, None),
             Action::LeaveThread => {
                 self.leave_thread();
-                self.refresh_pane().await?;
+                self.refresh_pane();
             }
             Action::Follow(follow) => self.follow(follow),
-            Action::ReadThreads => {
-                self.confirm("all threads are read", |open| async move { open.mark_threads_read().await });
-            }
+            Action::ReadAll => self.read_all(),
+            Action::FirstUnread => self.show_first_unread(),
             Action::Mention(id, mention) => self.go_to_mention(id, mention).await?,
             Action::Search(typed) => self.start_search(*typed),
             Action::SearchMore => self.more_results(),
@@ -349,11 +358,15 @@ impl App {
             }
             Action::Toggle(id, flag) => self.toggle(id, flag).await?,
             Action::ShowArchive(archive) => self.show_archive(archive),
-            Action::Message(seq, action) => match self.act_on_message(seq, action).await {
-                Ok(()) => self.state.deselect(),
-                Err(error @ rove_client::Error::Store(_)) => return Err(error.into()),
-                Err(error) => self.state.notice = Some(explain::error(&error)),
-            },
+            Action::Message(seq, action) => {
+                let result = self.act_on_message(seq, action).await;
+                self.acted(result)?;
+            }
+            Action::Edit(item, text) => {
+                let result = self.edit(item, &text).await;
+                self.acted(result)?;
+                self.save_drafts().await?;
+            }
             Action::ShowMembers => {
                 self.request(|open| async move { Done::Members(crate::group::members_and_invited(&open).await) });
             }
@@ -388,14 +401,18 @@ impl App {
 
     async fn done(&mut self, done: Done) -> Result<(), UiError> {
         match done {
-            Done::Named(names) => self.names_loaded(names).await?,
+            Done::Named(names) => self.names_loaded(names),
             Done::Decided(result) => {
                 self.state.notice = Some(result.unwrap_or_else(|error| explain::error(&error)));
                 self.refresh_rows();
                 // An invited account could not count the members.
                 self.count_members();
             }
-            Done::Made(Ok(id)) => {
+            // The user writes in another place by now.
+            Done::Made(visit, Ok(_)) if visit != self.visit => {
+                self.state.notice = Some("the chat is in your list now".to_owned())
+            }
+            Done::Made(_, Ok(id)) => {
                 self.state.notice = None;
                 self.open(id).await?;
             }
@@ -404,23 +421,19 @@ impl App {
             Done::People(id, found) => self.people_found(id, found),
             Done::Outsiders(id, handles) if self.is_open(id) => self.state.offer_to_add(&handles),
             Done::NotPosted(notice) => self.state.notice = Some(notice),
-            Done::EditRejected { id, seq, text, why } => self.restore_edit(id, seq, &text, &why).await,
+            Done::Subject(key, message) => self.subject_loaded(key, &message),
             Done::LinkCreated(id) if self.is_open(id) => {
                 self.refresh_details();
                 self.state.show_page(Page::Link);
             }
-            Done::Loaded(visit, result) if visit == self.visit => self.loaded(result).await?,
+            Done::Loaded(visit, result) if visit == self.visit => self.loaded(result),
             Done::Following(visit, following) if visit == self.visit => self.set_following(following),
             Done::Offered(offer) => self.offer(offer).await?,
             Done::Reloaded(messages) => self.reloaded(&messages),
             Done::Searched(step) => self.searched(*step),
             Done::File(done) => self.file_done(done).await?,
-            Done::ThreadNotMarked => {
-                if let Some(open) = &mut self.open {
-                    open.thread_marked = Seq(0);
-                }
-            }
-            Done::Made(Err(error)) | Done::Members(Err(error)) => self.state.notice = Some(explain::error(&error)),
+            Done::Seen(visit, last, is_read) if visit == self.visit => self.seen(last, is_read),
+            Done::Made(_, Err(error)) | Done::Members(Err(error)) => self.state.notice = Some(explain::error(&error)),
             Done::Older(id, result) => {
                 if let Some(pane) = self.state.pane.as_mut().filter(|pane| pane.id == id) {
                     pane.older = MoreItems::More;
@@ -435,7 +448,7 @@ impl App {
                     // `refresh_pane` checks whether these are the newest messages.
                     pane.newer = MoreItems::More;
                     match result {
-                        Ok(_) => self.refresh_pane().await?,
+                        Ok(_) => self.refresh_pane(),
                         // The next key starts another attempt.
                         Err(error) => {
                             self.state.notice =
@@ -444,11 +457,10 @@ impl App {
                     }
                 }
             }
-            Done::Conversations(result) => self.is_whole = result.unwrap_or(true),
             Done::Others(id, Ok(count)) => {
                 if let Some(open) = self.open.as_mut().filter(|open| open.conversation.id() == id) {
                     open.others = usize::try_from(count).ok().map(|count| count.saturating_sub(1));
-                    self.refresh_pane().await?;
+                    self.refresh_pane();
                 }
             }
             // Without the number of members, no message is marked as received or read by all.
@@ -457,6 +469,7 @@ impl App {
             | Done::LinkCreated(_)
             | Done::Loaded(..)
             | Done::Following(..)
+            | Done::Seen(..)
             | Done::Nothing => {}
         }
         Ok(())
@@ -479,10 +492,7 @@ impl App {
         }
     }
 
-    async fn names_loaded(
-        &mut self,
-        names: Vec<(AccountId, Result<String, rove_client::Error>)>,
-    ) -> Result<(), UiError> {
+    fn names_loaded(&mut self, names: Vec<(AccountId, Result<String, rove_client::Error>)>) {
         let has_news = names.iter().any(|(_, name)| name.is_ok());
         for (account, name) in names {
             match name {
@@ -500,9 +510,8 @@ impl App {
         }
         if has_news {
             self.refresh_rows();
-            self.refresh_pane().await?;
+            self.refresh_pane();
         }
-        Ok(())
     }
 
     fn start_typing(&mut self) {
@@ -528,6 +537,22 @@ impl App {
 
     fn tick(&mut self) {
         self.state.now_ms = now_ms();
+        self.reading.tick();
+        self.end_mutes();
+        // A full feed stops following without a change of its items.
+        if let (Some(open), Some(pane)) = (&self.open, &self.state.pane)
+            && pane.newer == MoreItems::Nothing
+            && !open.shown.is_newest()
+        {
+            self.refresh_pane();
+        }
+        let today = layout::day(self.state.now_ms, &self.state.zone);
+        if std::mem::replace(&mut self.today, today) != self.today {
+            // These pages show the times of today without a date.
+            self.refresh_listed();
+            self.refresh_results();
+            self.refresh_lost_list();
+        }
         if self.typing.is_some_and(|(_, key)| key.elapsed() > TYPING_IDLE) {
             self.stop_typing();
         }

@@ -22,7 +22,7 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
     (
         "Chats",
         &[
-            ("open", "@HANDLE", "chat with a person", "dm msg new direct"),
+            ("open", "@HANDLE|#TITLE", "chat with a person or group", "dm msg new direct switch"),
             ("group", "TITLE @HANDLE...", "create a group", "new channel"),
             ("join", "LINK", "open a join link", ""),
             ("threads", "", "the threads that you follow", "replies"),
@@ -37,10 +37,11 @@ pub const SECTIONS: &[(&str, &[Entry])] = &[
             ("mentions", "", "next unread mention or thread", "threads activity"),
             ("pins", "", "list the pinned messages", ""),
             ("date", "DATE", "jump to 2026-11-24, yesterday, 3d", "goto history"),
+            ("first", "", "jump to the first unread message", ""),
             ("newest", "", "jump back to the newest message", "latest bottom"),
             ("follow", "", "be notified of the open thread", ""),
             ("unfollow", "", "stop following the open thread", ""),
-            ("read", "", "mark all threads here as read", ""),
+            ("read", "", "mark this chat as read", ""),
         ],
     ),
     (
@@ -152,6 +153,8 @@ pub enum Command {
     Page(Page),
     /// Put this command into the input, where the user completes it.
     Write(String),
+    /// List the conversations whose names have these words.
+    Find(String),
     Select,
     NextMention,
     Newest,
@@ -191,6 +194,9 @@ pub fn parse(line: &str, zone: &TimeZone, now_ms: u64) -> Result<Command, String
         ("link", []) => return Ok(Command::Page(Page::Link)),
         ("approve", []) => return Ok(Command::Page(Page::Asking)),
         ("quit", []) => Action::Quit,
+        ("open" | "o", [title, ..]) if title.starts_with(['#', '＃']) => {
+            return Ok(Command::Find(rest.join(" ").chars().skip(1).collect()));
+        }
         ("open" | "o", [handle]) => Action::OpenHandle(account(handle)),
         ("group" | "g", [title, ..]) => Action::NewGroup((*title).to_owned(), accounts().skip(1).collect()),
         // A link that was copied from two rows of a terminal has a line break.
@@ -202,7 +208,8 @@ pub fn parse(line: &str, zone: &TimeZone, now_ms: u64) -> Result<Command, String
         ("pins", []) => Action::ShowPins,
         ("date", [_, ..]) => Action::JumpToTime(crate::date::parse(&rest.join(" "), zone, now_ms)?),
         ("follow" | "unfollow", []) => Action::Follow(name == "follow"),
-        ("read", []) => Action::ReadThreads,
+        ("read", []) => Action::ReadAll,
+        ("first", []) => Action::FirstUnread,
         ("favourite", []) => Action::Toggle(None, Flag::Favourite),
         ("archive", []) => Action::Toggle(None, Flag::Archived),
         ("unread", []) => Action::Toggle(None, Flag::MarkedUnread),

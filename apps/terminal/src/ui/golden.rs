@@ -5,11 +5,14 @@
 
 mod actions;
 mod composer;
+mod drafts;
 mod encryption;
 mod files;
 mod jumps;
+mod layouts;
 mod pages;
 mod people;
+mod reading;
 
 use std::path::PathBuf;
 
@@ -92,7 +95,6 @@ fn row(number: u8, title: &str, group: bool, unread: u64) -> Row {
         presence,
         unread,
         mentions: 0,
-        first_mention: None,
         encrypted: false,
         favourite: false,
         marked_unread: false,
@@ -107,33 +109,18 @@ fn row(number: u8, title: &str, group: bool, unread: u64) -> Row {
 
 fn item(seq: u64, minutes: u64, author: &str, text: &str) -> Item {
     Item {
-        seq: Some(Seq(seq)),
-        local: None,
         time_ms: MORNING + minutes * MINUTE,
         author: author.into(),
         mine: author == "alice",
         body: Body::Text(text.into()),
-        caution: None,
-        is_warning: false,
         spans: rove_client::spans(text, true),
-        files: Vec::new(),
-        upload: None,
-        formatted: true,
-        mentions_me: false,
-        automatic: false,
-        expires_ms: None,
-        replies: None,
         mark: if author == "alice" { Mark::Read } else { Mark::None },
-        reply_to: None,
-        edited: false,
-        forwarded: false,
-        reactions: Vec::new(),
-        own_reactions: Vec::new(),
+        ..Item::blank(Seq(seq).into(), Some(Seq(seq)))
     }
 }
 
 fn pending(local: u64, minutes: u64, text: &str, mark: Mark) -> Item {
-    Item { seq: None, local: Some(LocalId(local)), mark, ..item(0, minutes, "alice", text) }
+    Item { id: LocalId(local).into(), seq: None, local: Some(LocalId(local)), mark, ..item(0, minutes, "alice", text) }
 }
 
 fn pane(items: Vec<Item>) -> Pane {
@@ -194,8 +181,15 @@ fn busy() -> State {
         pending(3, 6, "and this one never arrives", Mark::Failed("not a member, or no permission".into())),
     ]);
     show.typing = vec!["bob".into()];
-    state.show(show, "");
+    state.show(show);
     state.input.insert("Take an umbrella, it looks like ra");
+    state
+}
+
+/// Like [`busy`], without the unsent messages.
+fn all_sent() -> State {
+    let mut state = busy();
+    state.pane.as_mut().unwrap().items.retain(|item| item.seq.is_some());
     state
 }
 
@@ -251,7 +245,7 @@ fn group(role: Role) -> State {
     pane.settings.set(Setting::Topic.to_text("Tuesdays at noon"));
     pane.settings.set_pins(&[Seq(2)]);
     let mut state = state();
-    state.show(pane, "");
+    state.show(pane);
     state.members = ["bob".into(), "carla".into()].into();
     state
 }
@@ -297,14 +291,14 @@ fn the_start_and_the_first_new_message_are_marked() {
     show.read_before = Some(Seq(1));
     show.older = MoreItems::Nothing;
     show.presence = Some(Presence::Offline { last_seen_ms: MORNING });
-    state.show(show, "");
+    state.show(show);
     golden("new", &state);
 }
 
 #[test]
 fn an_own_name_that_is_longer_than_both_handles_is_not_cut() {
     let mut state = state();
-    state.show(pane(vec![Item { author: "Alice Lind".into(), ..item(2, 0, "alice", "hello") }]), "");
+    state.show(pane(vec![Item { author: "Alice Lind".into(), ..item(2, 0, "alice", "hello") }]));
     assert!(text(&state).contains("Alice Lind hello"), "{}", text(&state));
 }
 
@@ -370,14 +364,14 @@ fn the_read_mark_has_its_own_colour() {
 #[test]
 fn messages_cannot_control_the_terminal() {
     let mut state = state();
-    state.show(pane(vec![item(1, 0, "b\u{1b}[2Jb", "\u{1b}]0;title\u{7}\u{9b}31m\u{202e}olleh")]), "");
+    state.show(pane(vec![item(1, 0, "b\u{1b}[2Jb", "\u{1b}]0;title\u{7}\u{9b}31m\u{202e}olleh")]));
     let screen = text(&state);
     assert!(!screen.chars().any(|character| character != '\n' && (character.is_control() || character == '\u{202e}')));
 }
 
 fn long() -> State {
     let mut state = state();
-    state.show(pane((1..=100).map(|seq| item(seq, seq, "bob", &format!("message {seq}"))).collect()), "");
+    state.show(pane((1..=100).map(|seq| item(seq, seq, "bob", &format!("message {seq}"))).collect()));
     state
 }
 
@@ -434,10 +428,11 @@ fn enter_sends_and_drafts_belong_to_conversations() {
     press(&mut state, KeyCode::Char('i'), KeyModifiers::NONE);
     press(&mut state, KeyCode::Char('n'), KeyModifiers::NONE);
     assert_eq!(press(&mut state, KeyCode::Char('n'), KeyModifiers::CONTROL), Some(Action::Open(id(2))));
-    state.show(Pane { id: id(2), ..pane(Vec::new()) }, "");
+    state.show(Pane { id: id(2), ..pane(Vec::new()) });
     assert!(state.input.is_empty());
     assert_eq!(press(&mut state, KeyCode::Enter, KeyModifiers::NONE), None, "nothing to send");
-    state.show(pane(Vec::new()), "Take an umbrella, it looks like rain");
+    state.show(pane(Vec::new()));
+    state.input.insert("Take an umbrella, it looks like rain");
     let sent = press(&mut state, KeyCode::Enter, KeyModifiers::NONE);
     assert_eq!(sent, Some(send("Take an umbrella, it looks like rain")));
     assert!(state.input.is_empty());
@@ -509,16 +504,17 @@ fn requests_are_listed_apart_and_say_what_to_do() {
     names.learn(AccountId(5), "dora-with-a-very-long-handle");
     let mut hint = |group| view::hint(Standing::Request(AccountId(5)), group, &mut names);
     let items = vec![item(2, 0, "dora", "Hello, we met on the train")];
-    state.show(Pane { id: id(5), title: "dora".into(), presence: None, hint: hint(false), ..pane(items) }, "");
+    state.show(Pane { id: id(5), title: "dora".into(), presence: None, hint: hint(false), ..pane(items) });
     golden("request", &state);
-    state.show(Pane { id: id(6), title: "Chess".into(), group: true, hint: hint(true), ..pane(Vec::new()) }, "");
+    state.show(Pane { id: id(6), title: "Chess".into(), group: true, hint: hint(true), ..pane(Vec::new()) });
     golden("invitation", &state);
 }
 
 #[test]
 fn a_report_needs_a_reason() {
     let mut state = state();
-    state.show(pane(Vec::new()), "/report @bob");
+    state.show(pane(Vec::new()));
+    state.input.insert("/report @bob");
     assert_eq!(press(&mut state, KeyCode::Enter, KeyModifiers::NONE), None);
     assert!(text(&state).contains("spam|harassment|illegal|impersonation|other [COMMENT]"));
     state.input.insert(" spam every day");

@@ -14,6 +14,8 @@ use super::state::{Body, Focus, Glyphs, Item, Mark, MoreItems, Pane, State};
 use crate::files;
 use crate::wrap::{clean, clean_line, cut, pad, width, wrap};
 
+/// The columns and rows that hold the fixed lines and a few words of a message.
+pub(super) const SMALLEST: (u16, u16) = (20, 8);
 /// On narrower terminals, only the list or the conversation is shown. With 20 columns for the list,
 /// a sentence would not fit beside it.
 const SIDE_BY_SIDE: u16 = 60;
@@ -44,6 +46,12 @@ pub fn shown(state: &State) -> (bool, bool) {
         let list = state.focus == Focus::List;
         (list, !list)
     }
+}
+
+/// Returns whether the terminal has no room for the chat.
+pub fn is_too_small(state: &State) -> bool {
+    let (columns, rows) = state.size();
+    columns < SMALLEST.0 || rows < SMALLEST.1
 }
 
 pub fn pane_width(state: &State) -> usize {
@@ -201,8 +209,8 @@ pub fn spans<'a>(state: &'a State, pane: &'a Pane) -> impl Iterator<Item = (&'a 
 
 /// Returns the rows of the selected message, numbered as in [`spans`].
 pub fn selected_rows(state: &State) -> Option<Range<usize>> {
-    let seq = state.selection.as_ref()?.seq;
-    spans(state, state.pane.as_ref()?).find(|(item, _)| item.seq == Some(seq)).map(|(_, rows)| rows)
+    let selection = state.selection.as_ref()?;
+    spans(state, state.pane.as_ref()?).find(|(item, _)| selection.is(item)).map(|(_, rows)| rows)
 }
 
 /// Returns at least the last `most` rows of the timeline. Items are always complete.
@@ -246,11 +254,16 @@ fn replies_row(state: &State, pane: &Pane, item: &Item, indent: usize) -> Option
     if let Some(thread) = pane.thread {
         return (item.seq == Some(thread.root)).then(|| TimelineRow::Separator(count()));
     }
-    let replies = item.replies?;
     let sign = if state.glyphs == Glyphs::Unicode { "└" } else { "\\" };
-    let news = if replies.unread { "unread".to_owned() } else { format!("last {}", when(state, replies.last_ms)) };
+    let unread = item.replies.is_some_and(|replies| replies.unread);
+    let news = match (unread, state.has_draft_in(item.seq?)) {
+        (true, true) => "unread, your draft".to_owned(),
+        (true, false) => "unread".to_owned(),
+        (false, true) => "your draft".to_owned(),
+        (false, false) => format!("last {}", when(state, item.replies?.last_ms)),
+    };
     let text = cut(&format!("{:indent$}{sign} {}, {news}", "", count()), pane_width(state), dots(state));
-    Some(TimelineRow::Replies { text, unread: replies.unread })
+    Some(TimelineRow::Replies { text, unread })
 }
 
 fn item_rows(state: &State, item: &Item, is_pinned: bool, nick: usize, columns: usize, out: &mut Vec<TimelineRow>) {

@@ -9,6 +9,7 @@
 mod app;
 pub mod command;
 pub mod input;
+mod keyboard;
 pub mod layout;
 mod overlay;
 mod paths;

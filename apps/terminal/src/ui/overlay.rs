@@ -14,7 +14,7 @@ const KEYS_WIDTH: usize = 39;
 const KEYS: &[[&str; 2]] = &[
     ["Enter      send", "Tab        to the list and back"],
     ["Alt-Enter  new line (also ^J)", "Space      in the list: options"],
-    ["@          mention, or @everyone", "^N ^P      next, previous chat"],
+    ["@          mention, or @everyone", "^N ^P ^T   next, previous, find a chat"],
     ["^F         formatting on or off", "^G         unread mention or thread"],
     ["^R ^X      retry, cancel sending", "PgUp PgDn  scroll"],
     ["^A ^E ^W ^U ^K  as in a shell", "Esc        to the newest, leave thread"],

@@ -19,7 +19,7 @@ use crate::wrap::{clean_line, cut, pad, width};
 
 pub fn render(state: &State, frame: &mut Frame<'_>) {
     let area = frame.area();
-    if area.width < 20 || area.height < 8 {
+    if area.width < layout::SMALLEST.0 || area.height < layout::SMALLEST.1 {
         let text = cut("window too small", usize::from(area.width), "");
         frame.render_widget(Paragraph::new(text), area);
         return;
@@ -82,7 +82,7 @@ fn status_line(state: &State, columns: u16) -> Line<'static> {
     };
     let columns = usize::from(columns);
     let right = cut(&clean_line(&right), columns, layout::dots(state));
-    let news = match (state.files.download, state.mention_count()) {
+    let news = match (state.files.download, state.waiting_mentions().count()) {
         (Some((_, 0)), _) => "   downloading (^X cancel)".to_owned(),
         (Some((done, total)), _) => format!("   {} (^X cancel)", crate::files::progress(done, total)),
         (None, 0) => String::new(),
@@ -98,7 +98,7 @@ fn status_line(state: &State, columns: u16) -> Line<'static> {
 }
 
 fn list_lines(state: &State, columns: u16, rows: u16) -> Vec<Line<'static>> {
-    if state.rows.is_empty() && !state.in_archive {
+    if state.rows.is_empty() && !state.in_archive && state.finding.is_none() {
         return ["", " No conversations", " yet. Start one:", " /open HANDLE, or", " /join LINK"]
             .iter()
             .map(|text| Line::styled(*text, dim(state)))
@@ -106,12 +106,19 @@ fn list_lines(state: &State, columns: u16, rows: u16) -> Vec<Line<'static>> {
     }
     let shown = state.pane.as_ref().map(|pane| pane.id);
     let (mut lines, mut up_to_selected, mut in_requests) = (Vec::new(), 0_usize, false);
-    if state.in_archive {
+    if state.finding.is_some() {
+        lines.push(Line::styled(format!(" Found: {}", state.rows.len()), dim(state)));
+    } else if state.in_archive {
         lines.push(Line::styled(if state.rows.is_empty() { " Archive: empty" } else { " Archive" }, dim(state)));
     }
     for (index, row) in state.rows.iter().enumerate().take(state.selected + usize::from(rows)) {
         if std::mem::replace(&mut in_requests, row.request) != row.request {
-            lines.push(Line::styled(if row.request { " Requests" } else { " Conversations" }, dim(state)));
+            let heading = match (row.request, state.more_requests) {
+                (false, _) => " Conversations".to_owned(),
+                (true, 0) => " Requests".to_owned(),
+                (true, more) => format!(" Requests (+{more}: ^T)"),
+            };
+            lines.push(Line::styled(heading, dim(state)));
         }
         let mut style = Style::new();
         if row.marked_unread || (row.unread + row.mentions > 0 && !row.muted) {

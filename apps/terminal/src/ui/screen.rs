@@ -3,7 +3,7 @@
 use std::io::{self, Stdout, stdout};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use crossterm::event::{DisableBracketedPaste, EnableBracketedPaste};
+use crossterm::event::{DisableBracketedPaste, DisableFocusChange, EnableBracketedPaste, EnableFocusChange};
 use crossterm::execute;
 use crossterm::style::Print;
 use ratatui::Terminal;
@@ -22,7 +22,7 @@ impl Screen {
         // This also installs the panic hook, so it comes first.
         let terminal = ratatui::try_init()?;
         let screen = Self { terminal };
-        execute!(stdout(), EnableBracketedPaste)?;
+        execute!(stdout(), EnableBracketedPaste, EnableFocusChange)?;
         Ok(screen)
     }
 
@@ -34,7 +34,7 @@ impl Screen {
 impl Drop for Screen {
     fn drop(&mut self) {
         // If this fails, the terminal no longer exists.
-        let _ = execute!(stdout(), DisableBracketedPaste);
+        let _ = execute!(stdout(), DisableFocusChange, DisableBracketedPaste);
         ratatui::restore();
     }
 }

@@ -2,12 +2,15 @@
 //! clock: the caller passes in all data.
 
 mod disclosure;
+mod drafts;
 mod encryption;
 mod files;
+mod finder;
 mod jumps;
 mod keys;
 mod menu;
 mod pages;
+mod reading;
 mod selection;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::tz::TimeZone;
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ConversationKind, Role};
-use rove_client::{AttachedFile, Flag, LocalId, Replies, Right, SettingChange, Settings, Span, UnreadMention};
+use rove_client::{
+    AttachedFile, Flag, ItemId, LocalId, Replies, Right, SavedDraft, SettingChange, Settings, Span, UnreadMention,
+};
 
 pub use self::encryption::{EncryptionAction, LostAction};
 pub use self::files::{FileAction, Files, Outgoing, Use};
@@ -93,7 +98,6 @@ pub struct Row {
     pub unread: u64,
     /// Unread messages that mention the user, and unread threads that the user follows.
     pub mentions: u64,
-    pub first_mention: Option<UnreadMention>,
     pub encrypted: bool,
     pub favourite: bool,
     pub marked_unread: bool,
@@ -139,6 +143,7 @@ pub enum Body {
 /// An item of the timeline.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Item {
+    pub id: ItemId,
     /// `None` until the server has stored the message.
     pub seq: Option<Seq>,
     /// The id in the outbox. `None` if the message is not there.
@@ -171,6 +176,37 @@ pub struct Item {
     /// Each reaction with its count.
     pub reactions: Vec<(String, usize)>,
     pub own_reactions: Vec<String>,
+}
+
+impl Item {
+    /// Returns a message without an author and a text.
+    pub fn blank(id: ItemId, seq: Option<Seq>) -> Self {
+        Self {
+            id,
+            seq,
+            local: None,
+            time_ms: 0,
+            author: String::new(),
+            mine: false,
+            body: Body::Text(String::new()),
+            caution: None,
+            is_warning: false,
+            spans: Vec::new(),
+            files: Vec::new(),
+            upload: None,
+            formatted: true,
+            mentions_me: false,
+            automatic: false,
+            expires_ms: None,
+            replies: None,
+            mark: Mark::None,
+            reply_to: None,
+            edited: false,
+            forwarded: false,
+            reactions: Vec::new(),
+            own_reactions: Vec::new(),
+        }
+    }
 }
 
 /// Whether there are more items before the first one, or after the last one.
@@ -215,6 +251,10 @@ pub struct Pane {
     pub older: MoreItems,
     /// The last read seq when the conversation was opened. Later messages are marked as new.
     pub read_before: Option<Seq>,
+    /// New items do not push the first item after this seq off the screen. `None` after a jump.
+    pub unseen_after: Option<Seq>,
+    /// True if the screen cannot become read, because an earlier message is unread.
+    pub has_skipped: bool,
     /// Whether there are items after the last one. The newest items are unloaded when many older
     /// ones are loaded.
     pub newer: MoreItems,
@@ -244,6 +284,8 @@ impl Pane {
             hint: None,
             older: MoreItems::More,
             read_before: None,
+            unseen_after: None,
+            has_skipped: false,
             newer: MoreItems::Nothing,
             scroll: 0,
         }
@@ -306,8 +348,10 @@ pub enum Action {
     LeaveThread,
     /// Follow the open thread, or stop following it.
     Follow(bool),
-    /// Mark all threads of the open conversation as read.
-    ReadThreads,
+    /// Mark the open conversation and all its threads as read.
+    ReadAll,
+    /// Go to the first unread message of the timeline or thread.
+    FirstUnread,
     /// Go to an unread mention or thread.
     Mention(ConversationId, UnreadMention),
     /// Show and select a message of the open conversation.
@@ -328,6 +372,8 @@ pub enum Action {
     ShowArchive(bool),
     /// Act on the selected message. The program calls [`State::deselect`] unless this fails.
     Message(Seq, MessageAction),
+    /// Replace the text of the selected message, which may be unsent.
+    Edit(ItemId, String),
     ShowMembers,
     Members(MemberAction),
     /// Load older items of the open conversation.
@@ -357,6 +403,12 @@ pub struct State {
     pub rows: Vec<Row>,
     /// True while the list has the archived conversations.
     pub in_archive: bool,
+    /// The typed words, while the list has the conversations that match them.
+    pub finding: Option<String>,
+    /// The number of requests that the list leaves out.
+    pub more_requests: usize,
+    /// False after the terminal has reported that another window has the focus.
+    pub has_focus: bool,
     /// The index of the selected row.
     pub selected: usize,
     pub focus: Focus,
@@ -387,16 +439,18 @@ pub struct State {
     size: (u16, u16),
     /// The chosen entry of the menu. `None` if the user has closed the menu.
     menu_at: Option<usize>,
-    /// The timeline and its draft, while a thread is open.
-    behind: Option<(Pane, Input)>,
-    /// Unsent replies, by conversation and root.
-    thread_drafts: BTreeMap<(ConversationId, Seq), Input>,
+    /// The timeline, while a thread is open.
+    behind: Option<Pane>,
+    /// The drafts of the open conversation that are not on the screen, by their thread.
+    parked: BTreeMap<Option<Seq>, SavedDraft>,
+    /// The unsent message, while the input has a command.
+    aside: Option<Input>,
     /// The message to select when the items of a jump arrive.
     target: Option<Seq>,
-    /// The mentions and threads of the open conversation that the user has not seen.
-    unseen: Vec<UnreadMention>,
-    /// The newest mention outside of threads that was added to `unseen`.
-    newest_mention: Seq,
+    /// The unread mentions and threads of all conversations.
+    mentions: Vec<(ConversationId, UnreadMention)>,
+    /// The visited ones among them. A mention stays unread until all earlier messages are read.
+    visited: BTreeSet<(ConversationId, Seq)>,
 }
 
 impl State {
@@ -424,12 +478,16 @@ impl State {
             now_ms: 0,
             size: (80, 24),
             in_archive: false,
+            finding: None,
+            more_requests: 0,
+            has_focus: true,
             menu_at: Some(0),
             behind: None,
-            thread_drafts: BTreeMap::new(),
+            parked: BTreeMap::new(),
+            aside: None,
             target: None,
-            unseen: Vec::new(),
-            newest_mention: Seq(0),
+            mentions: Vec::new(),
+            visited: BTreeSet::new(),
         }
     }
 
@@ -438,7 +496,9 @@ impl State {
     }
 
     pub fn resize(&mut self, columns: u16, rows: u16) {
+        let unseen = self.unseen_above();
         self.size = (columns, rows);
+        self.hold_unseen(unseen);
         self.clamp_scroll();
         self.refresh_selection();
     }
@@ -453,13 +513,11 @@ impl State {
             .min(self.rows.len().saturating_sub(1));
     }
 
-    /// Opens a conversation with its draft.
-    pub fn show(&mut self, pane: Pane, draft: &str) {
+    /// Opens a conversation with an empty input.
+    pub fn show(&mut self, pane: Pane) {
         let id = pane.id;
         self.close();
         self.pane = Some(pane);
-        // The store does not say whether the draft was typed.
-        self.input.paste(draft);
         self.focus = Focus::Input;
         if let Some(at) = self.rows.iter().position(|row| row.id == id) {
             self.selected = at;
@@ -469,6 +527,7 @@ impl State {
     /// Replaces the items. If the user has scrolled up, the visible rows do not move.
     pub fn set_items(&mut self, items: Vec<Item>) {
         let Some(pane) = &self.pane else { return };
+        let unseen = self.unseen_above();
         let is_anchored = pane.scroll > 0 || pane.newer != MoreItems::Nothing;
         // The last item that is in both lists. The newest items are unloaded when many older ones
         // are loaded.
@@ -484,6 +543,7 @@ impl State {
                 pane.scroll = (pane.scroll + after).saturating_sub(before);
             }
         }
+        self.hold_unseen(unseen);
         self.clamp_scroll();
         self.refresh_selection();
         if self.target.is_some_and(|seq| self.select_from(seq)) {
@@ -498,7 +558,7 @@ impl State {
         }
     }
 
-    /// Returns whether the newest item is visible, which marks the conversation as read.
+    /// Returns whether the newest item is visible.
     pub fn at_bottom(&self) -> bool {
         self.pane.as_ref().is_some_and(|pane| pane.scroll == 0 && pane.newer == MoreItems::Nothing)
     }

@@ -130,7 +130,6 @@ pub fn row(summary: &ConversationSummary, has_refused: bool, names: &mut Names, 
         presence: peer_presence(summary, online),
         unread: summary.unread,
         mentions: summary.mentions,
-        first_mention: summary.unread_mentions.first().cloned(),
         encrypted: summary.is_encrypted(),
         favourite: summary.favourite,
         marked_unread: summary.marked_unread,
@@ -219,6 +218,7 @@ pub fn items(
         .map(|run| (&run[0], run.len()))
         .filter(|(item, _)| item.delivery != Delivery::Refused(ErrorCode::Cancelled))
         .map(|(item, count)| Item {
+            id: item.id,
             seq: item.seq,
             local: item.local,
             time_ms: item.time_ms,
@@ -265,6 +265,10 @@ pub fn words(item: &TimelineItem) -> String {
 
 /// Returns the words of a message, or the notice for another item.
 pub fn line(item: &TimelineItem, names: &mut Names) -> String {
+    // A list has the last message before the device has read up to it. That needs no remedy.
+    if let Some(notice @ rove_client::EncryptionNotice::NotOpened) = item.notice() {
+        return format!("{}: {}", names.get(item.author), notice.describe(&|_| String::new()));
+    }
     match body(item, names) {
         Body::Text(_) => words(item),
         Body::Notice(text) => text,

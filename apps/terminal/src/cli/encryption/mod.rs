@@ -184,7 +184,7 @@ fn with_queued_posts(client: &Client) -> Vec<ConversationId> {
 
 /// Gives the posts that have waited for a changed identity the time to be sent.
 async fn send_waiting(client: &Client) {
-    let mut list = client.conversations(Filter::AnyStanding);
+    let mut list = client.find_conversations(crate::search::among_all(""));
     let is_sending = || !with_queued_posts(client).is_empty();
     let sent = async { while is_sending() && list.next().await.is_ok() {} };
     if client.changed_identities().is_empty() {

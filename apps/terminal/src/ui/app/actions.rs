@@ -1,16 +1,18 @@
 //! Carries out actions on the messages, members and settings of the open conversation.
 
 use futures::FutureExt as _;
-use rove_client::ids::{ConversationId, Seq};
+use rove_client::ids::Seq;
 use rove_client::registry::{ErrorCode, Role};
-use rove_client::{AccountInfo, Cancel, Conversation, Error, LinkOptions, LocalId, Outcome, PostHandle, SettingChange};
+use rove_client::{
+    AccountInfo, Cancel, Conversation, Error, ItemId, LinkOptions, LocalId, Outcome, PostHandle, SettingChange,
+};
 
 use super::jumps::Loaded;
 use super::{App, Done};
 use crate::consent::Decision;
 use crate::explain;
 use crate::ui::command::NewLink;
-use crate::ui::state::{Action, MessageAction, NOT_OPEN, Overlay, Picker};
+use crate::ui::state::{MessageAction, NOT_OPEN, Overlay, Picker};
 use crate::ui::view;
 
 impl App {
@@ -23,15 +25,6 @@ impl App {
             if has_files { to.forward_files(&from, seq).await } else { to.forward(&text, formatted).await }
         };
         match action {
-            MessageAction::Edit(text) => {
-                let (id, post) = (conversation.id(), conversation.edit(seq, &text).await?);
-                self.watch(&conversation, post, move |open, code| Done::EditRejected {
-                    id,
-                    seq,
-                    text,
-                    why: open.explain_refusal(code),
-                });
-            }
             MessageAction::Pin(true) => {
                 self.confirm("pinned; /pins lists all", |open| async move { open.pin(seq).await });
             }
@@ -58,7 +51,7 @@ impl App {
             MessageAction::Forward { to, text, formatted } => {
                 forward(self.client.open_conversation(to).await?, text, formatted).await?;
                 // The timeline of that conversation shows the result.
-                self.jobs.spawn(async move { Done::Made(Ok(to)) });
+                self.jobs.spawn(std::future::ready(Done::Made(self.visit, Ok(to))));
             }
             MessageAction::Report(reason) => {
                 let item = open.shown.items.iter().find(|item| item.seq == Some(seq));
@@ -97,24 +90,29 @@ impl App {
         });
     }
 
-    /// Gives the text of a rejected edit back, also if the user has left its conversation.
-    pub(super) async fn restore_edit(&mut self, id: ConversationId, seq: Seq, text: &str, why: &str) {
-        if self.is_open(id) {
-            self.state.restore_edit(seq, text);
-            self.state.notice = Some(format!("edit rejected, text kept: {why}"));
-            return;
+    pub(super) async fn edit(&mut self, item: ItemId, text: &str) -> Result<(), Error> {
+        let Some(open) = self.open.as_ref().map(|open| open.conversation.clone()) else { return Ok(()) };
+        let post = open.edit(item, text).await?;
+        self.jobs.spawn(async move {
+            match post.outcome().await {
+                // The timeline shows the result for an unsent message.
+                Ok(Outcome::Refused(code)) if !open.client().refused_edits(open.id()).is_empty() => {
+                    Done::NotPosted(format!("edit rejected, text kept in its chat: {}", open.explain_refusal(code)))
+                }
+                _ => Done::Nothing,
+            }
+        });
+        Ok(())
+    }
+
+    /// Ends the selection after an action on its message. After a failure, the user's text stays.
+    pub(super) fn acted(&mut self, result: Result<(), Error>) -> Result<(), Error> {
+        match result {
+            Ok(()) => self.state.deselect(),
+            Err(error @ Error::Store(_)) => return Err(error),
+            Err(error) => self.state.notice = Some(explain::error(&error)),
         }
-        let saved = async {
-            let conversation = self.client.open_conversation(id).await?;
-            conversation.save_draft(format!("{}\n{text}", conversation.draft()).trim_start_matches('\n')).await
-        };
-        if saved.await.is_ok() {
-            self.state.notice = Some(format!("edit rejected, text kept as a draft of its chat: {why}"));
-        } else {
-            let mut page = Picker::new(format!("Edit rejected: {why}"), text);
-            page.add("Copy the text", Action::Copy(text.to_owned()));
-            self.state.overlay = Some(Overlay::Picker(page));
-        }
+        Ok(())
     }
 
     pub(super) async fn cancel(&mut self, local: LocalId) -> Result<(), Error> {

@@ -68,8 +68,8 @@ impl App {
         }
     }
 
-    fn selected_key(&self) -> Option<MessageKey> {
-        Some((self.state.pane.as_ref()?.id, self.state.selection.as_ref()?.seq))
+    pub(super) fn selected_key(&self) -> Option<MessageKey> {
+        Some((self.state.pane.as_ref()?.id, self.state.selection.as_ref()?.subject().seq?))
     }
 
     /// Returns all copies, each with the time of its expiry.
@@ -126,6 +126,11 @@ impl App {
                 *item = newest.clone().unwrap_or(gone);
             }
         }
+        self.refresh_listed();
+    }
+
+    /// Writes the page of pins or threads again, if it is open.
+    pub(super) fn refresh_listed(&mut self) {
         if let Some((title, listed)) = self.copies.page.take()
             && let Some(at) = self.choice_in(&title)
         {

@@ -38,7 +38,8 @@ const RETRY: Duration = Duration::from_secs(5);
 
 /// The result of a background task.
 pub(super) enum FileDone {
-    Queued(Conversation, Outgoing, Result<(), Error>),
+    /// With the root of the thread in which the message was written.
+    Queued(Conversation, Option<Seq>, Outgoing, Result<(), Error>),
     Preview(PictureId, Result<Option<Picture>, Error>),
     Page(String, Attachment),
     Saved(Result<Vec<PathBuf>, Error>),
@@ -188,15 +189,15 @@ impl App {
 
     pub(super) async fn file_done(&mut self, done: FileDone) -> Result<(), UiError> {
         match done {
-            FileDone::Queued(conversation, message, result) => {
+            FileDone::Queued(conversation, root, message, result) => {
                 self.transfers.preparing -= 1;
                 match result {
                     Ok(()) => return self.queued(&conversation, &message).await,
                     Err(Error::InvalidArgument(why)) if files::needs_as_file(&why) => {
                         let error = Error::InvalidArgument(format!("{why}; attach it with /file"));
-                        self.restore(&conversation, message, &error).await;
+                        self.give_back((conversation.id(), root), message, &error).await;
                     }
-                    Err(error) => self.restore(&conversation, message, &error).await,
+                    Err(error) => self.give_back((conversation.id(), root), message, &error).await,
                 }
             }
             FileDone::Preview(id, result) => {
@@ -257,11 +258,12 @@ impl App {
             self.state.notice = Some("encrypting the files".to_owned());
         }
         let options = self.post_options(message.reply_to, message.formatted);
+        let root = options.thread;
         self.state.deselect();
         self.transfers.preparing += 1;
         self.jobs.spawn(async move {
             let queued = conversation.send_files(attachments, &message.text, options).await;
-            Done::File(FileDone::Queued(conversation, message, queued.map(drop)))
+            Done::File(FileDone::Queued(conversation, root, message, queued.map(drop)))
         });
     }
 
@@ -272,20 +274,6 @@ impl App {
             self.show_newest().await?;
         }
         Ok(())
-    }
-
-    /// Gives a message that could not be queued back to the user.
-    async fn restore(&mut self, conversation: &Conversation, message: Outgoing, error: &Error) {
-        let id = conversation.id();
-        self.state.files.attached.entry(id).or_default().extend(message.files);
-        self.state.files.page = None;
-        if self.is_open(id) {
-            self.state.add_to_draft(&message.text);
-        } else {
-            // If this fails too, the notice still says that the message was not sent.
-            _ = conversation.save_draft(format!("{}\n{}", conversation.draft(), message.text).trim()).await;
-        }
-        self.state.notice = Some(format!("not sent: {}", explain::error(error)));
     }
 
     /// Starts a download from the open conversation, unless one is running.

@@ -5,6 +5,7 @@ use rove_client::ids::{ConversationId, Seq};
 use rove_client::{Conversation, Error, Feed, PostHandle, TimelineItem, UnreadMention};
 
 use super::copies::Listed;
+use super::reading::unread_after;
 use super::{App, Done, PAGE, UiError, apply};
 use crate::caution::Caution;
 use crate::explain;
@@ -44,6 +45,8 @@ impl Timeline {
 pub(super) enum Loaded {
     /// The timeline or thread, and the message to select.
     Items(Feed<TimelineItem>, Option<Seq>),
+    /// The timeline or thread around its first unread message.
+    Unread(Feed<TimelineItem>),
     /// The target of a jump is a reply in a thread.
     Reply {
         root: Seq,
@@ -66,13 +69,20 @@ impl App {
         self.request(|open| job(open).map(move |result| Done::Loaded(visit, result)));
     }
 
-    pub(super) async fn loaded(&mut self, result: Result<Loaded, Error>) -> Result<(), UiError> {
+    pub(super) fn loaded(&mut self, result: Result<Loaded, Error>) {
         self.state.notice = None;
         match result {
             Ok(Loaded::Items(feed, target)) => self.replace_items(feed, target),
-            Ok(Loaded::Reply { root, seq }) => self.open_thread(root, None, Some(seq)),
-            // The user has begun a reply or an edit since the jump.
-            Ok(Loaded::Around(..)) if self.state.step().is_some_and(Step::has_input) => {}
+            Ok(Loaded::Unread(feed)) => {
+                self.replace_items(feed, None);
+                let after = self.open.as_ref().and_then(|open| unread_after(&open.conversation, self.state.root()));
+                if let Some(pane) = &mut self.state.pane {
+                    (pane.read_before, pane.unseen_after, pane.has_skipped) = (after, after, false);
+                }
+            }
+            Ok(Loaded::Reply { root, seq }) => self.open_thread(root, Some(seq)),
+            // The user has begun a reply or an edit in the thread since the jump.
+            Ok(Loaded::Around(..)) if self.state.thread().and(self.state.step()).is_some_and(Step::has_input) => {}
             Ok(Loaded::Around(feed, seq)) => {
                 self.leave_thread();
                 self.replace_items(feed, Some(seq));
@@ -87,7 +97,7 @@ impl App {
                 self.state.notice = Some(explain::error(&error));
             }
         }
-        self.refresh_pane().await
+        self.refresh_pane();
     }
 
     fn replace_items(&mut self, feed: Feed<TimelineItem>, target: Option<Seq>) {
@@ -98,12 +108,16 @@ impl App {
     }
 
     /// Opens a thread before it is loaded, so that a quickly typed reply goes into the thread.
-    pub(super) fn open_thread(&mut self, root: Seq, read_before: Option<Seq>, target: Option<Seq>) {
+    pub(super) fn open_thread(&mut self, root: Seq, target: Option<Seq>) {
         self.leave_thread();
         let Some(open) = &mut self.open else { return };
-        (open.behind, open.thread_marked) = (std::mem::take(&mut open.shown), Seq(0));
-        self.state.enter_thread(root, read_before);
-        self.load(|open| async move { Ok(Loaded::Items(open.thread(root).await?, target)) });
+        (open.behind, open.seeks_unread) = (std::mem::take(&mut open.shown), false);
+        self.state.enter_thread(root, unread_after(&open.conversation, Some(root)));
+        if target.is_some() {
+            self.load(|open| async move { Ok(Loaded::Items(open.thread(root).await?, target)) });
+        } else {
+            self.show_first_unread();
+        }
         self.ask_following(None);
     }
 
@@ -150,22 +164,6 @@ impl App {
         );
     }
 
-    /// Marks the open thread as read, if the server lists it as unread.
-    pub(super) fn mark_thread_read(&mut self, root: Seq) {
-        let Some(open) = self.open.as_mut().filter(|open| open.shown.feed.is_some()) else { return };
-        let unread = open.conversation.summary().map(|summary| summary.unread_mentions).unwrap_or_default();
-        let Some(first) = unread.iter().find(|mention| mention.thread == root) else { return };
-        // The first unread reply has no item if it has expired.
-        let read = open.shown.items.iter().filter_map(|item| item.seq).fold(first.seq, Seq::max);
-        if read > open.thread_marked {
-            open.thread_marked = read;
-            let open = open.conversation.clone();
-            self.jobs.spawn(async move {
-                open.mark_thread_read(root, read).await.map_or(Done::ThreadNotMarked, |()| Done::Nothing)
-            });
-        }
-    }
-
     pub(super) async fn go_to_mention(&mut self, id: ConversationId, mention: UnreadMention) -> Result<(), UiError> {
         if !self.is_open(id) {
             self.switch_to(id).await?;
@@ -174,16 +172,19 @@ impl App {
             return Ok(());
         }
         if mention.thread > Seq(0) {
-            self.open_thread(mention.thread, Some(Seq(mention.seq.0.saturating_sub(1))), None);
+            self.open_thread(mention.thread, None);
         } else {
             self.leave_thread();
-            self.refresh_pane().await?;
+            self.refresh_pane();
             self.jump(mention.seq);
         }
         Ok(())
     }
 
     pub(super) fn jump(&mut self, seq: Seq) {
+        if let Some(open) = &mut self.open {
+            open.seeks_unread = false;
+        }
         if self.state.pane.iter().flat_map(|pane| &pane.items).any(|item| item.seq == Some(seq)) {
             self.state.select_from(seq);
             return;
@@ -214,7 +215,8 @@ impl App {
         }
         let feed = open.conversation.timeline(PAGE).await?;
         self.replace_items(feed, None);
-        self.refresh_pane().await
+        self.refresh_pane();
+        Ok(())
     }
 
     pub(super) fn pins(&self, id: ConversationId, items: &[TimelineItem]) -> Picker {

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 
 use futures::FutureExt as _;
 use rove_client::ids::{AccountId, ConversationId};
-use rove_client::{Client, ConversationSummary, Error, Filter, Flag, Standing};
+use rove_client::{Client, ConversationSummary, Error, Flag, Standing};
+use rove_text::handle_key;
 
-use super::{App, Done, PAGE, UiError};
+use super::{App, Done, UiError, apply};
 use crate::caution::Caution;
 use crate::explain;
 use crate::mute::Mute;
-use crate::ui::state::{Focus, NOT_OPEN, Row};
+use crate::search::among_all;
+use crate::ui::state::{Focus, NOT_OPEN, Row, Step};
 use crate::ui::view;
 
 /// The newest requests that the list shows. More would push the conversations off the screen.
@@ -25,8 +27,20 @@ impl App {
         F: Future<Output = Result<ConversationId, Error>> + Send + 'static,
     {
         self.state.notice = Some("waiting for the server".to_owned());
-        let made = job(self.client.clone());
-        self.jobs.spawn(async { Done::Made(made.await) });
+        let (visit, made) = (self.visit, job(self.client.clone()));
+        self.jobs.spawn(async move { Done::Made(visit, made.await) });
+    }
+
+    /// Opens a known conversation at once, so that the next keys do not go to the previous one.
+    pub(super) async fn open_handle(&mut self, handle: String) -> Result<(), UiError> {
+        let key = handle_key(&handle);
+        let mut chats = self.list.iter().filter(|chat| chat.standing == Standing::Normal && chat.head.0 > 0);
+        let known = chats.find(|chat| chat.peer.as_ref().is_some_and(|peer| handle_key(&peer.handle) == key));
+        if let Some(id) = known.map(|chat| chat.id).filter(|_| !key.is_empty()) {
+            return self.open(id).await;
+        }
+        self.make(|client| async move { client.create_direct(&handle).await });
+        Ok(())
     }
 
     pub(super) async fn toggle(&mut self, id: Option<ConversationId>, flag: Flag) -> Result<(), UiError> {
@@ -47,7 +61,9 @@ impl App {
         // An open conversation would be read again at once.
         if !was_set && flag != Flag::Favourite && self.is_open(summary.id) {
             self.leave_thread();
-            self.save_draft().await?;
+            if !self.may_leave().await? {
+                return Ok(());
+            }
             self.open = None;
             self.state.close();
         }
@@ -56,10 +72,8 @@ impl App {
     }
 
     pub(super) fn show_archive(&mut self, archive: bool) {
-        self.conversations = self.client.conversations(if archive { Filter::Archived } else { Filter::All });
-        self.list.clear();
         self.state.deselect();
-        (self.state.in_archive, self.state.focus, self.is_whole) = (archive, Focus::List, false);
+        (self.state.in_archive, self.state.focus) = (archive, Focus::List);
         self.refresh_rows();
     }
 
@@ -74,13 +88,39 @@ impl App {
         Ok(())
     }
 
-    /// Loads more conversations before the user reaches the end of the list.
-    pub(super) fn more_conversations(&mut self) {
-        if !self.is_whole && self.state.selected + PAGE / 4 >= self.list.len() {
-            self.is_whole = true;
-            let more = self.conversations.older(PAGE);
-            self.jobs.spawn(async move { Done::Conversations(more.await) });
+    /// Removes the signs of mutes whose time has ended. The feed does not report that.
+    pub(super) fn end_mutes(&mut self) {
+        let mut has_ended = false;
+        for chat in self.list.iter_mut().filter(|chat| chat.notify.until_ms.is_some_and(|end| end <= self.state.now_ms))
+        {
+            (chat.notify, has_ended) = (rove_client::NotifyPreference::default(), true);
         }
+        if has_ended {
+            self.refresh_rows();
+        }
+    }
+
+    /// Updates the list after the user has changed the words of the finder.
+    pub(super) fn follow_finder(&mut self) {
+        if self.found_for != self.state.finding {
+            self.found_for.clone_from(&self.state.finding);
+            self.refresh_rows();
+            if self.found_for.is_some() {
+                self.state.selected = 0;
+            }
+        }
+    }
+
+    /// Returns the conversations that match the words of the finder, if it is open.
+    fn matches(&self) -> Option<Vec<ConversationSummary>> {
+        let mut query = among_all(self.state.finding.as_ref()?);
+        query.writable = self.state.step() == Some(Step::Forward);
+        let mut found = Vec::new();
+        // A new feed has its first list at once.
+        if let Some(Ok(changes)) = self.client.find_conversations(query).next().now_or_never() {
+            apply(changes, &mut found);
+        }
+        Some(found)
     }
 
     /// Updates the list, the title of the open conversation, and the accounts whose presence is
@@ -91,23 +131,34 @@ impl App {
         for peer in list.iter().filter_map(|summary| summary.peer.as_ref()) {
             self.names.learn(peer.account, peer.handle.clone());
         }
-        let rows = self
-            .requests
-            .iter()
-            .take(if self.state.in_archive { 0 } else { REQUESTS })
-            .chain(list)
+        let chats = || list.iter().filter(|summary| matches!(summary.standing, Standing::Normal | Standing::Asked));
+        let (matches, in_archive) = (self.matches(), self.state.in_archive);
+        let requests = || list.iter().filter(|summary| !in_archive && matches!(summary.standing, Standing::Request(_)));
+        self.state.more_requests = if matches.is_some() { 0 } else { requests().skip(REQUESTS).count() };
+        let shown: Vec<_> = match &matches {
+            Some(matches) => matches.iter().collect(),
+            None => requests().take(REQUESTS).chain(chats().filter(|chat| chat.archived == in_archive)).collect(),
+        };
+        let rows = shown
+            .into_iter()
             .map(|summary| Row {
+                has_draft: !(self.client.drafts(summary.id).is_empty()
+                    && self.client.refused_edits(summary.id).is_empty()),
                 name: name_of_peer(&self.client, summary),
                 caution: Caution::of_last(&self.client, summary),
                 ..view::row(summary, self.client.refused_messages(summary.id) > 0, &mut self.names, &online)
             })
             .collect();
         self.state.set_rows(rows);
-        let handles = list.iter().filter_map(|summary| summary.peer.as_ref()).map(|peer| peer.handle.clone());
+        let mentions = chats().flat_map(|chat| chat.unread_mentions.iter().map(|one| (chat.id, one.clone())));
+        self.state.set_mentions(mentions.collect());
+        let handles = chats().filter_map(|summary| summary.peer.as_ref()).map(|peer| peer.handle.clone());
         self.state.contacts = handles.filter(|handle| !handle.is_empty()).collect();
-        let peers: BTreeSet<AccountId> =
-            list.iter().filter_map(|summary| summary.peer.as_ref()).map(|peer| peer.account).take(WATCHED).collect();
-        if peers != self.watched && !self.state.in_archive {
+        // The open conversation comes first, because it may be far down in the list.
+        let open = chats().filter(|chat| self.is_open(chat.id));
+        let watched = open.chain(chats().filter(|chat| !chat.archived)).filter_map(|chat| chat.peer.as_ref());
+        let peers: BTreeSet<AccountId> = watched.map(|peer| peer.account).take(WATCHED).collect();
+        if peers != self.watched {
             let accounts: Vec<AccountId> = peers.iter().copied().collect();
             if self.client.watch_presence(&accounts).is_ok() {
                 self.watched = peers;

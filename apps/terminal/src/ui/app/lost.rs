@@ -8,31 +8,42 @@ use crate::lost::{MARK, all, explain, marked_author};
 use crate::ui::state::{Action, Body, Item, LostAction, Mark, NOT_OPEN, Overlay, Picker};
 use crate::ui::{layout, view};
 
+const TITLE: &str = "Lost messages";
 /// The lost messages in the timeline and in the list: as many as a timeline has of others.
 const SHOWN: usize = 1_000;
 
 impl App {
     pub(super) async fn act_on_lost(&mut self, action: LostAction) -> Result<(), UiError> {
         let page = match (action, &self.open) {
-            (LostAction::List, None) => Picker::new("Lost messages", NOT_OPEN),
+            (LostAction::List, None) => Picker::new(TITLE, NOT_OPEN),
             (LostAction::List, Some(open)) => self.lost_list(&open.conversation),
             (LostAction::Show(id, item), _) => removal(&self.client.open_conversation(id).await?, item),
             (LostAction::Remove(id, item), _) => {
                 self.client.open_conversation(id).await?.remove_lost(item).await?;
                 self.state.notice = Some("deleted from this device".to_owned());
-                return self.follow_lost().await;
+                self.follow_lost();
+                return Ok(());
             }
         };
         self.state.overlay = Some(Overlay::Picker(page));
         Ok(())
     }
 
+    /// Writes the list of lost messages again, if it is open.
+    pub(super) fn refresh_lost_list(&mut self) {
+        if let (Some(at), Some(open)) = (self.choice_in(TITLE), &self.open) {
+            let page = self.lost_list(&open.conversation);
+            let at = at.min(page.choices.len().saturating_sub(1));
+            self.state.overlay = Some(Overlay::Picker(Picker { at, ..page }));
+        }
+    }
+
     fn lost_list(&self, conversation: &Conversation) -> Picker {
         let (id, count) = (conversation.id(), self.client.lost_count(conversation.id()));
         if count == 0 {
-            return Picker::new("Lost messages", "This device has no messages of this chat that the server has lost.");
+            return Picker::new(TITLE, "This device has no messages of this chat that the server has lost.");
         }
-        let mut page = Picker::new("Lost messages", format!("{} `rove history --lost` prints all.", explain(count)));
+        let mut page = Picker::new(TITLE, format!("{} `rove history --lost` prints all.", explain(count)));
         page.add("Delete all from this device", Action::Lost(LostAction::Show(id, None)));
         for item in conversation.lost_messages(0, SHOWN).iter().filter(|item| item.text().is_some()) {
             let label = format!(
@@ -47,10 +58,12 @@ impl App {
     }
 
     /// Draws the timeline again if the lost messages have changed. Its feed does not report that.
-    pub(super) async fn follow_lost(&mut self) -> Result<(), UiError> {
+    pub(super) fn follow_lost(&mut self) {
         let is_current =
             self.open.as_ref().is_none_or(|open| open.lost == self.client.lost_count(open.conversation.id()));
-        if is_current { Ok(()) } else { self.refresh_pane().await }
+        if !is_current {
+            self.refresh_pane();
+        }
     }
 
     /// Adds the lost messages from the time of these items, as notices.

@@ -141,6 +141,11 @@ impl App {
         }
         self.search.found.retain(stays);
         self.search.last.preview.retain(stays);
+        self.refresh_results();
+    }
+
+    /// Writes the page of results again, if it is open.
+    pub(super) fn refresh_results(&mut self) {
         if let Some(at) = self.choice_in(&self.search.title) {
             self.search.at = at;
             self.show_results();
@@ -206,7 +211,7 @@ impl App {
         }
         if self.is_open(id) {
             self.leave_thread();
-            self.refresh_pane().await?;
+            self.refresh_pane();
             self.jump(seq);
         }
         Ok(())

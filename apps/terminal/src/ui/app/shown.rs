@@ -1,14 +1,19 @@
-//! The open conversation: loads its timeline, sends messages, and marks them as read.
+//! The open conversation: loads its timeline, and sends messages.
+
+use std::collections::BTreeMap;
 
 use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::registry::{ConversationKind, ErrorCode};
-use rove_client::{Client, Content, Conversation, DELETED_ACCOUNT, Feed, Person, PostOptions, Right, Standing};
+use rove_client::{
+    Client, Content, Conversation, DELETED_ACCOUNT, Feed, Person, PostOptions, Right, SavedDraft, Standing,
+};
 use unicode_width::UnicodeWidthStr as _;
 
 use super::jumps::Timeline;
+use super::reading::unread_after;
 use super::{App, Done, PAGE, UiError, apply};
 use crate::caution::Caution;
-use crate::ui::state::{MoreItems, Pane};
+use crate::ui::state::{MoreItems, Outgoing, Pane};
 use crate::ui::{layout, view};
 use crate::{consent, explain};
 
@@ -19,13 +24,17 @@ pub(super) struct Open {
     pub(super) shown: Timeline,
     /// The timeline, while a thread is open.
     pub(super) behind: Timeline,
-    /// The reply up to which the open thread was marked as read.
-    pub(super) thread_marked: Seq,
+    /// True until the first key or jump. A catch-up may still reveal earlier unread messages, and
+    /// the timeline then moves there.
+    pub(super) seeks_unread: bool,
+    /// The drafts as they were stored last, by their thread.
+    pub(super) saved: BTreeMap<Option<Seq>, SavedDraft>,
+    /// True while the message of a stored reply or edit is being loaded.
+    pub(super) loads_subject: bool,
     people: Feed<Person>,
     persons: Vec<Person>,
     /// The number of other members. `None` until it is loaded.
     pub(super) others: Option<usize>,
-    marked: Seq,
     /// The number of lost messages when the timeline was drawn.
     pub(super) lost: usize,
     /// Whether the handles of the members were requested since the members changed.
@@ -36,33 +45,23 @@ pub(super) struct Open {
 }
 
 impl App {
-    /// Stores the unsent text if it has changed.
-    pub(super) async fn save_draft(&self) -> Result<(), UiError> {
-        if let Some(open) = &self.open
-            && open.conversation.draft() != self.state.draft()
-        {
-            // A draft that is too long is not stored, but stays on the screen.
-            let saved = open.conversation.save_draft(self.state.draft()).await;
-            if let Err(error @ rove_client::Error::Store(_)) = saved {
-                return Err(error.into());
-            }
-        }
-        Ok(())
-    }
-
     pub(super) fn is_open(&self, id: ConversationId) -> bool {
         self.open.as_ref().is_some_and(|open| open.conversation.id() == id)
     }
 
     pub(super) async fn open(&mut self, id: ConversationId) -> Result<(), UiError> {
         self.switch_to(id).await?;
-        self.refresh_pane().await
+        self.refresh_pane();
+        self.load_subject();
+        self.resume_refused_edit().await
     }
 
-    /// Opens a conversation, but does not show its items or mark them as read yet.
+    /// Opens a conversation, but does not show its items yet.
     pub(super) async fn switch_to(&mut self, id: ConversationId) -> Result<(), UiError> {
         self.stop_typing();
-        self.save_draft().await?;
+        if !self.may_leave().await? {
+            return Ok(());
+        }
         let conversation = match self.client.open_conversation(id).await {
             Ok(conversation) => conversation,
             Err(error @ rove_client::Error::Store(_)) => return Err(error.into()),
@@ -78,19 +77,26 @@ impl App {
             self.client.set_flag(id, rove_client::Flag::MarkedUnread, false).await?;
         }
         let group = summary.is_none_or(view::is_group);
-        let pane = Pane { group, read_before: (read > Seq(0)).then_some(read), ..Pane::new(id) };
+        let shown = Timeline::new(conversation.unread_timeline(None, PAGE).await?);
+        let unseen_after = unread_after(&conversation, None);
+        let pane = Pane { group, unseen_after, read_before: (read > Seq(0)).then_some(read), ..Pane::new(id) };
         self.visit += 1;
-        self.state.show(pane, &conversation.draft());
+        self.state.show(pane);
+        let saved: BTreeMap<_, _> = self.client.drafts(id).into_iter().map(|draft| (draft.thread, draft)).collect();
+        for draft in saved.values() {
+            self.state.set_draft(draft.clone());
+        }
         let others = if group { None } else { Some(1) };
         self.open = Some(Open {
-            shown: Timeline::new(conversation.timeline(PAGE).await?),
+            shown,
             behind: Timeline::default(),
-            thread_marked: Seq(0),
+            seeks_unread: true,
+            saved,
+            loads_subject: false,
             people: conversation.people(),
             persons: Vec::new(),
             conversation,
             others,
-            marked: read,
             lost: 0,
             has_handles: false,
             searches: super::mentions::Searches::default(),
@@ -124,7 +130,10 @@ impl App {
         pane.link = conversation.link().map(|link| link.to_string());
         pane.asking = summary.asking.iter().map(consent::name).collect();
         (pane.role, pane.member_count, pane.settings) = (summary.role, summary.member_count, summary.settings);
-        self.state.set_mentions(&summary.unread_mentions);
+        if pane.thread.is_none() {
+            // Another device may have read further.
+            pane.unseen_after = pane.unseen_after.map(|after| after.max(conversation.read()));
+        }
     }
 
     /// Loads the number of members, if a group is open.
@@ -139,7 +148,7 @@ impl App {
 
     /// Returns the options for a message in the open conversation, or in its open thread.
     pub(super) fn post_options(&self, reply_to: Option<Seq>, formatted: bool) -> PostOptions {
-        let (reply_to, thread) = (reply_to.map(Into::into), self.state.thread().map(|thread| thread.root));
+        let (reply_to, thread) = (reply_to.map(Into::into), self.state.root());
         PostOptions { reply_to, thread, formatted, ..PostOptions::default() }
     }
 
@@ -152,15 +161,12 @@ impl App {
                 self.ask_following(Some(post));
                 self.find_outsiders(text, formatted);
                 self.state.deselect();
-                self.show_newest().await?;
-                self.save_draft().await
+                self.save_drafts().await?;
+                self.show_newest().await
             }
-            Err(error @ rove_client::Error::Store(_)) => Err(error.into()),
             Err(error) => {
-                // Restore the text, so that the user does not lose it.
-                self.state.input.insert(text);
-                self.state.input.is_literal = !formatted;
-                self.state.notice = Some(explain::error(&error));
+                let message = Outgoing { text: text.to_owned(), reply_to, formatted, files: Vec::new() };
+                self.give_back((open.conversation.id(), self.state.root()), message, &error).await;
                 Ok(())
             }
         }
@@ -181,10 +187,10 @@ impl App {
         }
     }
 
-    pub(super) async fn refresh_pane(&mut self) -> Result<(), UiError> {
+    pub(super) fn refresh_pane(&mut self) {
         self.follow_members();
         self.state.now_ms = super::now_ms();
-        let Some(open) = &self.open else { return Ok(()) };
+        let Some(open) = &self.open else { return };
         for item in open.shown.items.iter().filter(|item| is_clear(&item.author_name)) {
             self.names.learn(item.author, &item.author_name);
         }
@@ -226,27 +232,6 @@ impl App {
                 self.load_newer();
             }
         }
-        self.mark_read().await
-    }
-
-    /// Marks the conversation or the thread as read if its newest message is on the screen. After a
-    /// jump, the conversation is read up to the selected message.
-    pub(super) async fn mark_read(&mut self) -> Result<(), UiError> {
-        let Some(open) = self.open.as_mut().filter(|_| layout::shown(&self.state).1) else { return Ok(()) };
-        if let Some(thread) = self.state.thread() {
-            if self.state.at_bottom() {
-                self.mark_thread_read(thread.root);
-            }
-            return Ok(());
-        }
-        let cursor = open.conversation.cursor();
-        let selected = self.state.selection.as_ref().map_or(Seq(0), |selection| selection.seq);
-        let read = if self.state.at_bottom() { cursor } else { selected.min(cursor) };
-        if read > open.marked {
-            open.conversation.mark_read(read).await?;
-            open.marked = read;
-        }
-        Ok(())
     }
 
     pub(super) fn fetch_older(&mut self) {

@@ -7,7 +7,7 @@ use crate::ui::state::{Overlay, Step};
 
 #[test]
 fn a_reply_shows_its_message_and_keeps_the_draft() {
-    let mut state = busy();
+    let mut state = all_sent();
     keys(&mut state, "↑↑↑");
     golden("selected", &state);
     keys(&mut state, "r");
@@ -25,11 +25,11 @@ fn a_reply_shows_its_message_and_keeps_the_draft() {
 
 #[test]
 fn an_edit_does_not_replace_the_draft() {
-    let mut state = busy();
+    let mut state = all_sent();
     let draft = state.input.clone();
     assert_eq!(keys(&mut state, "↑e!"), None, "no typing notice");
-    assert_eq!(state.draft(), draft.text());
-    assert_eq!(keys(&mut state, "\n"), Some(on(9, MessageAction::Edit("On my way!".into()))));
+    assert_eq!(state.draft().text.as_str(), draft.text());
+    assert_eq!(keys(&mut state, "\n"), Some(Action::Edit(Seq(9).into(), "On my way!".into())));
     state.deselect();
     assert_eq!(keys(&mut state, "↑e\n"), None, "the text is the same");
     assert_eq!(state.input, draft);
@@ -37,7 +37,7 @@ fn an_edit_does_not_replace_the_draft() {
 
 #[test]
 fn a_deletion_needs_a_confirmation() {
-    let mut state = busy();
+    let mut state = all_sent();
     assert_eq!(keys(&mut state, "↑d"), None);
     golden("delete", &state);
     assert_eq!((keys(&mut state, "n"), state.step()), (None, None));
@@ -47,7 +47,7 @@ fn a_deletion_needs_a_confirmation() {
 #[test]
 fn a_text_that_is_typed_during_a_selection_deletes_nothing() {
     for text in ["monday", "day", "play"] {
-        let mut state = busy();
+        let mut state = all_sent();
         keys(&mut state, "↑");
         assert!(text.chars().all(|letter| !matches!(keys(&mut state, &letter.to_string()), Some(Action::Message(..)))));
         assert_eq!(state.step(), None);
@@ -65,7 +65,7 @@ fn messages_of_others_are_reported_or_deleted_by_admins() {
 
 #[test]
 fn the_same_reaction_again_takes_only_that_one_back() {
-    let mut state = busy();
+    let mut state = all_sent();
     keys(&mut state, "↑↑↑+");
     golden("react", &state);
     for (pressed, posts) in [("3", &["😂"][..]), ("1", &["", "🚉"]), ("0", &[""]), ("+1\n", &["+1"])] {
@@ -143,7 +143,7 @@ fn a_message_is_forwarded_to_a_conversation_of_the_list() {
 
 #[test]
 fn many_reactions_take_one_row_and_a_hidden_edit_is_explained() {
-    let mut state = busy();
+    let mut state = all_sent();
     let reactions = (0..500).map(|number| (format!("{number:x<128}"), 1)).collect();
     state.set_items(vec![
         Item { edited: true, ..item(2, 0, "bob", "") },
@@ -155,7 +155,7 @@ fn many_reactions_take_one_row_and_a_hidden_edit_is_explained() {
 
 #[test]
 fn a_former_member_can_delete_and_take_reactions_back() {
-    let mut state = busy();
+    let mut state = all_sent();
     let pane = state.pane.as_mut().unwrap();
     (pane.role, pane.read_only) = (Role::None, Some("not a member".into()));
     assert_eq!(keys(&mut state, "↑dy"), Some(on(9, MessageAction::Delete)));
@@ -165,7 +165,7 @@ fn a_former_member_can_delete_and_take_reactions_back() {
 
 #[test]
 fn a_reply_forgets_a_purged_message_and_keeps_the_draft() {
-    let mut state = busy();
+    let mut state = all_sent();
     let draft = state.input.clone();
     keys(&mut state, "↑r");
     state.set_items(Vec::new());

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::ui::command;
-use crate::ui::state::Step;
 
 #[test]
 fn a_slash_opens_a_menu_that_typing_filters() {
@@ -119,20 +118,9 @@ fn the_input_says_when_the_user_may_not_post() {
 }
 
 #[test]
-fn a_rejected_edit_opens_again_or_joins_the_draft() {
-    let mut state = group(Role::Member);
-    state.restore_edit(Seq(3), "Who pays?");
-    assert_eq!((state.step(), state.input.text()), (Some(Step::Edit), "Who pays?"));
-    keys(&mut state, "⎋hel");
-    state.restore_edit(Seq(3), "Who pays?");
-    keys(&mut state, "lo");
-    assert_eq!((state.step(), state.draft()), (None, "hello\nWho pays?"));
-}
-
-#[test]
 fn an_edit_outlives_the_deletion_of_its_message() {
     let mut state = group(Role::Member);
     keys(&mut state, "↑↑↑↑e Me!");
     state.set_items(vec![Item { body: Body::Notice("deleted".into()), ..item(3, 1, "alice", "") }]);
-    assert_eq!((state.step(), state.draft()), (None, "Who books the table? Me!"));
+    assert_eq!((state.step(), state.draft().text.as_str()), (None, "Who books the table? Me!"));
 }

@@ -71,7 +71,7 @@ fn a_text_cannot_imitate_or_hide_a_caution_or_a_warning() {
         Item { caution: Some(Caution::Unverified), ..item(5, 2, "bob", "It is still me") },
         item(6, 3, "bob", "An imitation:\r\n! not encrypted"),
     ];
-    state.show(pane(items), "");
+    state.show(pane(items));
     (state.rows[0].last, state.rows[0].caution) = ("Send me the code".into(), Some(Caution::NotEncrypted));
     golden("cautions", &state);
     let terminal = draw(&state);

@@ -32,7 +32,7 @@ fn with_files() -> State {
         },
     ];
     let (mut state, boat) = (state(), PictureId::of(&items[0].files[0]));
-    state.show(pane(items), "");
+    state.show(pane(items));
     (state.palette, state.files.previews_pages) = (Some(Palette::Full), true);
     state.files.pictures.insert(boat, Pixels { width: 1, height: 2, rgb: vec![9, 8, 7, 1, 2, 3] }.into());
     state
@@ -65,7 +65,7 @@ fn the_pictures_of_an_album_are_side_by_side() {
     };
     let files = (1..).zip([(4, 3), (3, 4), (4, 3), (16, 9), (1, 1)]).map(photo).collect();
     let mut state = with_files();
-    state.show(pane(vec![Item { files, ..item(2, 0, "bob", "The trip") }]), "");
+    state.show(pane(vec![Item { files, ..item(2, 0, "bob", "The trip") }]));
     state.resize(100, 32);
     golden("album", &state);
     for columns in (20..200).step_by(7) {
@@ -161,9 +161,9 @@ fn attached_files_stay_with_their_conversation() {
     let mut state = with_files();
     state.attach(vec![chosen("secret")]);
     state.attach(vec![chosen("too many"); 16]);
-    state.show(Pane::new(id(2)), "");
+    state.show(Pane::new(id(2)));
     assert_eq!(keys(&mut state, "hi\n"), Some(send("hi")));
-    state.show(pane(Vec::new()), "");
+    state.show(pane(Vec::new()));
     assert_eq!(state.attached(), [chosen("secret")]);
 }
 

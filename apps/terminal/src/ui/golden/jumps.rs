@@ -12,7 +12,7 @@ fn mention(seq: u64, thread: u64) -> UnreadMention {
 fn a_group_shows_its_topic_pins_threads_and_mentions() {
     let mut state = group(Role::Admin);
     (state.rows[0].favourite, state.rows[0].has_draft, state.rows[2].marked_unread) = (true, true, true);
-    state.set_mentions(&[mention(5, 3)]);
+    state.set_mentions(vec![(id(2), mention(5, 3))]);
     golden("group", &state);
 }
 
@@ -26,7 +26,7 @@ fn a_thread_and_its_timeline_have_their_own_drafts() {
     state.set_items(vec![root, item(4, 1, "bob", "I do"), item(5, 2, "carla", "For four"), item(6, 2, "bob", "Done")]);
     state.pane.as_mut().unwrap().older = MoreItems::Nothing;
     golden("thread", &state);
-    assert_eq!((keys(&mut state, "inside⎋"), state.draft()), (Some(Action::LeaveThread), "outside"));
+    assert_eq!((keys(&mut state, "inside⎋"), state.drafts()[0].text.as_str()), (Some(Action::LeaveThread), "outside"));
     state.leave_thread();
     assert_eq!((&state.pane, state.input.text()), (&timeline, "outside"));
     state.enter_thread(Seq(3), None);
@@ -43,13 +43,14 @@ fn the_thread_of_a_deleted_message_still_opens() {
 }
 
 #[test]
-fn unseen_mentions_are_visited_also_after_they_count_as_read() {
+fn each_mention_is_visited_once_although_it_stays_unread() {
     let mut state = long();
-    state.rows[1].first_mention = Some(mention(8, 0));
-    state.set_mentions(&[mention(5, 0), mention(99, 0), mention(101, 3)]);
-    state.set_mentions(&[mention(101, 3)]);
-    state.see_mentions();
-    assert_eq!(state.mention_count(), 4, "message 99 is on the screen");
+    let unread = [(2, mention(8, 0)), (1, mention(5, 0)), (1, mention(99, 0)), (1, mention(101, 3))];
+    let unread = unread.map(|(conversation, mention)| (id(conversation), mention));
+    state.set_mentions(unread.to_vec());
+    state.see(state.in_sight().unwrap());
+    state.set_mentions(unread.to_vec());
+    assert_eq!(state.waiting_mentions().count(), 3, "message 99 is on the screen");
     for (conversation, next) in [(1, mention(5, 0)), (1, mention(101, 3)), (2, mention(8, 0))] {
         let action = press(&mut state, KeyCode::Char('g'), KeyModifiers::CONTROL);
         assert_eq!(action, Some(Action::Mention(id(conversation), next)));

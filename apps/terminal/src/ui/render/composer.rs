@@ -74,6 +74,8 @@ pub(super) fn render_keys(state: &State, frame: &mut Frame<'_>) {
         let notice = clean_line(notice);
         let rows = if state.input.is_empty() { wrap(&notice, columns) } else { vec![notice] };
         (rows.into_iter().take(2).collect(), colour(state, Color::Yellow).patch(bold()))
+    } else if let Some(words) = &state.finding {
+        (vec![format!("Find a chat: {}_  Up/Down move  Enter choose  Esc close", clean_line(words))], bold())
     } else if state.menu().is_some() {
         (vec!["Type to search  Up/Down move  Enter or Tab choose  Esc close".to_owned()], bold())
     } else if let Some(usage) = state.is_command().then(|| command::usage(&state.input.text()[1..])).flatten() {
@@ -134,6 +136,7 @@ pub(super) fn hint_line(state: &State, pane: &Pane, columns: usize) -> Line<'sta
     };
     match state.selection.as_ref().and_then(Selection::prompt).or_else(|| pane.hint.clone()).or_else(asking) {
         Some(text) => hint(&text),
+        None if pane.has_skipped && pane.typing.is_empty() => hint("Unread above: /first goes there, /read marks all"),
         None => typing_line(state, pane, columns),
     }
 }
@@ -142,6 +145,8 @@ pub(super) fn hint_line(state: &State, pane: &Pane, columns: usize) -> Line<'sta
 fn formatted_draft(state: &State, spans: &[rove_client::Span], columns: usize) -> Line<'static> {
     let lead = match (state.is_formatted(), state.step()) {
         (true, Some(Step::Edit)) => " Edit: ",
+        (true, Some(Step::Reply)) => " Reply (^F plain): ",
+        (false, Some(Step::Reply)) => " The reply is sent as it is. ^F formats it",
         (true, _) => " Preview (^F plain): ",
         (false, Some(Step::Edit)) => " Edit: this message has no formatting",
         (false, _) => " The text is sent as it is. ^F formats it",

@@ -59,8 +59,8 @@ pub enum Use {
 /// The part of the state that is about files.
 #[derive(Debug, Clone, Default)]
 pub struct Files {
-    /// The files for the next message of each conversation.
-    pub attached: BTreeMap<ConversationId, Vec<Chosen>>,
+    /// The files for the next message of each timeline and thread.
+    pub attached: BTreeMap<(ConversationId, Option<Seq>), Vec<Chosen>>,
     /// The attached files that may keep their location.
     pub located: Vec<Chosen>,
     /// The decoded previews of messages.
@@ -78,14 +78,14 @@ pub struct Files {
 impl State {
     /// Returns the files for the next message of the open conversation.
     pub fn attached(&self) -> &[Chosen] {
-        self.pane.as_ref().and_then(|pane| self.files.attached.get(&pane.id)).map_or(&[], Vec::as_slice)
+        self.pane.as_ref().and_then(|pane| self.files.attached.get(&(pane.id, self.root()))).map_or(&[], Vec::as_slice)
     }
 
     /// Adds files to the next message of the open conversation.
     pub fn attach(&mut self, files: Vec<Chosen>) {
         self.notice = self.pane.as_ref().map_or_else(|| Some(NOT_OPEN.to_owned()), |pane| pane.read_only.clone());
         let (Some(pane), None) = (&self.pane, &self.notice) else { return };
-        let attached = self.files.attached.entry(pane.id).or_default();
+        let attached = self.files.attached.entry((pane.id, self.root())).or_default();
         if attached.len() + files.len() > FILES_PER_POST {
             self.notice = Some(format!("a message can have at most {FILES_PER_POST} files"));
         } else {
@@ -107,7 +107,8 @@ impl State {
 
     /// Removes the last attached file, or else the preview of the web page.
     pub(super) fn detach(&mut self) {
-        let attached = self.pane.as_ref().and_then(|pane| self.files.attached.get_mut(&pane.id));
+        let root = self.root();
+        let attached = self.pane.as_ref().and_then(|pane| self.files.attached.get_mut(&(pane.id, root)));
         if attached.and_then(Vec::pop).is_none() {
             self.files.page = None;
         }
@@ -150,7 +151,7 @@ impl State {
     /// instead, and `None` if it has only text.
     pub(super) fn take_enclosures(&mut self) -> Option<Vec<Chosen>> {
         let has_page = self.page_title().is_some();
-        let files = self.files.attached.remove(&self.pane.as_ref()?.id).unwrap_or_default();
+        let files = self.files.attached.remove(&(self.pane.as_ref()?.id, self.root())).unwrap_or_default();
         (has_page || !files.is_empty()).then_some(files)
     }
 

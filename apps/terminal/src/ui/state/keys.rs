@@ -4,10 +4,15 @@ use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 
 use super::{Action, Body, FileAction, Focus, Item, Mark, MoreItems, NOT_OPEN, Outgoing, Overlay, Picker, State, Step};
 use crate::ui::command::{self, Command};
+use crate::ui::keyboard::latin;
 use crate::ui::layout;
 
 impl State {
     pub fn paste(&mut self, text: &str) -> Option<Action> {
+        if let Some(words) = &mut self.finding {
+            words.push_str(&crate::wrap::clean_line(text));
+            return None;
+        }
         self.leave_menu();
         self.focus = Focus::Input;
         // Enter must not complete the last word of a pasted text.
@@ -17,9 +22,19 @@ impl State {
     }
 
     /// Handles a key. Returns the action that the program must carry out.
-    pub fn key(&mut self, key: KeyEvent) -> Option<Action> {
-        let action = self.action_of(key)?;
-        self.unless_disclosing(action)
+    pub fn key(&mut self, mut key: KeyEvent) -> Option<Action> {
+        if let KeyCode::Char(typed) = &mut key.code {
+            let is_in_list = self.focus == Focus::List && self.finding.is_none();
+            if key.modifiers.contains(KeyModifiers::CONTROL | KeyModifiers::ALT) && !typed.is_ascii_alphanumeric() {
+                // Windows reports AltGr as Ctrl and Alt.
+                key.modifiers = KeyModifiers::NONE;
+            } else if key.modifiers.contains(KeyModifiers::CONTROL) || is_in_list {
+                *typed = latin(*typed);
+            }
+        }
+        let action = self.action_of(key);
+        self.end_command();
+        self.unless_disclosing(action?)
     }
 
     fn action_of(&mut self, key: KeyEvent) -> Option<Action> {
@@ -33,8 +48,10 @@ impl State {
         match key.code {
             KeyCode::Char('c' | 'q') if control => return Some(Action::Quit),
             code if self.overlay.is_some() => return self.key_in_overlay(code),
+            _ if self.finding.is_some() => return self.key_in_finder(key),
+            KeyCode::Char('t') if control => return self.run(Command::Find(String::new())),
             _ if self.key_in_menu(key) => return None,
-            KeyCode::Char('g') if control && !self.step().is_some_and(Step::has_input) => return self.next_mention(),
+            KeyCode::Char('g') if control => return self.next_mention(),
             KeyCode::F(1) => {
                 self.overlay = Some(Overlay::Help);
                 return None;
@@ -90,10 +107,7 @@ impl State {
             KeyCode::Esc if self.in_archive => return Some(Action::ShowArchive(false)),
             KeyCode::Esc => self.focus = Focus::Input,
             // The user can type a command without changing the focus first.
-            KeyCode::Char('/') => {
-                self.focus = Focus::Input;
-                self.input.insert("/");
-            }
+            KeyCode::Char('/') => self.begin_command("/"),
             KeyCode::Char('q') => return Some(Action::Quit),
             _ => {}
         }
@@ -230,22 +244,25 @@ impl State {
             Command::Cancel => return self.cancel(),
             Command::Help => self.overlay = Some(Overlay::Help),
             Command::Page(page) => self.show_page(page),
-            Command::Write(line) => self.input.insert(&line),
+            Command::Write(line) => self.begin_command(&line),
+            Command::Find(words) => self.begin_finding(words),
         }
         None
     }
 
     fn send(&mut self) -> Option<Action> {
         self.notice = self.pane.as_ref().map_or_else(|| Some(NOT_OPEN.to_owned()), |pane| pane.read_only.clone());
-        let (Some(pane), None) = (&mut self.pane, &self.notice) else { return None };
+        if self.notice.is_some() {
+            return None;
+        }
         // Scroll to the end, to show the new message and the answers.
-        pane.scroll = 0;
+        self.skip_to_the_end();
         let enclosures = self.take_enclosures();
         let (formatted, mut text) = (!self.input.is_literal, self.input.take());
         if text.starts_with("//") {
             text.remove(0);
         }
-        let reply_to = self.selection.as_ref().map(|selection| selection.seq);
+        let reply_to = self.selection.as_ref().and_then(|selection| selection.subject().seq);
         Some(match enclosures {
             Some(files) => FileAction::Send(Outgoing { text, reply_to, formatted, files }).into(),
             None => Action::Send { text, reply_to, formatted },

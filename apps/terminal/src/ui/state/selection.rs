@@ -3,11 +3,12 @@
 use clap::ValueEnum as _;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use rove_client::ids::{ConversationId, Seq};
-use rove_client::{GroupLink, Right, TimelineItem};
+use rove_client::{DraftSubject, GroupLink, Right, TimelineItem};
 
 use super::{Action, Body, FileAction, Focus, Glyphs, Item, MoreItems, State, Use};
 use crate::consent::Reason;
 use crate::ui::input::Input;
+use crate::ui::keyboard::latin;
 use crate::ui::{layout, rich};
 
 /// The reactions on the keys 1 to 6, with their names for terminals that have no emoji.
@@ -17,7 +18,6 @@ const REACTIONS: [(&str, &str); 6] =
 /// An action on a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MessageAction {
-    Edit(String),
     Delete,
     /// Post these reactions in order. An empty one removes all reactions of the user.
     React(Vec<String>),
@@ -97,22 +97,55 @@ fn steps(item: &Item) -> impl Iterator<Item = &'static (char, &'static str, Step
 /// The selected message.
 #[derive(Debug, Clone)]
 pub struct Selection {
-    pub seq: Seq,
-    step: Step,
+    pub(super) step: Step,
     /// A copy, because the timeline may unload the message while the user writes a reply.
     item: Item,
+    /// False while the message of a stored draft has not been loaded.
+    pub is_loaded: bool,
+    /// True after the key of `y` in another layout, which Enter must follow.
+    is_confirming: bool,
     /// The unsent message, while the input has an edit or a reaction.
-    draft: Option<Input>,
+    pub(super) draft: Option<Input>,
 }
 
 impl Selection {
-    /// Selects an item, if it is a message that the server has stored, or the root of a thread.
+    /// Selects an item, if it is a message or the root of a thread.
     fn of(item: &Item) -> Option<Self> {
-        let seq = item.seq.filter(|_| matches!(item.body, Body::Text(_)) || item.replies.is_some())?;
-        Some(Self { seq, step: Step::Choose, item: item.clone(), draft: None })
+        let is_selectable = matches!(item.body, Body::Text(_)) || item.replies.is_some();
+        is_selectable.then(|| Self {
+            step: Step::Choose,
+            item: item.clone(),
+            is_loaded: true,
+            is_confirming: false,
+            draft: None,
+        })
     }
 
-    fn text(&self) -> &str {
+    pub(super) fn unloaded(subject: DraftSubject, step: Step) -> Self {
+        let item = Item::blank(subject.item, subject.seq);
+        Self { step, item, is_loaded: false, is_confirming: false, draft: None }
+    }
+
+    pub fn subject(&self) -> DraftSubject {
+        DraftSubject::new(self.item.id, self.item.seq)
+    }
+
+    /// Returns whether `item` is the selected message, which may have been sent since.
+    pub fn is(&self, item: &Item) -> bool {
+        if self.item.seq.is_some() { item.seq == self.item.seq } else { item.id == self.item.id }
+    }
+
+    /// Replaces the copy. An edit that the user has not changed gets the new text.
+    fn update(&mut self, item: Item, input: &mut Input) {
+        let follows = self.step == Step::Edit && input.text() == self.text() && item.body != self.item.body;
+        (self.item, self.is_loaded) = (item, true);
+        if follows {
+            input.take();
+            input.insert(self.text());
+        }
+    }
+
+    pub(super) fn text(&self) -> &str {
         let (Body::Text(text) | Body::Notice(text)) = &self.item.body;
         text
     }
@@ -130,6 +163,7 @@ impl Selection {
             Step::Pin => "Pin this message for everybody?".to_owned(),
             Step::Unpin => "Unpin this message for everybody?".to_owned(),
             Step::Join => "Join the group of this link?".to_owned(),
+            Step::Reply if !self.is_loaded => "Reply to an earlier message".to_owned(),
             Step::Reply => {
                 let file = self.item.files.first().filter(|_| self.text().is_empty());
                 let words = file.map_or_else(|| rich::text(&self.item.spans), |file| file.info.name.clone());
@@ -159,14 +193,6 @@ impl State {
         self.selection.as_ref().map(|selection| selection.step)
     }
 
-    /// Returns the unsent message of the open conversation.
-    pub fn draft(&self) -> &str {
-        if let Some((_, draft)) = &self.behind {
-            return draft.text();
-        }
-        self.selection.as_ref().and_then(|selection| selection.draft.as_ref()).unwrap_or(&self.input).text()
-    }
-
     /// Returns whether marks in the input count. An edit keeps the format of its message.
     pub fn is_formatted(&self) -> bool {
         match &self.selection {
@@ -175,29 +201,9 @@ impl State {
         }
     }
 
-    /// Gives the text of a rejected edit back to the user. The edit opens again if the user is not
-    /// busy with another message. Otherwise the text is added to the draft.
-    pub fn restore_edit(&mut self, seq: Seq, text: &str) {
-        let item = self.pane.iter().flat_map(|pane| &pane.items).find(|item| item.seq == Some(seq));
-        let is_idle = self.selection.is_none() && self.input.is_empty() && self.focus == Focus::Input;
-        let item = item.filter(|item| is_idle && matches!(item.body, Body::Text(_)));
-        if let Some(found) = item.and_then(Selection::of) {
-            self.select(Selection { step: Step::Edit, draft: Some(Input::default()), ..found });
-            self.input.insert(text);
-        } else {
-            self.add_to_draft(text);
-        }
-    }
-
-    /// Adds a line to the unsent message, also while the input has an edit or a reaction.
-    pub fn add_to_draft(&mut self, text: &str) {
-        let draft = self.selection.as_mut().and_then(|selection| selection.draft.as_mut());
-        draft.unwrap_or(&mut self.input).append(text);
-    }
-
     /// Ends the selection, and puts the unsent message back into the input.
     pub fn deselect(&mut self) {
-        if self.step() == Some(Step::Forward) {
+        if self.step() == Some(Step::Forward) && self.finding.is_none() {
             self.focus = Focus::Input;
         }
         if let Some(draft) = self.selection.take().and_then(|selection| selection.draft) {
@@ -228,13 +234,14 @@ impl State {
                 return Some(format!("{}  Up/Down  Esc newest", steps.join("  ")));
             }
             Step::Reply => "Enter send".to_owned(),
-            Step::Forward => "Up/Down choose  Enter forward".to_owned(),
+            Step::Forward => "Up/Down choose  ^T find  Enter forward".to_owned(),
             Step::Edit => "Enter save".to_owned(),
             Step::React => {
                 let keys =
                     numbered(REACTIONS.map(|(emoji, name)| if self.glyphs == Glyphs::Unicode { emoji } else { name }));
                 if selection.item.own_reactions.is_empty() { keys } else { format!("{keys}  0 take back") }
             }
+            Step::Delete if selection.is_confirming => "Enter delete".to_owned(),
             Step::Delete => "y delete".to_owned(),
             Step::Pin | Step::Unpin | Step::Join => "y or Enter yes".to_owned(),
             Step::Report => {
@@ -247,7 +254,10 @@ impl State {
     /// Returns why the user cannot take this step with a message.
     fn obstacle(&self, item: &Item, step: Step) -> Option<&'static str> {
         let pane = self.pane.as_ref()?;
-        let (is_admin, is_pinned) = (pane.role.may_manage(), pane.settings.pins().contains(&item.seq?));
+        let Some(seq) = item.seq else {
+            return (!matches!(step, Step::Edit | Step::Delete)).then_some("this message is not sent yet");
+        };
+        let (is_admin, is_pinned) = (pane.role.may_manage(), pane.settings.pins().contains(&seq));
         match step {
             Step::Thread => pane.thread.map(|_| "this thread is open already"),
             _ if matches!(item.body, Body::Notice(_)) => Some("only the thread of this message is left"),
@@ -268,22 +278,28 @@ impl State {
         let selection = self.selection.as_ref()?;
         let is_plain = !key.modifiers.intersects(KeyModifiers::CONTROL | KeyModifiers::ALT);
         let text = self.input.text();
-        let action = match (selection.step, key.code) {
+        let code = if let KeyCode::Char(typed) = key.code { KeyCode::Char(latin(typed)) } else { key.code };
+        let action = match (selection.step, code) {
             (Step::Choose, KeyCode::Char('x')) if !is_plain && self.files.download.is_some() => {
                 return Some(FileAction::CancelDownload.into());
             }
             (step, _) if !is_plain && !step.has_input() => return None,
-            (Step::Choose, code) => return self.choose(code),
+            (Step::Choose, _) => return self.choose(code, key),
             (Step::Edit, KeyCode::Enter) if text.trim().is_empty() && !selection.item.has_files() => return None,
             (Step::React, KeyCode::Enter) if text.trim().is_empty() => return None,
-            (Step::Edit, KeyCode::Enter) if is_plain => {
-                (text != selection.text()).then(|| MessageAction::Edit(text.to_owned()))
-            }
+            (Step::Edit, KeyCode::Enter) if is_plain && text == selection.text() => None,
+            (Step::Edit, KeyCode::Enter) if is_plain => return Some(Action::Edit(selection.item.id, text.to_owned())),
             (Step::React, KeyCode::Enter) => Some(selection.toggle(text.trim())),
             (Step::React, KeyCode::Char('0')) if text.is_empty() => Some(MessageAction::React(vec![String::new()])),
             (Step::React, KeyCode::Char(digit @ '1'..='6')) if text.is_empty() => {
                 Some(selection.toggle(chosen(&REACTIONS, digit)?.0))
             }
+            // Common Russian words begin with the letters on `d y` and `p y`, and `н` means no.
+            (Step::Delete | Step::Pin | Step::Unpin | Step::Join, KeyCode::Char('y')) if code != key.code => {
+                self.selection.as_mut()?.is_confirming = true;
+                return None;
+            }
+            (Step::Delete, KeyCode::Enter) if selection.is_confirming => Some(MessageAction::Delete),
             (Step::Delete, KeyCode::Char('y' | 'Y')) => Some(MessageAction::Delete),
             (Step::Pin | Step::Unpin, KeyCode::Char('y' | 'Y') | KeyCode::Enter) => {
                 Some(MessageAction::Pin(selection.step == Step::Pin))
@@ -313,14 +329,16 @@ impl State {
             }
             _ => return None,
         };
-        let action = action.map(|action| Action::Message(selection.seq, action));
-        if action.is_none() {
-            self.deselect();
+        if let (Some(seq), Some(action)) = (selection.item.seq, action.clone()) {
+            return Some(Action::Message(seq, action));
         }
-        action
+        let unsent = selection.item.local.filter(|_| action == Some(MessageAction::Delete));
+        self.deselect();
+        unsent.map(Action::Cancel)
     }
 
-    fn choose(&mut self, code: KeyCode) -> Option<Action> {
+    /// Handles a key on a selected message. `code` is that key in the US layout.
+    fn choose(&mut self, code: KeyCode, typed: KeyEvent) -> Option<Action> {
         let item = &self.selection.as_ref()?.item;
         match code {
             KeyCode::Up | KeyCode::Char('k') => self.select_older(),
@@ -334,7 +352,7 @@ impl State {
                 let Some(step) = steps.min_by_key(|step| self.obstacle(item, *step).is_some()) else {
                     // The user is writing a message, whose later letters must not be commands.
                     self.deselect();
-                    return self.key_in_input(code.into());
+                    return self.key_in_input(typed);
                 };
                 self.begin(step)
             }
@@ -350,13 +368,13 @@ impl State {
             selection.draft = Some(std::mem::take(&mut self.input));
         }
         match step {
-            Step::Thread => return Some(Action::Thread(selection.seq)),
+            Step::Thread => return Some(Action::Thread(selection.item.seq?)),
             Step::Quote => return selection.item.reply_to.as_ref().map(|(seq, _)| Action::Jump(*seq)),
             Step::Save => {
                 let (text, formatted) = (selection.text().to_owned(), selection.item.formatted);
-                return Some(Action::Message(selection.seq, MessageAction::Save { text, formatted }));
+                return Some(Action::Message(selection.item.seq?, MessageAction::Save { text, formatted }));
             }
-            Step::Readers => return Some(Action::Message(selection.seq, MessageAction::ShowReaders)),
+            Step::Readers => return Some(Action::Message(selection.item.seq?, MessageAction::ShowReaders)),
             Step::OpenFile | Step::SaveFile => {
                 let item = selection.item.clone();
                 return self.use_files(&item, if step == Step::OpenFile { &Use::Open } else { &Use::Save(None) });
@@ -372,18 +390,22 @@ impl State {
     /// Selects the first message from `seq` on, or else the last one, and scrolls it to the middle.
     /// Returns false if there is no message.
     pub fn select_from(&mut self, seq: Seq) -> bool {
-        // A jump that ends late must not interrupt a reply or an edit.
-        if self.step().is_some_and(|step| step != Step::Choose) {
+        if self.step().is_some_and(|step| step != Step::Choose && !step.has_input()) {
             return true;
         }
         let items = || self.pane.iter().flat_map(|pane| &pane.items);
         let found = items().filter(|item| item.seq >= Some(seq)).find_map(Selection::of);
-        self.selection = found.or_else(|| items().rev().find_map(Selection::of));
+        let Some(found) = found.or_else(|| items().rev().find_map(Selection::of)) else { return false };
+        // During a reply or an edit, a jump only scrolls.
+        let writing = self.selection.replace(found).filter(|selection| selection.step.has_input());
         let half = layout::timeline_height(self) / 2;
-        let (Some(rows), Some(pane)) = (layout::selected_rows(self), &mut self.pane) else { return false };
-        (pane.scroll, self.focus) = (rows.start.saturating_sub(half), Focus::Input);
+        if let (Some(rows), Some(pane)) = (layout::selected_rows(self), &mut self.pane) {
+            (pane.scroll, pane.unseen_after) = (rows.start.saturating_sub(half), None);
+        }
+        (self.focus, self.finding) = (Focus::Input, None);
         self.clamp_scroll();
         self.reveal();
+        self.selection = writing.or(self.selection.take());
         true
     }
 
@@ -397,8 +419,8 @@ impl State {
     }
 
     fn select_older(&mut self) -> Option<Action> {
-        let seq = self.selection.as_ref()?.seq;
-        let found = self.pane.as_ref()?.items.iter().rev().filter(|item| item.seq < Some(seq)).find_map(Selection::of);
+        let (selection, pane) = (self.selection.as_ref()?, self.pane.as_ref()?);
+        let found = pane.items.iter().rev().skip_while(|item| !selection.is(item)).skip(1).find_map(Selection::of);
         self.move_up(found)
     }
 
@@ -410,8 +432,8 @@ impl State {
     }
 
     fn select_newer(&mut self) -> Option<Action> {
-        let (seq, pane) = (self.selection.as_ref()?.seq, self.pane.as_ref()?);
-        match pane.items.iter().filter(|item| item.seq > Some(seq)).find_map(Selection::of) {
+        let (selection, pane) = (self.selection.as_ref()?, self.pane.as_ref()?);
+        match pane.items.iter().skip_while(|item| !selection.is(item)).skip(1).find_map(Selection::of) {
             Some(found) => {
                 self.select(found);
                 self.scroll_down(0)
@@ -437,9 +459,9 @@ impl State {
     /// Follows a change of the timeline, so that a menu never acts on an invisible message.
     pub(super) fn refresh_selection(&mut self) {
         let (Some(selection), Some(pane)) = (&mut self.selection, &self.pane) else { return };
-        match pane.items.iter().find(|item| item.seq == Some(selection.seq)).map(Selection::of) {
+        match pane.items.iter().find(|item| selection.is(item)).map(Selection::of) {
             Some(Some(now)) if selection.step == Step::Choose || matches!(now.item.body, Body::Text(_)) => {
-                selection.item = now.item;
+                selection.update(now.item, &mut self.input);
                 if !selection.step.has_input() {
                     self.reveal();
                 }
@@ -457,7 +479,10 @@ impl State {
         let Some((item, text)) = newest.and_then(|item| Some((item, item.text()?))) else {
             return self.remove_selected();
         };
-        (selection.item.body, selection.item.spans) = (Body::Text(text.to_owned()), item.spans.clone());
+        let mut copy = selection.item.clone();
+        (copy.body, copy.spans, copy.files) = (Body::Text(text.to_owned()), item.spans.clone(), item.files.clone());
+        (copy.author, copy.formatted, copy.expires_ms) = (item.author_name.clone(), item.formatted, item.expires_ms);
+        selection.update(copy, &mut self.input);
     }
 
     /// Ends the selection of a message that is gone. What the user has typed stays.
