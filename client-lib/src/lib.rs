@@ -66,9 +66,12 @@ pub use notification::{Notification, NotificationAccess, NotificationSource, Not
 pub use options::{Options, SharedEndpoint};
 pub use phone::{Phone, PhoneSystem};
 pub use rove_client_core::archive::{HistoryProgress, HistoryStep, HistorySummary, RecoveryStatus};
-pub use rove_client_core::client::{Filter, PasswordChange, Proof, TRACE_ENTRIES, TraceEntry, TraceEvent};
+pub use rove_client_core::client::{
+    ConversationQuery, Filter, LogInMethods, PasswordChange, Proof, TRACE_ENTRIES, TraceEntry, TraceEvent,
+};
 pub use rove_client_core::compose::PostOptions;
 pub use rove_client_core::consent::{Report, Standing};
+pub use rove_client_core::drafts::{DraftSubject, RefusedEdit, SavedDraft};
 pub use rove_client_core::encryption::{
     EncryptionNotice, EncryptionStatus, KeyWarning, Protection, Readers, SafetyNumber,
 };
@@ -82,7 +85,7 @@ pub use rove_client_core::outbox::{Cancel, Outcome};
 pub use rove_client_core::people::{FoundPeople, FoundPerson, PeopleOptions};
 pub use rove_client_core::preference::Flag;
 pub use rove_client_core::push::{PushRegistration, PushTarget};
-pub use rove_client_core::search::{Found, Part, Partial, SearchQuery, SearchResults, Wanted};
+pub use rove_client_core::search::{Found, Part, Partial, SearchQuery, SearchResults, TypedSearch, Wanted};
 pub use rove_client_core::settings::{History, SettingChange, describe_seconds};
 pub use rove_client_core::threads::FollowedThread;
 pub use rove_client_core::timeline::{Content, Delivery, ItemId, LocalId, Replies, TimelineItem};

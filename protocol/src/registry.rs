@@ -500,6 +500,8 @@ registry! {
         Erasures = 0x22,
         /// The group was deleted. Empty.
         Deleted = 0x24,
+        /// The time of the event at the head, if it is much older than its id, as a varint.
+        Backdated = 0x26,
     }
 }
 

@@ -4,12 +4,14 @@
 //! it, and browsers read all messages. Both must pass `tests/search/cases.rs`.
 
 pub(crate) mod steps;
+mod typed;
 
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, Seq};
 use rove_protocol::message::Event;
 pub use rove_text::Query;
 
 pub use self::steps::{Filters, Partial, SearchQuery, SearchResults};
+pub use self::typed::TypedSearch;
 use crate::timeline::{Source, TimelineItem, fold};
 
 /// A search for messages.

@@ -270,6 +270,10 @@ pub struct TotalUnread {
     pub mentions: u64,
     /// The conversations that have one of these, or are marked as unread.
     pub conversations: u64,
+    /// The conversations with an unread message or mention that no mute silences.
+    pub unmuted: u64,
+    /// The requests and invitations that wait for an answer. The other counts leave them out.
+    pub requests: u64,
 }
 
 /// The posts that wait on this device, in all conversations.

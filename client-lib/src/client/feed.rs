@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use rove_client_core::client::{Client as Core, Command, FeedId, Shows};
+use rove_client_core::client::{Client as Core, Command, ConversationQuery, FeedId, Shows};
 use rove_client_core::feed::Change;
 use rove_client_core::feed::timeline::End;
 use rove_client_core::timeline::TimelineItem;
@@ -79,9 +79,19 @@ impl<T> Feed<T> {
         conversation: Option<Conversation>,
         take: fn(&mut Core, FeedId) -> Vec<Change<T>>,
     ) -> Self {
+        Self::open_with(client, |id| Command::OpenFeed(id, shows), version, conversation, take)
+    }
+
+    fn open_with(
+        client: &Client,
+        command: impl FnOnce(FeedId) -> Command,
+        version: watch::Receiver<Version>,
+        conversation: Option<Conversation>,
+        take: fn(&mut Core, FeedId) -> Vec<Change<T>>,
+    ) -> Self {
         static LAST: AtomicU64 = AtomicU64::new(0);
         let id = FeedId(LAST.fetch_add(1, Ordering::Relaxed));
-        client.inner.submit(Command::OpenFeed(id, shows));
+        client.inner.submit(command(id));
         Self {
             open: Arc::new(Open { client: client.clone(), id, _conversation: conversation }),
             version,
@@ -142,6 +152,11 @@ impl Feed<ConversationSummary> {
     pub(crate) fn conversations(client: &Client, shows: Shows) -> Self {
         let version = client.inner.list.subscribe();
         Self::open(client, shows, version, None, |core, id| core.list_changes(id, wall_ms()))
+    }
+
+    pub(crate) fn matching(client: &Client, query: ConversationQuery) -> Self {
+        let (command, version) = (|id| Command::OpenList(id, Box::new(query)), client.inner.list.subscribe());
+        Self::open_with(client, command, version, None, |core, id| core.list_changes(id, wall_ms()))
     }
 
     /// Extends the list by up to `conversations` conversations. Returns whether the list is then

@@ -1,12 +1,12 @@
 //! Full-text search, in the local store and on the server.
 
-use rove_client_core::client::{Query, Rows};
+use rove_client_core::client::{ConversationQuery, Query, Rows};
 use rove_client_core::search::{Entry, Filters, Found, SearchQuery, SearchResults, Wanted, shown};
-use rove_client_core::types::ConnectionState;
+use rove_client_core::types::{ConnectionState, ConversationSummary};
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Body as _, Event};
 
-use super::Client;
+use super::{Client, Feed};
 use crate::Error;
 use crate::store::Store;
 
@@ -84,6 +84,23 @@ impl Client {
     /// encrypted messages. If so, set [`SearchQuery::local`] until the user asks for the server.
     pub fn search_discloses(&self, conversation: Option<ConversationId>) -> bool {
         self.api().search_discloses(conversation)
+    }
+
+    /// Returns the account for [`TypedSearch::author`](crate::TypedSearch::author): the one with
+    /// this handle, or else the only one with this word in its name. If `local` is set, or there is
+    /// no connection within 3 s, only the accounts that this device knows are searched.
+    ///
+    /// # Errors
+    /// [`Error::Server`] if the server refuses, with its reason.
+    pub async fn find_author(&self, name: &str, local: bool) -> Result<Option<AccountId>, Error> {
+        self.api().find_author(name, local).await
+    }
+
+    /// Returns the matches among all conversations as a feed, in the order of
+    /// [`Client::conversations`]. It works offline, and the server does not get the text. On a new
+    /// device, the feed grows as the conversations arrive.
+    pub fn find_conversations(&self, query: ConversationQuery) -> Feed<ConversationSummary> {
+        Feed::matching(self, query)
     }
 
     async fn search_filtered(&self, mut wanted: Wanted, filters: Filters) -> Result<Vec<Found>, Error> {

@@ -1,4 +1,4 @@
-export { Client, type LogInOptions } from "./client.ts";
+export { Client, type ConversationOptions, type LogInOptions } from "./client.ts";
 export { Conversation, type Post } from "./conversation.ts";
 export { type ErrorKind, RoveError } from "./error.ts";
 export { Feed } from "./feed.ts";

@@ -60,6 +60,18 @@ wire_struct! {
 }
 
 impl InboxLine {
+    /// Returns whether an event with this id and time needs [`LineExtension::Backdated`].
+    pub fn is_backdated(id: MessageId, time_ms: u64) -> bool {
+        /// 1 min: a burst moves the ids ahead of the clock by only 1 ms for 1,024 events.
+        const TOLERANCE_MS: u64 = 60_000;
+        id.millis().saturating_sub(time_ms) > TOLERANCE_MS
+    }
+
+    /// Returns the value of [`LineExtension::Backdated`].
+    pub fn backdated_ms(&self) -> Option<u64> {
+        self.extensions.get(LineExtension::Backdated.0).and_then(u64::from_bytes)
+    }
+
     /// Returns the value of [`LineExtension::Members`].
     pub fn member_count(&self) -> Option<u32> {
         self.extensions.get(LineExtension::Members.0).and_then(u32::from_bytes)

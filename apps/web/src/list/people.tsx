@@ -3,7 +3,6 @@
 
 import { useEffect, useState } from "preact/hooks";
 import type { Account } from "rove-client";
-import { conversations } from "../state/conversations.ts";
 import { attempt, describe } from "../state/errors.ts";
 import { usePeople } from "../state/people.ts";
 import { client, may } from "../state/session.ts";
@@ -13,6 +12,7 @@ import { Icon } from "../ui/icon.tsx";
 import { t } from "../ui/language.ts";
 import { containing } from "../ui/spelling.ts";
 import { enter } from "./actions.tsx";
+import { useChats } from "./chats.ts";
 
 /** Returns a name or a handle without the spaces and the `@` around it. */
 export const bare = (typed: string) => typed.trim().replace(/^[@＠]/, "");
@@ -21,11 +21,13 @@ export const bare = (typed: string) => typed.trim().replace(/^[@＠]/, "");
 function useAccounts(text: string, without: readonly string[], limit: number) {
   const { people, exact, ...search } = usePeople(text, { limit });
   const isMatch = ({ name, handle }: Account) => containing(text)(`${name} ${handle}`);
-  const contacts = conversations.value.flatMap(({ peer }) => (peer && !peer.isDeleted ? peer : [])).filter(isMatch);
+  const direct = useChats(text, { filter: "direct" });
+  const peers = direct.chats.flatMap(({ peer }) => (peer && !peer.isDeleted ? peer : []));
+  const contacts = peers.filter((account) => direct.isCurrent || isMatch(account));
   const members = people.map(({ account }) => account).filter((account) => search.isAnswered || isMatch(account));
   const unique = new Map([...(exact ? [exact] : []), ...contacts, ...members].map((it) => [it.id, it]));
   const accounts = [...unique.values()].filter(({ id }) => id !== client.account && !without.includes(id));
-  return { accounts, ...search };
+  return { accounts, ...search, more: direct.more ?? search.more };
 }
 
 interface FinderProps {

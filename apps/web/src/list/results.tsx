@@ -5,53 +5,66 @@ import type { ConversationSummary, FoundMessage } from "rove-client";
 import { Caution } from "../chat/caution.tsx";
 import { titleOf } from "../state/conversations.ts";
 import { useNewest } from "../chat/newest.ts";
-import { describe, ignore } from "../state/errors.ts";
+import { describe } from "../state/errors.ts";
 import { useFeed, useLoad } from "../state/hooks.ts";
 import { addressOf, go } from "../state/route.ts";
-import { client, may } from "../state/session.ts";
+import { client, connection, may } from "../state/session.ts";
 import { Empty, LineButton, Section } from "../ui/basics.tsx";
 import { formatMoment, formatPercent } from "../ui/format.ts";
 import { t } from "../ui/language.ts";
 import { moveFocus } from "../ui/menu.tsx";
-import { containing } from "../ui/spelling.ts";
+import { useChats, useSummaries } from "./chats.ts";
 import { FilterChips, optionsOf } from "./filters.tsx";
 import { useMatches } from "./matches.ts";
 import { PeopleResults } from "./people.tsx";
 import { Row } from "./row.tsx";
 import { endSearch, filters, opensFirst, query, scope } from "./search.tsx";
+import { useAuthor, useTyped } from "./syntax.ts";
 
 /** The characters before the first match. With the author, even wide ones fill only two lines. */
 const LEAD = 20;
 
-export function Results() {
-  const text = query.value.trim();
-  const options = { ...optionsOf(filters.value), conversation: scope.value?.id };
-  const isFiltered = Object.values(options).some((value) => value !== undefined);
-  const isWanted = !!text || isFiltered;
-  const { items: all, feed } = useFeed(() => client.conversations("anyStanding"), []);
+/** Searches the messages for a line with its typed filters. `isListed`: all chats have arrived. */
+function useMessages(line: string, isListed: boolean) {
+  const typed = useTyped(line, scope.value?.id);
+  const text = typed?.text ?? line;
+  const options = { ...optionsOf(filters.value), conversation: scope.value?.id, ...typed?.options };
+  const isFiltered = !!typed?.author || Object.values(options).some((value) => value !== undefined);
   // With encrypted chats, the server gets only the very words for which the user has asked it.
   const [askedFor, setAskedFor] = useState<string>();
-  useEffect(() => setAskedFor(undefined), [text]);
-  const { value: discloses } = useLoad(() => client.searchDiscloses(), [all]);
-  const isLocal = !!text && !options.conversation && discloses !== false && askedFor !== text;
-  const search = useMatches(text, { ...options, local: isLocal }, isWanted && discloses !== undefined);
+  useEffect(() => setAskedFor(undefined), [line]);
+  const { items: newest } = useFeed(() => client.conversations("anyStanding"), []);
+  const { value: discloses } = useLoad(() => client.searchDiscloses(), [newest, isListed, line]);
+  const isLocal = !!text && !options.conversation && discloses !== false && askedFor !== line;
+
+  const author = useAuthor(typed?.author, isLocal);
+  const problem = typed?.problem ?? author?.problem;
+  const isReady = !!typed && !!author && discloses !== undefined;
+  const isDue = isReady && !problem && (!!text || isFiltered);
+  const search = useMatches(text, { ...options, author: author?.id ?? options.author, local: isLocal }, isDue);
+  const askServer = isLocal && discloses ? () => setAskedFor(line) : undefined;
+  return { search, isFiltered, isLocal, isReady, problem, askServer };
+}
+
+export function Results() {
+  const text = query.value.trim();
+  const isConnected = connection.value.status === "connected";
+  const synced = useLoad(() => (isConnected ? client.synced().then(() => true) : undefined), [isConnected]);
+  const isListed = !isConnected || !!synced.value;
+  const { search, isFiltered, isLocal, isReady, problem, askServer } = useMessages(text, isListed);
+  const isWanted = !!text || isFiltered;
   const [peopleCount, setPeopleCount] = useState(0);
 
   const showsNames = !!text && !isFiltered;
-  const matches = containing(text);
-  const chats = (showsNames && all?.filter((it) => matches(`${titleOf(it)} @${it.peer?.handle ?? ""}`))) || [];
-  const summaries = new Map(all?.map((summary) => [summary.id, summary]));
-  // The feed begins with the newest conversations, and a match may be in an older one.
-  const lacksOne = !!all && search.messages.some(({ conversation }) => !summaries.has(conversation));
-  useEffect(() => void (lacksOne && feed?.older(all.length).catch(ignore)), [lacksOne, all?.length]);
+  const named = useChats(text, { filter: "anyStanding", ids: showsNames ? undefined : [] });
+  const chats = showsNames ? named.chats : [];
+  const summaries = useSummaries(search.messages.map(({ conversation }) => conversation));
   const isEmpty = search.messages.length + chats.length + (showsNames ? peopleCount : 0) === 0;
+  const isAnswered = isReady && named.isCurrent;
+  const isOver = isAnswered && isListed && !search.isRunning;
 
   const list = useRef<HTMLDivElement>(null);
-  const isDue =
-    opensFirst.value &&
-    !!all &&
-    discloses !== undefined &&
-    (chats.length > 0 || (search.isCurrent && (!isEmpty || !search.isRunning)));
+  const isDue = opensFirst.value && isAnswered && (chats.length > 0 || (search.isCurrent && (!isEmpty || isOver)));
   useEffect(() => {
     if (!isDue) return;
     opensFirst.value = false;
@@ -74,9 +87,10 @@ export function Results() {
                 <Row key={summary.id} summary={summary} />
               ))}
             </ul>
+            {named.more && <LineButton icon="down" label={t("Show more")} onClick={named.more} />}
           </Section>
         )}
-        {showsNames && !isLocal && may("createConversations") && (
+        {showsNames && isReady && !problem && !isLocal && may("createConversations") && (
           <PeopleResults text={text} without={chats.flatMap(({ peer }) => peer?.id ?? [])} onCount={setPeopleCount} />
         )}
         {search.messages.length > 0 && (
@@ -89,20 +103,16 @@ export function Results() {
         )}
         {!(search.partial && search.messages.length) && <Status search={search} />}
         {search.more && <LineButton icon="down" label={t("Show more")} onClick={search.more} />}
-        {isLocal && discloses && (
+        {askServer && (
           <>
             <p class="search-status">{t("Only this device was searched. The server has not seen these words.")}</p>
-            <LineButton
-              icon="search"
-              label={t("Search the server for people and messages")}
-              onClick={() => setAskedFor(text)}
-            />
+            <LineButton icon="search" label={t("Search the server for people and messages")} onClick={askServer} />
           </>
         )}
         {!!search.error && <LineButton icon="search" label={t("Try again")} onClick={search.retry} />}
         {!isWanted && <Empty icon="search" title={t("Type a word, or choose a filter")} />}
-        {isWanted && isEmpty && discloses !== undefined && !search.isRunning && !search.error && (
-          <Empty icon="search" title={t("Nothing found")} />
+        {isWanted && isEmpty && isOver && !search.error && (
+          <Empty icon="search" title={t("Nothing found")} text={problem} />
         )}
       </div>
     </>

@@ -4,9 +4,9 @@ import { useEffect, useState } from "preact/hooks";
 import type { ConversationSummary, FollowedThread, TimelineItem } from "rove-client";
 import { Caution } from "../chat/caution.tsx";
 import { summarize } from "../chat/text.tsx";
-import { titleOf } from "../state/conversations.ts";
+import { EVERY, titleOf } from "../state/conversations.ts";
 import { useNewest } from "../chat/newest.ts";
-import { describe, ignore } from "../state/errors.ts";
+import { describe } from "../state/errors.ts";
 import { useFeed, useLoad } from "../state/hooks.ts";
 import { addressOf, route } from "../state/route.ts";
 import { client } from "../state/session.ts";
@@ -23,7 +23,7 @@ const REFRESH_MS = 30_000;
 
 export function Threads() {
   const [limit, setLimit] = useState(PAGE);
-  const { items: all, feed } = useFeed(() => client.conversations("anyStanding"), []);
+  const { items: all } = useFeed(() => client.findConversations("", { filter: "anyStanding", limit: EVERY }), []);
   const unread = all?.flatMap(({ id, unreadMentions }) =>
     unreadMentions.flatMap((it) => (it.thread ? id + it.position : [])),
   );
@@ -38,9 +38,6 @@ export function Threads() {
   }, []);
 
   const summaries = new Map(all?.map((summary) => [summary.id, summary]));
-  // The feed begins with the newest conversations, and a thread may be in an older one.
-  const lacksOne = value?.some(({ conversation }) => !summaries.has(conversation));
-  useEffect(() => void (lacksOne && feed?.older(all!.length).catch(ignore)), [lacksOne, all?.length]);
   return (
     <div class="list" aria-busy={!value && !error} onKeyDown={(event) => moveFocus(event, "a, .line")}>
       <ul>

@@ -3,8 +3,9 @@
 import { alerts, hasNotifications, mayNotify, setAlerts } from "../platform/alert-settings.ts";
 import { isPushOn } from "../platform/push.ts";
 import { disablePush, enablePush, renewPush } from "../platform/subscription.ts";
-import { conversations, requests } from "../state/conversations.ts";
 import { attempt, ignore } from "../state/errors.ts";
+import { useFeed } from "../state/hooks.ts";
+import { client } from "../state/session.ts";
 import { Section } from "../ui/basics.tsx";
 import { Switch } from "../ui/form.tsx";
 import { t } from "../ui/language.ts";
@@ -53,7 +54,11 @@ export function NotificationSection() {
 export function NotificationOffer() {
   const isOpen = alerts.value.notifies === undefined && !isPushOn.value;
   if (!isOpen || !hasNotifications || Notification.permission === "denied") return null;
-  const all = [...conversations.value, ...requests.value];
+  return <Offer />;
+}
+
+function Offer() {
+  const { items: all = [] } = useFeed(() => client.conversations("anyStanding"), []);
   if (!all.some(({ last, isNotes }) => last?.kind === "message" && !isNotes)) return null;
   return (
     <div class="offer note">

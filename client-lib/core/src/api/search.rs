@@ -10,10 +10,11 @@ mod encrypted;
 
 use std::cmp::Reverse;
 
-use rove_protocol::ids::{ConversationId, MessageId};
+use rove_protocol::ids::{AccountId, ConversationId, MessageId};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, Search, SearchPage};
 use rove_protocol::registry::{ErrorCode, Method};
+use rove_text::{bare_handle, fold, handle_key};
 
 use super::opened::if_built;
 use super::reply::response;
@@ -21,8 +22,10 @@ use super::{Api, Shell, request};
 use crate::client::{Client, Conversation};
 use crate::encryption::IS_BUILT;
 use crate::error::Error;
+use crate::people::PeopleOptions;
 use crate::search::steps::{Cursor, Position, Source, found, position};
 use crate::search::{Filters, Found, Partial, Query, SearchQuery, SearchResults, Wanted};
+use crate::types::AccountInfo;
 
 /// How long a step waits for a connection: an app that has just started, or has lost its node, has
 /// one by then.
@@ -36,6 +39,13 @@ struct Part {
     found: Vec<Found>,
     /// `None` if no older message matches.
     end: Option<Position>,
+}
+
+/// Returns the account whose name is this word or has it, unless there are several.
+fn only_one_named<'a>(word: &str, accounts: impl Iterator<Item = &'a AccountInfo>) -> Option<AccountId> {
+    let word = fold(word);
+    let mut named = accounts.filter(|info| fold(&info.name).split_whitespace().any(|part| part == word));
+    named.next().filter(|_| named.next().is_none()).map(|info| info.account)
 }
 
 impl<S: Shell> Api<S> {
@@ -105,6 +115,34 @@ impl<S: Shell> Api<S> {
     /// search in one conversation never does.
     pub fn search_discloses(&self, conversation: Option<ConversationId>) -> bool {
         conversation.is_none() && self.0.look(|core| core.conversations().any(Conversation::is_encrypted))
+    }
+
+    /// Returns the account with this handle, or else the only one with this word in its name.
+    pub async fn find_author(&self, name: &str, local: bool) -> Result<Option<AccountId>, Error> {
+        let name = bare_handle(name);
+        let key = handle_key(name);
+        if key.is_empty() {
+            return Ok(None);
+        }
+        let by_handle = |core: &Client| {
+            let known = core.names().values().map(|info| (info.account, &info.handle));
+            let mut all = [(core.account().account, &core.account().handle)].into_iter().chain(known);
+            all.find(|(_, handle)| handle_key(handle) == key).map(|(account, _)| account)
+        };
+        if !local
+            && self.0.look(by_handle).is_none()
+            && self.until(CONNECT_MS, |core| core.session_id().is_some()).await
+        {
+            if let Some(info) = self.find_accounts(&[name]).await?.pop() {
+                return Ok(Some(info.account));
+            }
+            // The client keeps the names of the answer.
+            match self.find_people(name, PeopleOptions::new(None, 0, limits::FOUND_PEOPLE as usize)).await {
+                Ok(_) | Err(Error::Server { code: ErrorCode::Unsupported, .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(self.0.look(|core| by_handle(core).or_else(|| only_one_named(name, core.names().values()))))
     }
 
     /// Returns the server's share of a step. It gets no words that are meant for an encrypted

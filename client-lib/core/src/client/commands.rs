@@ -3,7 +3,7 @@
 use rove_protocol::ids::PostTag;
 
 use super::conversations::features::posts::{self, Origin};
-use super::conversations::features::{flags, preferences, typing};
+use super::conversations::features::{flags, preferences, reading, typing};
 use super::conversations::{Conversations, lost};
 use super::io::ReadTicket;
 use super::{Answer, CallId, Client, Command, Query};
@@ -25,6 +25,9 @@ impl Client {
             Command::Pause => return link.pause(io, call),
             Command::Resume => link.resume(io),
             Command::Foreground(foreground) => link.set_foreground(io, foreground),
+            Command::Listening(is_listening) => link.set_listening(io, is_listening),
+            Command::InBrowser => link.set_browser(),
+            Command::CheckPath => link.doubt_path(io),
             Command::SetNetwork(name) => link.set_network(name),
             Command::NetworkChanged => link.network_reported(io),
             Command::NetworkNoticed => link.network_noticed(io),
@@ -43,6 +46,10 @@ impl Client {
                 return account.reset_password(io, call, &code, &new_password);
             }
             Command::RecoveryCodes(password) => return account.recovery_codes(io, call, password),
+            Command::LogInMethods => return account.log_in_methods(io, call),
+            Command::SetIdentity(password, token) => {
+                return account.set_identity(io, call, &password, token.as_deref());
+            }
             Command::Export(after) => return account.export(io, call, after.as_deref()),
             Command::LogOut => return account.log_out(io, call),
             Command::Devices => return account.devices(io, call),
@@ -69,6 +76,10 @@ impl Client {
             }
             Command::Tagged(tag, command) => return self.command(call, *command, Some(tag)),
             Command::MarkRead(id, item) => return posts::mark_read(io, base, call, id, item),
+            Command::MarkSeen(id, root, seqs) => return reading::mark_seen(io, base, feeds, call, (id, root), seqs),
+            Command::FindUnread { feed, items, may_fetch } => {
+                return reading::find_unread(io, base, feeds, call, (feed, items, may_fetch));
+            }
             Command::Timeline(id, before, limit) => {
                 return pages.read_timeline(io, base, call, id, before, limit);
             }
@@ -81,11 +92,13 @@ impl Client {
                 return pages.fetch_older(io, call, id, before, limit);
             }
             Command::SaveDraft(id, text) => return posts::save_draft(io, base, call, id, text),
+            Command::UpdateDraft(id, change) => return posts::update_draft(io, base, call, id, *change),
             Command::SetNotify(id, notify) => return preferences::set_notify(io, base, call, id, notify),
             Command::SetFlag(id, flag, is_set) => return flags::set(io, base, call, id, flag, is_set),
             Command::Request(method, body) => return base.exchange.requests.call(io, call, method, body),
             Command::Upload(id, file) => return files.upload(io, call, id, file),
             Command::OpenFeed(feed, shows) => feeds.open(io, base, feed, shows),
+            Command::OpenList(feed, query) => feeds.open_list(io, base, feed, *query),
             Command::More(feed, end, items) => {
                 return pages.more(io, base, feeds, call, feed, (end, items));
             }

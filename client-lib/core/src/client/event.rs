@@ -9,9 +9,10 @@ use rove_protocol::message::{Notify, Restore, Signal};
 use rove_protocol::registry::{ErrorCode, Method};
 
 use super::account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
-use super::conversations::{FeedId, ItemChange, Shows};
+use super::conversations::{ConversationQuery, FeedId, ItemChange, Shows};
 use super::trace::TraceEvent;
 use crate::archive::LinkingCommand;
+use crate::drafts::SavedDraft;
 use crate::encryption::KeysCommand;
 use crate::error::Error;
 use crate::feed::timeline::End;
@@ -43,6 +44,10 @@ pub enum Event {
     Command {
         call: CallId,
         command: Command,
+    },
+    /// A browser has the hash of the node's certificate, and begins its handshake of QUIC.
+    Dialing {
+        connection: ConnectionId,
     },
     /// Streams may be opened on a connection.
     Connected {
@@ -138,6 +143,12 @@ pub enum Command {
     Resume,
     /// The app came to the foreground, or left it.
     Foreground(bool),
+    /// Whether the client watches its path also in the background. The server does not learn of it.
+    Listening(bool),
+    /// The shell is a browser, whose QUIC cannot move to another network. Comes before the start.
+    InBrowser,
+    /// The network may have changed. The client keeps a connection that answers.
+    CheckPath,
     /// Name the network that the device uses, before [`Command::Start`], [`Command::Resume`] and
     /// [`Command::NetworkChanged`]. The client only compares names, to remember where UDP is
     /// blocked and how long mappings last. A shell that cannot tell networks apart leaves it out.
@@ -160,8 +171,18 @@ pub enum Command {
     /// app can find out after a crash whether the post was stored.
     Tagged(PostTag, Box<Command>),
     MarkRead(ConversationId, ItemId),
+    /// Report the first and the last seq on the screen, in the timeline or in a thread.
+    MarkSeen(ConversationId, Option<Seq>, (Seq, Seq)),
+    /// Let a timeline without pages begin at its first unread message.
+    FindUnread {
+        feed: FeedId,
+        items: usize,
+        may_fetch: bool,
+    },
     /// Store text that the user has not sent yet.
     SaveDraft(ConversationId, String),
+    /// Store a draft. With a second one, store only the changes since that version.
+    UpdateDraft(ConversationId, Box<(SavedDraft, Option<SavedDraft>)>),
     Typing(ConversationId, bool),
     /// Send a signal, or drop it if there is no session.
     Signal(Signal),
@@ -179,6 +200,8 @@ pub enum Command {
     /// Open a feed: a list that the app receives as changes, until [`Command::CloseFeed`]. A
     /// timeline is empty until [`Command::More`].
     OpenFeed(FeedId, Shows),
+    /// Open a feed of the conversations that match a query.
+    OpenList(FeedId, Box<ConversationQuery>),
     /// Load this many more items at one end of a feed.
     More(FeedId, End, usize),
     CloseFeed(FeedId),
@@ -205,6 +228,9 @@ pub enum Command {
     },
     /// Replace the password reset codes. Needs the password.
     RecoveryCodes(String),
+    LogInMethods,
+    /// Link the identity of an ID token, or none. The password comes first.
+    SetIdentity(String, Option<String>),
     /// Get a page of everything that the server has about the account.
     Export(Option<String>),
     LogOut,
@@ -241,6 +267,7 @@ pub enum Answer {
     Seq(Seq),
     Devices(Vec<DeviceDetails>),
     Exported(ExportPage),
+    LogInMethods(super::account::LogInMethods),
     Token(String),
     TransferToken {
         token: String,
@@ -254,6 +281,10 @@ pub enum Answer {
     Codes(Vec<String>),
     /// Whether the feed has reached the end of the list that the command named.
     End(bool),
+    /// Whether all up to the screen is read, and the reply that the server has to be told of.
+    Seen(bool, Option<Seq>),
+    /// The number of unread events, if the timeline begins at its end.
+    Unread(Option<usize>),
     /// Oldest first.
     Timeline(Vec<TimelineItem>),
     /// In the order of the log.

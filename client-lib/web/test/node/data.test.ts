@@ -27,7 +27,9 @@ test("data, signals and the total arrive as values", { timeout: PATIENCE_MS }, a
   assert.equal((await hers.summary()).data, undefined);
 
   const totals = bob.totalUnread()[Symbol.asyncIterator]();
-  assert.deepEqual((await totals.next()).value, [{ messages: 2, mentions: 0, conversations: 1 }]);
+  assert.deepEqual((await totals.next()).value, [
+    { messages: 2, mentions: 0, conversations: 1, unmuted: 1, requests: 0 },
+  ]);
   await his.markRead(flag!.id);
   await first(totals, ([total]) => total?.conversations === 0);
 

@@ -7,7 +7,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use rove_client_core::client::{Command, FeedId, Shows};
+use rove_client_core::client::{Command, ConversationQuery, FeedId, Shows};
 use rove_client_core::error::Error;
 use rove_client_core::feed::Change;
 use rove_client_core::feed::timeline::{End, LINES};
@@ -40,7 +40,7 @@ impl Client {
                 self.held.borrow_mut().push(held);
                 continue;
             }
-            if let Kind::Feed(feed, _) = held.kind {
+            if let Kind::Feed(feed, _) | Kind::List(feed, _) = held.kind {
                 self.submit(Command::CloseFeed(feed));
             }
             if let Some(id) = held.kind.conversation() {
@@ -55,10 +55,11 @@ impl Client {
 /// Tells the core what all tabs together want. Each tab that comes on screen is reported, because
 /// the core then checks the connection.
 fn merge(client: &Rc<Client>, has_come_on_screen: bool) {
-    let (mut is_foreground, mut watched) = (false, Vec::new());
+    let (mut is_foreground, mut is_listening, mut watched) = (false, false, Vec::new());
     for held in client.held.borrow().iter().rev() {
         match &held.kind {
             Kind::Foreground => is_foreground = true,
+            Kind::Listening => is_listening = true,
             Kind::Presence(accounts) => {
                 for account in accounts {
                     if watched.len() < limits::WATCHED_ACCOUNTS && !watched.contains(account) {
@@ -69,6 +70,7 @@ fn merge(client: &Rc<Client>, has_come_on_screen: bool) {
             _ => {}
         }
     }
+    client.submit(Command::Listening(is_listening));
     if client.is_foreground.replace(is_foreground) != is_foreground || has_come_on_screen {
         client.submit(Command::Foreground(is_foreground));
     }
@@ -91,8 +93,8 @@ impl Call<'_> {
     pub(crate) async fn more(&self, handle: u64, end: End, count: usize) -> Result<bool> {
         match self.feed(handle).await?.kind {
             // The list of conversations always begins with the newest one.
-            Kind::Feed(_, Shows::Conversations(..)) if end == End::Newer => Ok(true),
-            Kind::Feed(feed, _) => Ok(self.api.more(feed, end, count.min(LINES)).await?),
+            Kind::List(..) if end == End::Newer => Ok(true),
+            Kind::Feed(feed, _) | Kind::List(feed, _) => Ok(self.api.more(feed, end, count.min(LINES)).await?),
             _ => Ok(true),
         }
     }
@@ -120,7 +122,10 @@ impl Call<'_> {
         }
         match held.kind {
             Kind::Feed(feed, shows) => client.submit(Command::OpenFeed(feed, shows)),
-            Kind::Foreground | Kind::Presence(_) => merge(client, matches!(held.kind, Kind::Foreground)),
+            Kind::List(feed, ref query) => client.submit(Command::OpenList(feed, query.clone())),
+            Kind::Foreground | Kind::Listening | Kind::Presence(_) => {
+                merge(client, matches!(held.kind, Kind::Foreground))
+            }
             _ => {}
         }
         Ok(held)
@@ -143,11 +148,16 @@ impl Call<'_> {
             held
         };
         // Other kinds of handles never load.
-        if matches!(held.kind, Kind::Foreground | Kind::Conversation(_)) {
+        if matches!(held.kind, Kind::Foreground | Kind::Listening | Kind::Conversation(_)) {
             return Err(Failure::argument("handle"));
         }
         until(|| held.loaded.borrow().clone()).await?;
         Ok(held)
+    }
+
+    /// Describes a new feed of conversations.
+    fn matching(&self, query: ConversationQuery) -> (Kind, usize) {
+        (Kind::List(FeedId(self.client.io.next_id()), Box::new(query)), 0)
     }
 
     /// Describes a new feed of the core, which begins with about `items` items.
@@ -160,7 +170,7 @@ impl Call<'_> {
 fn changes(client: &Client, held: &Handle) -> Vec<Splice> {
     let mut items = Vec::new();
     match &held.kind {
-        Kind::Feed(feed, Shows::Conversations(..)) => {
+        Kind::List(feed, _) | Kind::Feed(feed, Shows::Conversations(..)) => {
             let changes = client.core.borrow_mut().list_changes(*feed, client.io.wall_ms.get());
             return splices(changes, |summary| Show::<feeds::conversations>::show(&client.entry(summary)));
         }
@@ -168,7 +178,10 @@ fn changes(client: &Client, held: &Handle) -> Vec<Splice> {
             let changes = client.core.borrow_mut().people_changes(*feed);
             return splices(changes, |person| Show::<feeds::people>::show(&person));
         }
-        Kind::Feed(feed, Shows::Timeline(id) | Shows::TimelineAt(id, _) | Shows::Thread(id, _)) => {
+        Kind::Feed(
+            feed,
+            Shows::Timeline(id) | Shows::TimelineAt(id, _) | Shows::Thread(id, _) | Shows::Unread(id, _),
+        ) => {
             let changes = client.core.borrow_mut().timeline_changes(*feed);
             return splices(changes, |item| Show::<feeds::timeline>::show(&(*id, &item, &client.core)));
         }
@@ -200,7 +213,7 @@ fn changes(client: &Client, held: &Handle) -> Vec<Splice> {
             let state = (encryption::status(&core), core.changed_identities(), core.key_warning());
             items.push(Show::<feeds::encryption>::show(&state));
         }
-        Kind::Foreground | Kind::Conversation(_) => return Vec::new(),
+        Kind::Foreground | Kind::Listening | Kind::Conversation(_) => return Vec::new(),
     }
     let items = Value::List(items);
     let is_same = held.given.replace(Some(items.clone())).as_ref() == Some(&items);

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use rove_client_core::client::{FeedId, Shows};
+use rove_client_core::client::{ConversationQuery, FeedId, Shows};
 use rove_protocol::ids::{AccountId, ConversationId};
 
 use crate::failure::Result;
@@ -12,9 +12,13 @@ use crate::value::Value;
 pub(crate) enum Kind {
     /// The tab is on screen.
     Foreground,
+    /// The tab notifies its user, also while it is hidden.
+    Listening,
     Conversation(ConversationId),
     /// A feed of the core, which arrives as changes.
     Feed(FeedId, Shows),
+    /// A feed of the core with conversations.
+    List(FeedId, Box<ConversationQuery>),
     // These feeds are short, and arrive whole.
     Summary(ConversationId),
     Presence(Vec<AccountId>),
@@ -33,6 +37,7 @@ impl Kind {
                 Shows::Timeline(id)
                 | Shows::TimelineAt(id, _)
                 | Shows::Thread(id, _)
+                | Shows::Unread(id, _)
                 | Shows::People(id)
                 | Shows::Signals(id),
             ) => Some(*id),

@@ -27,11 +27,13 @@ pub(super) fn line(
     let head = view.end();
     let event =
         if held == Held::Closed || head != view.row.head { read::event(store, partition, id, head)? } else { None };
-    let last_message_id = match &event {
-        Some(event) if head != view.row.head => read::EventPrefix::of(&event.body)?.message_id,
+    let (last_message_id, time_ms) = match &event {
+        Some(event) if head != view.row.head => {
+            read::EventPrefix::of(&event.body).map(|it| (it.message_id, it.time_ms))?
+        }
         // The account was invited, and has seen nothing yet.
-        _ if head == Seq(0) => MessageId(0),
-        _ => view.row.last_message_id,
+        _ if head == Seq(0) => (MessageId(0), 0),
+        _ => (view.row.last_message_id, view.row.last_event_time_ms),
     };
     let standing = view.standing(account, |other| blocked.binary_search(&other).is_ok());
     let changed = Some(view.changed()).filter(|changed| *changed > last_message_id);
@@ -64,6 +66,9 @@ pub(super) fn line(
     }
     if let Some(journal) = read::journal_head(view, last_message_id) {
         extensions = extensions.with(LineExtension::Erasures.0, journal.encode_body().into());
+    }
+    if InboxLine::is_backdated(last_message_id, time_ms) {
+        extensions = extensions.with(LineExtension::Backdated.0, time_ms.to_bytes());
     }
     let event = event.map(|event| StoredEvent { body: read::shown_to(&view.member, event.body), ..event });
     Ok(InboxLine {

@@ -37,7 +37,7 @@ use exchange::Exchange;
 use features::Feature;
 pub use features::feeds::{FeedId, Shows};
 pub use features::posts::ItemChange;
-pub use table::{Conversation, Filter};
+pub use table::{Conversation, ConversationQuery, Filter};
 pub(super) use table::{Table, lost, mentions, view, witness};
 
 #[derive(Debug, Default)]

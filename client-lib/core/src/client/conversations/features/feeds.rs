@@ -4,16 +4,18 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
 use rove_protocol::message::{Event, Signal};
-use rove_protocol::registry::PostExtension;
+use rove_protocol::registry::{NotifyLevel, PostExtension};
 
 use super::Feature;
 use crate::client::Action;
 use crate::client::conversations::base::Base;
-use crate::client::conversations::table::{Changed, Conversation, Filter, Table, mentions, view};
+use crate::client::conversations::table::{
+    Changed, Conversation, ConversationQuery, Filter, Selection, Table, mentions, view,
+};
 use crate::client::io::Io;
 use crate::feed::list::List;
 use crate::feed::timeline::{Loading, Timeline};
-use crate::feed::total::Total;
+use crate::feed::total::{Share, Total};
 use crate::feed::{Change, Feed};
 pub use crate::ids::FeedId;
 use crate::timeline::{TimelineItem, thread_of};
@@ -31,6 +33,8 @@ pub enum Shows {
     TimelineAt(ConversationId, Seq),
     /// The message with this seq, and the replies in its thread.
     Thread(ConversationId, Seq),
+    /// The timeline, or the thread of this root, around its first unread message.
+    Unread(ConversationId, Option<Seq>),
     /// The other members of a conversation: how far they have read, and who is typing.
     People(ConversationId),
     /// The signals that arrive from now on.
@@ -40,7 +44,7 @@ pub enum Shows {
 
 #[derive(Debug, Default)]
 pub(crate) struct Feeds {
-    lists: BTreeMap<FeedId, (Filter, List)>,
+    lists: BTreeMap<FeedId, (Selection, List)>,
     timelines: BTreeMap<FeedId, (ConversationId, Timeline)>,
     people: BTreeMap<FeedId, People>,
     signals: Vec<(FeedId, ConversationId, VecDeque<Signal>)>,
@@ -54,9 +58,23 @@ struct People {
     feed: Feed<AccountId, AccountId>,
 }
 
-fn count(total: &mut Total, table: &Table, conv: &Conversation) {
-    let counts = || (conv.unread(table.me().account), mentions::unread_mentions(table, conv).len() as u64);
-    total.update(conv.row.id, view::belongs(table, Filter::Unread, conv).then(counts));
+fn count(total: &mut Total, table: &Table, conv: &Conversation, wall_ms: u64) {
+    let mut share = Share::default();
+    if view::belongs(table, Filter::Unread, conv) {
+        let (messages, mentions) =
+            (conv.unread(table.me().account), mentions::unread_mentions(table, conv).len() as u64);
+        let notify = view::notify(&conv.row.notify, wall_ms);
+        let is_unmuted = match notify.level {
+            NotifyLevel::Muted => false,
+            NotifyLevel::Mentions => mentions > 0,
+            _ => messages > 0 || mentions > 0,
+        };
+        share.counts = TotalUnread { messages, mentions, conversations: 1, unmuted: is_unmuted.into(), requests: 0 };
+        share.until_ms = notify.until_ms;
+    } else {
+        share.counts.requests = view::belongs(table, Filter::Requests, conv).into();
+    }
+    total.update(conv.row.id, share);
 }
 
 impl Feeds {
@@ -86,30 +104,34 @@ impl Feeds {
         self.timelines.values_mut().filter(move |(of, _)| *of == id).map(|(_, timeline)| timeline)
     }
 
+    pub(crate) fn open_list(&mut self, io: &Io, base: &mut Base, feed: FeedId, query: ConversationQuery) {
+        let (mut list, selection) = (List::new(query.limit), Selection::new(query));
+        for conv in base.table.iter() {
+            list.update(conv.row.id, selection.has(&base.table, conv).then(|| conv.rank()));
+        }
+        self.lists.insert(feed, (selection, list));
+        let named = base.table.iter().flat_map(|conv| conv.row.asking.iter().chain([&conv.row.peer]));
+        for account in named.copied().collect::<Vec<_>>() {
+            base.table.profiles_mut().request_name(io, account);
+        }
+        for id in base.table.ids() {
+            base.table.request_last_author(io, id);
+        }
+        base.table.show_list_again();
+    }
+
     pub(crate) fn open(&mut self, io: &Io, base: &mut Base, feed: FeedId, shows: Shows) {
         match shows {
             Shows::Conversations(filter, limit) => {
-                let mut list = List::new(limit);
-                for conv in base.table.iter() {
-                    list.update(conv.row.id, view::belongs(&base.table, filter, conv).then_some(conv.rank()));
-                }
-                self.lists.insert(feed, (filter, list));
-                let named = base.table.iter().flat_map(|conv| conv.row.asking.iter().chain([&conv.row.peer]));
-                for account in named.copied().collect::<Vec<_>>() {
-                    base.table.profiles_mut().request_name(io, account);
-                }
-                for id in base.table.ids() {
-                    base.table.request_last_author(io, id);
-                }
-                base.table.show_list_again();
+                self.open_list(io, base, feed, ConversationQuery { filter, limit, ..ConversationQuery::new("") });
             }
-            Shows::Timeline(id) => {
+            Shows::Timeline(id) | Shows::Unread(id, None) => {
                 self.timelines.insert(feed, (id, Timeline::new(base.table.me().account)));
             }
             Shows::TimelineAt(id, seq) => {
                 self.timelines.insert(feed, (id, Timeline::at(base.table.me().account, seq)));
             }
-            Shows::Thread(id, root) => {
+            Shows::Thread(id, root) | Shows::Unread(id, Some(root)) => {
                 self.timelines.insert(feed, (id, Timeline::of_thread(base.table.me().account, root)));
             }
             Shows::People(conversation) => {
@@ -120,7 +142,7 @@ impl Feeds {
             Shows::Signals(id) => self.signals.push((feed, id, VecDeque::new())),
             Shows::TotalUnread => {
                 let mut total = Total::default();
-                base.table.iter().for_each(|conv| count(&mut total, &base.table, conv));
+                base.table.iter().for_each(|conv| count(&mut total, &base.table, conv, io.wall_ms()));
                 self.totals.push((feed, total));
                 base.table.show_list_again();
             }
@@ -180,13 +202,21 @@ impl Feeds {
                 base.table.show_again(*id);
             }
         }
-        for (filter, list) in self.lists.values_mut() {
-            for conv in base.table.updated() {
-                list.update(conv.row.id, view::belongs(&base.table, *filter, conv).then_some(conv.rank()));
+        let wall_ms = io.wall_ms();
+        for (_, total) in &mut self.totals {
+            for id in total.take_ended(wall_ms) {
+                base.table.show_again(id);
+            }
+            base.table.updated().for_each(|conv| count(total, &base.table, conv, wall_ms));
+            if let Some(end_ms) = total.next_end_ms() {
+                // The user has chosen the time, which may be too late for a timer.
+                io.wake_at(io.now_ms() + end_ms.saturating_sub(wall_ms).min(i32::MAX.unsigned_abs().into()));
             }
         }
-        for (_, total) in &mut self.totals {
-            base.table.updated().for_each(|conv| count(total, &base.table, conv));
+        for (selection, list) in self.lists.values_mut() {
+            for conv in base.table.updated() {
+                list.update(conv.row.id, selection.has(&base.table, conv).then(|| conv.rank()));
+            }
         }
         self.end_typing(io, base);
     }

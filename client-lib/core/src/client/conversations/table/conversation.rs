@@ -9,6 +9,7 @@ use rove_protocol::message::{Body as _, Event, KnownEvent, Mark};
 use rove_protocol::registry::{ContentType, EventKind, PostExtension, Role, Setting};
 use rove_protocol::wire::Wire as _;
 
+use super::backdated;
 use crate::client::{CallId, ConnectionId};
 use crate::consent::Standing;
 use crate::encryption::is_meant_for;
@@ -41,7 +42,7 @@ pub struct Conversation {
     /// Accounts that are typing, and when each entry expires.
     pub(crate) typing: BTreeMap<AccountId, u64>,
     pub(crate) transit: Transit,
-    pub(super) unread: Unread,
+    pub(crate) unread: Unread,
     /// The head of the last inbox entry with the mentions. Older events do not change them.
     pub(super) listed: Seq,
     /// Commands that wait for the outcome of a post.
@@ -61,6 +62,8 @@ pub(crate) struct Transit {
     pub(crate) stored: Seq,
     /// The last seq that `MarkDelivered` has named in this session.
     pub(crate) reported: Seq,
+    /// The epoch of the log, a root, and the reply up to which the user has seen its thread.
+    pub(crate) seen_reply: Option<(u64, Seq, Seq)>,
     /// When this device last sent that its user is typing.
     pub(crate) typing_sent_ms: Option<u64>,
     /// Whether the client has asked the server to create the conversation, since the last post.
@@ -284,8 +287,9 @@ impl Conversation {
 
     /// Returns the key by which lists are sorted, descending: favourites, then the newest message.
     pub fn rank(&self) -> MessageId {
+        let newest = backdated::newest(&self.row, self.last.as_ref());
         // Message ids do not use their highest bit (D10).
-        MessageId(self.row.last_message_id.0 | (u64::from(self.row.flags.has(Flag::Favourite)) << 63))
+        MessageId(newest.0 | (u64::from(self.row.flags.has(Flag::Favourite)) << 63))
     }
 
     /// Returns whether the conversation is encrypted end to end.

@@ -18,7 +18,9 @@
 //! | `witness` | the device's own record of plain and unverified messages |
 //! | `timer` | the timer of an encrypted conversation, as the user has seen it |
 //! | `view`, `mentions` | items and summaries, as the app sees them |
+//! | `selection`, `backdated` | the conversations of a list; the place of imported ones |
 
+mod backdated;
 mod changed;
 mod conversation;
 pub(crate) mod deleted;
@@ -30,6 +32,7 @@ mod outboxes;
 mod own;
 mod profiles;
 mod rows;
+mod selection;
 mod streams;
 pub(crate) mod timer;
 mod tracked;
@@ -56,6 +59,8 @@ pub(crate) use log::Next;
 pub(crate) use outboxes::Location;
 use own::OwnMessages;
 use profiles::Profiles;
+pub use selection::ConversationQuery;
+pub(crate) use selection::Selection;
 use tracked::Tracked;
 pub use view::Filter;
 

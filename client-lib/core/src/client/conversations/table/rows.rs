@@ -8,7 +8,7 @@ use rove_protocol::registry::{ConversationKind, Role, Setting};
 
 use super::changed::Changed;
 use super::conversation::{Conversation, DROPPED};
-use super::{Table, erasing, timer, witness};
+use super::{Table, backdated, erasing, timer, witness};
 use crate::client::io::Io;
 use crate::consent::Standing;
 use crate::outbox::Privacy;
@@ -56,7 +56,7 @@ impl Table {
         let encrypted = Setting::Encrypted;
         settings.set(if self.all.edit(id).is_encrypted() { encrypted.to(&true) } else { encrypted.to_default() });
         settings.set(DROPPED.to_default());
-        for own in [witness::SEEN, timer::LAST_CHANGE, erasing::PROGRESS] {
+        for own in [witness::SEEN, timer::LAST_CHANGE, erasing::PROGRESS, backdated::HEAD] {
             let value = self.all.edit(id).row.settings.get(own).cloned().unwrap_or_default();
             settings.set(Field { id: own.0, value });
         }
@@ -71,6 +71,7 @@ impl Table {
         row.member_count = line.member_count().unwrap_or(row.member_count);
         row.title.clone_from(&line.title);
         row.settings = settings;
+        backdated::listed(row, line);
         row.asking = asking;
         row.last_message_id = row.last_message_id.max(line.last_message_id);
         row.read = row.read.max(line.read);

@@ -10,7 +10,7 @@ use rove_protocol::reaction::is_wordless;
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role, Setting};
 
 use super::conversation::{Conversation, DROPPED};
-use super::{Table, erasing, mentions, timer, witness};
+use super::{Table, backdated, erasing, mentions, timer, witness};
 use crate::consent::Standing;
 use crate::encryption::IS_BUILT;
 use crate::error::{Error, describe};
@@ -232,7 +232,7 @@ fn missing_consent(conv: &Conversation) -> Option<&'static str> {
     }
 }
 
-fn notify(preference: &Preference, now_ms: u64) -> NotifyPreference {
+pub(crate) fn notify(preference: &Preference, now_ms: u64) -> NotifyPreference {
     let current = preference.current();
     let level = current.level_at(now_ms);
     let until_ms = (level != NotifyLevel::Default && current.until_ms > 0).then_some(current.until_ms);
@@ -262,6 +262,7 @@ fn shown_settings(conv: &Conversation) -> Settings {
     let mut settings = conv.row.settings.clone();
     settings.set(erasing::PROGRESS.to_default());
     settings.set(DROPPED.to_default());
+    settings.set(backdated::HEAD.to_default());
     if conv.is_encrypted() {
         settings.set(witness::SEEN.to_default());
         settings.set(timer::LAST_CHANGE.to_default());

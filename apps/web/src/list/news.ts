@@ -1,0 +1,29 @@
+// Tells screen readers about new messages in other conversations.
+
+import type { ConversationSummary } from "rove-client";
+import { EVERY, isMuted, titleOf } from "../state/conversations.ts";
+import { ignore } from "../state/errors.ts";
+import { follow } from "../state/hooks.ts";
+import { route } from "../state/route.ts";
+import { client } from "../state/session.ts";
+import { t } from "../ui/language.ts";
+import { announce } from "../ui/notices.tsx";
+
+function wantsAttention(summary: ConversationSummary): boolean {
+  return !isMuted(summary) || (summary.notify !== "muted" && summary.mentions > 0);
+}
+
+function followUnread(): void {
+  let before: Map<string, number> | undefined;
+  follow(client.findConversations("", { filter: "unread", limit: EVERY }), (list) => {
+    const grown = list.filter(({ id, unread }) => before && unread > (before.get(id) ?? 0));
+    const news = grown.find((it) => wantsAttention(it) && it.id !== route.value.conversation);
+    if (news) announce(t("New message in {title}", { title: titleOf(news) }));
+    before = new Map(list.map(({ id, unread }) => [id, unread]));
+  });
+}
+
+/** Begins when the list is up to date, and ends with the client. */
+export function followNews(): void {
+  client.synced().then(followUnread, ignore);
+}
